@@ -138,6 +138,7 @@ impl<E: Env> Markers<E> {
                     Ok((partition, appended)) => {
                         let committed =
                             until(env.sleep_until(deadline), partition.committed(&appended)).await;
+                        ottla_core::planted!("transaction/timed-out-marker-counts-as-written": committed = committed.or(Some(Ok(()))));
                         committed.unwrap_or(Err(ErrorCode::RequestTimedOut))
                     }
                     Err(code) => Err(code),

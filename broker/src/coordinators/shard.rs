@@ -450,7 +450,9 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
 
     /// Replays the log up to its local end: all of that is this leader's to commit.
     async fn load(&self, mut shard: S) {
-        let committed = match self.partition.own_end() {
+        let own_end = self.partition.own_end();
+        planted!("shard/loads-to-a-stale-high-watermark": own_end = own_end.map(|own| Appended { end: self.partition.last_high_watermark(), ..own }));
+        let committed = match own_end {
             Ok(end) => self.partition.committed(&end).await,
             Err(code) => Err(code),
         };

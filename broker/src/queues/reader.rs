@@ -159,8 +159,9 @@ impl<'a, E: Env> Reader<'a, E> {
             let (first, last, is_control) = (view.base_offset(), view.last_offset(), view.is_control());
             let is_aborted = view.is_transactional()
                 && aborted.iter().any(|transaction| {
-                    Some(transaction.producer) == view.producer_id()
-                        && (transaction.first..transaction.last).contains(&first)
+                    let is_same_producer = Some(transaction.producer) == view.producer_id();
+                    ottla_core::planted!("share/abort-covers-other-producers": is_same_producer = true);
+                    is_same_producer && (transaction.first..transaction.last).contains(&first)
                 });
             let contents = match view.record_count() {
                 0 => Contents::Empty,

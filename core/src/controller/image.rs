@@ -581,6 +581,8 @@ impl Image {
                 Record::TopicConfig(records::TopicConfig { topic_id: id.clone(), name, value })
             }));
             records.extend(topic.partitions.iter().enumerate().map(|(index, p)| {
+                let eligible = p.eligible.clone();
+                crate::planted!("controller/snapshot-omits-eligible": eligible = Vec::new());
                 Record::Partition(records::Partition {
                     topic_id: id.clone(),
                     index: index as i32,
@@ -589,7 +591,7 @@ impl Image {
                     leader: p.leader.map_or(-1, |node| node.0),
                     leader_epoch: p.leader_epoch.0,
                     partition_epoch: p.partition_epoch.0,
-                    eligible: p.eligible.clone(),
+                    eligible,
                     adding: p.adding.clone(),
                     removing: p.removing.clone(),
                     damaged: p.damaged.clone(),

@@ -468,6 +468,7 @@ impl ProducerState {
             } else {
                 *producer.last_timestamp() = timestamp;
             }
+            planted!("log/snapshot-leaves-open-transactions-stable": open_since = None);
             state.open.extend(open_since.map(|first| (first, id)));
             state.producers.insert(id, producer);
         }

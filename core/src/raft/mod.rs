@@ -571,6 +571,7 @@ impl Raft {
         self.observe_epoch(now, random, ballot.epoch, effects);
         let is_current = ballot.epoch == self.state.epoch;
         let is_up_to_date = self.log <= ballot.last;
+        planted!("raft/votes-by-offset-alone": is_up_to_date = self.log.offset <= ballot.last.offset);
         planted!("raft/elects-shorter-logs": is_up_to_date = true);
         // A node in contact with its leader grants no votes (dissertation, §4.2.3). An unconfirmed leader does not
         // block a pre-vote. Otherwise nodes that keep referring each other to a dead leader would never elect a new

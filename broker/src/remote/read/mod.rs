@@ -174,6 +174,7 @@ impl<E: Env> Reads<E> {
         }
         // An abort that ended before `from` would make the consumer drop its producer's next transaction.
         let transactions = aborts.into_iter().flat_map(|aborts| &aborts.transactions);
+        ottla_core::planted!("remote/names-aborts-before-the-fetch": from = known.key.1);
         let aborted = transactions.filter(|t| from <= t.last && t.first < excerpt.end).copied().collect();
         Ok(TieredRead {
             positions,

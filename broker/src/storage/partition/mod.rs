@@ -833,8 +833,10 @@ fn is_exhausted<T>(result: &io::Result<T>) -> bool {
 
 impl<E: Env> Inner<E> {
     fn outcome(&self, appended: &Appended, acks_all: bool) -> Option<ErrorCode> {
+        let is_deposed = appended.epoch < self.leads_since || !self.leads();
+        ottla_core::planted!("replica/acknowledges-as-a-follower": is_deposed = is_deposed && !matches!(self.role, Role::Follower(_)));
         match &self.log {
-            _ if appended.epoch < self.leads_since || !self.leads() => Some(ErrorCode::NotLeaderOrFollower),
+            _ if is_deposed => Some(ErrorCode::NotLeaderOrFollower),
             Err(_) => Some(ErrorCode::KafkaStorageError),
             Ok(_) => {
                 let reached = if acks_all { self.high_watermark } else { self.persisted_end() };

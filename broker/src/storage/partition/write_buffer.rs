@@ -145,6 +145,7 @@ impl<E: Env> WriteBuffer<E> {
         }
         let is_empty = |_: &Key, entry: &mut Entry<E>| entry.buffered.tail.start().is_none();
         self.waiting().tails.extract_if(key..=key, is_empty).for_each(drop);
+        planted!("buffer/forgets-a-tail-that-grew", self.waiting().tails.remove(&key););
         Ok(())
     }
 

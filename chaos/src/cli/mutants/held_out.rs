@@ -92,4 +92,60 @@ pub(super) const ALL: &[Entry] = &[
         "A task that starts again runs before it has applied the rest of its changelog",
         Some("streams"),
     ),
+    (
+        "journal/retires-by-the-first-entry",
+        "Retirement syncs a log only as far as its first entry in the journal file",
+        None,
+    ),
+    (
+        "buffer/forgets-a-tail-that-grew",
+        "Batches that are buffered during a write of their tail are left out of later syncs",
+        None,
+    ),
+    (
+        "compaction/filler-forgets-its-marker",
+        "A filler reports a removed marker only if that was the last batch in its range",
+        None,
+    ),
+    (
+        "log/snapshot-leaves-open-transactions-stable",
+        "A transaction that is open in a loaded producer snapshot does not hold back the last stable offset",
+        None,
+    ),
+    ("raft/votes-by-offset-alone", "A voter prefers a longer log to one with a later epoch", None),
+    (
+        "controller/snapshot-omits-eligible",
+        "A metadata snapshot loses the eligible replicas, so a partition can stay without a leader",
+        None,
+    ),
+    (
+        "replica/acknowledges-as-a-follower",
+        "A former leader acknowledges a truncated append once its high watermark passes that offset",
+        None,
+    ),
+    (
+        "shard/loads-to-a-stale-high-watermark",
+        "A new coordinator omits the records above the high watermark that it had as a follower",
+        None,
+    ),
+    (
+        "transaction/timed-out-marker-counts-as-written",
+        "A transaction completes although one of its markers was appended and never committed",
+        None,
+    ),
+    (
+        "group/load-starts-no-sessions",
+        "A consumer that dies before a coordinator change keeps its partitions for ever",
+        None,
+    ),
+    (
+        "share/abort-covers-other-producers",
+        "A share group skips committed records that lie within another producer's aborted transaction",
+        None,
+    ),
+    (
+        "remote/names-aborts-before-the-fetch",
+        "A remote read lists aborts that ended before its offset, so consumers drop committed records",
+        None,
+    ),
 ];

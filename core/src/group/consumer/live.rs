@@ -114,6 +114,7 @@ impl Live {
                 live.held.retain(|place| !current.revoking.contains_key(place));
             );
         }
+        crate::planted!("group/load-starts-no-sessions", live.sessions.clear(););
         live.rearm();
         live
     }

@@ -118,6 +118,7 @@ impl<D: Disk> Output<D> {
         match &mut self.gap {
             Some(gap) if is_same_epoch && next.last - gap.first <= i32::MAX.into() => {
                 (gap.last, gap.hides_marker) = (next.last, gap.hides_marker || next.hides_marker);
+                planted!("compaction/filler-forgets-its-marker", gap.hides_marker = next.hides_marker;);
             }
             _ => {
                 self.close_gap(interval_bytes);

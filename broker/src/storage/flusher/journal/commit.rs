@@ -66,7 +66,10 @@ impl<E: Env> Flusher<E> {
             };
             pass.entries += 1;
             let covered = pass.covered.entry(partition.id());
-            covered.or_insert_with(|| (partition.clone(), range.end())).1 = range.end();
+            let end = range.end();
+            let noted = covered.or_insert_with(|| (partition.clone(), end));
+            planted!("journal/retires-by-the-first-entry": end = noted.1);
+            noted.1 = end;
             (cursor, bytes) = (Some(pass.cursor), bytes + range.len());
             ranges.push((partition, range));
         }
