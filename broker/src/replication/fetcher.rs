@@ -362,14 +362,13 @@ impl<E: Env> Fetcher<E> {
     ) -> Result<(), ClientError> {
         let version = connection.version(ApiKey::Fetch)?;
         let (mut session, mut order) = (Session::default(), ottla_client::FetchOrder::default());
-        let (mut asked_at, mut was_slow) = (all.env.now(), false);
+        let mut asked_at = all.env.now();
         self.mark_all_dirty();
         while !self.is_stopped(all) {
             self.pause_while_full(all).await;
             let took = all.env.now().since(std::mem::replace(&mut asked_at, all.env.now()));
-            // Over a slow link all fetches are slow, and repeated truncations would keep the replica from catching up.
-            let is_slow = SLOW_FETCH <= took;
-            if !std::mem::replace(&mut was_slow, is_slow) && is_slow {
+            // If every round is that slow, truncations may keep a replica from catching up. That shows, and a lost marker would not.
+            if took >= SLOW_FETCH {
                 self.partitions
                     .lock()
                     .expect(NO_PANIC)
