@@ -22,6 +22,9 @@ use crate::storage::{
     partition::{Offline, Partition, storage_errors::Checkpointed},
 };
 
+/// Opening a log that is not cached mostly waits for the device, so more threads help even with few cores.
+const OPENERS_MIN: usize = 8;
+
 impl<E: Env> ReplicaManager<E> {
     /// Whether logs of a directory may be opened later. A copy, or one whose page cache is in doubt, is checked in full.
     pub(super) fn opens_lazily(&self, image: &Image, checkpoints: &Checkpoints) -> bool {
@@ -60,7 +63,7 @@ impl<E: Env> ReplicaManager<E> {
             return Some((Vec::new(), None));
         }
         dir.responds().await.then_some(())?;
-        let opened = waiting.chunks(waiting.len().div_ceil(self.env.cores())).map(|some| {
+        let opened = waiting.chunks(waiting.len().div_ceil(self.env.cores().max(OPENERS_MIN))).map(|some| {
             let (this, own, known_image, wanted) = (self.clone(), dir.clone(), image.clone(), some.to_vec());
             dir.blocking(move |_| {
                 let open = |(old, (known, _)): (Arc<Partition<E>>, _)| {
