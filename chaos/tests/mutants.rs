@@ -118,7 +118,7 @@ fn wrong_decisions_are_found_when_they_are_made() {
 }
 
 #[test]
-fn each_bug_has_a_saved_plan_or_is_listed_as_lacking_one() {
+fn each_bug_has_a_saved_plan() {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let files = ["bugs", "interleavings"].into_iter().flat_map(|dir| fs::read_dir(tests.join(dir)).unwrap());
     let plans: String = files.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()).collect();
@@ -131,5 +131,6 @@ fn each_bug_has_a_saved_plan_or_is_listed_as_lacking_one() {
     let all = Command::new(env!("CARGO_BIN_EXE_chaos")).args(["mutants", "--list"]).output().unwrap();
     let all: BTreeSet<_> = str::from_utf8(&all.stdout).unwrap().lines().collect();
     assert_eq!(&planned - &all, BTreeSet::new(), "plans name unknown bugs");
-    assert_eq!(&all - &planned, include_str!("bugs-without-a-plan.txt").lines().collect());
+    // The broker awaits each write of the state machine, which hides this bug. The model checker's tests find it.
+    assert_eq!(&all - &planned, ["raft/votes-before-disk"].into());
 }

@@ -553,7 +553,7 @@ pub const ALL: &[Mutant] = &[
     ),
     rare_tiering(
         "remote/commits-without-listing",
-        "a replaced leader takes a deleted version number for a commit",
+        "a commit neither looks for later versions nor deletes earlier ones",
         &["TIER"],
     ),
     tiering(

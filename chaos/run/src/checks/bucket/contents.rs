@@ -21,6 +21,9 @@ use crate::workloads::operator::SIDE_TOPIC;
 /// Correct clocks of two nodes differ by less than this.
 const CLOCK_ERROR_MS: i64 = 2_200;
 
+/// A commit leaves two versions of a manifest. Failed deletions and late writes add a few, until the next commit.
+const VERSIONS_MAX: usize = 16;
+
 pub(super) const POINTS: &str = "backup/points/";
 
 type Name = (DataKind, ObjectId);
@@ -174,6 +177,9 @@ impl Folder {
             }
             (None, Some(manifest)) if !is_deleted && manifest.has_retired() => {
                 Some(format!("the records of {} below offset {}", self.name(), manifest.log_start()))
+            }
+            _ if VERSIONS_MAX < self.versions.len() => {
+                Some(format!("{} versions of the manifest of {}", self.versions.len(), self.name()))
             }
             _ => None,
         }
