@@ -20,6 +20,9 @@ pub struct MachinePlan {
     pub descriptors: usize,
     /// The fault `Copy` copies files, and not an image of the disk.
     pub copies_files: bool,
+    /// The fault `Corrupt` removes or empties a segment or the journal half a second before the process ends.
+    #[serde(default)]
+    pub loses_open_files: bool,
 }
 
 impl Section for MachinePlan {
@@ -50,6 +53,7 @@ impl Plan {
             file_bytes: pick(draw, &[0, 0, 0, 2 * FILE_BYTES_MIN]),
             descriptors: pick(draw, &[0, 0, 0, 4]),
             copies_files: draw.below(2) == 0,
+            loses_open_files: draw.below(2) == 0,
         };
         self.set_section(Some(machine).filter(|machine| *machine != MachinePlan::default()));
         self

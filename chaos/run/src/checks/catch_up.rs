@@ -79,8 +79,13 @@ impl Checker<'_> {
 
     pub(crate) fn lagging_client(&self, before: &BTreeMap<String, u64>) -> Option<String> {
         // An unclean election may leave a transaction open for ever, which holds up writers and readers of transactions.
-        let is_owed =
-            |client: &str| !self.has_unclean_coordinators() || client.starts_with(['a', 'c', 'r', 's']);
+        let elections = self.elections();
+        let is_owed = |client: &str| match client {
+            _ if client.starts_with(['a', 'c', 'r', 's']) => true,
+            _ if client.starts_with("the group") => !elections.affects(Topic::Offsets.name()),
+            _ if client.starts_with('t') => !elections.affects_writers(),
+            _ => !elections.affects_shared(),
+        };
         // Over a slow link, retention may move the log start again each time before a reader that has looked it up can fetch.
         let outruns_readers =
             SLOW_LINK_MS <= self.plan.latency_ms && 0 < self.plan.retained_ms + self.plan.retained_bytes;
@@ -152,7 +157,7 @@ impl Checker<'_> {
             self.models.partitions.get(state.topic.as_str()).and_then(|topic| topic.get(&state.index.0))?;
         let (log, watch) = (partition.log.as_ref()?, self.watch.lock());
         let is_open = log.stable_end(log.end()) < end.0;
-        if is_open && watch.excuses.elections.affects_coordinators() {
+        if is_open && watch.excuses.elections.affects(Topic::Transactions.name()) {
             return None;
         } else if state.leads && is_open {
             return Some(format!("a transaction that stays open at offset {}", log.stable_end(log.end())));

@@ -186,16 +186,15 @@ impl Checker<'_> {
 
     /// Coordinators end transactions and remove silent members, if every partition can commit.
     fn coordinator_duties(&self, image: &Image, healthy: &BTreeSet<usize>) -> Vec<Duty> {
-        let can_commit = !self.has_unclean_coordinators()
-            && image.topics().all(|topic| {
-                topic.indexed().all(|(index, p)| {
-                    image.min_in_sync(topic, p.replicas.len() - p.adding.len()) <= p.in_sync.len()
-                        && p.in_sync.iter().all(|node| {
-                            healthy.contains(&(*node as usize)) && !self.is_damaged(*node, topic, index)
-                        })
-                        && p.leader.is_some()
-                })
-            });
+        let can_commit = image.topics().all(|topic| {
+            topic.indexed().all(|(index, p)| {
+                image.min_in_sync(topic, p.replicas.len() - p.adding.len()) <= p.in_sync.len()
+                    && p.in_sync.iter().all(|node| {
+                        healthy.contains(&(*node as usize)) && !self.is_damaged(*node, topic, index)
+                    })
+                    && p.leader.is_some()
+            })
+        });
         // A new coordinator starts its timers again.
         let epochs = |topic: Topic| {
             let topic = image

@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, sync::Mutex};
 
 use crate::{
     NO_PANIC,
-    check::{Removed, check},
+    check::{Misplaced, Removed, check},
     common::settings::remembers_producers,
-    excuses::{Relaxed, may_be_forgotten},
-    history::{ClientHistory, Outcome},
+    excuses::{Relaxed, sent_while_forgotten},
+    history::{ClientHistory, Contents, Outcome},
     plan::{Oracle, Plan},
     workloads::{
         group::{self, GroupHistory, check::Seen},
@@ -81,7 +81,7 @@ fn keep_promised(
     let partition = history.partition;
     let was_unclean = leaders.was_unclean(partition);
     let may_expire_early = !remembers_producers(plan) && leaders.had_wrong_clock(partition);
-    let is_forgotten = history.idempotent && (may_expire_early || may_be_forgotten(plan, history));
+    let is_forgotten = history.idempotent && may_expire_early;
     relaxed.extend(is_forgotten.then_some(Relaxed::IdleProducer));
     history.idempotent &= !is_forgotten && !was_unclean;
     for sent in &mut history.records {
@@ -98,6 +98,26 @@ fn keep_promised(
     }
 }
 
+/// If a producer may have expired, checks the order of its other records here, and exempts it from the general check.
+fn check_around_expiry(
+    plan: &Plan,
+    history: &mut ClientHistory,
+    contents: &Contents,
+    judgement: &mut Judgement,
+) {
+    let excused = sent_while_forgotten(plan, history);
+    if !history.idempotent || excused.is_empty() {
+        return;
+    }
+    history.idempotent = false;
+    judgement.relaxed.push(Relaxed::IdleProducer);
+    let stored = contents.get(&history.partition).into_iter().flatten();
+    let others = stored.filter(|(_, value)| !excused.contains(value)).cloned().collect();
+    let mut misplaced = Misplaced::default();
+    misplaced.count(history, &[(history.partition, others)].into());
+    judgement.violations.extend(misplaced.first.map(|first| format!("REPEATED or REORDERED: {first}")));
+}
+
 /// Judges what clients were told, and what is there in the end.
 pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn Leaderships) -> Judgement {
     let mut judgement = Judgement::default();
@@ -111,6 +131,7 @@ pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn
         told.histories.iter().map(|history| history.lock().expect(NO_PANIC).clone()).collect();
     for (history, client) in clients.iter_mut().zip(&plan.clients).filter(|_| is_promise) {
         keep_promised(plan, client.acks, leaders, history, &mut judgement.relaxed);
+        check_around_expiry(plan, history, &read.contents, &mut judgement);
     }
     // An unreadable partition is not known to have lost anything.
     clients.retain(|client| read.contents.contains_key(&client.partition));

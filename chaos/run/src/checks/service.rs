@@ -16,7 +16,7 @@ use crate::{
     NO_PANIC,
     cluster::Cluster,
     common::hosts::{client_name, name, reader_name},
-    excuses::Ailment,
+    excuses::{Ailment, Elections},
     plan::{Oracle, Plan, Topic},
     workloads::{group::Told, operator::SIDE_TOPIC, readers::Saw, shared},
 };
@@ -87,9 +87,9 @@ impl Checker<'_> {
         self.deadlines.restart();
     }
 
-    /// Whether an unclean election may have taken records from a coordinator or from a transaction.
-    pub(crate) fn has_unclean_coordinators(&self) -> bool {
-        self.watch.lock().excuses.elections.affects_coordinators()
+    /// The unclean elections so far.
+    pub(crate) fn elections(&self) -> Elections {
+        self.watch.lock().excuses.elections.clone()
     }
 
     pub(crate) fn is_damaged(&self, node: i32, topic: &TopicImage, index: PartitionIndex) -> bool {
@@ -190,7 +190,7 @@ impl Checker<'_> {
             _ if read.is_some_and(|index| self.plan.clients[index].acks != -1) => return None,
             _ if client.starts_with(['c', 'r']) => 2 * slowest,
             _ if producers.iter().any(|name| name == client) => 1_000,
-            _ if writers.iter().any(|name| name == client) && !self.has_unclean_coordinators() => 10_000,
+            _ if writers.iter().any(|name| name == client) && !self.elections().affects_shared() => 10_000,
             _ => return None,
         };
         Some(Duration::from_millis(ms))

@@ -16,6 +16,10 @@ pub(crate) struct Spec {
     pub(crate) machine: MachinePlan,
     pub(crate) hold: Option<HoldPlan>,
     pub(crate) producer_expiry: Duration,
+    /// The number of brokers in a scenario's second cluster.
+    pub(crate) peers: usize,
+    /// The names of the brokers, and then of a scenario's peers and processes.
+    pub(crate) hosts: Vec<String>,
     /// The names of each node's disks in the world, by node id.
     disks: Vec<Vec<Arc<str>>>,
 }
@@ -30,10 +34,16 @@ impl Spec {
             tiering: plan.tiering(),
             machine: plan.machine(),
             hold: plan.hold(),
+            peers: plan.peers(),
+            hosts: (1..=plan.hosts()).map(|node| plan.host(node)).collect(),
             producer_expiry: producer_expiry(&plan),
             disks: (0..=plan.nodes).map(disks_of).collect(),
             plan,
         }
+    }
+
+    pub(crate) fn host(&self, node: usize) -> String {
+        self.hosts[node - 1].clone()
     }
 
     pub(crate) fn disks(&self, node: usize) -> &[Arc<str>] {

@@ -1,18 +1,26 @@
 //! The partitions about which a node has decided while its wall clock was wrong.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// For so long after a correction, other nodes may still know the wrong time.
+const REMEMBERED: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
 pub(crate) struct Clocks {
     /// The sum of the jumps of each node that has had one.
     errors_ms: BTreeMap<usize, i64>,
+    last_jump: Option<Duration>,
     /// The partitions that such a node has led, and those of which it had a replica.
     led: BTreeSet<String>,
     held: BTreeSet<String>,
 }
 
 impl Clocks {
-    pub(crate) fn jump(&mut self, node: usize, by_ms: i64) {
+    pub(crate) fn jump(&mut self, node: usize, by_ms: i64, now: Duration) {
+        self.last_jump = Some(now);
         let error_ms = self.errors_ms.entry(node).or_default();
         *error_ms = error_ms.saturating_add(by_ms);
     }
@@ -27,6 +35,11 @@ impl Clocks {
 
     pub(crate) fn was_any_wrong(&self) -> bool {
         !self.errors_ms.is_empty()
+    }
+
+    pub(crate) fn was_any_wrong_since(&self, since: Duration) -> bool {
+        self.errors_ms.values().any(|error_ms| *error_ms != 0)
+            || self.last_jump.is_some_and(|at| at + REMEMBERED >= since)
     }
 
     /// Notes a replica of a node whose clock is wrong.

@@ -4,7 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::{plan::Topic, workloads::operator::SIDE_TOPIC};
+use ottla_core::share::config::STATE_TOPIC;
+
+use crate::{plan::Topic, workloads::transactions};
 
 #[derive(Clone, Default)]
 pub(crate) struct Elections {
@@ -36,23 +38,27 @@ impl Elections {
         !self.unclean.is_empty()
     }
 
-    fn topics(&self) -> impl Iterator<Item = &str> {
-        self.unclean().filter_map(|partition| Some(partition.rsplit_once('-')?.0))
+    /// Whether a partition of this topic has had one.
+    pub(crate) fn affects(&self, topic: &str) -> bool {
+        self.unclean().any(|partition| partition.rsplit_once('-').is_some_and(|(of, _)| of == topic))
     }
 
     /// Whether the group that reads the history topic may have lost records or commits.
     pub(crate) fn affects_group(&self) -> bool {
-        self.topics().any(|topic| [Topic::History.name(), Topic::Offsets.name()].contains(&topic))
+        self.affects(Topic::History.name()) || self.affects(Topic::Offsets.name())
     }
 
-    /// Whether the queue may have lost records, whose state it then forgets.
-    pub(crate) fn affects_queue(&self) -> bool {
-        self.topics().any(|topic| topic == Topic::Shared.name())
+    /// Whether the clients of the shared topic may have lost records or state. A transaction may then stay open for ever.
+    pub(crate) fn affects_shared(&self) -> bool {
+        self.affects(Topic::Shared.name()) || self.affects(STATE_TOPIC) || self.affects_coordinators()
     }
 
-    /// Whether a coordinator, or a partition with transactions or a queue, may have lost records. A transaction may
-    /// then stay open for ever.
-    pub(crate) fn affects_coordinators(&self) -> bool {
-        self.topics().any(|topic| topic != Topic::History.name() && !topic.starts_with(SIDE_TOPIC))
+    /// The same for the plan's transactional writers, and their copier.
+    pub(crate) fn affects_writers(&self) -> bool {
+        transactions::TOPICS.iter().any(|topic| self.affects(topic)) || self.affects_coordinators()
+    }
+
+    fn affects_coordinators(&self) -> bool {
+        self.affects(Topic::Offsets.name()) || self.affects(Topic::Transactions.name())
     }
 }

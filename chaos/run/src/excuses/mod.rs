@@ -17,7 +17,7 @@ pub(crate) use self::{
     disks::{Ailment, Disks},
     elections::Elections,
     error_lines::ErrorLines,
-    relaxed::{PROBE_PREFIX, Relaxed, may_be_forgotten},
+    relaxed::{PROBE_PREFIX, Relaxed, sent_while_forgotten},
     store::StoreFaults,
 };
 

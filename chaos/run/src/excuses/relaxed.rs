@@ -1,8 +1,10 @@
 //! The checks that a run can relax, as its verdict names them.
 
+use std::collections::BTreeSet;
+
 use crate::{
     common::settings::producer_expiry,
-    history::{ClientHistory, Outcome},
+    history::{ClientHistory, Outcome, Sent},
     plan::{Flush, Oracle, Plan},
 };
 
@@ -55,13 +57,16 @@ impl Relaxed {
     }
 }
 
-/// Whether a broker may have forgotten a producer while that retried a batch. It is then stored again, as in Kafka.
-pub(crate) fn may_be_forgotten(plan: &Plan, history: &ClientHistory) -> bool {
+/// The records that were in flight while a producer retried a batch for so long that a broker may have forgotten it. They
+/// may be stored again, as in Kafka.
+pub(crate) fn sent_while_forgotten(plan: &Plan, history: &ClientHistory) -> BTreeSet<Vec<u8>> {
     let expiry = producer_expiry(plan);
     let end = history.records.last().map(|last| last.sent).unwrap_or_default();
-    history
-        .records
-        .iter()
-        .filter(|sent| sent.outcome != Outcome::Refused)
-        .any(|sent| sent.told.unwrap_or(end).saturating_sub(sent.sent) >= expiry)
+    let flight = |sent: &Sent| sent.sent..sent.told.unwrap_or(end);
+    let accepted = history.records.iter().filter(|sent| sent.outcome != Outcome::Refused);
+    let long: Vec<_> =
+        accepted.map(flight).filter(|time| time.end.saturating_sub(time.start) >= expiry).collect();
+    let overlaps =
+        |sent: &&Sent| long.iter().any(|time| sent.sent <= time.end && flight(sent).end >= time.start);
+    history.records.iter().filter(overlaps).map(|sent| sent.value.clone()).collect()
 }

@@ -44,7 +44,7 @@ fn number(hosts: &[String], host: &str) -> Option<usize> {
 
 impl Aims {
     fn new(world: &World, plan: &Spec) -> Aims {
-        let (nodes, hosts) = (plan.nodes, (1..=plan.hosts()).map(|node| plan.host(node)).collect());
+        let (nodes, hosts) = (plan.nodes, plan.hosts.clone());
         Aims {
             nodes,
             hosts,

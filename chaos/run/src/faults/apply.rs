@@ -85,7 +85,7 @@ impl Nemesis<'_, '_> {
             Action::Reset(node) => world.reset_connections(&name(node)),
             Action::Jump(node, by_ms) => {
                 self.checker.note_clocks(self.cluster);
-                self.checker.watch.lock().excuses.clocks.jump(node, by_ms);
+                self.checker.watch.lock().excuses.clocks.jump(node, by_ms, world.elapsed());
                 self.checker.note_clocks(self.cluster);
                 world.jump_clock(&name(node), by_ms);
             }

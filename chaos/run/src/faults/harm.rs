@@ -194,7 +194,7 @@ impl Nemesis<'_, '_> {
         };
         // The fault has hit nobody until the trap springs.
         self.faults.strikes.missed += 1;
-        let hosts: Vec<String> = (1..=self.plan.hosts()).map(|node| self.plan.host(node)).collect();
+        let hosts = self.plan.hosts.clone();
         let trapped = self.faults.strikes.trapped.clone();
         self.world.at_event(event, move |world, at| {
             let Some(node) = (1..=hosts.len()).find(|node| hosts[node - 1] == at && world.is_up(at)) else {

@@ -1,5 +1,7 @@
 //! Files that are damaged on a disk, and who may not be harmed until that is repaired.
 
+use std::time::Duration;
+
 use ottla_core::{
     env::disk::parent,
     log::{
@@ -21,6 +23,8 @@ use crate::{
 
 /// A node that refuses to start so often after damage gets a new disk from its operator.
 const REFUSALS_MAX: u32 = 3;
+/// How long a node goes on after it has lost an open file. No other fault begins meanwhile.
+const RUNS_WITHOUT_FILE: Duration = Duration::from_millis(500);
 
 /// Whether a node loses nothing by this damage, even if no other node has its data.
 pub(crate) fn is_harmless(file: File, damage: Damage) -> bool {
@@ -136,14 +140,24 @@ impl Nemesis<'_, '_> {
 
     /// Ends a node's process, and damages one of its files.
     pub(crate) async fn corrupt(&mut self, node: usize, file: File, damage: Damage) {
-        let is_harmless = is_harmless(file, damage);
-        let may_damage = is_harmless || self.may_harm();
+        let may_damage = is_harmless(file, damage) || self.may_harm();
+        let is_open = self.plan.machine.loses_open_files
+            && damage != Damage::Flip
+            && matches!(file, File::Segment | File::Other);
         self.cluster.nodes[node].downs += 1;
+        if may_damage && is_open {
+            self.damage_file(node, file, damage);
+            self.world.sleep(RUNS_WITHOUT_FILE).await;
+        }
         self.down(node, Crash::Process).await;
-        let mut places = self.damageable(node, file);
-        if !may_damage {
-            return;
-        } else if places.is_empty() {
+        if may_damage && !is_open {
+            self.damage_file(node, file, damage);
+        }
+    }
+
+    fn damage_file(&mut self, node: usize, file: File, damage: Damage) {
+        let (is_harmless, mut places) = (is_harmless(file, damage), self.damageable(node, file));
+        if places.is_empty() {
             return self.miss();
         }
         let (path, from, len) = places.swap_remove(self.faults.draws.below(places.len() as u64) as usize);

@@ -16,7 +16,7 @@ impl Run<'_> {
         let Some(queue) = self.checker.queue.as_ref().map(|run| run.queue.clone()) else { return Ok(()) };
         // An unclean election may leave a transaction open for ever.
         if self.plan.oracle == Oracle::Everything
-            || self.checker.has_unclean_coordinators() && queue.plan.read_committed
+            || self.checker.elections().affects_shared() && queue.plan.read_committed
         {
             return Ok(());
         }

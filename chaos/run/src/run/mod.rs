@@ -110,7 +110,7 @@ fn run_observed(
                 }
             };
             run.violations.extend(end.err());
-            let may_lose = run.checker.has_unclean_coordinators() && plan.oracle == Oracle::Promise;
+            let may_lose = run.checker.elections().affects_shared() && plan.oracle == Oracle::Promise;
             run.violations
                 .extend(run.checker.queue.as_ref().and_then(|queue| queue.check_deliveries(may_lose)));
             // Among losses, one with an acknowledged offset comes first: a report can follow that record.
@@ -340,7 +340,7 @@ impl<'a> Run<'a> {
 
         // Where a leader may lack what was committed, nothing is promised of transactions.
         if 0 < plan.writers()
-            && (!self.checker.has_unclean_coordinators() || plan.oracle == Oracle::Everything)
+            && (!self.checker.elections().affects_writers() || plan.oracle == Oracle::Everything)
         {
             let finishing = transactions::finish(world, Target::of(plan), plan.transactional);
             let found = self

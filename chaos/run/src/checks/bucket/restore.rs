@@ -110,7 +110,7 @@ impl Checker<'_> {
                 ));
             }
         }
-        if elections.affects_coordinators() {
+        if elections.affects_writers() {
             return Ok(());
         }
         check_transactions(&self.clients.transactions.lock().expect(NO_PANIC), restored)?;

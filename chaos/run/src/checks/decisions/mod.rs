@@ -356,7 +356,7 @@ impl Checks {
         requested_at: Duration,
         subject: Subject,
     ) {
-        if !evidence.excuses.elections.affects_coordinators() {
+        if !evidence.excuses.elections.affects(subject.topic().name()) {
             self.statements.extend(Statement::new(evidence, node, requested_at, subject));
         }
     }
@@ -415,7 +415,7 @@ impl Checks {
                     evidence.now,
                     request,
                     response,
-                    evidence.excuses.elections.affects_coordinators(),
+                    evidence.excuses.elections.affects(Topic::Transactions.name()),
                 );
             }
             (Request::JoinGroup(request), Response::JoinGroup(response)) => self.members.joined(

@@ -111,9 +111,9 @@ impl Models {
         self.check_compacted(context)?;
         self.readings.extend(readings);
         self.check_readings(context)?;
-        if !context.watch.excuses.elections.affects_coordinators() {
-            self.coordinators.check(context, &self.partitions);
-            self.check_members()?;
+        self.coordinators.check(context, &self.partitions);
+        self.check_members()?;
+        if !context.watch.excuses.elections.affects_shared() {
             violation.map_or(Ok(()), Err)?;
         }
         self.check_confirmations(context)

@@ -7,7 +7,7 @@ use ottla_core::{share::config::STATE_TOPIC, types::LeaderEpoch};
 use ottla_sim::World;
 
 use super::Context;
-use crate::excuses::Excuses;
+use crate::{excuses::Excuses, plan::Topic};
 
 /// The model of a partition.
 pub(crate) struct Partition {
@@ -37,7 +37,7 @@ impl Partition {
         self.misled = disks.misled(&self.name).collect();
         self.has_wrong_clock = clocks.has_led(&self.name) || self.compacts && clocks.has_held(&self.name);
         self.was_unclean = elections.was_unclean(&self.name)
-            || self.name.starts_with(STATE_TOPIC) && elections.affects_queue();
+            || self.name.starts_with(STATE_TOPIC) && elections.affects(Topic::Shared.name());
         self.log.take_if(|_| self.was_unclean);
         if let Some(log) = &mut self.log {
             let is_any_old = context.plan.producer_expiry < Duration::MAX && clocks.has_held(&self.name);

@@ -154,7 +154,7 @@ impl Checker<'_> {
         if self.plan.shared.is_some_and(|shared| shared.compact) {
             read.ending.records.retain(|owed| !may_be_compacted(&self.models, owed.place, self.world));
         }
-        let may_lose = self.has_unclean_coordinators() && self.plan.oracle == Oracle::Promise;
+        let may_lose = self.elections().affects_shared() && self.plan.oracle == Oracle::Promise;
         let (run, watch) = (self.queue.as_ref().expect("the plan has a queue"), self.watch.lock());
         (evidence.started, evidence.counts) =
             (watch.share_state.started.clone(), watch.share_state.counts.clone());

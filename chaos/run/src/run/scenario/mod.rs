@@ -134,7 +134,7 @@ impl Run<'_> {
         let control =
             Control::new(self.world, self.plan, self.checker.watch.clone(), self.cluster.recorder.clone());
         let hosts =
-            (self.plan.nodes + 1..=self.plan.hosts()).map(|node| Host::new(self.plan, node)).collect();
+            (self.plan.nodes + 1..=self.plan.hosts.len()).map(|node| Host::new(self.plan, node)).collect();
         let invariants = Invariants::default();
         self.checker.watch.lock().scope.is_off = workload.is_alone;
         self.scenario = Some(ScenarioRun { control: control.clone(), hosts, invariants, calm_since: None });
@@ -233,7 +233,7 @@ impl Run<'_> {
                 "STUCK: the workload has not ended {WORKLOAD_MAX:?} after the plan's faults"
             ));
         }
-        let peers = &scenario.hosts[..self.plan.peers()];
+        let peers = &scenario.hosts[..self.plan.peers];
         if peers.is_empty() || self.plan.oracle == Oracle::Everything {
             return Ok(());
         }

@@ -163,7 +163,7 @@ impl TransactionLog {
                 (after.status == Status::PrepareCommit, position.at.saturating_sub(began.at));
             let error = if began.epoch == position.epoch { OWN_CLOCK_ERROR } else { CLOCK_ERROR };
             // Only a new coordinator uses the wall clock. If the peers that it knows are ahead, it takes their time.
-            let may_abort = began.epoch != position.epoch && clocks.was_any_wrong()
+            let may_abort = began.epoch != position.epoch && clocks.was_any_wrong_since(began.at)
                 || Duration::from_millis(before.timeout_ms as u64) <= lasted + error
                 || producers.may_have_restarted(&id, began.at)
                 || after.next != NO_PRODUCER;
