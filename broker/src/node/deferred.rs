@@ -65,8 +65,7 @@ impl<E: Env> Broker<E> {
                 let taken_in = self.taken_in.lock().await;
                 let Some(image) = taken_in.as_ref().filter(|_| !self.stopping.is_cancelled()) else { return };
                 for (dir, is_synced) in self.replicas.dirs.iter().zip(&mut synced) {
-                    let opening =
-                        self.replicas.open_deferred(dir, &some, image, is_synced.load(Ordering::Relaxed));
+                    let opening = self.replicas.open_deferred(dir, &some, image, is_synced);
                     let Some((opened, last)) = opening.await else {
                         // This attempt may have changed files without syncing them.
                         *is_synced = Arc::default();

@@ -3,7 +3,10 @@
 //! The controller must hear of a damaged replica before it counts on it. So a log waits only if the controller does not count
 //! on it yet, or has no other replica to choose.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
 
 use futures_util::future::try_join_all;
 use ottla_core::{
@@ -46,13 +49,13 @@ impl<E: Env> ReplicaManager<E> {
 
     /// Opens those of `waiting` that are in `dir` and still deferred. Returns the partitions that take their places, and the
     /// largest producer id in their logs; or `None` if the directory does not respond. The caller lets one change in at a time.
-    /// With `is_synced`, all that earlier processes have left in the directory is durable.
+    /// Once `is_synced` is set, all that earlier processes have left in the directory is durable.
     pub(crate) async fn open_deferred(
         self: &Arc<Self>,
         dir: &Arc<LogDir<E>>,
         waiting: &[Arc<Partition<E>>],
         image: &Arc<Image>,
-        is_synced: bool,
+        is_synced: &AtomicBool,
     ) -> Option<(Vec<Arc<Partition<E>>>, Option<ProducerId>)> {
         let is_current = |old: &Arc<Partition<E>>| {
             self.find_by_id(old.topic_id, old.index).is_some_and(|p| Arc::ptr_eq(&p, old))
@@ -75,7 +78,7 @@ impl<E: Env> ReplicaManager<E> {
         });
         let (mut logs, reports): (Vec<_>, Vec<_>) =
             try_join_all(opened).await.ok()?.into_iter().flatten().unzip();
-        if is_synced {
+        if is_synced.load(Ordering::Relaxed) {
             logs.iter_mut().flatten().for_each(Log::found_durable);
         }
         dir.unless_offline(self.sync_opened(dir, logs.iter_mut().collect())).await?;
