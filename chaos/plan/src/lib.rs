@@ -2,6 +2,7 @@
 
 mod aim;
 mod draw;
+mod erratic;
 mod faults;
 mod hold;
 mod later;
@@ -30,6 +31,7 @@ use serde::{Deserialize, Serialize};
 use self::section::Section;
 pub use self::{
     aim::{Api, Damage, Fate, File, Operations, Point, Step, Topic},
+    erratic::ErraticPlan,
     hold::{HoldPlan, LongOperation, Meanwhile},
     machine::MachinePlan,
     mechanisms::Mechanism,
@@ -461,9 +463,15 @@ impl Plan {
     /// The `settings` that are meant for the brokers.
     pub fn broker_settings(&self) -> impl Iterator<Item = &(String, String)> {
         let is_of_section = |name: &str| {
-            [QueuePlan::PREFIX, TieringPlan::PREFIX, MachinePlan::PREFIX, HoldPlan::PREFIX]
-                .iter()
-                .any(|prefix| name.starts_with(prefix))
+            [
+                QueuePlan::PREFIX,
+                TieringPlan::PREFIX,
+                MachinePlan::PREFIX,
+                HoldPlan::PREFIX,
+                ErraticPlan::PREFIX,
+            ]
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
         };
         self.settings.iter().filter(move |(name, _)| !is_of_section(name) && !scenario::is_of_scenario(name))
     }

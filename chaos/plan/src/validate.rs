@@ -3,8 +3,8 @@
 use ottla_core::config::BrokerConfig;
 
 use super::{
-    Api, BrokerSetting, Event, Fate, Fault, Harm, HoldPlan, MachinePlan, Plan, QueuePlan, Setting,
-    SharedPlan, TieringPlan, Topic, Who,
+    Api, BrokerSetting, ErraticPlan, Event, Fate, Fault, Harm, HoldPlan, MachinePlan, Plan, QueuePlan,
+    Setting, SharedPlan, TieringPlan, Topic, Who,
 };
 
 /// The longest time that a plan can have, in milliseconds: a day.
@@ -151,6 +151,7 @@ impl Plan {
             ("auditors", self.auditors as u64, 0..=100),
         ])?;
         self.validate_scenario()?;
+        self.section::<ErraticPlan>()?;
         self.section::<MachinePlan>()?.map_or(Ok(()), MachinePlan::validate)?;
         if let Some(hold) = self.section::<HoldPlan>()? {
             within(&[("hold.for_ms", hold.for_ms, 1..=5_000), ("hold.times", hold.times, 1..=100)])?;

@@ -6,7 +6,7 @@ use ottla_sim::{
 };
 
 use super::{
-    Event, Fault, Flush, Operations, Plan, SharedPlan, Timestamps,
+    Damage, Event, Fault, File, Flush, Operations, Plan, SharedPlan, Timestamps,
     faults::{KINDS, pick},
 };
 
@@ -70,6 +70,7 @@ impl Plan {
             self.have_one_long_fault(&mut draws.stream("long fault", 0));
         } else {
             self.add_aimed_faults(&mut draws.stream("aimed faults", 0));
+            self.add_damage(&mut draws.stream("damaged file", 0));
             let draw = &mut draws.stream("race", 0);
             if draw.below(2) == 0 {
                 self.add_race(draw.range(START_MS, 1_000 * self.seconds / 2), draw);
@@ -80,6 +81,7 @@ impl Plan {
             .with_queue_by_chance()
             .with_tiering_by_chance()
             .with_machine()
+            .with_erratic()
             .with_hold_by_chance()
     }
 
@@ -111,6 +113,7 @@ impl Plan {
         self.vary_journal(&mut draws.stream("journal", 0));
         self.vary_clients(&mut draws.stream("clients", 0), is_short);
         self.vary_members(&mut draws.stream("members", 0));
+        self.vary_rare_paths(&mut draws.stream("rare paths", 0));
     }
 
     /// Returns the plan with its events in order, and without those that do not fit it.
@@ -238,6 +241,42 @@ impl Plan {
                 Fault::MemberDown { member: draw.below(count) as usize, for_ms: draw.range(50, 1_500) };
             self.events.push(Event { at_ms: draw.range(START_MS, 1_000 * self.seconds - START_MS), fault });
         }
+    }
+
+    /// Turns on code that otherwise needs thousands of partitions, or days.
+    fn vary_rare_paths(&mut self, draw: &mut Stream) {
+        for (name, value) in [
+            ("ottla.lazy.partitions", "0"),
+            ("offsets.retention.check.interval.ms", "1000"),
+            ("metadata.max.retention.ms", "2000"),
+        ] {
+            self.settings.extend((draw.below(8) == 0).then(|| (name.into(), value.into())));
+        }
+        // Only further zombies renew their epochs.
+        self.zombies += usize::from(draw.below(8) == 0);
+    }
+
+    /// Damages one of the files for which recovery has most of its code, once they have had time to fill.
+    fn add_damage(&mut self, draw: &mut Stream) {
+        if draw.below(4) != 0 {
+            return;
+        }
+        let (file, damage) = pick(
+            draw,
+            &[
+                (File::Segment, Damage::Flip),
+                (File::Segment, Damage::Flip),
+                (File::Segment, Damage::Empty),
+                (File::Segment, Damage::Remove),
+                (File::Other, Damage::Empty),
+                (File::Other, Damage::Remove),
+                (File::OffsetIndex, Damage::Flip),
+                (File::MetadataSnapshot, Damage::Flip),
+            ],
+        );
+        let (node, at_ms) =
+            (draw.range(1, self.nodes as u64) as usize, draw.range(2 * START_MS, 4 * START_MS));
+        self.events.push(Event { at_ms, fault: Fault::Corrupt { node, file, damage, for_ms: 50 } });
     }
 
     /// Swarm testing: a plan has few kinds of aimed faults, some of them several times.

@@ -6,7 +6,7 @@ use super::{
     hosts::name,
     settings::{LOG_DIR, producer_expiry},
 };
-use crate::plan::{HoldPlan, MachinePlan, Plan, QueuePlan, TieringPlan};
+use crate::plan::{ErraticPlan, HoldPlan, MachinePlan, Plan, QueuePlan, TieringPlan};
 
 /// A plan with its sections parsed. The public [`Plan`] cannot gain fields, and keeps them among its settings.
 pub(crate) struct Spec {
@@ -14,6 +14,7 @@ pub(crate) struct Spec {
     pub(crate) queue: Option<QueuePlan>,
     pub(crate) tiering: Option<TieringPlan>,
     pub(crate) machine: MachinePlan,
+    pub(crate) erratic: ErraticPlan,
     pub(crate) hold: Option<HoldPlan>,
     pub(crate) producer_expiry: Duration,
     /// The number of brokers in a scenario's second cluster.
@@ -33,6 +34,7 @@ impl Spec {
             queue: plan.queue(),
             tiering: plan.tiering(),
             machine: plan.machine(),
+            erratic: plan.erratic(),
             hold: plan.hold(),
             peers: plan.peers(),
             hosts: (1..=plan.hosts()).map(|node| plan.host(node)).collect(),

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, atomic::AtomicBool};
 use ottla_sim::World;
 
 use super::{
-    auditor,
+    auditor, erratic,
     group::{self, GroupHistory},
     notebook::Notebook,
     operator::Trimmed,
@@ -60,6 +60,7 @@ impl<'a> Clients<'a> {
             .into_iter()
             .chain((0..self.plan.auditors).map(auditor_name))
             .chain(shared)
+            .chain(erratic::host(self.plan.erratic).map(str::to_owned))
             .chain(self.plan.queue.into_iter().flat_map(Supervisor::names))
             .chain(self.plan.tiering.iter().flat_map(|_| tiering::HOSTS).map(str::to_owned));
         producers.chain(readers).chain(members).chain(others).collect()
@@ -83,6 +84,7 @@ impl<'a> Clients<'a> {
             world.spawn(&name, auditor);
         }
         plan.tiering.into_iter().for_each(|tiering| tiering::start(world, tiering, &target, &self.notebook));
+        erratic::boot(world, plan.erratic, &target, &self.notebook);
         let queue = self.queue.as_ref();
         plan.shared
             .into_iter()

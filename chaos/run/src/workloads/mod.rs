@@ -3,6 +3,7 @@
 pub(crate) mod auditor;
 pub(crate) mod clients;
 pub(crate) mod effect;
+pub(crate) mod erratic;
 pub mod group;
 pub(crate) mod notebook;
 pub(crate) mod operator;

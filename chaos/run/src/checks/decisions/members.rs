@@ -14,6 +14,8 @@ use ottla_net::messages::generated::{
     join_group::{JoinGroupRequest, JoinGroupResponse},
 };
 
+use crate::workloads::erratic;
+
 /// Clocks drift by less than this during a session.
 const DRIFT: Duration = Duration::from_millis(100);
 
@@ -125,6 +127,7 @@ impl Member {
             Some((coordinator, until))
                 if code == ErrorCode::UnknownMemberId.code()
                     && exchange.coordinator == Some(coordinator)
+                    && exchange.group != erratic::GROUP
                     && exchange.now + DRIFT < until =>
             {
                 Err(format!(
@@ -289,6 +292,7 @@ impl Members {
                 coordinator,
             };
             if let Some(other) = self.owners.insert((exchange.group.to_owned(), partition), own)
+                && exchange.group != erratic::GROUP
                 && other.member != exchange.member
                 && other.coordinator == coordinator
                 && other.since.max(since) < other.until.min(exchange.requested_at)

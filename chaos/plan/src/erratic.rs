@@ -1,0 +1,36 @@
+//! The part of a plan that adds clients which break the protocol's rules.
+
+use ottla_sim::draw::Draws;
+use serde::{Deserialize, Serialize};
+
+use super::{Plan, section::Section};
+
+/// The erratic clients of a plan.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ErraticPlan {
+    /// The members of one more group send their requests in any order, and with wrong ids and epochs.
+    pub members: bool,
+    /// An operator sends invalid requests, and deletes offsets and groups.
+    pub operator: bool,
+}
+
+impl Section for ErraticPlan {
+    const PREFIX: &'static str = "erratic.";
+    const NOUN: &'static str = "the section erratic";
+    const STORED: &'static str = "members";
+}
+
+impl Plan {
+    /// The plan's erratic clients.
+    pub fn erratic(&self) -> ErraticPlan {
+        self.section().ok().flatten().unwrap_or_default()
+    }
+
+    pub(super) fn with_erratic(mut self) -> Plan {
+        let draw = &mut Draws::new(self.seed).stream("erratic", 0);
+        let erratic = ErraticPlan { members: draw.below(5) == 0, operator: draw.below(5) == 0 };
+        self.set_section(Some(erratic).filter(|erratic| *erratic != ErraticPlan::default()));
+        self
+    }
+}
