@@ -475,7 +475,8 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
                 Ok(read) => break read.map(|_| ()),
                 // Another broker leads, or this copy is given up.
                 Err(code) if self.partition.positions().is_err() || self.stopping.is_cancelled() => {
-                    break Err(code.to_string());
+                    tracing::info!("{}-{} is not loaded: {code}", self.partition.topic, self.partition.index);
+                    return self.end();
                 }
                 // A disk that fails for a moment must not end the coordinator.
                 Err(_) => self.env.sleep(READ_PAUSE).await,
