@@ -244,6 +244,10 @@ fn encode_offset(offset: &CommittedOffset) -> Vec<u8> {
     out.extend(offset.committed.0.to_be_bytes());
     if let Some(expires) = offset.expires {
         out.extend(expires.0.to_be_bytes());
+        // This version has no field for the id. Other readers ignore what follows its last field.
+        if offset.topic_id != Uuid::ZERO {
+            out.extend(offset.topic_id.0);
+        }
     }
     out
 }
@@ -255,6 +259,11 @@ fn decode_offset(value: &[u8]) -> Option<CommittedOffset> {
     let (metadata, committed) = (fields.string()?, Timestamp(fields.i64()?));
     let expires = if version == VALUE_VERSION_EXPIRING { Some(fields.i64()?) } else { None };
     let mut topic_id = Uuid::ZERO;
+    if expires.is_some()
+        && let (Some(high), Some(low)) = (fields.i64(), fields.i64())
+    {
+        topic_id = Uuid([high.to_be_bytes(), low.to_be_bytes()].as_flattened().try_into().ok()?);
+    }
     for (tag, bytes) in fields.tags()? {
         if tag == 0 {
             topic_id = Uuid(bytes.try_into().ok()?);
@@ -274,6 +283,19 @@ mod tests {
             .chunks(2)
             .map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap())
             .collect()
+    }
+
+    #[test]
+    fn an_offset_with_its_own_expiry_keeps_its_topic_id() {
+        let offset = CommittedOffset {
+            offset: 1,
+            leader_epoch: -1,
+            metadata: String::new(),
+            committed: Timestamp(2),
+            expires: Some(Timestamp(3)),
+            topic_id: Uuid(std::array::from_fn(|at| at as u8)),
+        };
+        assert_eq!(decode_offset(&encode_offset(&offset)), Some(offset));
     }
 
     fn read_back(record: Record) {
