@@ -49,6 +49,11 @@ fn each_is_found_within_its_seeds() {
             continue;
         };
         println!("{}: seed {seed}: {violation}", mutant.name);
+        let _no_bug = fail::FailScenario::setup();
+        let plan = mutant.plans_from(1).find(|plan| plan.seed == seed).expect("it has just run");
+        wrong.extend(
+            run(&plan, 0).violation.map(|found| format!("seed {seed} without {}: {found}", mutant.name)),
+        );
         if !mutant.breaks.iter().any(|id| violation.starts_with(id)) {
             wrong.push(format!("{}: seed {seed}: {violation}", mutant.name));
         }

@@ -195,7 +195,14 @@ impl Plan {
     /// Gives a queue to a quarter of the plans that have a shared topic.
     pub(super) fn with_queue_by_chance(self) -> Plan {
         let is_chosen = Draws::new(self.seed).stream("has queue", 0).below(4) == 0;
-        if is_chosen && self.shared.is_some() { self.with_queue() } else { self }
+        let mut plan = if is_chosen && self.shared.is_some() { self.with_queue() } else { self };
+        // Isolation is hardest where the transactions of several producers interleave.
+        if plan.queue().is_some_and(|queue| queue.read_committed)
+            && let Some(shared) = &mut plan.shared
+        {
+            shared.transactional = shared.transactional.max(2);
+        }
+        plan
     }
 
     fn add_queue_faults(&mut self, draw: &mut Stream) {

@@ -8,7 +8,7 @@ use super::{
 };
 
 /// The number of races.
-const KINDS: u64 = 12;
+const KINDS: u64 = 13;
 
 fn at_step(step: Step, harm: Harm, for_ms: u64) -> Fault {
     Fault::AtStep { node: 0, step, harm, for_ms, times: 1 }
@@ -138,6 +138,14 @@ impl Plan {
                     (0, Fault::Message { api, response: false, node: 0, one_in: 1, fate, for_ms: 1_500 }),
                     (draw.range(400, 700), hit(Who::Follower(partition, 0), Harm::Process)),
                     (draw.range(600, 1_200), hit(Who::Leader(partition), harm)),
+                ]
+            }
+            // A former controller returns with the longer log, just after its successor has failed.
+            11 => {
+                let away_ms = self.setting("controller.quorum.fetch.timeout.ms").unwrap_or(2_000) + 2_000;
+                vec![
+                    (0, Fault::At { who: Who::Controller, harm: Harm::Cut, for_ms: away_ms }),
+                    (away_ms - 200, hit(Who::Controller, Harm::Process)),
                 ]
             }
             // A node misses some metadata, and the controller fails just before it returns.

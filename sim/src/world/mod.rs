@@ -591,11 +591,7 @@ impl World {
 
     /// Takes away what a file of a node that is down holds, in the cache and on the medium; says whether there is such a
     /// file.
-    ///
-    /// # Panics
-    /// The node is up.
     pub fn empty_file(&self, name: &str, path: &str) -> bool {
-        assert!(!self.is_up(name), "{name} is taken down before its files are damaged");
         let now = self.now_ns();
         let mut state = self.state();
         let mut disks = state.disks.iter_mut().filter(|(disk, _)| is_of(disk, name));
@@ -605,11 +601,7 @@ impl World {
     }
 
     /// Removes a directory from a node's disks, as somebody with the wrong path would; says whether it was there.
-    ///
-    /// # Panics
-    /// The node is up.
     pub fn lose_dir(&self, name: &str, path: &str) -> bool {
-        assert!(!self.is_up(name), "{name} is taken down before its files are removed");
         let now = self.now_ns();
         let mut state = self.state();
         let mut disks = state.disks.iter_mut().filter(|(disk, _)| is_of(disk, name));

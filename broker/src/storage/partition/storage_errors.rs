@@ -525,6 +525,7 @@ impl<E: Env> Inner<E> {
         let is_lost = e.kind() == io::ErrorKind::NotFound && !matches!(self.role, Role::Quorum { .. });
         if is_lost && self.log.is_ok() {
             tracing::error!(
+                name: "files-lost",
                 "{}: {what}: the files of this log were removed or changed externally; this replica will \
                  be rebuilt if another broker has one",
                 self.dir()

@@ -50,7 +50,7 @@ fn causes(id: &str) -> &'static [Cause] {
             &[Disk(FailedWrites), Disk(FailedReads), Disk(FullDisk), Damage]
         }
         "directory-missing" => &[ReplacedDisk],
-        "log-cut" => &[Damage],
+        "log-cut" | "files-lost" => &[Damage],
         "journal-damaged" => &[JournalDamage],
         "fetched-batch" => &[DamageElsewhere],
         "records-lost" => &[Unclean],

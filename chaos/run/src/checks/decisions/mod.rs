@@ -63,7 +63,7 @@ use crate::{
         hosts::broker,
         settings::{METADATA_LOG, config},
     },
-    excuses::Excuses,
+    excuses::{Ailment, Excuses},
     plan::{Api, Flush, Oracle, Plan, Topic},
 };
 
@@ -325,6 +325,12 @@ impl Checks {
                 let id =
                     PartitionId { topic: topic.topic_id, index: PartitionIndex(partition.partition_index) };
                 if topic.topic_id == METADATA_TOPIC {
+                    // A set counts from its append on, although a full disk may delay its write.
+                    if evidence.excuses.disks.has(node, Ailment::FullDisk)
+                        && let Some(view) = evidence.quorum(node)
+                    {
+                        self.voters.add(&view.members.voters);
+                    }
                     self.commits.reveal(evidence, &self.voters, node, partition.high_watermark)?;
                 } else if let Some(state) = evidence.leader(node, id) {
                     self.leader(evidence, node, &state)?;

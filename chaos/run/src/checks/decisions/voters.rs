@@ -24,13 +24,19 @@ impl Voters {
         for (_, batch) in batches(bytes) {
             for (_, control) in controls_of(&batch).unwrap_or_default() {
                 match control {
-                    Control::Voters(set) if !self.sets.contains(&set) => self.sets.push(set),
+                    Control::Voters(set) => self.add(&set),
                     Control::LeaderChange { leader, .. } => {
                         self.leaders.insert(batch.leader_epoch(), leader);
                     }
                     _ => {}
                 }
             }
+        }
+    }
+
+    pub(super) fn add(&mut self, set: &VoterSet) {
+        if !self.sets.contains(set) {
+            self.sets.push(set.clone());
         }
     }
 
