@@ -13,9 +13,10 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from benchmarks.coverage import branches
 from support import install, options
 from support.paths import ROOT, TARGET
+
+from . import branches
 
 WORK = TARGET / "coverage"
 COUNTERS = WORK / "counters"
@@ -29,7 +30,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--seeds", type=int, default=1000, metavar="N", help="the seeds of the broker's plans (1000)")
     parser.add_argument("--scenario-seeds", type=int, default=10, metavar="N", help="the seeds of each scenario (10)")
     parser.add_argument("--add", action="store_true", help="keep the counts of earlier sweeps of the same build")
-    parser.add_argument("--llvm", type=Path, metavar="DIR", help="a directory with the llvm-cov and llvm-profdata of `rustc -vV`")
+    parser.add_argument("--llvm", type=Path, metavar="DIR", help="llvm-cov and llvm-profdata for the LLVM of `rustc -vV`")
     parser.add_argument("--simulator", type=Path, metavar="PATH", help="an instrumented simulator, instead of building one")
     given = parser.parse_args()
     if min(given.first, given.seeds, given.scenario_seeds) < 0 or not (given.seeds or given.scenario_seeds or given.add):
