@@ -59,7 +59,11 @@ pub(super) fn tell(plan: &Plan, file: Option<&Path>, verdict: &Verdict, telling:
         tell_counts("world, with any restart at the end", &verdict.counts);
         tell_counts("coordinators", &verdict.groups);
         tell_counts("members", &verdict.seen);
-        if let Some(told) = unlike_the_plan(plan.events.len() as u64, verdict.missed, verdict.softened) {
+        if let Some(told) = unlike_the_plan(
+            plan.events.len() as u64 + u64::from(plan.hold().is_some()),
+            verdict.missed,
+            verdict.softened,
+        ) {
             println!("{told}");
         }
         let relaxed = verdict.relaxed().collect::<Vec<_>>().join("; ");

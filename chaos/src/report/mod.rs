@@ -140,7 +140,11 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     });
     // Nodes that disagree about the metadata can break anything.
     let cause = cause.or_else(|| verdict.violation.as_ref().and_then(|_| quorum::disagreement(journal)));
-    let cause = match (decisions::first_wrong(&verdict.trace, journal), cause) {
+    let mut wrong = decisions::first_wrong(&verdict.trace, journal);
+    if let Some(wrong) = wrong.as_mut().filter(|_| timed(violation).is_none()) {
+        wrong.finding += " (a separate finding, which may or may not have led to this one)";
+    }
+    let cause = match (wrong, cause) {
         (Some(wrong), Some(later)) => Cause::new(
             format!("{}; besides, {}", wrong.finding, later.finding),
             [wrong.steps, later.steps].concat(),

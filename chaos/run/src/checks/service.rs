@@ -16,7 +16,7 @@ use crate::{
     NO_PANIC,
     cluster::Cluster,
     common::hosts::{client_name, name, reader_name},
-    excuses::{Ailment, Elections},
+    excuses::{Ailment, Elections, Relaxed},
     plan::{Oracle, Plan, Topic},
     workloads::{group::Told, operator::SIDE_TOPIC, readers::Saw, shared},
 };
@@ -98,7 +98,14 @@ impl Checker<'_> {
 
     /// UNSERVED: a partition whose leader and in-sync replicas are healthy serves its producer, whatever fails elsewhere.
     fn check_partitions(&mut self, cluster: &Cluster<'_>, now: Duration) -> Result<(), String> {
+        /// By then, a cluster without faults serves.
+        const STARTED: Duration = Duration::from_secs(3);
         let quorum = self.healthy_quorum(cluster);
+        if cluster.outages.is_disturbed {
+            self.watch.lock().excuses.note(Relaxed::HeldUp);
+        } else if quorum.is_none() && now > STARTED {
+            self.watch.lock().excuses.note(Relaxed::NoQuorum);
+        }
         for (index, history) in (0..).map(PartitionIndex).zip(self.clients.histories.iter()) {
             let steady = quorum.as_ref().and_then(|(healthy, image)| {
                 let topic = image.topic(Topic::History.name())?;

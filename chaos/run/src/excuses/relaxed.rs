@@ -25,6 +25,9 @@ pub(crate) enum Relaxed {
     FaultyStore,
     OutrunReader,
     RefusedRestore,
+    HeldUp,
+    NoQuorum,
+    ErraticGroup,
 }
 
 impl Relaxed {
@@ -33,6 +36,7 @@ impl Relaxed {
         let is_everything = plan.oracle == Oracle::Everything;
         let all = [
             (Relaxed::Everything, is_everything),
+            (Relaxed::ErraticGroup, plan.erratic().members),
             (Relaxed::NoAcks, !is_everything && plan.clients.iter().any(|client| client.acks == 0)),
             (Relaxed::PageCache, !is_everything && plan.flush == Flush::PageCache),
         ];
@@ -53,6 +57,11 @@ impl Relaxed {
             Relaxed::FaultyStore => "errors and remote reads while the object store is faulty",
             Relaxed::OutrunReader => "progress of readers that retention outruns on a slow link",
             Relaxed::RefusedRestore => "a restore from a bucket without a complete restore point",
+            Relaxed::HeldUp => "deadlines and progress while messages or tasks are held up",
+            Relaxed::NoQuorum => {
+                "progress while no majority of the controllers serves, or healthy nodes are partitioned"
+            }
+            Relaxed::ErraticGroup => "sessions and reported partitions of the erratic members",
         }
     }
 }

@@ -13,6 +13,9 @@ use crate::{
     plan::{Api, Fate, Fault, Harm, HoldPlan, Point, Step},
 };
 
+/// Shorter delays are within the slack of every deadline.
+const HINDERS_FROM_MS: u64 = 5;
+
 /// A fault that is waiting.
 struct Armed {
     fault: Fault,
@@ -20,6 +23,18 @@ struct Armed {
     strikes: u64,
     /// The node that it has struck last, which it spares until that harm is over.
     resting: (usize, Duration),
+}
+
+impl Armed {
+    fn may_hinder(&self, now: Duration) -> bool {
+        match self.fault {
+            Fault::Message { fate: Fate::Delay(ms), .. } | Fault::Stall { by_ms: ms, .. } => {
+                ms >= HINDERS_FROM_MS && now < self.until + Duration::from_millis(ms)
+            }
+            Fault::Message { .. } => now < self.until,
+            _ => false,
+        }
+    }
 }
 
 /// The aimed faults of a run.
@@ -74,27 +89,22 @@ impl Aims {
 
     /// Ends all faults, and returns how many of them have never struck.
     pub(crate) fn disarm(&mut self) -> u64 {
-        self.hold = None;
-        self.armed.drain(..).filter(|armed| armed.strikes == 0).count() as u64
+        let is_hold_unused = self.hold.take().is_some() && self.held_until.is_zero();
+        self.armed.drain(..).filter(|armed| armed.strikes == 0).count() as u64 + u64::from(is_hold_unused)
     }
 
     /// Whether any fault may still strike.
     pub(crate) fn is_armed(&self, now: Duration) -> bool {
         let waits =
             |armed: &Armed| matches!(armed.fault, Fault::AtStep { times, .. } if armed.strikes < times);
-        self.hinders(now) || self.hold.is_some() || self.armed.iter().any(waits)
+        self.hinders(now)
+            || self.hold.is_some()
+            || self.armed.iter().any(|armed| waits(armed) || armed.may_hinder(now))
     }
 
-    /// Whether messages or tasks may be held up now.
+    /// Whether messages or tasks may be held up now, by a fault that has struck.
     pub(crate) fn hinders(&self, now: Duration) -> bool {
-        now < self.held_until
-            || self.armed.iter().any(|armed| match armed.fault {
-                Fault::Message { fate: Fate::Delay(ms), .. } | Fault::Stall { by_ms: ms, .. } => {
-                    now < armed.until + Duration::from_millis(ms)
-                }
-                Fault::Message { .. } => now < armed.until,
-                _ => false,
-            })
+        now < self.held_until || self.armed.iter().any(|armed| armed.strikes > 0 && armed.may_hinder(now))
     }
 
     /// The same, or a message may be repeated.
@@ -103,7 +113,7 @@ impl Aims {
             Fault::Message { fate: Fate::Repeat(ms), .. } => now < armed.until + Duration::from_millis(ms),
             _ => false,
         };
-        self.hinders(now) || self.armed.iter().any(repeats)
+        self.hinders(now) || self.armed.iter().any(|armed| armed.strikes > 0 && repeats(armed))
     }
 
     /// Begins a harm if a fault waits for this step, before the node goes on.

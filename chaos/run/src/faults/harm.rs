@@ -253,7 +253,12 @@ impl Nemesis<'_, '_> {
         };
         let events =
             faults.into_iter().map(|fault| Event { at_ms: now_ms + hold.for_ms / 8, fault }).collect();
-        for event in (Plan { events, ..Plan::clone(self.plan) }).without_misfits().events {
+        let events = Plan { events, ..Plan::clone(self.plan) }.without_misfits().events;
+        let is_void = events.is_empty() || hold.meanwhile == Meanwhile::Cut && self.plan.nodes == 1;
+        if is_void && hold.meanwhile != Meanwhile::Nothing {
+            self.miss();
+        }
+        for event in events {
             for (at, action) in moments(self.plan, event.at_ms, event.fault) {
                 self.schedule(at, action);
             }
