@@ -240,7 +240,9 @@ fn summary(dir: &TempDir, words: &str, code: i32) -> Value {
 #[test]
 fn a_sweep_ends_at_enough_failures_and_keeps_those_of_another() {
     let dir = tempdir().unwrap();
-    let hunt = "hunt --nodes one --jobs 1 --max-failures 1 --set flush=PageCache --set oracle=Everything";
+    let hunt = "hunt --nodes one --jobs 1 --max-failures 1 --set flush=PageCache --set oracle=Everything \
+        --set checkpoint_ms=60000 --set segment_ms=60000 --set 'settings=[]' \
+        --set 'events=[(at_ms:4000,fault:Down(node:1,how:Power,for_ms:50))]'";
     for set in ["", "--set latency_ms=7"] {
         assert_eq!(summary(&dir, &format!("{hunt} {set}"), 1)["runs"], 1);
     }
