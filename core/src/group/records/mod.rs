@@ -244,7 +244,7 @@ fn encode_offset(offset: &CommittedOffset) -> Vec<u8> {
     out.extend(offset.committed.0.to_be_bytes());
     if let Some(expires) = offset.expires {
         out.extend(expires.0.to_be_bytes());
-        // This version has no field for the id. Other readers ignore what follows its last field.
+        // This version has no field for the id. Earlier releases ignore what follows its last field.
         if offset.topic_id != Uuid::ZERO {
             out.extend(offset.topic_id.0);
         }
