@@ -65,7 +65,7 @@ impl Journals {
 
     /// Whether a disk's device has a batch in a journal file, together with that file's header and name.
     pub(crate) fn has(&self, world: &World, disk: &str, batch: &[u8]) -> bool {
-        let finder = memchr::memmem::Finder::new(batch);
+        let finder = std::cell::LazyCell::new(|| memchr::memmem::Finder::new(batch));
         self.0.iter().filter(|((_, of, _), _)| **of == *disk).any(|(_, writes)| {
             let is_durable =
                 |write: &Write| write.place.durability(world, &write.bytes) == Durability::Durable;
