@@ -8,6 +8,7 @@
 //! | [`server`] | Accepts connections, reads requests and writes responses. |
 //! | [`handlers`] | Turns each request into a response. |
 //! | [`broker`] | Holds the components below. |
+//! | [`health`] | Measures the delays of disks and peers, and reports them with this broker's conditions. |
 //! | [`backup`] | Writes the restore points of tiered topics. |
 //! | [`links`] | Copies topics and group offsets from other clusters. |
 //! | [`queues`] | Delivers the records of share groups from the partitions that this broker leads. |
@@ -34,6 +35,7 @@ mod common;
 mod controller;
 mod coordinators;
 mod handlers;
+mod health;
 mod links;
 mod node;
 mod queues;

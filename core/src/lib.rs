@@ -7,6 +7,7 @@ mod fields;
 pub mod framed;
 pub mod gather;
 pub mod group;
+pub mod health;
 pub mod link;
 pub mod log;
 pub mod pattern;

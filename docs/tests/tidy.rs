@@ -53,7 +53,7 @@ const FLOORS: &[&[&str]] = &[
     &["remote"],
     &["coordinators", "replication"],
     &["links", "queues", "schema_ids"],
-    &["backup"],
+    &["backup", "health"],
     &["broker"],
     &["handlers"],
     &["server"],

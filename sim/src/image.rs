@@ -136,6 +136,8 @@ pub(crate) struct DiskState {
     pub(crate) last_sync_ns: u64,
     /// The incarnation that had a failed sync: all its later ones fail too.
     pub(crate) failed_for: Option<u64>,
+    /// Space that other programs have taken.
+    pub(crate) foreign_bytes: u64,
     pub(crate) draws: Stream,
     pub(crate) crash_draws: Stream,
 }
@@ -256,6 +258,7 @@ impl DiskState {
             mounts: 0,
             last_sync_ns: 0,
             failed_for: None,
+            foreign_bytes: 0,
             draws: draws.long_stream("disk", entity),
             crash_draws: draws.stream("disk crash", entity),
         }
@@ -531,7 +534,7 @@ impl DiskState {
     }
 
     pub(crate) fn used_bytes(&self) -> u64 {
-        self.inodes.iter().map(|i| i.cached.len() as u64).sum()
+        self.foreign_bytes + self.inodes.iter().map(|i| i.cached.len() as u64).sum::<u64>()
     }
 
     /// Whether a file is a segment, the journal, or a checkpoint of the directory. Other small files find room all the same.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_admin::{status::Survey, words::partitions_that};
+use ottla_admin::{health::Severity, status::Survey, words::partitions_that};
 
 use crate::{
     format::{counted, list},
@@ -33,7 +33,8 @@ pub(crate) fn verdict(survey: &Survey, surroundings: Vec<String>) -> Notice {
         .collect();
     let leaderless = status.without_leader.len();
     let refuses = leaderless + status.offline + status.below_min_in_sync.len() + status.full.len();
-    let is_grave = 0 < refuses || without_controller.is_some();
+    let has_loss = status.reported(Severity::Loss).next().is_some();
+    let is_grave = has_loss || 0 < refuses || without_controller.is_some();
 
     let mut reasons: Vec<String> = without_controller.iter().cloned().collect();
     if let Some(first) = status.without_leader.first() {
@@ -46,7 +47,7 @@ pub(crate) fn verdict(survey: &Survey, surroundings: Vec<String>) -> Notice {
         unlisted.iter().map(|node| format!("broker {node} has replicas, but is not part of the cluster now")),
     );
     if 0 < status.under_replicated {
-        let outlook = if down.is_empty() {
+        let outlook = if down.is_empty() && status.reported(Severity::Failure).next().is_none() {
             "the brokers are catching up"
         } else {
             "they catch up when their brokers are back"
@@ -58,6 +59,12 @@ pub(crate) fn verdict(survey: &Survey, surroundings: Vec<String>) -> Notice {
     }
     let has_own_problems = !reasons.is_empty();
     reasons.extend(surroundings);
+    reasons.extend(
+        status
+            .reported(Severity::Warning)
+            .filter(|warning| warning.id != "health-unknown")
+            .map(|warning| warning.to_string()),
+    );
 
     let title = match &down[..] {
         [node] if without_controller.is_some() => {
@@ -71,6 +78,7 @@ pub(crate) fn verdict(survey: &Survey, surroundings: Vec<String>) -> Notice {
         [node] => format!("Broker {node} is down"),
         [_, ..] => format!("Brokers {} are down", list(&down)),
         [] if without_controller.is_some() => "The cluster has no controller".into(),
+        [] if has_loss => "Records may have been lost".into(),
         [] if is_grave => "Some partitions refuse records".into(),
         [] if has_own_problems => "The cluster is degraded".into(),
         [] if !reasons.is_empty() => "The brokers are well, but something needs attention".into(),
@@ -82,7 +90,8 @@ pub(crate) fn verdict(survey: &Survey, surroundings: Vec<String>) -> Notice {
                 (counted(status.brokers.len(), "broker"), counted(status.partitions, "partition"));
             let well =
                 format!("{brokers} and {partitions}. Every broker responds, and every replica is in sync");
-            return Notice::new(Tone::Good, "All is well").line(&well);
+            let unknown = status.reported(Severity::Warning).next().map(|warning| warning.to_string());
+            return Notice::new(Tone::Good, "All is well").line(&well).lines(Vec::from_iter(unknown));
         }
     };
     Notice::new(if is_grave || !down.is_empty() { Tone::Bad } else { Tone::Warning }, title).lines(reasons)

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ottla_client::batches::visible;
 use ottla_core::{
     config::{Kind, keys::Scope},
-    controller::{Image, links::is_about_links, records::Record},
+    controller::{Image, health::is_about_health, links::is_about_links, records::Record},
     env::Env,
     limits::DECOMPRESSED_SIZE_MAX_BYTES,
     record::{
@@ -95,7 +95,7 @@ pub(super) fn build(image: &Image, schemas: &Schemas) -> Catalog {
     for record in image.snapshot() {
         match &record {
             Record::RegisterBroker(_) => {}
-            Record::Config(config) if is_about_links(config) => {}
+            Record::Config(config) if is_about_links(config) || is_about_health(config) => {}
             Record::Config(config) if is_password(&config.name) => {
                 catalog.passwords.push(config.name.clone())
             }

@@ -4,9 +4,16 @@ pub(crate) mod fetch_session;
 pub(crate) mod pages;
 pub(crate) mod session_tracking;
 
-use std::sync::{Arc, Mutex, atomic::AtomicBool};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex, atomic::AtomicBool},
+};
 
-use ottla_core::{controller::Image, env::Env, types::NodeId};
+use ottla_core::{
+    controller::Image,
+    env::Env,
+    types::{NodeId, PartitionId},
+};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -27,6 +34,7 @@ use crate::{
         groups::Groups, producer_ids::ProducerIds, share_groups::ShareGroups, share_state::StateClient,
         transactions::Transactions,
     },
+    health::Reporter,
     links::Links,
     queues::Queues,
     quorum::Quorum,
@@ -53,6 +61,9 @@ pub struct Broker<E: Env> {
     pub(crate) remote: Arc<Remote<E>>,
     pub(crate) reads: Arc<Reads<E>>,
     pub(crate) backup: Arc<Backup<E>>,
+    pub(crate) health: Arc<Reporter<E>>,
+    /// The lost partitions that an operator has given up, until they have been started empty.
+    pub(crate) abandoned: parking_lot::Mutex<BTreeSet<PartitionId>>,
     pub(crate) fetchers: Arc<Fetchers<E>>,
     pub(crate) in_sync: Arc<InSync<E>>,
     /// Bounds what replicas that catch up fetch from this broker.
@@ -125,6 +136,7 @@ impl<E: Env> Broker<E> {
         let links = Links::new(&common, groups.clone());
         let reads = Reads::new(&common, remote.clone());
         let queues = Queues::new(&common, share_states.clone(), reads.clone());
+        let health = Reporter::new(&common);
         let schema_ids = SchemaIds::new(&common);
         let backup = Backup::new(Member {
             common: common.clone(),
@@ -158,6 +170,8 @@ impl<E: Env> Broker<E> {
             remote,
             reads,
             backup,
+            health,
+            abandoned: parking_lot::Mutex::default(),
             fetchers,
             in_sync,
             throttle,

@@ -90,6 +90,14 @@ impl Connections {
         admission
     }
 
+    /// Whether a listener or the node has as many connections as it may.
+    pub(crate) fn is_at_limit(&self, listener: &str) -> bool {
+        let limits = &self.settings.latest().connections;
+        let open = &self.counts.lock().expect(NO_PANIC).by_listener;
+        open.values().sum::<usize>() >= limits.count_max
+            || limits.count_by_listener_max.get(listener).is_some_and(|most| open.get(listener) >= Some(most))
+    }
+
     /// Counts a new connection against the rates, and returns how long its listener has to pause.
     pub(crate) fn pause(&self, listener: &str, is_for_nodes: bool, saved: Duration, now: Mono) -> Duration {
         let (limits, mut counts) = (&self.settings.latest().connections, self.counts.lock().expect(NO_PANIC));

@@ -223,12 +223,33 @@ pub(crate) struct Scraped {
 /// How long the disk takes.
 pub(crate) struct DiskTimes {
     pub(crate) write: Histogram,
-    pub(crate) sync: Histogram,
+    sync: Histogram,
+    /// Takes the place of `sync` on a node with several log directories.
+    sync_by_dir: Option<Family<DirLabels, Histogram, fn() -> Histogram>>,
 }
 
-impl Default for DiskTimes {
-    fn default() -> DiskTimes {
-        DiskTimes { write: latencies(), sync: latencies() }
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct DirLabels {
+    dir: String,
+}
+
+/// Escapes the value of a label.
+pub(crate) fn escaped(value: &str) -> String {
+    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+}
+
+impl DiskTimes {
+    pub(crate) fn new(has_several_dirs: bool) -> DiskTimes {
+        let sync_by_dir = has_several_dirs.then(|| Family::new_with_constructor(latencies as fn() -> _));
+        DiskTimes { write: latencies(), sync: latencies(), sync_by_dir }
+    }
+
+    /// The histogram for the syncs of the directory with this path.
+    pub(crate) fn of_syncs(&self, path: Option<String>) -> Histogram {
+        match self.sync_by_dir.as_ref().zip(path) {
+            Some((all, path)) => all.get_or_create_owned(&DirLabels { dir: escaped(&path) }),
+            None => self.sync.clone(),
+        }
     }
 }
 
@@ -307,12 +328,11 @@ impl Metrics {
             Unit::Seconds,
             disk.write.clone(),
         );
-        registry.register_with_unit(
-            "disk_sync",
-            "Time to sync all logs with pending writes",
-            Unit::Seconds,
-            disk.sync.clone(),
-        );
+        let help = "Time to sync all logs with pending writes";
+        match disk.sync_by_dir.clone() {
+            Some(all) => registry.register_with_unit("disk_sync", help, Unit::Seconds, all),
+            None => registry.register_with_unit("disk_sync", help, Unit::Seconds, disk.sync.clone()),
+        }
         let mut gauge = |name, help| {
             let gauge = Gauge::default();
             registry.register(name, help, Gauge::clone(&gauge));
@@ -395,7 +415,7 @@ mod tests {
 
     #[test]
     fn refusals_are_counted_by_reason_and_logged_once_a_second_for_each_peer() {
-        let metrics = Metrics::new(&DiskTimes::default());
+        let metrics = Metrics::new(&DiskTimes::new(false));
         metrics.refused(Refusal::TooSlow, 2);
         metrics.refused(Refusal::Batch, 0);
         metrics.requests.answered(ApiId::Metadata, Duration::from_millis(1));

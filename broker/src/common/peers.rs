@@ -53,6 +53,8 @@ pub(crate) enum ConnectionPurpose {
     Queues,
     /// The steps of a restore point.
     Backup,
+    /// Reports to the controller, and pings of brokers.
+    Health,
 }
 
 /// The connection to one address for one purpose.

@@ -5,7 +5,11 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_core::{
     config::{BrokerConfig, RemoteConfig},
-    controller::TopicDefaults,
+    controller::{
+        TopicDefaults,
+        balancer::{BalancerSettings, PAUSE_SETTING},
+        demotion::DemotionSettings,
+    },
     group::{
         GroupConfig,
         assignor::Assignor,
@@ -51,6 +55,9 @@ pub(crate) struct Settings {
     /// `None` if the journal is turned off.
     pub(crate) journal: Option<JournalSettings>,
     pub(crate) disks: DiskSettings,
+    pub(crate) demotion: DemotionSettings,
+    /// `None` if the balancer is off.
+    pub(crate) balancer: Option<BalancerSettings>,
     /// `None` if this broker has no object store.
     pub(crate) remote: Option<RemoteConfig>,
     /// `fetch.max.bytes`.
@@ -127,7 +134,7 @@ pub(crate) struct DiskSettings {
     pub(crate) lazy_above: usize,
     /// `cordoned.log.dirs`.
     pub(crate) cordoned: Vec<String>,
-    /// `replica.alter.log.dirs.io.max.bytes.per.second`, if it is set.
+    /// `replica.alter.log.dirs.io.max.bytes.per.second`, or else the balancer's throttle.
     pub(crate) move_bytes_per_s: Option<u64>,
 }
 
@@ -276,7 +283,20 @@ impl Settings {
     ) -> Settings {
         let config = &*in_force;
         let count = |name: &str| usize::try_from(config.number(name)).unwrap_or_default();
+        let balancer = config.boolean("ottla.balancer.enable").then(|| BalancerSettings {
+            is_paused: config.boolean(PAUSE_SETTING),
+            absent: ms(config, "ottla.balancer.absent.ms"),
+            disk_percent: count("ottla.balancer.disk.percent") as u64,
+            bytes_per_s: count("ottla.balancer.bytes.per.second") as u64,
+            delete_delay: ms(config, "log.segment.delete.delay.ms"),
+        });
         Settings {
+            balancer,
+            demotion: DemotionSettings {
+                is_enabled: config.boolean("ottla.demotion.enable"),
+                limit_ms: count("ottla.demotion.latency.ms") as u32,
+                recovery: ms(config, "ottla.demotion.recovery.ms"),
+            },
             connections: ConnectionSettings::read(config),
             replication: ReplicationSettings::read(config),
             groups: GroupSettings::read(config),
@@ -305,7 +325,8 @@ impl Settings {
                 cordoned: config.list("cordoned.log.dirs"),
                 move_bytes_per_s: config
                     .get("replica.alter.log.dirs.io.max.bytes.per.second")
-                    .and_then(|rate| rate.parse().ok()),
+                    .and_then(|rate| rate.parse().ok())
+                    .or(balancer.map(|balancer| balancer.bytes_per_s)),
             },
             remote: config.remote_config().ok().flatten(),
             fetch_max_bytes: count("fetch.max.bytes") as u64,

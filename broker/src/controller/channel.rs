@@ -22,6 +22,7 @@ use ottla_core::{
     },
     env::{Env, until},
     errors::ErrorCode,
+    health::report::{Message as _, Report},
     types::{BrokerEpoch, NodeId, PartitionId, Uuid},
 };
 use ottla_net::{
@@ -46,6 +47,7 @@ use ottla_net::{
                 request::{CreatableTopic, CreatableTopicConfig},
                 response::CreatableTopicResult,
             },
+            report_health::{ReportHealthRequest, ReportHealthResponse},
             update_features::{UpdateFeaturesRequest, UpdateFeaturesResponse, request::FeatureUpdateKey},
         },
     },
@@ -164,7 +166,7 @@ impl<E: Env> Channel<E> {
     /// No controller is known, or the controller does not answer.
     pub(crate) async fn ask<Q: Message, A: Message>(
         &self,
-        key: ApiKey,
+        key: impl Into<ApiId> + Send,
         request: &Q,
         purpose: ConnectionPurpose,
     ) -> Result<A, ClientError> {
@@ -208,16 +210,20 @@ impl<E: Env> Channel<E> {
 
     /// Asks the controller until it has a successor: one without power never answers, and the next would fence this broker meanwhile.
     async fn ask_as_broker<Q: Message, A: Message>(&self, key: ApiKey, request: &Q) -> Result<A, ErrorCode> {
+        self.unless_replaced(self.ask(key, request, ConnectionPurpose::Broker)).await
+    }
+
+    async fn unless_replaced<A>(
+        &self,
+        call: impl Future<Output = Result<A, ClientError>>,
+    ) -> Result<A, ErrorCode> {
         let asked = self.quorum.leader().1;
         let replaced = async {
             while self.quorum.leader().1.is_none_or(|leader| Some(leader) == asked) {
                 self.env.sleep(SUCCESSOR_LOOK).await;
             }
         };
-        until(replaced, self.ask(key, request, ConnectionPurpose::Broker))
-            .await
-            .and_then(Result::ok)
-            .ok_or(ErrorCode::NotController)
+        until(replaced, call).await.and_then(Result::ok).ok_or(ErrorCode::NotController)
     }
 
     /// Registers this broker; returns its epoch.
@@ -301,6 +307,20 @@ impl<E: Env> Channel<E> {
             clock_skew_ms: Some(response.clock_skew_ms).filter(|ms| *ms != i64::MIN),
             doubted_ms: Some(response.doubted_ms).filter(|ms| 0 <= *ms),
         })
+    }
+
+    /// Reports this broker's health.
+    ///
+    /// # Errors
+    /// The controller does not know this registration, or is not reached.
+    pub(crate) async fn report_health(&self, report: &Report) -> Result<(), ErrorCode> {
+        if let Some(here) = self.active_here() {
+            return here.supervisor.review(Some((self.node, report))).await;
+        }
+        let request = ReportHealthRequest { broker_id: self.node.0, report: report.encode_to_vec().into() };
+        let response: ReportHealthResponse =
+            self.unless_replaced(self.ask(ApiId::ReportHealth, &request, ConnectionPurpose::Health)).await?;
+        check(response.error_code)
     }
 
     /// Proposes who is in sync; returns the code of each proposal.

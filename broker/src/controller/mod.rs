@@ -7,6 +7,7 @@ mod common;
 mod deposed;
 pub(crate) mod placement;
 pub(crate) mod reach;
+mod supervisor;
 
 use std::{
     collections::BTreeSet,
@@ -48,11 +49,13 @@ pub(crate) struct Controller<E: Env> {
     settings: Arc<Published<Settings>>,
     /// This process has stepped over the producer ids that it may not know of.
     has_skipped: AtomicBool,
+    pub(crate) supervisor: supervisor::Supervisor<E>,
 }
 
 impl<E: Env> Controller<E> {
     pub(crate) fn new(env: E, quorum: Arc<Quorum<E>>, settings: Arc<Published<Settings>>) -> Controller<E> {
-        Controller { env, quorum, settings, has_skipped: false.into() }
+        let supervisor = supervisor::Supervisor::new(env.clone(), quorum.clone(), settings.latest());
+        Controller { env, quorum, settings, supervisor, has_skipped: false.into() }
     }
 
     /// The settings that this node was started with.

@@ -53,6 +53,11 @@ impl Reach {
         self.lost_within(now, LOST_MAX)
     }
 
+    /// Whether fetching from a leader has failed, and no new connection has been made.
+    pub(crate) fn is_lost(&self, leader: NodeId) -> bool {
+        self.lost.lock().expect(NO_PANIC).contains_key(&leader)
+    }
+
     /// Leaders that were lost less than `time` ago.
     pub(crate) fn lost_within(&self, now: Mono, time: Duration) -> BTreeSet<NodeId> {
         let lost = self.lost.lock().expect(NO_PANIC);

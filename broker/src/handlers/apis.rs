@@ -78,6 +78,9 @@ impl Api {
                 | AlterConfigs
                 | IncrementalAlterConfigs
                 | ListConfigResources
+                | DescribeHealth
+                | DescribeQuorum
+                | DescribeLogDirs
         )
     }
 
@@ -224,6 +227,10 @@ pub(crate) const APIS: &[Api] = &[
     api(ApiId::DescribeQueues,              Clients,   Asked).only_waits(),
     api(ApiId::DescribeTiers,               Clients,   Asked).only_waits(),
     api(ApiId::CollectRestorePoint,         Clients,   Asked),
+    api(ApiId::ReportHealth,                Nodes,     Asked),
+    api(ApiId::DescribeHealth,              Clients,   Asked),
+    api(ApiId::AcknowledgeLoss,             Both,      Controller),
+    api(ApiId::AbandonPartitions,           Clients,   Asked),
 ];
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ mod fetch_buffers;
 mod fetch_loads;
 mod forwarded;
 mod groups;
+mod health;
 mod links;
 mod log_dirs;
 mod metadata;
@@ -110,6 +111,7 @@ pub(crate) fn refuse<E: Env>(
         reply.answer(r, r.unguarded::<Q>()?.refused(error))
     }
     let refuse = match r.key {
+        ApiId::AcknowledgeLoss => with::<E, m::acknowledge_loss::AcknowledgeLossRequest>,
         ApiId::AddRaftVoter => with::<E, m::add_raft_voter::AddRaftVoterRequest>,
         ApiId::AlterClientQuotas => with::<E, m::alter_client_quotas::AlterClientQuotasRequest>,
         ApiId::AlterConfigs => with::<E, m::alter_configs::AlterConfigsRequest>,
@@ -282,6 +284,10 @@ impl<E: Env> Broker<E> {
             ApiId::ShareAcknowledge => serve!(|q| QueueApis::of(self, caller).acknowledge(q).await),
             ApiId::DescribeQueues => serve!(|q| Box::pin(QueueApis::of(self, caller).describe(q)).await),
             ApiId::DescribeTiers => serve!(|q| Box::pin(self.describe_tiers(q)).await),
+            ApiId::ReportHealth => serve!(|q| Box::pin(health::report(self, q)).await),
+            ApiId::DescribeHealth => serve!(|q| Box::pin(health::describe(self, q)).await),
+            ApiId::AcknowledgeLoss => serve!(|q| Box::pin(health::acknowledge(self, q)).await),
+            ApiId::AbandonPartitions => serve!(|q| Box::pin(health::abandon(self, q)).await),
             ApiId::CollectRestorePoint => serve!(|q| Box::pin(self.backup.member.step(q)).await),
             ApiId::DescribeShareGroupOffsets => {
                 serve!(|q| Box::pin(ShareGroupApis::of(self).describe_offsets(q)).await)

@@ -3,7 +3,11 @@
 //! While the primary disk hangs, the broker asks to be fenced. A secondary directory goes offline alone, and the controller is
 //! told of its partitions (`withdrawal`).
 
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use ottla_core::env::{Disk, Env, OpenMode, until};
 
@@ -80,7 +84,9 @@ impl<E: Env> Broker<E> {
     pub(super) async fn watch_primary(self: Arc<Self>) {
         let dir = self.replicas.primary();
         while !self.stopping.is_cancelled() {
-            let is_stuck = self.next_look(dir).await || self.quorum.partition().lacks_space();
+            let hangs = self.next_look(dir).await;
+            dir.is_hung.store(hangs, Ordering::Relaxed);
+            let is_stuck = hangs || self.quorum.partition().lacks_space();
             let is_fenced = is_stuck && self.is_one_of_many();
             if self.channel.reach.note_stuck(is_fenced) {
                 self.wake_heartbeats.notify_one();
@@ -136,7 +142,8 @@ impl<E: Env> Broker<E> {
         }
     }
 
-    /// Waits for all that a stalled disk was given, and returns whether it then is fast enough.
+    /// Waits for all that a stalled disk was given, and returns whether it then responds. It may still be slow, but it may
+    /// also have sole replicas, so that is left to demotion.
     async fn responds_in_time(&self, dir: &LogDir<E>) -> bool {
         let (flusher, env) = (dir.flusher.clone(), self.env.clone());
         let took = dir.call_anyway(async move {
@@ -145,7 +152,7 @@ impl<E: Env> Broker<E> {
             let began = env.now();
             flusher.probe().await.then(|| env.now().since(began).max(flusher.overdue()))
         });
-        took.await.flatten().is_some_and(|took| took < self.settings.latest().disks.stall / 2)
+        took.await.flatten().is_some_and(|took| took < self.settings.latest().disks.stall)
     }
 
     /// Takes a secondary directory offline with its partitions.

@@ -7,7 +7,7 @@ use std::{
 
 use ottla_core::{
     config,
-    controller::{Image, PartitionImage, records::Record},
+    controller::{Image, PartitionImage, health::is_about_brokers, records::Record},
     env::{Env, until},
     log::recovery::Report,
     planted,
@@ -128,8 +128,10 @@ impl<E: Env> Broker<E> {
     async fn take_in(self: &Arc<Self>, committed: &Committed, before: &Image, image: &Arc<Image>) {
         let (delta, changes_brokers) = match committed {
             Committed::Records(records) => {
-                let is_of_broker =
-                    |r: &Record| matches!(r, Record::BrokerChange(_) | Record::RegisterBroker(_));
+                let is_of_broker = |record: &Record| match record {
+                    Record::Config(config) => is_about_brokers(config),
+                    _ => matches!(record, Record::BrokerChange(_) | Record::RegisterBroker(_)),
+                };
                 (Delta::of(records, image), records.iter().any(is_of_broker))
             }
             Committed::Image => (Delta::whole(self.replicas.topics(), before, image), true),
@@ -145,6 +147,7 @@ impl<E: Env> Broker<E> {
         }
         self.settle(&changed, image);
         if changes_brokers {
+            self.health.metadata_changed.notify_one();
             self.replicas.all().iter().for_each(|partition| self.in_sync.propose(partition));
         }
         if before.topics_version() != image.topics_version() {

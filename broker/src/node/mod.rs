@@ -1,5 +1,6 @@
 //! One process: starts, registers, applies what is committed, looks after its disk, and stops.
 
+mod balancing;
 mod catch_up;
 mod checks;
 mod compaction;
@@ -9,7 +10,9 @@ mod directory;
 mod disk_watch;
 pub mod inspect;
 mod metadata;
+mod missing;
 mod moves;
+mod probing;
 #[cfg(feature = "real")]
 pub mod real;
 mod registration;

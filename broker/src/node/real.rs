@@ -72,7 +72,7 @@ pub fn security_warnings(env: &TokioEnv, config: &BrokerConfig) -> Result<Vec<St
 /// A directory belongs to another program, node or cluster, or cannot be read.
 pub fn check_directory(env: &TokioEnv, config: &BrokerConfig) -> Result<(), StartError> {
     let (topology, dirs) = checks::check(config, &|_| false)?;
-    let dir = survey(env, config, &topology, dirs)?.primary.name;
+    let dir = survey(env, config, &topology, dirs, &[])?.primary.name;
     let disk = env.open_disk(&dir).map_err(|e| StartError::disk(&format!("opening log.dirs {dir}"), e))?;
     find_directory(&disk, &topology, config, &dir).map(drop)
 }

@@ -10,7 +10,7 @@ use ottla_core::{
     env::{Disk, Env, OpenMode, disk::replace_file},
     log::unsynced::cache_id,
     planted,
-    types::{BrokerEpoch, ClusterId, NodeId, Uuid},
+    types::{BrokerEpoch, ClusterId, NodeId, Offset, Uuid},
 };
 
 use super::{
@@ -157,6 +157,8 @@ impl<E: Env> Dirs<E> {
             SyncState::open(&disk).map_err(|e| StartError::disk("opening the sync state", e))?;
         let mut checkpoints = Checkpoints::read(&disk, !believed, cache_id(env, &disk), was_used)?;
         checkpoints.was_used_elsewhere = primary.epoch < epoch;
+        checkpoints.away_since =
+            (epoch < primary.epoch && epoch != BrokerEpoch::NONE).then_some(Offset(epoch.0));
         if checkpoints.is_moved || checkpoints.is_copy {
             disk.sync_foreign().map_err(|e| StartError::disk("syncing the copy of a log directory", e))?;
         }

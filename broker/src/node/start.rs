@@ -29,13 +29,16 @@ use crate::{
         topology::{ListenerSpec, ListenerType, Topology, address},
     },
     coordinators::groups::GroupStats,
+    health::Monitor,
     node::{
+        balancing,
         checks::check,
         compaction::Cleaner,
         directory::{
             Directory, adopt_restored, check_alone, find_directory, format_directory, given_cluster, lock,
             may_have_partitions, meta_properties, read_epoch,
         },
+        missing, probing,
         registration::Identity,
         retention::KeptClock,
         scrub,
@@ -114,7 +117,8 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     let security = Arc::new(NodeSecurity::load(&config, &topology, &|path| env.read_config_file(path))?);
     security.exposures.iter().for_each(|exposure| tracing::warn!("{exposure}"));
     security.fetch_keys(env).await?;
-    let Survey { primary, others } = survey(env, &config, &topology, dirs)?;
+    let hung = probing::find_hung(env, dirs.iter().map(|dir| dir.name.clone()).collect()).await;
+    let Survey { primary, others } = survey(env, &config, &topology, dirs, &hung)?;
     let dir = &*primary.name;
     let disk = env.open_disk(dir).map_err(|e| StartError::disk(&format!("opening log.dirs {dir}"), e))?;
     if find_directory(&disk, &topology, &config, dir)?.is_none() {
@@ -158,7 +162,7 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     if !checkpoints.is_copy && !checkpoints.is_moved {
         original::mark(&disk).await?;
     }
-    let node_wide = NodeWide::new(env.clone(), &config);
+    let node_wide = NodeWide::new(env.clone(), &config, !others.is_empty());
     let parts = log_dir::Parts {
         index: 0,
         id: PRIMARY,
@@ -448,6 +452,11 @@ impl<E: Env> Broker<E> {
         env.spawn("metadata", self.clone().run_metadata());
         env.spawn("quorum", self.quorum.clone().run());
         env.spawn("controller", self.clone().run_controller());
+        let this = self.clone();
+        env.spawn("supervisor", async move {
+            this.stopping.run_until_cancelled(this.channel.here.supervisor.run()).await;
+        });
+        env.spawn("balancer", balancing::run_on_controller(self.clone()));
         let joined = async {
             if topology.is_broker {
                 self.join(topology, directory.id, ports, checkpoints, owners).await?;
@@ -476,6 +485,9 @@ impl<E: Env> Broker<E> {
         if topology.is_broker {
             self.wait_until_active().await?;
             self.remote.start();
+            env.spawn("measure-health", Monitor::new(self.health.clone()).run());
+            env.spawn("report-health", self.health.clone().run());
+            env.spawn("balance-disks", balancing::run_on_broker(self.clone()));
             self.name_stranded();
             self.name_idle_minimum();
             env.spawn("heartbeats", self.clone().run_heartbeats());
@@ -518,6 +530,8 @@ impl<E: Env> Broker<E> {
             tracing::warn!("{count} replicas are suspect and may be missing records");
             self.register(&identity).await?;
         }
+        // Losses are stored before their evidence goes, and elections must know the missing directories.
+        self.health.flush().await;
         self.replicas.dirs.iter().for_each(|dir| dir.flusher.release_evidence());
         self.activate_secondaries(owners).await?;
         let online = || self.replicas.dirs.iter().filter(|dir| dir.is_online());
@@ -571,6 +585,7 @@ impl<E: Env> Broker<E> {
         }
         if 1 < self.replicas.dirs.len() || offline.iter().any(|partition| partition.dir().is_none()) {
             self.env.spawn("withdrawals", self.clone().run_withdrawals());
+            self.env.spawn("missing-replicas", missing::run(self.clone()));
             self.env.spawn("moves", self.clone().run_moves());
         }
         self.env.spawn("look-after", self.clone().look_after(identity));

@@ -10,7 +10,10 @@ use ottla_core::{
     types::PartitionIndex,
 };
 
-use super::directory::{Directory, SECONDARY, find_directory, is_blank, parse_meta, read_secondary};
+use super::{
+    directory::{Directory, SECONDARY, find_directory, is_blank, parse_meta, read_secondary},
+    probing,
+};
 use crate::{
     common::{StartError, files::META_FILE, topology::Topology},
     quorum::METADATA_TOPIC,
@@ -46,7 +49,7 @@ fn refused<T>(why: String) -> Result<T, StartError> {
     Err(StartError::Refused(why))
 }
 
-/// `metadata.log.dir`, if it counts. Earlier releases ignored it beside a single log directory.
+/// `metadata.log.dir`, if a new node would keep its metadata there. Earlier releases ignored it beside a single log directory.
 fn metadata_dir(config: &BrokerConfig) -> Option<&str> {
     config.given(METADATA_DIR).filter(|dir| !dir.is_empty() && 1 < config.log_dirs().len())
 }
@@ -87,7 +90,7 @@ pub(crate) fn configured(config: &BrokerConfig) -> Result<Vec<Configured>, Start
     Ok(dirs)
 }
 
-/// Finds the primary directory among `dirs`, or the one that is to become it.
+/// Finds the primary directory among `dirs`, or the one that is to become it. The `hung` ones are not touched.
 ///
 /// # Errors
 /// The directories do not belong to this node, or not together.
@@ -96,12 +99,32 @@ pub(super) fn survey<E: Env>(
     config: &BrokerConfig,
     topology: &Topology,
     mut dirs: Vec<Configured>,
+    hung: &[String],
 ) -> Result<Survey, StartError> {
+    let unlisted = config
+        .given(METADATA_DIR)
+        .filter(|name| dirs.iter().all(|dir| Path::new(&dir.name) != Path::new(name)));
+    if let Some(name) = unlisted.filter(|name| has_metadata(env, name) && !has_metadata(env, &dirs[0].name)) {
+        dirs.insert(0, Configured { name: name.to_owned(), takes_replicas: false });
+    }
     if dirs.len() == 1 {
+        if let Some(name) = unlisted.filter(|name| !name.is_empty()) {
+            warn_of_unused(name, &dirs[0].name);
+        }
         return Ok(Survey { primary: dirs.remove(0), others: Vec::new() });
     }
     let (mut primary, mut others) = (None::<Configured>, Vec::new());
     for dir in dirs {
+        if hung.contains(&dir.name) {
+            others.push((
+                dir,
+                Contents::Unreadable(format!(
+                    "its disk has not responded for {} s",
+                    probing::GIVE_UP_AFTER.as_secs()
+                )),
+            ));
+            continue;
+        }
         match (contents(env, config, topology, &dir.name)?, &primary) {
             (Some(contents), _) => others.push((dir, contents)),
             (None, None) => primary = Some(dir),
@@ -117,10 +140,18 @@ pub(super) fn survey<E: Env>(
         primary.map_or_else(|| choose_primary(is_sole_controller(config, topology), &mut others), Ok)?;
     if let Some(wanted) = metadata_dir(config).filter(|wanted| Path::new(wanted) != Path::new(&primary.name))
     {
-        return refused(format!(
-            "{METADATA_DIR}: this node keeps its metadata in {}, not in {wanted}: name that directory, or remove the setting",
-            primary.name
-        ));
+        // The node began with one entry in `log.dirs`, and now gets another.
+        let Some(unused) = others
+            .iter()
+            .position(|(dir, contents)| !dir.takes_replicas && matches!(contents, Contents::Blank))
+        else {
+            return refused(format!(
+                "{METADATA_DIR}: this node keeps its metadata in {}, not in {wanted}: name that directory, or remove the setting",
+                primary.name
+            ));
+        };
+        others.remove(unused);
+        warn_of_unused(wanted, &primary.name);
     }
     let ids: Vec<_> = secondaries(&others).collect();
     for (at, (name, found)) in ids.iter().enumerate() {
@@ -131,6 +162,23 @@ pub(super) fn survey<E: Env>(
         }
     }
     Ok(Survey { primary, others })
+}
+
+fn has_metadata<E: Env>(env: &E, name: &str) -> bool {
+    let names = if name.is_empty() {
+        Vec::new()
+    } else {
+        env.open_disk(name).and_then(|disk| disk.list("")).unwrap_or_default()
+    };
+    [&*directory(METADATA_TOPIC, PartitionIndex(0)), sync_state::FILE]
+        .iter()
+        .all(|wanted| names.iter().any(|name| name == wanted))
+}
+
+fn warn_of_unused(name: &str, primary: &str) {
+    tracing::warn!(
+        "{METADATA_DIR}: {name} is not used, because this node keeps its metadata in {primary} (docs/operations/disks.md)"
+    );
 }
 
 fn secondaries(dirs: &[(Configured, Contents)]) -> impl Iterator<Item = (&str, &Directory)> {

@@ -8,7 +8,7 @@ use std::{
 };
 
 use ottla_core::{
-    controller::{Image, PartitionImage, partitions::Outage},
+    controller::{Image, PartitionImage, health_view::HealthView, partitions::Outage},
     env::{Env, until},
     planted,
     types::{Mono, PartitionId},
@@ -63,8 +63,8 @@ impl<E: Env> Broker<E> {
                 _ => false,
             };
         }
-        if self.replicas.has_full_dir() && !self.replicas.is_full() {
-            // Heartbeats tell the controller if all disks are full.
+        if self.replicas.has_full_dir() && !self.replicas.is_full() && !HealthView::of(&image).is_tracked() {
+            // Heartbeats tell the controller if all disks are full, and from format version 6 on reports do for each.
             let is_due =
                 |p: &Partition<E>| p.is_disk_full() && self.in_sync_image(&image, p).is_some_and(has_others);
             for_now.extend(self.replicas.filter_map(|partition| is_due(partition).then(|| partition.id())));

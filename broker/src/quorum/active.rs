@@ -1,8 +1,12 @@
 //! The active controller's image, which is ahead of the committed one, and the appending of its decisions.
 
+use std::time::Duration;
+
 use bytes::BytesMut;
 use ottla_core::{
-    controller::{Image, Sessions, brokers, elections::rebalance, records::Record},
+    controller::{
+        Image, Sessions, brokers, elections::rebalance, health, health_view::HealthView, records::Record,
+    },
     env::Env,
     errors::ErrorCode,
     record::{BatchBuilder, Codec},
@@ -79,9 +83,20 @@ impl<E: Env> Quorum<E> {
         // start. Here they stop this process once.
         let mut image = active.image.clone();
         records.iter().for_each(|record| image.replay(record));
+        // In the same batch, so that no unclean election comes into force without its condition.
+        let is_tracked = HealthView::of(&image).is_tracked();
+        ottla_core::planted!("health/hides-unclean-elections": is_tracked = false);
+        let losses = records.iter().filter(|_| is_tracked).filter_map(|record| {
+            decisions::Decision { record, first: record, before: &active.image, after: &image }.loss()
+        });
+        let losses = Vec::from_iter(losses.map(|loss| health::raise(&loss)));
+        losses.iter().for_each(|record| image.replay(record));
         let mut builder = BatchBuilder::new(Codec::None);
         let now = self.env.wall();
-        records.iter().for_each(|record| builder.push(now.0, None, Some(&record.encode()), &[]));
+        records
+            .iter()
+            .chain(&losses)
+            .for_each(|record| builder.push(now.0, None, Some(&record.encode()), &[]));
         let batch = BytesMut::from(&builder.build()[..]);
         let appended = self.partition.append_own(batch, active.epoch, now, None)?;
         assert_eq!(appended.base, active.end, "RAFT-7");
@@ -126,6 +141,16 @@ impl<E: Env> Quorum<E> {
             }
         }
         active.sessions.deadline(&active.image).min(active.rebalance_at)
+    }
+
+    /// Brings the next election of preferred leaders forward, unless those are turned off.
+    pub(crate) fn rebalance_within(&self, time: Duration) {
+        if let Some(active) =
+            self.active.lock().expect(NO_PANIC).as_mut().filter(|_| self.settings.rebalance_every.is_some())
+        {
+            active.rebalance_at = active.rebalance_at.min(self.env.now() + time);
+            self.changed.notify_one();
+        }
     }
 
     pub(super) fn next_rebalance(&self) -> Mono {

@@ -4,10 +4,12 @@ use std::fmt;
 
 use ottla_core::{
     controller::{
-        Image, PartitionImage, access, links,
+        Image, PartitionImage, access, health, links,
         records::{PartitionChange, Record, uuid},
+        routing::Routing,
     },
-    types::{PartitionIndex, Uuid},
+    health::Condition,
+    types::{NodeId, PartitionIndex, Uuid},
 };
 
 use crate::common::metrics::QuorumCounts;
@@ -34,7 +36,17 @@ impl Decision<'_> {
         let is_sound = |old: i32| {
             self.after.is_active(old) && !now.damaged.contains(&old) && !then.adding.contains(&old)
         };
-        1 < now.in_sync.len() || then.leader.is_some_and(|old| is_sound(old.0))
+        1 < now.in_sync.len()
+            || then.leader.is_some_and(|old| is_sound(old.0) && !self.has_lost_directory(old))
+    }
+
+    /// Whether a broker has withdrawn the replica, or the controller knows that its directory is offline.
+    fn has_lost_directory(&self, node: NodeId) -> bool {
+        let Record::PartitionChange(change) = self.record else { return false };
+        let Some(topic) = self.after.topic_by_id(uuid(&change.topic_id)) else { return false };
+        let routing = Routing::of(self.after, topic, change.index as usize);
+        // Only the end of a move, or an impairment, makes a leader that works give way to the replica that it has just added.
+        routing.cannot_lead(node.0) || change.replicas.is_none() && !routing.is_impaired(node.0)
     }
 
     /// Logs the changes after which an operator may miss records or a broker.
@@ -52,27 +64,31 @@ impl Decision<'_> {
         }
     }
 
+    /// The possible loss, if this is an unclean election.
+    pub(super) fn loss(&self) -> Option<Condition> {
+        let Record::PartitionChange(change) = self.record else { return None };
+        let (id, then, now) = self.states(change)?;
+        let leader = now.leader.filter(|_| change.leader.is_some() && then.leader != now.leader)?;
+        let has_returned = self.after.broker(leader).is_some_and(|broker| then.returned(broker).is_some());
+        let is_clean = then.in_sync.contains(&leader.0)
+            || then.eligible.contains(&leader.0)
+            || has_returned
+            || self.is_handed_over(then, now);
+        let name = format!("{}-{}", self.after.topic_by_id(id).filter(|_| !is_clean)?.name, change.index);
+        let cause = format!("{name}: unclean election of broker {leader}: records that it lacks are lost");
+        Some(Condition::loss("unclean-election", format!("partition {name}"), cause))
+    }
+
     /// Counts an election, and a change of the in-sync set. An unclean election is logged too.
     pub(super) fn count(&self, counts: &QuorumCounts) {
         let Record::PartitionChange(change) = self.record else { return };
-        let Some((id, then, now)) = self.states(change) else { return };
-        if let Some(leader) = now.leader.filter(|_| change.leader.is_some() && then.leader != now.leader) {
-            let has_returned =
-                self.after.broker(leader).is_some_and(|broker| then.returned(broker).is_some());
-            let is_clean = then.in_sync.contains(&leader.0)
-                || then.eligible.contains(&leader.0)
-                || has_returned
-                || self.is_handed_over(then, now);
-            counts.elections.inc();
-            if !is_clean {
-                counts.unclean_elections.inc();
-                let (topic, index) =
-                    (self.after.topic_by_id(id).map_or("", |t| t.name.as_str()), change.index);
-                tracing::warn!(
-                    name: "unclean-election",
-                    "{topic}-{index}: unclean election of broker {leader}: records that it lacks are lost"
-                );
-            }
+        let Some((_, then, now)) = self.states(change) else { return };
+        counts
+            .elections
+            .inc_by((now.leader.is_some() && change.leader.is_some() && then.leader != now.leader).into());
+        if let Some(loss) = self.loss() {
+            counts.unclean_elections.inc();
+            tracing::warn!(name: "unclean-election", "{}", loss.cause);
         }
         counts.in_sync_shrinks.inc_by((now.in_sync.len() < then.in_sync.len()).into());
         counts.in_sync_expands.inc_by((then.in_sync.len() < now.in_sync.len()).into());
@@ -114,6 +130,7 @@ impl Decision<'_> {
 
 fn of_broker(record: &Record) -> Option<String> {
     let (node, what) = match record {
+        Record::Config(config) if health::is_about_health(config) => return Some(health::describe(config)),
         Record::RegisterBroker(broker) => (broker.node, "has started"),
         Record::BrokerChange(change) => match (change.is_fenced, change.is_stopping, change.is_disk_full) {
             (Some(true), ..) => (change.node, "is fenced"),

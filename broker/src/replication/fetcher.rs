@@ -19,7 +19,7 @@ use std::{
 use hashlink::{LinkedHashMap, LinkedHashSet};
 use ottla_client::{ClientError, connection::Connection};
 use ottla_core::{
-    controller::PartitionImage,
+    controller::{PartitionImage, health_view::HealthView},
     env::{Env, until},
     errors::ErrorCode,
     planted,
@@ -429,10 +429,14 @@ impl<E: Env> Fetcher<E> {
     }
 
     /// Keeps the replicas of one full directory among several out of the in-sync sets, which any fetch lets them join. An
-    /// occasional fetch still brings the deletions that may free its space.
+    /// occasional fetch still brings the deletions that may free its space. From format version 6 on, the controller keeps them out.
     async fn pause_while_full(&self, all: &Fetchers<E>) {
         let Some(room) = self.dir.map(|dir| all.replicas.dirs[dir].room()) else { return };
-        if 1 < all.replicas.dirs.len() && room.is_full() && !all.replicas.is_full() {
+        if 1 < all.replicas.dirs.len()
+            && room.is_full()
+            && !all.replicas.is_full()
+            && !HealthView::of(&all.quorum.image()).is_tracked()
+        {
             until(all.env.sleep(FULL_DIR_PAUSE), room.changed_from(true)).await;
         }
     }
@@ -719,8 +723,9 @@ impl<E: Env> Fetcher<E> {
         } else if partition.refuses_truncation(to, leader, is_clean) {
             return Err(ErrorCode::OffsetNotAvailable);
         } else {
-            tracing::error!(
-                name: "records-lost",
+            partition.report_loss("replica-truncated", &format!(
+ "{topic}-{index} has lost the acknowledged records from offset {to} to {}, because broker {leader} was elected without them", high_watermark + -1));
+            tracing::error!( name: "records-lost",
                 "truncating {topic}-{index} to {to}, below its high watermark {high_watermark}: \
                  acknowledged records are lost. Its leader, broker {leader}, was elected without having \
                  them: by an unclean election, or with older files"

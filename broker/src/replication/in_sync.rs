@@ -10,7 +10,7 @@ use std::{
 };
 
 use ottla_core::{
-    controller::elections::Proposal,
+    controller::{elections::Proposal, routing::Routing},
     env::{Env, until},
     errors::ErrorCode,
     planted,
@@ -66,12 +66,18 @@ impl<E: Env> InSync<E> {
     /// Proposes a change of the partition's in-sync set, if one is due.
     pub(crate) fn propose(&self, partition: &Arc<Partition<E>>) {
         let image = self.quorum.image();
+        let may_join = |node: NodeId| {
+            let topic = image
+                .topic_by_id(partition.topic_id)
+                .filter(|topic| topic.partition(partition.index).is_some());
+            topic.is_some_and(|topic| Routing::of(&image, topic, partition.index.0 as usize).may_join(node.0))
+        };
         let is_eligible = |node: NodeId, epoch: BrokerEpoch| {
             image.broker(node).is_some_and(|broker| {
                 let (is_active, is_present) = (broker.is_active(), broker.epoch == epoch);
                 planted!("controller/adds-fenced": is_active = true);
                 planted!("controller/adds-earlier-lives": is_present = true);
-                is_active && is_present && !broker.is_disk_full
+                is_active && is_present && may_join(node)
             })
         };
         if partition.propose(self.lag_max(), is_eligible).is_some() {

@@ -46,15 +46,23 @@ impl<E: Env> ReplicaThrottle<E> {
     }
 
     fn rate(&self) -> Option<u64> {
-        (self.rate)(&self.settings.latest().replication)
+        let settings = self.settings.latest();
+        (self.rate)(&settings.replication).or(settings.balancer.map(|balancer| balancer.bytes_per_s))
     }
 
-    /// Whether a rate is set, and the topic lists this broker's replica of the partition.
+    /// Whether a rate is set, and the topic lists this broker's replica of the partition. While the balancer is on, all
+    /// reassignments are throttled.
     pub(crate) fn applies_to(&self, partition: PartitionId) -> bool {
         self.rate().is_some() && {
             let image = self.channel.quorum.image();
             let list = image.topic_by_id(partition.topic).and_then(|topic| topic.configs.get(self.list));
-            list.is_some_and(|list| is_listed(list, partition.index, self.channel.node))
+            let settings = self.settings.latest();
+            let is_moving = image
+                .partition(partition.topic, partition.index)
+                .is_some_and(|known| !known.adding.is_empty());
+            let is_listed = list.is_some_and(|list| is_listed(list, partition.index, self.channel.node));
+            is_listed && (self.rate)(&settings.replication).is_some()
+                || is_moving && settings.balancer.is_some()
         }
     }
 

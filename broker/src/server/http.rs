@@ -149,7 +149,8 @@ impl<E: Env> Broker<E> {
     }
 
     /// Accepts connections for as long as the broker serves.
-    pub(crate) async fn accept_http(self: Arc<Self>, listener: impl Listener, host: String) {
+    pub(crate) async fn accept_http(self: Arc<Self>, mut listener: impl Listener, host: String) {
+        listener.serves_operators();
         let mut server = Server::new(&host);
         server.tls = self.security.http.as_ref().and_then(|shared| shared.tls.clone());
         server.names = self.settings.latest().config.list("ottla.console.hosts");
@@ -197,7 +198,7 @@ impl<E: Env> Broker<E> {
             [leaderless, self.quorum.lost_vote(), groups, transactions, self.share_states.shards.unmade()];
         all.into_iter()
             .flatten()
-            .chain(self.replicas.disk_troubles())
+            .chain(self.health.state().all_conditions(self.node).map(|condition| condition.cause))
             .map(|what| format!("but {what}\n"))
             .collect()
     }

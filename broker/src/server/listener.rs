@@ -4,7 +4,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use ottla_core::{
     config::BrokerConfig,
-    env::{Env, Incoming, Listener, Network, Stream},
+    env::{Env, Incoming, Listener, Network, Stream, disk::Trouble},
 };
 use ottla_security::Protocol;
 use tokio::sync::watch;
@@ -23,6 +23,7 @@ use crate::{
         topology::{ListenerSpec, ListenerType, Topology, address},
     },
     handlers::request::{Close, Origin},
+    health::shortage::Resource,
     security::{listener::ListenerSecurity, unauthenticated::Ticket},
 };
 
@@ -127,6 +128,9 @@ impl<E: Env> Broker<E> {
                 Err(e) => {
                     // Out of descriptors, or the peer was gone before it was accepted.
                     self.metrics.refused(Refusal::NoDescriptors, 1);
+                    if Trouble::of(&e) == Trouble::Exhausted || e.kind() == io::ErrorKind::Other {
+                        self.note_shortage(Some(Resource::Descriptors));
+                    }
                     if self.metrics.may_log("", self.env.now()) {
                         tracing::warn!("accepting a connection failed: {e}");
                     }
@@ -145,6 +149,10 @@ impl<E: Env> Broker<E> {
                 self.refuse(&host, Refusal::ConnectionRate);
                 continue;
             };
+            if !is_for_nodes {
+                let of_limit = self.connections.is_at_limit(&security.name).then_some(Resource::Connections);
+                self.note_shortage(of_limit.or(incoming.is_on_reserve().then_some(Resource::Descriptors)));
+            }
             let admission = self.connections.admit(
                 &host,
                 &security.name,
@@ -192,6 +200,10 @@ impl<E: Env> Broker<E> {
                 self.env.sleep(pause.min(self.usage.window)).await;
             }
         }
+    }
+
+    fn note_shortage(&self, lacked: Option<Resource>) {
+        self.health.shortage.note(lacked, self.metrics.connections.get(), self.env.now());
     }
 
     /// Opens a connection after `delay`, and authenticates it if it has a `ticket`.

@@ -42,7 +42,8 @@ impl<E: Env> Descriptors<E> {
         let count = partitions.values().sum();
         self.are_many.store(self.lazy_above < count, Ordering::Relaxed);
         let is_short = !self.env.keep_descriptors(count);
-        if is_short && !self.is_short.swap(true, Ordering::Relaxed) {
+        let was_short = self.is_short.swap(is_short, Ordering::Relaxed);
+        if is_short && !was_short {
             tracing::warn!(
                 "{count} partitions may need a file descriptor each, and as many are reserved for \
                  connections: raise the open file limit (ulimit -n, LimitNOFILE), or writes will wait for \

@@ -9,7 +9,7 @@ use std::{
     io,
     path::Path,
     pin::Pin,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::AtomicBool},
     task::Poll,
     time::Duration,
 };
@@ -88,6 +88,10 @@ pub(crate) struct LogDir<E: Env> {
     pub(super) checkpointed: Mutex<BTreeSet<(String, PartitionIndex)>>,
     /// The partitions that were removed while the disk was stalled, and whose files are still there.
     pub(super) undiscarded: Mutex<Vec<Arc<Partition<E>>>>,
+    /// The names of its `-stray` directories, when it was last listed.
+    pub(super) strays: Mutex<Vec<String>>,
+    /// Set while the disk of the primary directory hangs. Only secondary ones go offline for that.
+    pub(crate) is_hung: AtomicBool,
     /// Held while logs of the directory are compacted.
     pub(crate) compacting: tokio::sync::Mutex<()>,
     health: watch::Sender<Health>,
@@ -151,6 +155,8 @@ impl<E: Env> LogDir<E> {
             disk,
             checkpointed: Mutex::default(),
             undiscarded: Mutex::default(),
+            strays: Mutex::default(),
+            is_hung: false.into(),
             compacting: tokio::sync::Mutex::default(),
             health: watch::Sender::new(Health::Online),
             checks: PendingSyncs::new(env.clone()),

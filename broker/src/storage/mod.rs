@@ -12,4 +12,5 @@ pub(crate) mod placement;
 pub(crate) mod replicas;
 pub(crate) mod room;
 pub(crate) mod sync_state;
+pub(crate) mod sync_times;
 pub(crate) mod time_search;

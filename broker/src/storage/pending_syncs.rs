@@ -37,6 +37,10 @@ impl<E: Env> PendingSyncs<E> {
         UnderWay { pending: self, number }
     }
 
+    pub(crate) fn is_idle(&self) -> bool {
+        self.syncs.lock().expect(NO_PANIC).bytes.is_empty()
+    }
+
     /// For how much longer the disk has answered nothing than a slow one takes for all that it was given.
     pub(crate) fn overdue(&self) -> Duration {
         self.syncs.lock().expect(NO_PANIC).overdue(self.env.now())

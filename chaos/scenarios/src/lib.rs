@@ -9,6 +9,7 @@ mod copying;
 mod disks;
 mod faults;
 mod features;
+mod health;
 mod logs;
 mod plans;
 mod registry;
@@ -101,6 +102,7 @@ pub static ALL: &[Scenario] = &[
     connect::s3::SCENARIO,
     streams::SCENARIO,
     disks::SCENARIO,
+    health::SCENARIO,
 ];
 
 /// The result of one seed.

@@ -341,9 +341,7 @@ impl BrokerConfig {
     /// The names of Kafka's settings that were given and have no effect.
     pub fn ignored(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str).filter(|n| {
-            let is_idle = !has_effect(n)
-                || *n == REPLICA_SELECTOR && !self.reads_by_rack()
-                || *n == "metadata.log.dir" && self.log_dirs().len() < 2;
+            let is_idle = !has_effect(n) || *n == REPLICA_SELECTOR && !self.reads_by_rack();
             is_idle && ottla_default(n) != self.given(n)
         })
     }

@@ -283,6 +283,7 @@ pub fn unregister(image: &Image, node: NodeId, unclean_default: bool) -> Result<
     // Another machine may get its id, and begins with an empty directory.
     let mut records =
         leave_without_directory(image, &directory_of(broker), unclean_default, |_, _| Doubt::None);
+    records.extend(super::health_changes::forget(image, node));
     records.push(Record::UnregisterBroker(UnregisterBroker { node: node.0, epoch: broker.epoch.0 }));
     Ok(records)
 }

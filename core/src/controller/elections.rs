@@ -5,6 +5,7 @@ use super::{
     partitions::{Change, Election},
     records::{PartitionChange, Record},
     refuse,
+    routing::Routing,
 };
 use crate::{
     errors::ErrorCode,
@@ -64,14 +65,14 @@ pub fn propose(
     if !is_held || !in_sync.contains(&from.0) || distinct.len() < in_sync.len() {
         return Err(ErrorCode::InvalidRequest);
     }
-    // A fenced broker joins no in-sync set (KIP-841), nor does what a broker was before it began anew (KIP-903). A broker
-    // whose disk is full would hold up the others.
+    // A fenced broker joins no in-sync set (KIP-841), nor does what a broker was before it began anew (KIP-903). Nor does
+    // a replica that would hold up the others.
     let is_eligible = |(node, epoch): &(i32, BrokerEpoch)| {
         image.broker(NodeId(*node)).is_some_and(|b| {
             let (is_active, is_present) = (b.is_active(), *epoch == BrokerEpoch::NONE || *epoch == b.epoch);
             planted!("controller/adds-fenced": is_active = true);
             planted!("controller/adds-earlier-lives": is_present = true);
-            let may_join = !b.is_disk_full || partition.in_sync.contains(node);
+            let may_join = partition.in_sync.contains(node) || Routing::of(image, topic, at).may_join(*node);
             is_active && is_present && may_join
         })
     };
@@ -79,9 +80,14 @@ pub fn propose(
         return Err(ErrorCode::IneligibleReplica);
     }
     let mut change = Change::of(image, topic, at);
+    let is_change = in_sync != partition.in_sync;
     change.in_sync = in_sync;
     change.is_unclean_allowed = unclean;
-    Ok(change.decide())
+    match change.decide() {
+        // The new replica was left out again. Without a new partition epoch, the leader would wait for it indefinitely.
+        None if is_change => Err(ErrorCode::IneligibleReplica),
+        record => Ok(record),
+    }
 }
 
 /// Decides about a proposal as [`propose`] does, and returns the record to append beside the result.

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
     access::{Access, is_about_access},
+    health::{Health, is_about_health},
     links::{Links, is_about_links},
     records::{self, AbsentDirectory, Endpoint, Record, uuid},
 };
@@ -161,6 +162,7 @@ pub struct Image {
     configs: BTreeMap<(i32, String), BTreeMap<String, String>>,
     access: Access,
     links: Links,
+    pub(super) health: Health,
 }
 
 /// The settings of whatever has none.
@@ -351,6 +353,7 @@ impl Image {
             features: self.features.clone(),
             access: self.access.clone(),
             links: self.links.clone(),
+            health: self.health.clone(),
             configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).collect(),
             ..*self
         }
@@ -449,6 +452,7 @@ impl Image {
             }
             Record::Config(r) if is_about_access(r) => self.access.replay(r),
             Record::Config(r) if is_about_links(r) => self.links.replay(r),
+            Record::Config(r) if is_about_health(r) => self.health.replay(r),
             Record::Config(r) => {
                 let key = (r.resource_type, r.resource.clone());
                 let configs = self.configs.entry(key.clone()).or_default();
@@ -557,6 +561,7 @@ impl Image {
         }
         self.access.snapshot(&mut records);
         self.links.snapshot(&mut records);
+        self.health.snapshot(&mut records);
         records.extend(self.brokers.values().map(|b| {
             Record::RegisterBroker(records::RegisterBroker {
                 node: b.node.0,

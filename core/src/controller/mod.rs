@@ -6,12 +6,23 @@
 
 pub mod access;
 mod access_changes;
+#[doc(hidden)]
+pub mod balancer;
 pub mod brokers;
 mod client_metrics;
 mod clocks;
 mod configs;
+#[doc(hidden)]
+pub mod demotion;
+mod diagnosis;
 pub mod elections;
 mod features;
+#[doc(hidden)]
+pub mod health;
+#[doc(hidden)]
+pub mod health_changes;
+#[doc(hidden)]
+pub mod health_view;
 pub mod image;
 pub mod link_access;
 pub mod link_changes;
@@ -19,9 +30,13 @@ pub mod link_updates;
 pub mod links;
 pub mod partitions;
 pub mod placement;
+#[doc(hidden)]
+pub mod planner;
 pub mod reassign;
 pub mod records;
 pub mod restore;
+#[doc(hidden)]
+pub mod routing;
 pub mod sessions;
 pub mod snapshot;
 mod tiering;

@@ -10,8 +10,8 @@
 //! - Whoever leaves the in-sync set while too few stay becomes eligible, unless its copy is in doubt.
 //! - A replica whose broker was started with another log directory is not eligible, but its own directory is remembered for
 //!   as long as the replica would be. The replica is eligible again once its broker is active with that directory.
-//! - A broker whose disk is full leads only if no other replica in sync, or eligible, has room. It leaves the in-sync set if
-//!   enough stay, as it would hold up every write that waits for all replicas in sync.
+//! - A replica that would hold up writes leads only if no better one can, and leaves the in-sync set if enough stay. Its disk
+//!   may be full or slow, or its broker or link may be demoted.
 //! - A reassignment is over once all that it adds are in sync; one that leaves fewer replicas, once all that stay are.
 //!
 //! Eligible replicas stay so until enough are in sync by the latest value of `min.insync.replicas`. If a new partition begins with
@@ -22,6 +22,7 @@ use std::collections::BTreeSet;
 use super::{
     Image, PartitionImage, TopicImage,
     records::{self, AbsentDirectory, Nodes, Record},
+    routing::Routing,
 };
 use crate::planted;
 use crate::situations::{Situation, reached};
@@ -129,7 +130,11 @@ impl<'a> Change<'a> {
             Some((assumed, is_active)) if assumed == node => is_active,
             _ => self.image.is_active(node),
         };
-        is_active && !self.damaged.contains(&node)
+        is_active && !self.damaged.contains(&node) && !self.routing().cannot_lead(node)
+    }
+
+    fn routing(&self) -> Routing<'a> {
+        Routing::of(self.image, self.topic, self.index)
     }
 
     /// Ends the reassignment if the replicas that it waits for are in sync.
@@ -157,27 +162,8 @@ impl<'a> Change<'a> {
         self.image.min_in_sync(self.topic, self.replicas.len() - self.adding.len())
     }
 
-    /// Takes replicas whose disk is full out of the in-sync set, as long as enough stay and one of them can lead.
-    fn leave_out_full(&mut self) {
-        let can_lead = |node: &i32| self.image.has_room(*node) && self.is_able(*node);
-        if !self.in_sync.iter().any(can_lead) {
-            return;
-        }
-        let min_in_sync = self.min_in_sync();
-        while min_in_sync < self.in_sync.len()
-            && let Some(at) = self.in_sync.iter().rposition(|node| !self.image.has_room(*node))
-        {
-            self.in_sync.remove(at);
-        }
-    }
-
-    /// Returns the first node that has room, or else the first one.
-    fn with_room(&self, nodes: impl Iterator<Item = i32> + Clone) -> Option<i32> {
-        nodes.clone().find(|node| self.image.has_room(*node)).or_else(|| nodes.clone().next())
-    }
-
-    /// Returns the leader, the in-sync set under it, and whether the election was unclean.
-    fn elect(&self, eligible: &[i32]) -> (Option<i32>, Vec<i32>, bool) {
+    /// The best leader among the replicas that are in sync.
+    fn leader_in_sync(&self) -> Option<i32> {
         let preferred = match self.election {
             Election::Preferred => self.replicas.first().copied(),
             Election::Online | Election::Unclean | Election::UncleanBy(_) => None,
@@ -185,12 +171,20 @@ impl<'a> Change<'a> {
         let current = self.now.leader.map(|leader| leader.0);
         let replicas = self.replicas.iter().copied();
         let can = |node: &i32| self.in_sync.contains(node) && self.is_able(*node);
-        let in_order = preferred.into_iter().chain(current).chain(replicas.clone());
-        if let Some(leader) = self.with_room(in_order.filter(can)) {
-            return (Some(leader), self.in_sync.clone(), false);
+        let in_order = preferred.into_iter().chain(current).chain(replicas);
+        self.routing().leader(in_order.filter(can), &self.in_sync, self.min_in_sync())
+    }
+
+    /// Returns the leader, the in-sync set under it, and whether the election was unclean.
+    fn elect(&self, eligible: &[i32]) -> (Option<i32>, Vec<i32>, bool) {
+        if let Some(leader) = self.leader_in_sync() {
+            let mut in_sync = self.in_sync.clone();
+            self.routing().shrink(leader, &mut in_sync, self.min_in_sync());
+            return (Some(leader), in_sync, false);
         }
+        let replicas = self.replicas.iter().copied();
         let is_eligible = |node: &i32| eligible.contains(node) && self.is_able(*node);
-        if let Some(leader) = self.with_room(replicas.clone().filter(is_eligible)) {
+        if let Some(leader) = self.routing().soundest(replicas.clone().filter(is_eligible)) {
             reached(Situation::EligibleElected);
             return (Some(leader), vec![leader], false);
         }
@@ -200,8 +194,10 @@ impl<'a> Change<'a> {
         let longest = able.clone().find(|node| self.election == Election::UncleanBy(*node));
         // A node that runs with another directory than before has the least.
         let is_old = |node: &i32| !self.absent.iter().any(|absent| absent.node == *node);
-        let old = || self.with_room(able.clone().filter(is_old));
-        if may_lose && let Some(leader) = longest.or_else(old).or_else(|| self.with_room(able.clone())) {
+        let old = || self.routing().soundest(able.clone().filter(is_old));
+        if may_lose
+            && let Some(leader) = longest.or_else(old).or_else(|| self.routing().soundest(able.clone()))
+        {
             reached(Situation::UncleanElected);
             return (Some(leader), vec![leader], true);
         }
@@ -211,7 +207,6 @@ impl<'a> Change<'a> {
     /// The record of the change; `None` if nothing changes.
     pub fn decide(mut self) -> Option<Record> {
         self.complete_reassignment();
-        self.leave_out_full();
         // A replica that is in sync again, or no longer holds the partition, has no damaged copy.
         let (in_sync, replicas) = (&self.in_sync, &self.replicas);
         self.damaged.retain(|node| replicas.contains(node) && !in_sync.contains(node));
@@ -424,6 +419,24 @@ pub fn follow_room(image: &Image, node: NodeId) -> Vec<Record> {
     for topic in image.topics() {
         let concerned = topic.partitions.iter().enumerate().filter(|(_, p)| p.in_sync.contains(&node.0));
         records.extend(concerned.filter_map(|(index, _)| Change::of(image, topic, index).decide()));
+    }
+    records
+}
+
+/// Decides again about the partitions that have an impaired replica in sync, or no leader.
+#[doc(hidden)]
+pub fn reroute(image: &Image, unclean_default: bool) -> Vec<Record> {
+    let mut records = Vec::new();
+    for topic in image.topics() {
+        for (index, partition) in topic.partitions.iter().enumerate() {
+            let routing = Routing::of(image, topic, index);
+            if partition.leader.is_none() || partition.in_sync.iter().any(|node| routing.is_impaired(*node)) {
+                let mut change = Change::of(image, topic, index);
+                change.is_unclean_allowed =
+                    partition.leader.is_some() && allows_unclean(topic, unclean_default);
+                records.extend(change.decide());
+            }
+        }
     }
     records
 }

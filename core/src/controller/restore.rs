@@ -64,6 +64,7 @@ pub fn restore(
     for record in image.snapshot() {
         let record = match record {
             Record::RegisterBroker(_) | Record::Cluster(_) => continue,
+            Record::Config(config) if super::health::is_about_brokers(&config) => continue,
             Record::ProducerIds(_) => {
                 Record::ProducerIds(ProducerIds { next: restored_producer_id(image).0 })
             }

@@ -7,7 +7,7 @@
 //! | 3 | the journal of a log directory, replicas in several log directories, encrypted credentials of links, validation of schema ids |
 //! | 4 | share groups, their settings and their state |
 //! | 5 | tiered topics, whose logs lack the segments below their local start |
-//! | 6 | parity blocks in the journal, and its marker file |
+//! | 6 | parity blocks in the journal, and its marker file; the health of brokers in the metadata |
 //!
 //! A release stops at the record of a level that it does not know, before it serves anything of that level.
 

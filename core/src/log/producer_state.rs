@@ -162,6 +162,11 @@ const SNAPSHOT_HEADER_BYTES: usize = 6;
 const SNAPSHOT_ENTRY_BYTES: usize = 46;
 
 impl ProducerState {
+    /// The number of known producers.
+    pub fn len(&self) -> usize {
+        self.producers.len()
+    }
+
     /// Whether no producer is known.
     pub fn is_empty(&self) -> bool {
         self.producers.is_empty()

@@ -4,6 +4,7 @@
 
 pub mod access;
 pub mod configuration;
+pub mod health;
 pub mod log_dirs;
 pub mod nodes;
 pub mod queues;

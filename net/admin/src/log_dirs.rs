@@ -18,8 +18,9 @@ use ottla_client::{
         },
     },
 };
+use ottla_core::health::directory::DirState;
 
-use crate::nodes::Nodes;
+use crate::{health, nodes::Nodes};
 
 /// One log directory of a broker.
 #[derive(Clone, Debug, Default)]
@@ -37,6 +38,10 @@ pub struct LogDir {
     pub replicas: BTreeMap<Place, u64>,
     /// The replicas that are moving here, each with the bytes that were copied.
     pub incoming: BTreeMap<Place, u64>,
+    /// Its state, such as `online`, `opening` or `slow`. Kafka and earlier releases know only `online` and `offline`.
+    pub state: &'static str,
+    /// The replicas that it holds beside `replicas`, because they are offline or not open yet.
+    pub closed: Vec<Place>,
 }
 
 impl LogDir {
@@ -45,6 +50,7 @@ impl LogDir {
             path: result.log_dir.to_string(),
             is_offline: result.error_code != 0,
             is_cordoned: result.is_cordoned,
+            state: if result.error_code == 0 { "online" } else { "offline" },
             free: result.usable_bytes.max(0) as u64,
             ..LogDir::default()
         };
@@ -66,10 +72,29 @@ impl LogDir {
 /// # Errors
 /// The broker does not respond, or the client may not describe the cluster.
 pub async fn describe<E: Env>(nodes: &Nodes<E>, address: &str) -> Result<Vec<LogDir>, ClientError> {
+    let health = health::describe(nodes, address, true).await?.unwrap_or_default();
     let request = DescribeLogDirsRequest { topics: None };
     let response: DescribeLogDirsResponse = nodes.call(address, ApiKey::DescribeLogDirs, &request).await?;
     check(response.error_code, None)?;
-    Ok(response.results.iter().map(LogDir::of).collect())
+    let mut dirs = Vec::from_iter(response.results.iter().map(LogDir::of));
+    for dir in &mut dirs {
+        let held =
+            health.usage.iter().filter(|usage| usage.path == dir.path).flat_map(|usage| &usage.replicas);
+        dir.closed = held
+            .map(|replica| (replica.topic.clone(), replica.index))
+            .filter(|place| !dir.replicas.contains_key(place))
+            .collect();
+    }
+    for known in health.brokers.get(&health.node).iter().flat_map(|own| &own.directories) {
+        let state = known.state().name();
+        // A new disk may have the path of the absent one.
+        if known.state() == DirState::Absent {
+            dirs.push(LogDir { path: known.path.clone(), is_offline: true, state, ..LogDir::default() });
+        } else if let Some(dir) = dirs.iter_mut().find(|dir| dir.path == known.path) {
+            dir.state = state;
+        }
+    }
+    Ok(dirs)
 }
 
 /// Asks the broker at an address to move replicas, each to the directory with a path. It copies them in the background.

@@ -36,12 +36,19 @@ pub(super) enum Peer {
     Node,
     /// Brokers may share a listener with clients. Those who come there get half: the rest is enough for the quorum.
     Unknown,
+    /// Probes and scrapes get an eighth more.
+    Operator,
 }
 
 impl Held {
     /// How many descriptors such peers leave in the reserve.
     fn left_by(&self, peer: Peer) -> usize {
-        self.wanted - if peer == Peer::Node { self.for_nodes } else { self.for_nodes / 2 }
+        self.wanted
+            - match peer {
+                Peer::Node => self.for_nodes,
+                Peer::Operator => self.for_nodes * 5 / 8,
+                Peer::Unknown => self.for_nodes / 2,
+            }
     }
 
     /// Fills the reserve up; says whether it is full.

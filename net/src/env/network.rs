@@ -321,6 +321,10 @@ impl Listener for TokioListener {
         self.peer = Peer::Node;
     }
 
+    fn serves_operators(&mut self) {
+        self.peer = Peer::Operator;
+    }
+
     fn port(&self) -> u16 {
         self.listeners[0].local_addr().map_or(0, |a| a.port())
     }

@@ -123,6 +123,8 @@ pub(crate) struct Port {
 /// One direction between two nodes.
 pub(crate) struct Link {
     pub(crate) blocked: bool,
+    /// The chance that a segment is lost, if it is higher than on other links.
+    loss: u64,
     draws: draw::Stream,
 }
 
@@ -157,16 +159,26 @@ impl NetState {
     /// The number of a link.
     pub(crate) fn link(&mut self, from: &str, to: &str) -> usize {
         *self.numbers.entry(format!("{from}>{to}")).or_insert_with_key(|name| {
-            self.links
-                .push(Link { blocked: false, draws: self.source.long_stream("link", fnv(name.as_bytes())) });
+            self.links.push(Link {
+                blocked: false,
+                loss: 0,
+                draws: self.source.long_stream("link", fnv(name.as_bytes())),
+            });
             self.links.len() - 1
         })
     }
 
     pub(crate) fn latency_ns(&mut self, link: usize) -> u64 {
-        let (faults, draws) = (self.faults, &mut self.links[link].draws);
-        let lost_ns = if draws.chance(faults.loss) { draws.range(200_000_000, 1_000_000_000) } else { 0 };
+        let faults = self.faults;
+        let Link { draws, loss, .. } = &mut self.links[link];
+        let lost_ns =
+            if draws.chance(faults.loss.max(*loss)) { draws.range(200_000_000, 1_000_000_000) } else { 0 };
         draws.range(faults.latency_min_us, faults.latency_max_us) * 1_000 + lost_ns
+    }
+
+    pub(crate) fn set_loss(&mut self, from: &str, to: &str, loss: u64) {
+        let link = self.link(from, to);
+        self.links[link].loss = loss;
     }
 
     pub(crate) fn is_blocked(&self, link: usize) -> bool {

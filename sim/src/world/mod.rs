@@ -647,6 +647,21 @@ impl World {
         self.trace(from, format_args!("link to {to} {}", if blocked { "blocked" } else { "healed" }));
     }
 
+    /// Lets other programs take so many bytes of one of a node's disks.
+    #[doc(hidden)]
+    pub fn take_space(&self, name: &str, dir: &str, bytes: u64) {
+        if let Some(disk) = self.state().disks.get_mut(&format!("{name}:{dir}")) {
+            disk.foreign_bytes = bytes;
+        }
+    }
+
+    /// Sets the chance, in a million, that a segment from `from` to `to` is lost and sent again.
+    #[doc(hidden)]
+    pub fn set_loss(&self, from: &str, to: &str, loss: u64) {
+        self.state().net.set_loss(from, to, loss);
+        self.trace(from, format_args!("link to {to} loses {loss} in a million"));
+    }
+
     /// Resets every connection of a node.
     pub fn reset_connections(&self, name: &str) {
         let now = self.now_ns();

@@ -43,6 +43,12 @@ pub(super) fn table(snapshot: &Snapshot) -> Table {
             () if broker.is_fenced => Cell::badge(Tone::Bad, "Down"),
             () if status.unreachable.contains_key(node) => Cell::badge(Tone::Bad, "Not responding"),
             () if status.full.contains(node) => Cell::badge(Tone::Bad, "Disk full"),
+            () if broker.is_demoted => Cell::badge(Tone::Warning, "Demoted"),
+            () if let Some((path, state)) =
+                broker.directories.iter().find(|(_, state)| *state != "online") =>
+            {
+                Cell::badge(Tone::Warning, format!("Disk {state}")).explained(path)
+            }
             () if broker.in_sync < broker.holds => Cell::badge(Tone::Warning, "Catching up"),
             () => Cell::badge(Tone::Good, "Up"),
         };

@@ -1,10 +1,10 @@
-//! `ottla elect`: preferred and unclean leader elections.
+//! `ottla elect`: preferred and unclean leader elections, and giving up lost partitions.
 
 use std::io::{IsTerminal as _, Write as _, stdin, stdout};
 
 use clap::Args;
 use ottla_client::{
-    ClientError, ErrorCode,
+    Client, ClientError, ErrorCode,
     cluster_admin::{Outcome, Place},
 };
 use ottla_net::env::TokioEnv;
@@ -19,7 +19,10 @@ pub(super) struct ElectArguments {
     /// Elects an out-of-sync replica where no other is available. The records that it lacks are lost.
     #[arg(long)]
     unclean: bool,
-    /// Skips the confirmation of an unclean election in all partitions. There is no prompt without a terminal.
+    /// Gives up partitions whose replicas are all in missing log directories, and starts them empty.
+    #[arg(long, conflicts_with = "unclean")]
+    empty: bool,
+    /// Skips the confirmation of `--unclean` or `--empty` for all partitions. Without a terminal, only `--empty` needs it.
     #[arg(long)]
     yes: bool,
     /// The partitions (default: all).
@@ -37,6 +40,9 @@ pub(super) async fn elect(env: TokioEnv, arguments: ElectArguments, output: Outp
     let client = arguments.connect.client(&env).await?;
     let places = arguments.partitions.iter().map(|p| place(p)).collect::<Result<Vec<_>, _>>()?;
     let places = if places.is_empty() { None } else { Some(&places[..]) };
+    if arguments.empty {
+        return start_empty(&client, places, arguments.yes, output).await;
+    }
     // Programs that call this have asked already.
     if arguments.unclean && places.is_none() && !arguments.yes && stdin().is_terminal() {
         let what = "In each partition without a leader any replica may lead from now on, and what it lacks is lost, also where \
@@ -48,6 +54,38 @@ pub(super) async fn elect(env: TokioEnv, arguments: ElectArguments, output: Outp
         writeln!(stdout(), "nothing to do")?;
     }
     print_outcomes(&outcomes, output, "done")
+}
+
+async fn start_empty(
+    client: &Client,
+    places: Option<&[Place]>,
+    is_confirmed: bool,
+    output: Output,
+) -> Result<(), Failure> {
+    if places.is_none() && !is_confirmed {
+        let what = "All partitions whose log directories are missing lose their records, also if a disk is only not mounted";
+        if !stdin().is_terminal() {
+            return Err(format!("{what}. Use --yes, or name the partitions").into());
+        }
+        super::confirm(what, "Go on?", "nothing was changed")?;
+    }
+    let started = ottla_admin::health::abandon(client, places).await?;
+    let why = "it is not known to be lost: all its brokers must be running, each without its log directory";
+    let outcome = |place: &Place| {
+        (
+            place.clone(),
+            if started.contains(place) {
+                Ok(())
+            } else {
+                Err(ClientError::Broker(ErrorCode::InvalidRequest, why.into()))
+            },
+        )
+    };
+    let outcomes = Vec::from_iter(places.unwrap_or(&started).iter().map(outcome));
+    if outcomes.is_empty() && output == Output::Text {
+        writeln!(stdout(), "nothing to do")?;
+    }
+    print_outcomes(&outcomes, output, "started empty")
 }
 
 /// Prints what became of each partition; fails if one was refused.

@@ -248,9 +248,8 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         log.say(To::Output, if is_json { format!("{}\n", json!(given)) } else { config.listed(&origins) });
     }
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-    let is_log_dir =
-        |name: &str| name == "metadata.log.dir" && config.given(name) == config.given("log.dirs");
-    let ignored: Vec<&str> = config.ignored().filter(|name| !is_log_dir(name)).collect();
+
+    let ignored: Vec<&str> = config.ignored().collect();
     if !ignored.is_empty() {
         tracing::warn!("these Kafka settings have no effect in this release: {}", ignored.join(", "));
     }

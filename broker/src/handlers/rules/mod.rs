@@ -34,6 +34,7 @@ mod access;
 mod cluster;
 mod configs;
 mod groups;
+mod health;
 mod links;
 mod metadata;
 mod nodes;

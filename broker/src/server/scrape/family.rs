@@ -44,6 +44,6 @@ impl Family {
 
 /// A label with its value, which may hold anything.
 pub(super) fn label(name: &str, value: &str) -> String {
-    let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+    let value = crate::common::metrics::escaped(value);
     format!("{name}=\"{value}\"")
 }

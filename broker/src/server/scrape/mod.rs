@@ -6,6 +6,7 @@
 
 mod family;
 mod groups;
+mod health;
 mod links;
 mod queues;
 mod security;
@@ -50,6 +51,7 @@ impl<E: Env> Broker<E> {
             .set(all.iter().filter(|p| p.is_offline() || p.lacks_records()).count() as i64);
         let mut text = self.metrics.text();
         security::write(self, &mut text);
+        health::write(self, &mut text);
         let usage = self.env.usage().unwrap_or_default();
         let (before, counts) = (last.clone().unwrap_or_default(), &self.quorum.counts);
         let stays = usage.held_max < before.held.0 && now.since(before.held.1) < HELD_FOR;
@@ -217,6 +219,7 @@ impl<E: Env> Broker<E> {
             "kafka_topic_partition_under_replicated_partition",
             "1 if replicas are missing or not in sync",
         );
+        let mut producers = 0;
         let (mut led, mut led_behind, mut led_under_min) = (0, 0, 0);
         for (at, partition) in self.replicas.all().iter().enumerate() {
             if (at + 1).is_multiple_of(AT_ONCE) {
@@ -225,6 +228,7 @@ impl<E: Env> Broker<E> {
             let topic = partition.topic.as_str();
             let labels = format!("{},partition=\"{}\"", label("topic", topic), partition.index);
             sizes.add(&labels, partition.size_bytes());
+            producers += partition.producer_count() as u64;
             let (id, counts) = (partition.id(), partition.traffic.counts());
             self.replicas.node_wide().topic_traffic.lock().expect(NO_PANIC).update(topic, id, counts);
             let known = image.topic_by_id(partition.topic_id);
@@ -264,6 +268,11 @@ impl<E: Env> Broker<E> {
                 "kafka_server_replicamanager_partitioncount",
                 "Partitions on this broker",
                 self.replicas.all().len() as u64,
+            ),
+            (
+                "kafka_server_replicamanager_produceridcount",
+                "Producer ids in memory, counted once for each replica",
+                producers,
             ),
             ("kafka_server_replicamanager_leadercount", "Partitions that this broker leads", led),
             (
@@ -340,7 +349,7 @@ impl<E: Env> Broker<E> {
             gauge(
                 "kafka_log_logmanager_offlinelogdirectorycount",
                 "Log directories that are offline",
-                self.replicas.offline_dirs() as i64,
+                self.replicas.directories().iter().filter(|dir| dir.state().is_offline()).count() as i64,
             ),
             gauge(
                 "ottla_write_buffer_bytes",

@@ -48,7 +48,7 @@ use crate::{
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(10);
 
 /// The file that [`Flusher::probe`] writes.
-const PROBE_FILE: &str = ".ottla-probe";
+pub(crate) const PROBE_FILE: &str = ".ottla-probe";
 
 /// Gives the partitions of a directory; `None` once its broker no longer exists.
 type Registry<E> = Arc<dyn Fn() -> Option<Vec<Arc<Partition<E>>>> + Send + Sync>;
@@ -159,6 +159,21 @@ impl<E: Env> Flusher<E> {
                 self.sync_failed(&[], &e);
                 false
             }
+        }
+    }
+
+    /// Times a sync, unless one is under way. A directory that is out of the write path may have no others.
+    pub(crate) async fn time_probe(&self) {
+        if !self.pending.is_idle() {
+            return;
+        }
+        let began = self.env.now();
+        let _under_way = self.pending.begin(0, 0);
+        // A write that is only a measurement is no reason to take the directory offline.
+        let Ok(file) = self.disk.open(PROBE_FILE, OpenMode::Create) else { return };
+        let is_written = self.disk.submit(&file, 0, &mut vec![Bytes::from_static(b"\n")]).await.is_ok();
+        if is_written && self.sync_or_fail(&[file], &[]).await.is_ok() {
+            self.shared.sync_times.observe(self.env.now().since(began), 0, 1);
         }
     }
 
@@ -417,14 +432,15 @@ impl<E: Env> Flusher<E> {
         dirs.sort_unstable();
         dirs.dedup();
         planted!("flusher/syncs-no-directories", dirs.clear(););
-        let under_way = self.pending.begin(found().map(|set| set.bytes).sum(), files.len() + dirs.len());
+        let bytes = found().map(|set| set.bytes).sum();
+        let under_way = self.pending.begin(bytes, files.len() + dirs.len());
         let began = self.env.now();
         let mut result = {
             let sync = self.sync_state.begin_sync(&files, &dirs);
             drop(ordering);
             sync.await
         };
-        self.shared.node.times.sync.observe(self.env.now().since(began).as_secs_f64());
+        self.shared.sync_times.observe(self.env.now().since(began), bytes, files.len() + dirs.len());
         drop(under_way);
         planted!("flusher/believes-failed-syncs", result = Ok(()););
         let renames: Vec<_> = found().flat_map(|s| &s.renames).collect();

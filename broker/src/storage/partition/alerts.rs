@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use ottla_core::types::PartitionId;
+use ottla_core::{health::Condition, types::PartitionId};
 use tokio::sync::Notify;
 
 use crate::common::NO_PANIC;
@@ -21,9 +21,29 @@ pub(crate) struct Alerts {
     cleared: AtomicU64,
     /// The deferred partitions that clients have asked for.
     asked: Mutex<Vec<PartitionId>>,
+    /// The losses that the controller has not stored yet.
+    losses: Mutex<Vec<Condition>>,
 }
 
 impl Alerts {
+    /// Reports lost records of the partition with this name.
+    pub(super) fn note_loss(&self, id: &str, partition: &str, cause: &str) {
+        let loss = Condition::loss(id, format!("partition {partition}"), cause);
+        let mut losses = self.losses.lock().expect(NO_PANIC);
+        if losses.last() != Some(&loss) {
+            losses.push(loss);
+        }
+    }
+
+    pub(crate) fn losses(&self) -> Vec<Condition> {
+        self.losses.lock().expect(NO_PANIC).clone()
+    }
+
+    /// Forgets the first `count` losses, which the controller has stored.
+    pub(crate) fn forget_losses(&self, count: usize) {
+        self.losses.lock().expect(NO_PANIC).drain(..count);
+    }
+
     pub(super) fn note_asked(&self, partition: PartitionId) {
         self.asked.lock().expect(NO_PANIC).push(partition);
     }

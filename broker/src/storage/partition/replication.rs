@@ -17,7 +17,7 @@ use ottla_core::{
     record::batch::batches,
     replica::{Leader, Proposal},
     situations::{Situation, reached},
-    types::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, Timestamp},
+    types::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, Timestamp, is_internal},
 };
 use ottla_net::wire::Str;
 use tokio::sync::Notify;
@@ -584,7 +584,10 @@ impl<E: Env> Partition<E> {
     ) -> Result<Offset, ErrorCode> {
         // Half of the responses bring only a high watermark.
         let needs_room = !records.is_empty() || self.shared.room.is_full();
-        let room = if needs_room { self.shared.room.check(records.len() as u64) } else { Ok(()) };
+        let mut room = if needs_room { self.shared.room.check(records.len() as u64) } else { Ok(()) };
+        if room.is_err() && is_internal(self.topic.as_str()) && self.shared.room.has_room_for_coordinators() {
+            room = Ok(());
+        }
         let mut inner = self.lock();
         let is_of_epoch = inner.epoch == epoch;
         planted!("replica/appends-of-older-epochs": is_of_epoch = true);

@@ -41,6 +41,11 @@ impl<E: Env> Partition<E> {
         Some((log.size_bytes(), (inner.high_watermark - log.log_end()).max(0)))
     }
 
+    /// The number of producer ids whose state is in memory.
+    pub(crate) fn producer_count(&self) -> usize {
+        self.lock().log.as_ref().map_or(0, |log| log.producers().len())
+    }
+
     /// Forgets the producers that have been idle for `expiration_ms`.
     pub(crate) fn expire_producers(&self, time: RetentionTime, expiration_ms: i64) {
         if let Ok(log) = &mut self.lock().log {

@@ -10,7 +10,11 @@ use std::{
 };
 
 use ottla_core::{
-    config::BrokerConfig, env::Env, limits::CHECKPOINT_EVERY_BYTES, log::buffer::Pool, types::Mono,
+    config::BrokerConfig,
+    env::{Disk, Env},
+    limits::CHECKPOINT_EVERY_BYTES,
+    log::buffer::Pool,
+    types::Mono,
 };
 use tokio::sync::Notify;
 
@@ -27,6 +31,7 @@ use crate::{
         descriptors::Descriptors,
         pending_syncs::PendingSyncs,
         room::Room,
+        sync_times::SyncTimes,
     },
 };
 
@@ -44,11 +49,11 @@ pub(crate) struct NodeWide<E: Env> {
 }
 
 impl<E: Env> NodeWide<E> {
-    pub(crate) fn new(env: E, config: &BrokerConfig) -> Arc<NodeWide<E>> {
+    pub(crate) fn new(env: E, config: &BrokerConfig, has_several_dirs: bool) -> Arc<NodeWide<E>> {
         Arc::new(NodeWide {
             descriptors: Descriptors::new(env, config.number("ottla.lazy.partitions") as usize),
             pool: Arc::new(Pool::new(config.number("ottla.journal.buffer.bytes") as usize)),
-            times: DiskTimes::default(),
+            times: DiskTimes::new(has_several_dirs),
             alerts: Arc::default(),
             traffic: Traffic::default(),
             topic_traffic: Mutex::default(),
@@ -63,6 +68,7 @@ pub(crate) struct Shared<E: Env> {
     pub(crate) node: Arc<NodeWide<E>>,
     pub(crate) room: Room<E>,
     pub(crate) queues: Queues<E>,
+    pub(crate) sync_times: SyncTimes,
     pub(in crate::storage) buffer: WriteBuffer<E>,
     /// The writes in flight, if the disk is [isolated](Env::open_isolated_disk).
     pub(in crate::storage) writes: Option<PendingSyncs<E>>,
@@ -79,7 +85,17 @@ impl<E: Env> Shared<E> {
     ) -> Arc<Shared<E>> {
         let writes = dir.is_some_and(|dir| 0 < dir).then(|| PendingSyncs::new(env.clone()));
         let buffer = WriteBuffer::new(disk.clone(), node.pool.clone());
-        Arc::new(Shared { buffer, dir, node, room: Room::new(name, disk), queues: Queues::new(env), writes })
+        let path = dir.map(|_| disk.volume().map_or_else(|_| name.to_owned(), |volume| volume.path));
+        let sync_times = SyncTimes::new(node.times.of_syncs(path));
+        Arc::new(Shared {
+            sync_times,
+            buffer,
+            dir,
+            node,
+            room: Room::new(name, disk),
+            queues: Queues::new(env),
+            writes,
+        })
     }
 
     /// See [`Descriptors::is_short`].
@@ -178,6 +194,11 @@ impl<E: Env> Queues<E> {
         if before < CHECKPOINT_EVERY_BYTES && CHECKPOINT_EVERY_BYTES <= before + bytes {
             self.wake_checkpoint.notify_one();
         }
+    }
+
+    /// A number that changes with every append.
+    pub(crate) fn activity(&self) -> u64 {
+        self.synced_bytes.load(Ordering::Relaxed)
     }
 
     /// Empties and closes the queues. This breaks the reference cycle between the queues and their

@@ -160,6 +160,19 @@ impl Offline {
 }
 
 impl<E: Env> Partition<E> {
+    /// Reports that the partition has or may have lost acknowledged records. Health fails until an operator acknowledges it.
+    pub(crate) fn report_loss(&self, id: &str, cause: &str) {
+        self.shared.node.alerts.note_loss(id, &format!("{}-{}", self.topic, self.index), cause);
+    }
+
+    /// Marks an offline replica as damaged, so that it is rebuilt.
+    pub(crate) fn give_up(&self) {
+        if let Err(offline) = &mut self.lock().log {
+            offline.trouble = Trouble::Damaged;
+            self.shared.node.alerts.troubled.notify_one();
+        }
+    }
+
     /// Takes the partition offline after a disk failure.
     pub(crate) fn fail(&self, why: &str) {
         self.lock().fail(why);
@@ -208,7 +221,13 @@ impl<E: Env> Partition<E> {
     /// up with that leader, this may be the last replica that has the records.
     pub(crate) fn refuses_truncation(&self, from: Offset, leader: NodeId, is_clean: bool) -> bool {
         let errors = &mut self.lock().errors;
-        errors.has_refused_truncation |= is_clean;
+        if is_clean && !std::mem::replace(&mut errors.has_refused_truncation, true) {
+            let cause = format!(
+                "broker {leader} leads {}-{} without the acknowledged records from offset {from} on. A follower keeps them until it stops, and its log says how to save them",
+                self.topic, self.index
+            );
+            self.report_loss("leader-lacks-records", &cause);
+        }
         if errors.has_refused_truncation {
             errors.log(&format!(
                 "{}-{}: its leader, broker {leader}, lacks the acknowledged records from offset {from} on, \
@@ -638,6 +657,15 @@ impl<E: Env> Inner<E> {
                     );
                 }
                 if self.errors.lost.is_none() {
+                    if trouble == Trouble::Damaged
+                        && matches!(&self.role, Role::Leader(leader) if !leader.has_followers())
+                    {
+                        let cause = format!(
+                            "the only replica of {} is corrupt at or after offset {from}, and its broker's log says how to skip that",
+                            self.dir()
+                        );
+                        self.errors.alerts.note_loss("records-corrupt", self.dir(), &cause);
+                    }
                     // The retries have used up the errors that are logged, and this one has the remedy.
                     self.errors.count = 0;
                 }

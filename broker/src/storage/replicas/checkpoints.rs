@@ -39,6 +39,8 @@ pub(crate) struct Checkpoints {
     pub(crate) is_moved: bool,
     /// This secondary directory has served with another primary directory since it last did with the present one.
     pub(crate) was_used_elsewhere: bool,
+    /// If the broker has since run without this secondary directory, the metadata offset of its last start with it.
+    pub(crate) away_since: Option<Offset>,
     pub(super) cache_in_doubt: bool,
     pub(super) unsynced: Unsynced,
     /// Partitions that may lack what they acknowledged.
@@ -190,6 +192,7 @@ impl Checkpoints {
             is_copy: is_copy && !clean,
             is_moved: is_copy && clean,
             was_used_elsewhere: false,
+            away_since: None,
             cache_in_doubt,
             in_doubt: unsynced.in_doubt(boot, cache_in_doubt),
             unsynced,

@@ -106,7 +106,9 @@ impl<E: Env> ReplicaManager<E> {
             }
             let topic = image.topic_by_id(old.topic_id).expect("the partition is current");
             let new = self.partition(Some(dir), (topic, old.index), log, old.last_high_watermark());
-            new.ends_before(old.last_high_watermark());
+            if new.ends_before(old.last_high_watermark()) && partition.replicas.len() == 1 {
+                self.report_sole_suspect(&new, true);
+            }
             self.insert(topic, vec![new]);
             opened.extend(self.take_role(image, topic, old.index, old.proposal()).await);
             old.leave("it has been opened");

@@ -38,6 +38,7 @@ impl Delta {
                 Record::Config(config) if ottla_core::controller::access::is_about_access(config) => {}
                 // A topic that begins or ceases to follow a link also gets new leader epochs.
                 Record::Config(config) if ottla_core::controller::links::is_about_links(config) => {}
+                Record::Config(config) if ottla_core::controller::health::is_about_health(config) => {}
                 Record::RegisterBroker(_) | Record::Defaults(_) | Record::Config(_) => delta.touch_all(image),
                 _ => {}
             }

@@ -22,7 +22,7 @@ use ottla_core::{
 };
 
 use super::{
-    PARTITION_FILE, ReplicaManager, directory,
+    Checkpoints, PARTITION_FILE, ReplicaManager, directory,
     locating::Locations,
     topic_id::{is_id_of, read_id},
 };
@@ -81,6 +81,14 @@ pub(super) const FUTURE: &str = "future";
 /// A damaged copy whose partition is fetched again.
 const REPLACED: &str = "replaced";
 
+/// A directory whose records may still be needed, although it belongs to no partition here.
+const STRAY: &str = "stray";
+
+fn note_strays<E: Env>(dir: &LogDir<E>, names: &[String]) {
+    *dir.strays.lock().expect(NO_PANIC) =
+        names.iter().filter(|name| unused_index(name, STRAY).is_some()).cloned().collect();
+}
+
 /// Whether a name is that of a deleted partition's directory.
 pub(crate) fn is_deleted(name: &str) -> bool {
     unused_index(name, DELETED).is_some()
@@ -128,15 +136,19 @@ impl<E: Env> ReplicaManager<E> {
         &self,
         dir: &LogDir<E>,
         image: &Image,
-        served: Offset,
+        &Checkpoints { served, away_since, .. }: &Checkpoints,
         locations: &Locations,
         is_lazy: bool,
     ) -> Result<Strays, StartError> {
         let names = dir.disk.list("").map_err(|e| StartError::disk("listing the log directory", e))?;
+        note_strays(dir, &names);
         let (mut needless, mut strays) = (is_lazy.then(|| self.needless(served)), Strays::default());
         // Unless a topic was deleted meanwhile, no name has changed hands. Opening a log checks its id in any case.
         let knows_all = self.metadata.checkpoint_state().log_start <= served && served != Offset(i64::MAX);
-        let trusts_names = knows_all && needless.as_ref().is_some_and(|needless| needless.deleted.is_empty());
+        let while_away = away_since.map(|since| self.needless(since)).unwrap_or_default();
+        let trusts_names = knows_all
+            && away_since.is_none()
+            && needless.as_ref().is_some_and(|needless| needless.deleted.is_empty());
         for name in names {
             if is_deleted(&name) {
                 strays.discarded.push(name);
@@ -177,7 +189,12 @@ impl<E: Env> ReplicaManager<E> {
             // An operator's copy of a partition has its topic's id, too, under another name.
             let is_named = || dir.checkpointed.lock().expect(NO_PANIC).contains(&(topic.to_owned(), index));
             let is_spare = is_same && own.is_some_and(|own| locations.is_spare(own, dir.index));
-            if is_spare || is_needless && (needless.given.contains(&name) || is_named()) {
+            // The directory's checkpoints would not name a partition whose deletion it has seen.
+            let was_deleted_while_away = while_away.deleted.contains(&id) && is_named();
+            if is_spare
+                || was_deleted_while_away
+                || is_needless && (needless.given.contains(&name) || is_named())
+            {
                 strays
                     .discarded
                     .extend(unless_refused(&name, self.rename_unused(dir, topic, index, id, DELETED))?);
@@ -255,8 +272,9 @@ impl<E: Env> ReplicaManager<E> {
         index: PartitionIndex,
     ) -> std::io::Result<String> {
         let name = directory(topic, index);
-        let aside = unused(topic, index, Uuid::from_random(|| self.env.random_u64()), "stray");
+        let aside = unused(topic, index, Uuid::from_random(|| self.env.random_u64()), STRAY);
         dir.disk.rename(&name, &aside)?;
+        dir.strays.lock().expect(NO_PANIC).push(aside.clone());
         tracing::warn!(
             "{name} was renamed to {aside}: no partition of this broker has its records. Remove it if they \
              are not needed"
@@ -350,6 +368,7 @@ impl<E: Env> ReplicaManager<E> {
     /// Removes damaged copies whose successors are in sync and have as much, or whose partitions are no longer held here.
     pub(crate) fn remove_replaced(&self, dir: &Arc<LogDir<E>>) {
         let (names, image) = (dir.disk.list("").unwrap_or_default(), self.image());
+        note_strays(dir, &names);
         let is_needless = |name: &String| {
             let Some(index) = unused_index(name, REPLACED) else { return false };
             let file = read_file(&dir.disk, &format!("{name}/{PARTITION_FILE}"));

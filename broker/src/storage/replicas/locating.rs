@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::{
-    controller::{Image, TopicImage},
+    controller::{Image, TopicImage, health_view::HealthView},
     env::{
         Disk, Env,
         disk::{Trouble, read_file},
@@ -129,8 +129,8 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Adds the partitions whose directory is not online, as offline ones. Those of a directory that is gone count as damaged,
-    /// so that they are fetched again from other brokers.
+    /// Adds the partitions whose directory is not online, as offline ones. Those of a missing directory are not
+    /// reported as damaged yet: that would end their eligibility, and the disk may return intact.
     pub(super) fn add_unavailable(&self, image: &Image, locations: &Locations) {
         let mut lost: BTreeMap<Uuid, usize> = BTreeMap::new();
         for (id, location) in &locations.0 {
@@ -139,13 +139,16 @@ impl<E: Env> ReplicaManager<E> {
                 Location::In(dir, _) if !self.dirs[*dir].is_online() => self.dirs[*dir].id,
                 Location::In(..) | Location::New => continue,
             };
-            let may_be_unusable = self.unusable.iter().any(|unusable| unusable.id.is_none_or(|id| id == dir));
-            let (state, trouble) = if may_be_unusable || self.dir_by_id(dir).is_some() {
+            let (state, trouble) = if !self.is_absent(dir) {
                 ("offline", Trouble::Failing)
             } else {
                 planted!("dirs/recreates-lost-replicas", continue;);
                 *lost.entry(dir).or_default() += 1;
-                ("missing", Trouble::Damaged)
+                let is_replicated =
+                    image.partition(id.topic, id.index).is_some_and(|known| known.replicas.len() > 1);
+                let waits = is_replicated && HealthView::of(image).is_tracked();
+                planted!("dirs/missing-counts-as-damaged": waits = false);
+                ("missing", if waits { Trouble::Failing } else { Trouble::Damaged })
             };
             let why = format!("its log directory {} is {state}", self.path_of(dir));
             let topic = image.topic_by_id(id.topic).expect("it was located by this image");
@@ -163,7 +166,13 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    fn path_of(&self, dir: Uuid) -> String {
+    /// Whether none of the configured directories can be the one with this id.
+    pub(super) fn is_absent(&self, dir: Uuid) -> bool {
+        self.dir_by_id(dir).is_none()
+            && !self.unusable.iter().any(|unusable| unusable.id.is_none_or(|id| id == dir))
+    }
+
+    pub(super) fn path_of(&self, dir: Uuid) -> String {
         let last = || self.placer.placement().members.get(&dir).map(|member| member.path.clone());
         self.dir_by_id(dir).map(|dir| dir.name.clone()).or_else(last).unwrap_or_else(|| dir.to_string())
     }

@@ -5,7 +5,7 @@ mod copy;
 mod creating;
 mod deferring;
 mod delta;
-mod health;
+pub(crate) mod health;
 mod journal;
 mod leftovers;
 mod locating;
@@ -354,7 +354,32 @@ impl<E: Env> ReplicaManager<E> {
         let is_replicated = || {
             self.image().partition(partition.topic_id, partition.index).is_some_and(|p| 1 < p.replicas.len())
         };
-        is_old && is_replicated() || checkpoints.in_doubt.contains(&partition.id())
+        let is_suspect = checkpoints.in_doubt.contains(&partition.id());
+        if (is_cut || is_suspect) && !checkpoints.is_copy && !is_replicated() {
+            self.report_sole_suspect(partition, is_cut);
+        }
+        is_old && is_replicated() || is_suspect
+    }
+
+    /// Reports that the only replica of a partition has been truncated, or else may have been.
+    fn report_sole_suspect(&self, partition: &Partition<E>, is_cut: bool) {
+        let (id, what) = match is_cut {
+            true => (
+                "log-truncated",
+                "ends before an offset that it had reached, because its file was damaged or truncated",
+            ),
+            false => (
+                "unsynced-records",
+                "may lack the records that were acknowledged and not synced when its machine or disk failed",
+            ),
+        };
+        partition.report_loss(
+            id,
+            &format!(
+                "the only replica of {}-{}, on broker {}, {what}",
+                partition.topic, partition.index, self.node
+            ),
+        );
     }
 
     /// Truncates a log as [`Flusher::truncate`](crate::storage::flusher::Flusher::truncate) does.
@@ -442,13 +467,16 @@ impl<E: Env> ReplicaManager<E> {
         damaged: &Arc<Partition<E>>,
     ) -> Option<Arc<Partition<E>>> {
         let (name, index) = (topic.name.as_str(), damaged.index);
-        self.find(name, index).filter(|here| Arc::ptr_eq(here, damaged) && here.is_damaged())?;
+        self.find(name, index)
+            .filter(|here| Arc::ptr_eq(here, damaged) && (here.is_damaged() || self.is_missing(here)))?;
         // The damaged replica is retained, and should have all its records.
         if let Some(dir) = self.dir_of(damaged) {
             dir.responds().await.then_some(())?;
             dir.unless_offline(dir.flusher.retire_journal_of(&[damaged.id()])).await?.ok()?;
         }
-        tracing::warn!("rebuilding {name}-{index} from its leader");
+        if topic.partition(index)?.leader.is_some_and(|leader| leader != self.node) {
+            tracing::warn!("rebuilding {name}-{index} from its leader");
+        }
         self.take_out(topic, index).inspect(|partition| self.replace(partition));
         let assigned = self.assign(|| vec![damaged.id()]).await;
         self.create_missing(image, topic, &assigned).await;

@@ -97,7 +97,7 @@ impl<E: Env> ReplicaManager<E> {
     ) -> Result<Report, StartError> {
         self.check_journal(dir, &journal, image, locations, checkpoints).await?;
         let is_lazy = self.opens_lazily(image, checkpoints);
-        let strays = self.discard_strays(dir, image, checkpoints.served, locations, is_lazy)?;
+        let strays = self.discard_strays(dir, image, checkpoints, locations, is_lazy)?;
         let (in_the_way, unclaimed): (Vec<_>, Vec<_>) =
             strays.kept.iter().cloned().partition(|(topic, index)| self.needs_name(image, topic, *index));
         let cleared = [self.cleared(dir, image, &strays), in_the_way.clone()].concat();

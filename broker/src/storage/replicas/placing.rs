@@ -6,7 +6,10 @@ use std::{
     cmp::Reverse,
     collections::BTreeMap,
     io,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use ottla_core::{
@@ -30,6 +33,8 @@ pub(super) struct Placer {
     placement: Mutex<Placement>,
     /// What the file has; `None` after a write that failed.
     written: Mutex<Option<Placement>>,
+    /// How often the file was written.
+    pub(super) version: AtomicU64,
     /// The directories that an operator has asked for, for replicas that are not here yet.
     pub(super) preferred: Mutex<BTreeMap<PartitionId, usize>>,
 }
@@ -40,6 +45,7 @@ impl Placer {
             written: Mutex::new(Some(placement.clone())),
             placement: Mutex::new(placement),
             preferred: Mutex::default(),
+            version: 0.into(),
         }
     }
 
@@ -108,7 +114,7 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     /// The online directories in which replicas may be kept.
-    fn usable_dirs(&self) -> Vec<&Arc<LogDir<E>>> {
+    pub(super) fn usable_dirs(&self) -> Vec<&Arc<LogDir<E>>> {
         let usable = self.dirs.iter().filter(|dir| dir.takes_replicas && dir.is_online());
         if self.may_use_secondaries() { usable.collect() } else { vec![self.primary()] }
     }
@@ -209,6 +215,7 @@ impl<E: Env> ReplicaManager<E> {
             *written() = None;
             replace_file(&self.primary().disk, PLACEMENT_FILE, placement.print().into()).await?;
             *written() = Some(placement);
+            self.placer.version.fetch_add(1, Ordering::Relaxed);
         }
         Ok(())
     }

@@ -6,6 +6,7 @@ pub(crate) mod changes;
 pub(crate) mod deadlines;
 pub(crate) mod decisions;
 pub(crate) mod ending;
+pub(crate) mod health;
 pub(crate) mod images;
 pub(crate) mod invariants;
 pub(crate) mod journals;

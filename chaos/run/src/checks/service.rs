@@ -217,6 +217,7 @@ impl Checker<'_> {
         };
         let is_healthy = |node: &usize| {
             !cluster.outages.held.contains(node)
+                && !cluster.outages.slow.contains(node)
                 && !watch.excuses.disks.is_ailing(*node)
                 && !is_cut_off(*node)
         };

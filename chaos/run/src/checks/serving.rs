@@ -8,7 +8,7 @@ use ottla_core::{
     types::{PartitionIndex, Uuid},
 };
 
-use super::Checker;
+use super::{Checker, health};
 use crate::{NO_PANIC, cluster::Cluster, workloads::producers::stuck};
 
 /// How long a cluster has, once nothing goes wrong any more, to serve everything again.
@@ -78,6 +78,11 @@ impl Checker<'_> {
             }
         }
         missing.extend(stuck(&self.clients.histories, marks));
+        missing.extend(
+            health::failures(&newest.image)
+                .iter()
+                .map(|failure| format!("health says that {}", failure.cause)),
+        );
         missing
     }
 }

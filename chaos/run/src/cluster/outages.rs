@@ -28,6 +28,8 @@ pub(crate) struct Outages {
     pub(crate) held: Vec<usize>,
     /// The last process of each node that was paused. One that boots during the pause is not affected.
     pub(crate) held_incarnations: BTreeMap<usize, u64>,
+    /// Nodes whose disks or links a scenario has slowed down. It has its own deadlines for them.
+    pub(crate) slow: BTreeSet<usize>,
     /// Nodes of which a copy was started.
     pub(crate) copied: BTreeSet<usize>,
     pub(crate) split: Option<Split>,

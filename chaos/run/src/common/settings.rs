@@ -99,6 +99,7 @@ pub(crate) fn settings(
         ("metadata.log.max.record.bytes.between.snapshots", plan.quorum.snapshot_bytes.to_string()),
         ("metadata.max.retention.bytes", plan.quorum.retention_bytes.to_string()),
         ("ottla.http.listener", String::new()),
+        ("ottla.demotion.recovery.ms", "3000".to_owned()),
         ("min.insync.replicas", plan.min_in_sync.to_string()),
         ("unclean.leader.election.enable", plan.unclean.to_string()),
         ("log.flush.interval.messages", flush.to_string()),

@@ -370,6 +370,9 @@ impl<'a> Run<'a> {
             .iter()
             .for_each(|history| self.stats.misplaced.count(&history.lock().expect(NO_PANIC), &read.contents));
         self.violations.extend(found);
+        if self.violations.is_empty() {
+            self.violations.extend(self.checker.check_reported_losses(&self.cluster, &read.contents));
+        }
         let of_restore = self.check_restore().await?;
         self.violations.extend(of_restore);
         Ok(())

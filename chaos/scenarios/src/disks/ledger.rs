@@ -19,7 +19,7 @@ use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 
 use crate::{
-    cluster::{create_topic, eventually},
+    cluster::{PATIENCE, create_topic, eventually},
     logs,
 };
 
@@ -34,9 +34,9 @@ struct Partition {
 }
 
 #[derive(Clone)]
-pub(super) struct Ledger {
+pub(crate) struct Ledger {
     run: Control,
-    pub(super) client: Client<SimEnv>,
+    pub(crate) client: Client<SimEnv>,
     partitions: Arc<Mutex<BTreeMap<Place, Partition>>>,
 }
 
@@ -45,15 +45,15 @@ fn value(number: u64) -> String {
 }
 
 impl Ledger {
-    pub(super) fn new(run: &Control, client: &Client<SimEnv>) -> Ledger {
+    pub(crate) fn new(run: &Control, client: &Client<SimEnv>) -> Ledger {
         Ledger { run: run.clone(), client: client.clone(), partitions: Arc::default() }
     }
 
-    pub(super) fn places(&self) -> Vec<Place> {
+    pub(crate) fn places(&self) -> Vec<Place> {
         self.partitions.lock().keys().cloned().collect()
     }
 
-    pub(super) async fn create(
+    pub(crate) async fn create(
         &self,
         topic: &str,
         (partitions, replicas): (i32, usize),
@@ -88,7 +88,7 @@ impl Ledger {
     }
 
     /// Writes to any partition, with pauses of up to `pause_max`.
-    pub(super) async fn produce(&self, pause_max: Duration) -> Infallible {
+    pub(crate) async fn produce(&self, pause_max: Duration) -> Infallible {
         let (env, producer) = (self.client.env(), self.producer(Duration::from_secs(5)));
         loop {
             let mut places = self.places();
@@ -100,14 +100,31 @@ impl Ledger {
     }
 
     /// Writes a record to each of these partitions, and fails unless all are acknowledged in time.
-    pub(super) async fn write_each(&self, places: &[Place], within: Duration) -> Result<(), String> {
+    pub(crate) async fn write_each(&self, places: &[Place], within: Duration) -> Result<(), String> {
         let producer = self.producer(within);
         join_all(places.iter().map(|place| self.send(&producer, place))).await.into_iter().collect()
     }
 
+    /// Returns the times of several rounds with a record for each of these partitions.
+    pub(crate) async fn time_writes(&self, places: &[Place], rounds: usize) -> Result<Vec<Duration>, String> {
+        let env = self.client.env();
+        let producer = self.producer(PATIENCE);
+        let mut times = Vec::new();
+        for _ in 0..rounds {
+            env.sleep(Duration::from_millis(230)).await;
+            let began = env.now();
+            join_all(places.iter().map(|place| self.send(&producer, place)))
+                .await
+                .into_iter()
+                .collect::<Result<(), _>>()?;
+            times.push(env.now().since(began));
+        }
+        Ok(times)
+    }
+
     /// Deletes the older half of a partition's acknowledged records, if it is one of these. If `must_hold`, no later
     /// leader may have them.
-    pub(super) async fn trim(&self, place: &Place, must_hold: bool) {
+    pub(crate) async fn trim(&self, place: &Place, must_hold: bool) {
         let start = {
             let mut partitions = self.partitions.lock();
             let Some(Partition { acknowledged, may_start, .. }) = partitions.get_mut(place) else { return };
@@ -121,7 +138,7 @@ impl Ledger {
     }
 
     /// Checks that each log has its acknowledged records, none twice, and none that was deleted. Returns their number.
-    pub(super) async fn verify(&self) -> Result<u64, String> {
+    pub(crate) async fn verify(&self) -> Result<u64, String> {
         let (partitions, mut checked) = (self.partitions.lock().clone(), 0);
         for ((topic, index), Partition { acknowledged, may_start, must_start }) in partitions {
             let records =

@@ -3,7 +3,7 @@
 //! While the plan's faults last, replicas move between the disks. Then an operator takes steps on the healthy cluster: disks hang,
 //! fail, fill up and are replaced, and the other partitions must go on within a deadline.
 
-mod ledger;
+pub(crate) mod ledger;
 mod mover;
 mod operator;
 
@@ -93,7 +93,7 @@ fn shape(plan: &mut Plan, draw: &mut Stream) {
     plan.set_hold(Some(hold).filter(|hold| hold.times > 0));
 }
 
-fn fits(plan: &Plan) -> Result<(), String> {
+pub(crate) fn fits(plan: &Plan) -> Result<(), String> {
     let is_usual = plan.flush == Flush::Each && plan.images == 0 && 3 <= plan.voters();
     if is_usual && plan.min_in_sync < plan.replicas() {
         return Ok(());
@@ -102,7 +102,7 @@ fn fits(plan: &Plan) -> Result<(), String> {
 }
 
 /// A partition with one replica survives no fault that loses data, and the other faults of disks assume that a broker has one.
-fn takes(_: &Plan, fault: &Fault) -> bool {
+pub(crate) fn takes(_: &Plan, fault: &Fault) -> bool {
     match fault {
         Fault::At { harm, .. } | Fault::AtStep { harm, .. } => *harm != Harm::Disk,
         Fault::Down { .. }
@@ -138,7 +138,7 @@ fn settings(plan: &Plan) -> Settings {
 }
 
 /// When the last message, task or sync that a fault has held up goes on.
-fn last_delay(plan: &Plan) -> Duration {
+pub(crate) fn last_delay(plan: &Plan) -> Duration {
     let end_ms = |Event { at_ms, fault }: &Event| match fault {
         Fault::Message { fate: Fate::Delay(by_ms), for_ms, .. } | Fault::Stall { by_ms, for_ms, .. } => {
             at_ms + for_ms + by_ms

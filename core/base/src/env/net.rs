@@ -146,6 +146,10 @@ pub trait Listener: Send + 'static {
     /// Only nodes connect here: clients must not keep them out.
     fn serves_nodes(&mut self) {}
 
+    /// Probes and scrapes connect here: a few must get in even if clients have taken all other descriptors.
+    #[doc(hidden)]
+    fn serves_operators(&mut self) {}
+
     /// The port that was bound.
     fn port(&self) -> u16;
 }

@@ -11,6 +11,20 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.audit.file", String, Some(""), Any, false)
         .effect(Authorization, "The file to which audit events are appended as JSON lines. Without it, a node that has an authorizer or \
             a secured listener writes them to its log."),
+    row("ottla.balancer.absent.ms", Long, Some("900000"), AtLeast(1000), true)
+        .effect(Replication, "How long a broker or disk must be away before the balancer rebuilds its replicas elsewhere."),
+    row("ottla.balancer.bytes.per.second", Long, Some("52428800"), AtLeast(1024), true)
+        .effect(Replication, "While the balancer is on, each broker's throttle for the reassignments and the moves between disks \
+            that have none of their own."),
+    row("ottla.balancer.disk.percent", Int, Some("80"), Between(10, 100), true)
+        .effect(Replication, "The balancer moves replicas off a disk that is fuller than this. It fills no disk to within 5 \
+            points of it."),
+    row("ottla.balancer.enable", Boolean, Some("false"), Any, true)
+        .effect(Replication, "Whether replicas move by themselves: away from absent brokers and disks, off disks that fill up, \
+            and into more racks. Set it on all nodes."),
+    row("ottla.balancer.pause", Boolean, Some("false"), Any, true)
+        .effect(Replication, "Keeps the balancer from starting moves, for maintenance. A dynamic value for one broker pauses it \
+            for the whole cluster."),
     row("ottla.console.allow.anonymous", Boolean, Some("false"), Any, false)
         .effect(Console, "Serves the console without a sign-in, also on an address that other hosts can reach. Every visitor then \
             acts as the principal of `ottla.console.client.config`, or as `User:ANONYMOUS`."),
@@ -28,6 +42,15 @@ pub(in crate::config) const OTTLA: &[Key] = &[
         .effect(Console, "The URL of the schema registry that the console uses. The default is this node's own registry."),
     row("ottla.cores", Int, Some("0"), Between(0, 1024), false)
         .effect(Node, "The number of threads that serve connections. 0 starts one for each available CPU core."),
+    row("ottla.demotion.enable", Boolean, Some("true"), Any, true)
+        .effect(Replication, "Whether a slow or silent broker, disk or link is taken out of the write path. With `false` it is \
+            only reported. The active controller's value counts."),
+    row("ottla.demotion.latency.ms", Int, Some("100"), Between(10, 60000), true)
+        .effect(Replication, "The lasting delay of syncs, pings or timers from which a broker, disk or link counts as slow. A \
+            peer is silent after 20 times as long, but no sooner than after 2 s. Set it on all nodes."),
+    row("ottla.demotion.recovery.ms", Int, Some("20000"), AtLeast(1000), true)
+        .effect(Replication, "How long a demoted broker, disk or link must be well before it returns; a quarter of it after a \
+            silence. Each relapse within ten minutes doubles it, up to 32 times the value."),
     row("ottla.disk.stall.ms", Int, Some("2000"), AtLeast(100), false)
         .effect(Durability, "How long a disk may complete no sync before other brokers lead its partitions. A second is added for \
             each 8 MiB, and for each 50 files, that are waiting."),

@@ -1,15 +1,17 @@
 //! Planning and throttling reassignments.
 
 mod ongoing;
-mod plan;
+
 pub mod throttle;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::{Client, ClientError, Env, cluster_admin::Place};
+#[doc(inline)]
+pub use ottla_core::controller::planner::{Partition, Plan};
 
 pub(crate) use self::ongoing::Ongoing;
-pub use self::plan::{Partition, Plan};
+
 use crate::sizes::Sizes;
 
 /// A plan without changes, of the cluster as it will be after the reassignments that are under way.
@@ -27,23 +29,25 @@ pub async fn survey<E: Env>(client: &Client<E>) -> Result<Plan, ClientError> {
             before.retain(|broker| {
                 moving.get(&place).is_none_or(|moving| !moving.removing_replicas.contains(broker))
             });
-            partitions.push(Partition {
-                bytes: sizes.of_partition(&place).unwrap_or(0),
-                place,
-                after: before.clone(),
-                before,
-            });
+            let bytes = sizes.of_partition(&place).unwrap_or(0);
+            partitions.push(Partition::new(place, bytes, before));
         }
     }
     partitions.sort_by(|a, b| a.place.cmp(&b.place));
-    Ok(Plan {
-        racks: brokers
-            .iter()
-            .map(|broker| (broker.broker_id, broker.rack.as_deref().map(str::to_owned)))
-            .collect(),
-        active: brokers.iter().filter(|broker| !broker.is_fenced).map(|broker| broker.broker_id).collect(),
-        partitions,
-    })
+    let racks = brokers.iter().map(|broker| (broker.broker_id, broker.rack.as_deref().map(str::to_owned)));
+    let active = brokers.iter().filter(|broker| !broker.is_fenced).map(|broker| broker.broker_id);
+    let mut plan = Plan::new(racks.collect(), active.collect(), partitions);
+    // A tenth is left for the records that arrive meanwhile.
+    let known = sizes.disks.iter().filter(|(_, disk)| disk.total > 0);
+    plan.free = known.map(|(broker, disk)| (*broker, disk.free - disk.free / 10)).collect();
+    for (place, ongoing) in &moving {
+        for broker in &ongoing.adding_replicas {
+            plan.free
+                .entry(*broker)
+                .and_modify(|free| *free = free.saturating_sub(sizes.left_to_copy(place, &[*broker])));
+        }
+    }
+    Ok(plan)
 }
 
 /// The topics of some partitions, each once.

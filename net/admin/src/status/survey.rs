@@ -23,11 +23,12 @@ use ottla_client::{
         },
     },
 };
-use ottla_core::{config::RELEASE, env::net::join_address};
+use ottla_core::{config::RELEASE, env::net::join_address, health::report::Description};
 
 use super::{BrokerStatus, Minimums, Status};
 use crate::{
     configuration,
+    health::{self, Condition, Severity},
     nodes::{Nodes, address},
     reassign::Ongoing,
 };
@@ -56,6 +57,7 @@ struct OwnReport {
     offline: usize,
     is_full: bool,
     offline_dirs: Vec<String>,
+    health: Result<Option<Description>, ClientError>,
 }
 
 impl Survey {
@@ -87,9 +89,14 @@ impl Survey {
         let (reports, (quorum, ongoing)) =
             join(join_all(reports), ask_controller(for_quorum, &metadata)).await;
         status.compare(&metadata, minimums, &ongoing);
+        let mut descriptions = Vec::new();
         for (report, node) in reports.into_iter().zip(active.keys()) {
             match report {
-                Ok(OwnReport { version, offline, is_full, offline_dirs }) => {
+                Ok(OwnReport { version, offline, is_full, offline_dirs, health }) => {
+                    match health {
+                        Ok(description) => descriptions.extend(description),
+                        Err(e) => status.reported.push(unknown_health(*node, &e)),
+                    }
                     status.offline_dirs.extend(offline_dirs.into_iter().map(|path| (*node, path)));
                     status.versions.extend(version.map(|version| (*node, version)));
                     status.offline += offline;
@@ -104,6 +111,7 @@ impl Survey {
                 Err(e) => drop(status.unreachable.insert(*node, e.to_string())),
             }
         }
+        status.add_health(&health::merge(descriptions));
         if let Ok(quorum) = &quorum {
             status.look_at(quorum);
             for node in &quorum.nodes {
@@ -160,7 +168,19 @@ async fn own_report<E: Env>(nodes: &Nodes<E>, node: i32, address: &str) -> Resul
     let offline_dirs =
         dirs.iter().filter(|dir| dir.error_code != 0).map(|dir| dir.log_dir.to_string()).collect();
     let is_full = dirs.iter().any(is_full);
-    Ok(OwnReport { version: release(nodes, node, address).await, offline, is_full, offline_dirs })
+    let health = health::describe(nodes, address, false).await;
+    Ok(OwnReport { version: release(nodes, node, address).await, offline, is_full, offline_dirs, health })
+}
+
+fn unknown_health(node: i32, e: &ClientError) -> Condition {
+    let cause = format!("the conditions of broker {node} are not known ({e})");
+    let condition = |remedy| Condition::new("health-unknown", format!("broker {node}"), cause, remedy);
+    match e {
+        ClientError::Broker(ErrorCode::ClusterAuthorizationFailed, _) => {
+            condition("this needs Describe on the cluster").with_severity(Severity::Warning)
+        }
+        _ => condition("try again, and see its log"),
+    }
 }
 
 /// A node's version. Kafka and Ottla 0.1.0 do not report one.
@@ -198,6 +218,17 @@ impl Status {
         Ok(replicas.filter(|replicas| self.brokers.len() < *replicas).map(|replicas| {
             format!("consumer groups are unavailable: {REPLICAS} is {replicas}. Start that many brokers, or lower the setting")
         }))
+    }
+
+    fn add_health(&mut self, health: &Description) {
+        self.reported.splice(..0, health.all_conditions());
+        for (node, broker) in &mut self.brokers {
+            broker.is_demoted = health.demoted.contains(node);
+            let directories = health.brokers.get(node).into_iter().flat_map(|state| &state.directories);
+            broker.directories = directories.map(|dir| (dir.path.clone(), dir.state().name())).collect();
+            let absent = broker.directories.iter().filter(|(_, state)| *state == "absent");
+            self.offline_dirs.extend(absent.map(|(path, _)| (*node, path.clone())));
+        }
     }
 
     /// Compares each topic's replicas with its `min.insync.replicas`.

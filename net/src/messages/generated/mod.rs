@@ -105,6 +105,10 @@ pub mod probe_link;
 pub mod describe_queues;
 pub mod describe_tiers;
 pub mod collect_restore_point;
+pub mod report_health;
+pub mod describe_health;
+pub mod acknowledge_loss;
+pub mod abandon_partitions;
 
 /// The key of an API of release 0.2.0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -589,6 +593,14 @@ pub enum ApiId {
     DescribeTiers = 20004,
     /// CollectRestorePoint, key 20005.
     CollectRestorePoint = 20005,
+    /// ReportHealth, key 20006.
+    ReportHealth = 20006,
+    /// DescribeHealth, key 20007.
+    DescribeHealth = 20007,
+    /// AcknowledgeLoss, key 20008.
+    AcknowledgeLoss = 20008,
+    /// AbandonPartitions, key 20009.
+    AbandonPartitions = 20009,
 }
 
 impl ApiId {
@@ -689,6 +701,10 @@ impl ApiId {
         ApiId::DescribeQueues,
         ApiId::DescribeTiers,
         ApiId::CollectRestorePoint,
+        ApiId::ReportHealth,
+        ApiId::DescribeHealth,
+        ApiId::AcknowledgeLoss,
+        ApiId::AbandonPartitions,
     ];
 }
 
@@ -1005,6 +1021,10 @@ impl ApiId {
             ApiId::DescribeQueues => ApiSpec { name: "DescribeQueues", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
             ApiId::DescribeTiers => ApiSpec { name: "DescribeTiers", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
             ApiId::CollectRestorePoint => ApiSpec { name: "CollectRestorePoint", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
+            ApiId::ReportHealth => ApiSpec { name: "ReportHealth", versions: (0, 0), flexible: Some(0), on_broker: false, on_controller: true },
+            ApiId::DescribeHealth => ApiSpec { name: "DescribeHealth", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
+            ApiId::AcknowledgeLoss => ApiSpec { name: "AcknowledgeLoss", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: true },
+            ApiId::AbandonPartitions => ApiSpec { name: "AbandonPartitions", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
         }
     }
 }
@@ -1807,6 +1827,14 @@ pub enum AnyRequest {
     DescribeTiers(describe_tiers::DescribeTiersRequest),
     /// CollectRestorePoint.
     CollectRestorePoint(collect_restore_point::CollectRestorePointRequest),
+    /// ReportHealth.
+    ReportHealth(report_health::ReportHealthRequest),
+    /// DescribeHealth.
+    DescribeHealth(describe_health::DescribeHealthRequest),
+    /// AcknowledgeLoss.
+    AcknowledgeLoss(acknowledge_loss::AcknowledgeLossRequest),
+    /// AbandonPartitions.
+    AbandonPartitions(abandon_partitions::AbandonPartitionsRequest),
 }
 
 impl AnyRequest {
@@ -1911,6 +1939,10 @@ impl AnyRequest {
             ApiId::DescribeQueues => Self::DescribeQueues(Message::decode(r, version)?),
             ApiId::DescribeTiers => Self::DescribeTiers(Message::decode(r, version)?),
             ApiId::CollectRestorePoint => Self::CollectRestorePoint(Message::decode(r, version)?),
+            ApiId::ReportHealth => Self::ReportHealth(Message::decode(r, version)?),
+            ApiId::DescribeHealth => Self::DescribeHealth(Message::decode(r, version)?),
+            ApiId::AcknowledgeLoss => Self::AcknowledgeLoss(Message::decode(r, version)?),
+            ApiId::AbandonPartitions => Self::AbandonPartitions(Message::decode(r, version)?),
         })
     }
 
@@ -2012,6 +2044,10 @@ impl AnyRequest {
             Self::DescribeQueues(m) => m.encode(w, version),
             Self::DescribeTiers(m) => m.encode(w, version),
             Self::CollectRestorePoint(m) => m.encode(w, version),
+            Self::ReportHealth(m) => m.encode(w, version),
+            Self::DescribeHealth(m) => m.encode(w, version),
+            Self::AcknowledgeLoss(m) => m.encode(w, version),
+            Self::AbandonPartitions(m) => m.encode(w, version),
         }
     }
 
@@ -2113,6 +2149,10 @@ impl AnyRequest {
             Self::DescribeQueues(_) => ApiId::DescribeQueues,
             Self::DescribeTiers(_) => ApiId::DescribeTiers,
             Self::CollectRestorePoint(_) => ApiId::CollectRestorePoint,
+            Self::ReportHealth(_) => ApiId::ReportHealth,
+            Self::DescribeHealth(_) => ApiId::DescribeHealth,
+            Self::AcknowledgeLoss(_) => ApiId::AcknowledgeLoss,
+            Self::AbandonPartitions(_) => ApiId::AbandonPartitions,
         }
     }
 
@@ -2215,6 +2255,10 @@ impl AnyRequest {
             ApiId::DescribeQueues => Self::DescribeQueues(Message::sample(s, version)),
             ApiId::DescribeTiers => Self::DescribeTiers(Message::sample(s, version)),
             ApiId::CollectRestorePoint => Self::CollectRestorePoint(Message::sample(s, version)),
+            ApiId::ReportHealth => Self::ReportHealth(Message::sample(s, version)),
+            ApiId::DescribeHealth => Self::DescribeHealth(Message::sample(s, version)),
+            ApiId::AcknowledgeLoss => Self::AcknowledgeLoss(Message::sample(s, version)),
+            ApiId::AbandonPartitions => Self::AbandonPartitions(Message::sample(s, version)),
         }
     }
 }
@@ -3002,6 +3046,14 @@ pub enum AnyResponse {
     DescribeTiers(describe_tiers::DescribeTiersResponse),
     /// CollectRestorePoint.
     CollectRestorePoint(collect_restore_point::CollectRestorePointResponse),
+    /// ReportHealth.
+    ReportHealth(report_health::ReportHealthResponse),
+    /// DescribeHealth.
+    DescribeHealth(describe_health::DescribeHealthResponse),
+    /// AcknowledgeLoss.
+    AcknowledgeLoss(acknowledge_loss::AcknowledgeLossResponse),
+    /// AbandonPartitions.
+    AbandonPartitions(abandon_partitions::AbandonPartitionsResponse),
 }
 
 impl AnyResponse {
@@ -3106,6 +3158,10 @@ impl AnyResponse {
             ApiId::DescribeQueues => Self::DescribeQueues(Message::decode(r, version)?),
             ApiId::DescribeTiers => Self::DescribeTiers(Message::decode(r, version)?),
             ApiId::CollectRestorePoint => Self::CollectRestorePoint(Message::decode(r, version)?),
+            ApiId::ReportHealth => Self::ReportHealth(Message::decode(r, version)?),
+            ApiId::DescribeHealth => Self::DescribeHealth(Message::decode(r, version)?),
+            ApiId::AcknowledgeLoss => Self::AcknowledgeLoss(Message::decode(r, version)?),
+            ApiId::AbandonPartitions => Self::AbandonPartitions(Message::decode(r, version)?),
         })
     }
 
@@ -3207,6 +3263,10 @@ impl AnyResponse {
             Self::DescribeQueues(m) => m.encode(w, version),
             Self::DescribeTiers(m) => m.encode(w, version),
             Self::CollectRestorePoint(m) => m.encode(w, version),
+            Self::ReportHealth(m) => m.encode(w, version),
+            Self::DescribeHealth(m) => m.encode(w, version),
+            Self::AcknowledgeLoss(m) => m.encode(w, version),
+            Self::AbandonPartitions(m) => m.encode(w, version),
         }
     }
 
@@ -3308,6 +3368,10 @@ impl AnyResponse {
             Self::DescribeQueues(_) => ApiId::DescribeQueues,
             Self::DescribeTiers(_) => ApiId::DescribeTiers,
             Self::CollectRestorePoint(_) => ApiId::CollectRestorePoint,
+            Self::ReportHealth(_) => ApiId::ReportHealth,
+            Self::DescribeHealth(_) => ApiId::DescribeHealth,
+            Self::AcknowledgeLoss(_) => ApiId::AcknowledgeLoss,
+            Self::AbandonPartitions(_) => ApiId::AbandonPartitions,
         }
     }
 
@@ -3410,6 +3474,10 @@ impl AnyResponse {
             ApiId::DescribeQueues => Self::DescribeQueues(Message::sample(s, version)),
             ApiId::DescribeTiers => Self::DescribeTiers(Message::sample(s, version)),
             ApiId::CollectRestorePoint => Self::CollectRestorePoint(Message::sample(s, version)),
+            ApiId::ReportHealth => Self::ReportHealth(Message::sample(s, version)),
+            ApiId::DescribeHealth => Self::DescribeHealth(Message::sample(s, version)),
+            ApiId::AcknowledgeLoss => Self::AcknowledgeLoss(Message::sample(s, version)),
+            ApiId::AbandonPartitions => Self::AbandonPartitions(Message::sample(s, version)),
         }
     }
 }

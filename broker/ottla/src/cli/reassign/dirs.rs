@@ -10,6 +10,7 @@ use clap::Subcommand;
 use ottla_admin::{
     log_dirs::{self, LogDir},
     nodes::Nodes,
+    status::NAMED_MAX,
 };
 use ottla_client::{Client, ClientError, Env, ErrorCode, cluster_admin::Place};
 use ottla_core::env::until;
@@ -98,9 +99,11 @@ pub(super) async fn main(
     match command {
         DirsCommand::List { broker, replicas } => list(client, *broker, *replicas, output).await,
         DirsCommand::Move { broker, moves, pace } => {
-            let broker = Broker::ask(client, *broker).await?;
+            let broker = Broker::ask(client, *broker).await?.opened().await?;
             let moves = moves.iter().map(|text| broker.parse_move(text)).collect::<Result<Vec<_>, _>>()?;
-            broker.start(&moves.concat(), pace, output).await
+            let moves = moves.concat();
+            broker.start(&moves, pace, output).await?;
+            if pace.wait && !moves.is_empty() { broker.finish(&moves, output).await } else { Ok(()) }
         }
         DirsCommand::Cordon { broker, dir } | DirsCommand::Uncordon { broker, dir } => {
             let (broker, is_cordoned) =
@@ -126,7 +129,7 @@ pub(super) async fn main(
             }?)
         }
         DirsCommand::Drain { broker, dir, pace } => {
-            drain(Broker::ask(client, *broker).await?, dir, pace, output).await
+            drain(Broker::ask(client, *broker).await?.opened().await?, dir, pace, output).await
         }
         DirsCommand::Wait { broker, throttle } => {
             let broker = Broker::ask(client, *broker).await?;
@@ -134,7 +137,11 @@ pub(super) async fn main(
             let incoming = |dir: &LogDir| {
                 Vec::from_iter(dir.incoming.keys().map(|place| (place.clone(), dir.path.clone())))
             };
-            broker.finish(&Vec::from_iter(broker.dirs.iter().flat_map(incoming)), output).await
+            broker.finish(&Vec::from_iter(broker.dirs.iter().flat_map(incoming)), output).await?;
+            for dir in broker.describe().await?.iter().filter(|dir| dir.is_cordoned) {
+                leftovers(dir, dir.replicas.keys()).into_iter().for_each(note);
+            }
+            Ok(())
         }
     }
 }
@@ -153,10 +160,49 @@ async fn drain(mut broker: Broker, dir: &str, pace: &Pace, output: Output) -> Re
         };
         Ok((from.path.clone(), log_dirs::plan_drain(&broker.dirs, from).ok_or_else(no_room)?))
     };
-    broker.cordon(&plan(&broker)?.0, true).await?;
+    let path = plan(&broker)?.0;
+    let was_cordoned = broker.dir(dir)?.is_cordoned;
+    broker.cordon(&path, true).await?;
     // The directory may have got replicas until it was cordoned.
     broker.dirs = broker.describe().await?;
-    broker.start(&plan(&broker)?.1, pace, output).await
+    let started = async {
+        let (_, mut moves) = plan(&broker)?;
+        // Naming a replica's present directory cancels its move into this one.
+        for place in broker.dir(dir)?.incoming.keys() {
+            moves.extend(
+                broker
+                    .dirs
+                    .iter()
+                    .find(|other| other.replicas.contains_key(place))
+                    .map(|other| (place.clone(), other.path.clone())),
+            );
+        }
+        broker.start(&moves, pace, output).await.map(|()| moves)
+    }
+    .await;
+    if started.is_err() && !was_cordoned {
+        broker.cordon(&path, false).await?;
+    }
+    let moves = started?;
+    if pace.wait && !moves.is_empty() {
+        broker.finish(&moves, output).await?;
+        broker.dirs = broker.describe().await?;
+    }
+    let from = broker.dir(dir)?;
+    leftovers(from, from.replicas.keys().filter(|_| pace.wait)).map_or(Ok(()), |why| Err(why.into()))
+}
+
+/// Says why a directory cannot be removed, if it has closed replicas or any of `open`.
+fn leftovers<'a>(dir: &'a LogDir, open: impl Iterator<Item = &'a Place>) -> Option<String> {
+    let left = Vec::from_iter(dir.closed.iter().chain(open));
+    let names = Vec::from_iter(left.iter().take(NAMED_MAX).map(|(topic, index)| format!("{topic}-{index}")))
+        .join(", ");
+    let what = match left.len() {
+        0 if dir.is_offline => "is offline, and may still have replicas".to_owned(),
+        0 => return None,
+        count => format!("still has {}, such as {names}", counted(count, "replica")),
+    };
+    Some(format!("{} {what}. Do not remove it: see `ottla health`, and drain it again", dir.path))
 }
 
 async fn list(
@@ -176,7 +222,8 @@ async fn list(
             let [replicas, incoming] =
                 [&dir.replicas, &dir.incoming].map(|list| Vec::from_iter(list.iter().map(replica)));
             json!({ "broker": broker, "path": dir.path, "offline": dir.is_offline, "cordoned": dir.is_cordoned,
-                    "free_bytes": (!dir.is_offline).then_some(dir.free), "replicas": replicas, "incoming": incoming })
+                    "free_bytes": (!dir.is_offline).then_some(dir.free), "replicas": replicas, "incoming": incoming,
+                "state": dir.state, "closed": Vec::from_iter(dir.closed.iter().map(|(topic, index)| json!({ "topic": topic, "partition": index }))) })
         };
         return Ok(writeln!(stdout(), "{}", all.iter().map(one).collect::<serde_json::Value>())?);
     }
@@ -194,23 +241,26 @@ async fn list(
                     ]
                 }));
             }
-            if dir.is_offline {
+            rows.extend(dir.closed.iter().map(|(topic, index)| {
+                [
+                    broker.to_string(),
+                    dir.path.clone(),
+                    format!("{topic}-{index}"),
+                    "closed".to_owned(),
+                    readable(None),
+                ]
+            }));
+            if dir.is_offline && dir.closed.is_empty() {
                 note(format_args!("{} of broker {broker} is offline: its replicas are not listed", dir.path));
             }
         }
         return Ok(table::print(["BROKER", "DIRECTORY", "PARTITION", "STATE", "SIZE"], rows)?);
     }
     let row = |(broker, dir): (i32, LogDir)| {
-        let state = if dir.is_offline {
-            "offline"
-        } else if dir.is_cordoned {
-            "cordoned"
-        } else {
-            "online"
-        };
+        let state = if dir.is_cordoned && dir.state == "online" { "cordoned" } else { dir.state };
         let known = |text: String| if dir.is_offline { "-".to_owned() } else { text };
         let [replicas, incoming] =
-            [dir.replicas.len(), dir.incoming.len()].map(|count| known(count.to_string()));
+            [dir.replicas.len() + dir.closed.len(), dir.incoming.len()].map(|count| known(count.to_string()));
         let [stored, free] = [dir.replicas.values().sum(), dir.free].map(|bytes: u64| known(readable(bytes)));
         [broker.to_string(), dir.path, state.to_owned(), replicas, incoming, stored, free]
     };
@@ -230,6 +280,19 @@ impl Broker {
         Ok(Broker { dirs: log_dirs::describe(&nodes, &address).await?, nodes, id, address })
     }
 
+    /// Waits until the broker has opened its logs after a start. Until then it cannot move them.
+    async fn opened(mut self) -> Result<Broker, Failure> {
+        let is_opening = |dirs: &[LogDir]| dirs.iter().any(|dir| dir.state == "opening");
+        if is_opening(&self.dirs) {
+            note(format_args!("waiting until broker {} has opened its logs", self.id));
+        }
+        while is_opening(&self.dirs) {
+            self.nodes.client.env().sleep(POLL_EVERY).await;
+            self.dirs = self.describe().await?;
+        }
+        Ok(self)
+    }
+
     async fn describe(&self) -> Result<Vec<LogDir>, ClientError> {
         self.nodes.client.retry_for(LEADER_WITHIN, || log_dirs::describe(&self.nodes, &self.address)).await
     }
@@ -246,7 +309,8 @@ impl Broker {
         let (name, path) = text
             .split_once('=')
             .ok_or_else(|| format!("{text}: give it as topic-partition=directory or topic=directory"))?;
-        let (to, held) = (self.dir(path)?, self.dirs.iter().flat_map(|dir| dir.replicas.keys()));
+        let (to, held) =
+            (self.dir(path)?, self.dirs.iter().flat_map(|dir| dir.replicas.keys().chain(&dir.closed)));
         let partition = place(name).ok().filter(|place| held.clone().any(|held| held == place));
         let places = partition
             .map_or_else(|| held.filter(|(topic, _)| topic == name).cloned().collect(), |place| vec![place]);
@@ -276,14 +340,24 @@ impl Broker {
 
     /// Changes the cordon of one directory, and waits until the broker goes by it.
     async fn cordon(&self, path: &str, is_cordoned: bool) -> Result<(), Failure> {
-        let cordoned =
-            self.dirs.iter().filter(|dir| if dir.path == path { is_cordoned } else { dir.is_cordoned });
+        let cordoned = self.dirs.iter().filter(|dir| {
+            if dir.path == path { is_cordoned && dir.state != "absent" } else { dir.is_cordoned }
+        });
         let cordoned = Vec::from_iter(cordoned.map(|dir| &*dir.path));
         // The controller knows no paths, and by `*` that it is to place replicas on other brokers.
-        let list = if cordoned.len() == self.dirs.len() { "*".to_owned() } else { cordoned.join(",") };
+        let list = if cordoned.len() >= self.dirs.iter().filter(|dir| dir.state != "absent").count() {
+            "*".to_owned()
+        } else {
+            cordoned.join(",")
+        };
         self.configure(CORDONED, Some(&list)).await?;
         let (env, began) = (self.nodes.client.env(), self.nodes.client.env().now());
-        while self.describe().await?.iter().any(|dir| dir.path == path && dir.is_cordoned != is_cordoned) {
+        while self
+            .describe()
+            .await?
+            .iter()
+            .any(|dir| dir.path == path && dir.state != "absent" && dir.is_cordoned != is_cordoned)
+        {
             if LEADER_WITHIN < env.now().since(began) {
                 return Err(
                     format!("broker {} has not applied {CORDONED}={list}: see its log", self.id).into()
@@ -318,10 +392,7 @@ impl Broker {
             return Err("the cluster's upgrade is not finalized: run `ottla cluster finalize` first".into());
         }
         print_outcomes(&outcomes, output, "begun")?;
-        if pace.wait {
-            return self.finish(moves, output).await;
-        }
-        if output == Output::Text {
+        if !pace.wait && output == Output::Text {
             writeln!(
                 stdout(),
                 "The broker copies now: `ottla reassign dirs wait {}` waits for it, and removes any throttle.",

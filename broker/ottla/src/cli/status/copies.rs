@@ -1,5 +1,6 @@
 //! The links and mirrors that write into a cluster, for `ottla health`.
 
+use ottla_admin::health::Condition;
 use ottla_client::{Client, ClientError, ErrorCode, link::lag};
 use serde_json::{Value, json};
 
@@ -27,8 +28,8 @@ impl Copying {
     }
 }
 
-/// Fails with the first problem of any of them.
-pub(super) async fn check(client: &Client) -> Result<Vec<Copying>, Failure> {
+/// Returns all of them, or the first condition of any.
+pub(super) async fn check(client: &Client) -> Result<Result<Vec<Copying>, Condition>, Failure> {
     let links = match client.links().await {
         Err(ClientError::Unsupported(_) | ClientError::Broker(ErrorCode::ClusterAuthorizationFailed, _)) => {
             Vec::new()
@@ -38,7 +39,13 @@ pub(super) async fn check(client: &Client) -> Result<Vec<Copying>, Failure> {
     let mut all = Vec::new();
     for link in links {
         if let Some(why) = link.problem() {
-            return Err(format!("link {}: {why}", link.name).into());
+            let subject = format!("link {}", link.name);
+            return Ok(Err(Condition::new(
+                "cluster-link-failing",
+                &subject,
+                format!("{subject}: {why}"),
+                "see `ottla link status`",
+            )));
         }
         let lag_seconds =
             link.partitions.values().map(|partition| partition.lag_ms).max().unwrap_or(0) as f64 / 1e3;
@@ -47,7 +54,13 @@ pub(super) async fn check(client: &Client) -> Result<Vec<Copying>, Failure> {
     }
     for flow in ottla_mirror::flows_into(client).await? {
         if let Some(why) = flow.problems.first() {
-            return Err(format!("mirror {}: {why}", flow.flow).into());
+            let subject = format!("mirror {}", flow.flow);
+            return Ok(Err(Condition::new(
+                "mirror-failing",
+                &subject,
+                format!("{subject}: {why}"),
+                "see the mirror's log",
+            )));
         }
         all.push(Copying {
             kind: "mirror",
@@ -57,5 +70,5 @@ pub(super) async fn check(client: &Client) -> Result<Vec<Copying>, Failure> {
             lag_seconds: flow.lag_seconds,
         });
     }
-    Ok(all)
+    Ok(Ok(all))
 }

@@ -1,16 +1,18 @@
-//! `ottla health`: one sentence on whether all is well.
+//! `ottla health`: whether all is well, and otherwise each condition with its cause and its remedy.
 
-use std::io::{Write as _, stdout};
+use std::io::{self, Write as _, stdout};
 
 use clap::Args;
 use ottla_admin::{
+    health::{self, Condition, Severity},
     nodes::Nodes,
     queues::QueueCheck,
-    status::{Status, being_reassigned},
+    status::{NAMED_MAX, Status, being_reassigned},
     tiers, transactions,
 };
+use ottla_client::{Client, messages::generated::metadata::MetadataResponse};
 use ottla_net::env::TokioEnv;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::copies;
 use crate::cli::{Connect, Failure, Output, counted, printable, terminal::note};
@@ -19,15 +21,24 @@ use crate::cli::{Connect, Failure, Output, counted, printable, terminal::note};
 pub(in crate::cli) struct HealthArguments {
     #[command(flatten)]
     pub(in crate::cli) connect: Connect,
+    /// Accepts the losses with this id, such as `unclean-election`, so that they no longer fail the check.
+    #[arg(long, value_name = "ID")]
+    acknowledge: Option<String>,
+    /// Accepts only the loss with this subject, such as 'partition orders-0'.
+    #[arg(long, requires = "acknowledge")]
+    subject: Option<String>,
 }
 
-/// Says in a sentence how the cluster is.
+/// Prints the conditions, and fails with a sentence about the gravest.
 pub(in crate::cli) async fn main(
     env: &TokioEnv,
     arguments: &HealthArguments,
     output: Output,
 ) -> Result<(), Failure> {
     let client = arguments.connect.client(env).await?;
+    if let Some(id) = &arguments.acknowledge {
+        return acknowledge(&client, id, arguments.subject.as_deref(), output).await;
+    }
     let (mut status, unled) = Status::ask(&client).await?;
     let metadata = client.describe_topics(None).await?;
     if unled.is_none() && 0 < status.under_replicated {
@@ -36,50 +47,136 @@ pub(in crate::cli) async fn main(
             being_reassigned(&client, &metadata).await.unwrap_or(0).min(status.under_replicated);
     }
     let nodes = Nodes::new(&client);
-    if let Some(why) = unled.or_else(|| status.gravest()) {
+    let no_controller =
+        |why| Condition::new("no-controller", "cluster", why, "start the missing controllers");
+    let mut conditions = Vec::from_iter(unled.iter().map(no_controller).chain(status.conditions()));
+    let mut gravest = unled.or_else(|| status.gravest());
+    let mut copies = Vec::new();
+    if let Some(why) = &mut gravest {
         // A lasting risk must not hide a failing object store, which fills the disks.
-        let of_store = tiers::problems(&tiers::ask(&nodes, &status.responding(), None).await);
-        return Err(match of_store.first() {
-            Some(also) => format!("{why}. Also, {also}"),
-            None => why,
+        if let Some(also) =
+            tiers::problems(&tiers::ask(&nodes, &status.responding(), None).await).into_iter().next()
+        {
+            *why = format!("{why}. Also, {also}");
+            conditions.push(of_tiers(also));
         }
-        .into());
+    } else {
+        let checked = match check_subsystems(&nodes, &status, &metadata).await? {
+            Some(condition) => Err(condition),
+            None => copies::check(&client).await?,
+        };
+        match checked {
+            Ok(working) => copies = working,
+            Err(condition) => {
+                gravest = Some(condition.to_string());
+                conditions.insert(0, condition);
+            }
+        }
     }
-    if let Some(why) = status.why_no_groups(&nodes).await? {
-        return Err(why.into());
+
+    let (brokers, partitions) = (status.brokers.len(), status.partitions);
+    if output == Output::Json {
+        let mut all = json!({ "well": gravest.is_none(), "brokers": brokers, "partitions": partitions });
+        if !conditions.is_empty() {
+            all["conditions"] = conditions.iter().map(json).collect();
+        }
+        if !copies.is_empty() {
+            all["copies"] = copies.iter().map(copies::Copying::json).collect();
+        }
+        writeln!(stdout(), "{all}")?;
+    } else {
+        if gravest.is_none() {
+            writeln!(
+                stdout(),
+                "all is well: {}, {}",
+                counted(brokers, "broker"),
+                counted(partitions, "partition")
+            )?;
+        }
+        copies.iter().try_for_each(|copy| writeln!(stdout(), "{}", printable(&copy.line())))?;
+        print(&conditions)?;
     }
-    if let Some(hanging) = transactions::hanging(&nodes, &status.responding(), &metadata).await?.first() {
-        return Err(format!("{}: see `ottla txn find-hanging`", transactions::harm(hanging)).into());
+    gravest.map_or(Ok(()), |why| Err(why.into()))
+}
+
+/// The first condition of groups, transactions, tiered storage or queues. They are checked only on healthy brokers.
+async fn check_subsystems(
+    nodes: &Nodes<TokioEnv>,
+    status: &Status,
+    metadata: &MetadataResponse,
+) -> Result<Option<Condition>, Failure> {
+    if let Some(why) = status.why_no_groups(nodes).await? {
+        let (cause, remedy) = why.split_once(". ").unwrap_or((&why, ""));
+        return Ok(Some(Condition::new("groups-unavailable", "cluster", cause, remedy.to_lowercase())));
     }
-    if let Some(why) = tiers::check(&nodes, &status.responding()).await {
-        return Err(why.into());
+    if let Some(hanging) = transactions::hanging(nodes, &status.responding(), metadata).await?.first() {
+        return Ok(Some(Condition::new(
+            "transaction-hanging",
+            "cluster",
+            transactions::harm(hanging),
+            "see `ottla txn find-hanging`",
+        )));
     }
-    let queues = QueueCheck::run(&client, &metadata).await;
+    if let Some(why) = tiers::check(nodes, &status.responding()).await {
+        return Ok(Some(of_tiers(why)));
+    }
+    let queues = QueueCheck::run(&nodes.client, metadata).await;
     if let Some((group, why)) = queues.stuck.first_key_value() {
         let others = match queues.stuck.len() - 1 {
             0 => String::new(),
             more => format!(" (and {})", counted(more, "other group")),
         };
-        return Err(format!("share group {group}{others}: {why}").into());
+        let cause = format!("share group {group}{others}: {why}");
+        return Ok(Some(Condition::new(
+            "queue-stuck",
+            format!("share group {group}"),
+            cause,
+            "see `ottla group describe`",
+        )));
     }
     if let Some(why) = &queues.unknown {
         note(printable(&format!("whether a queue is stuck is not known: {why}")));
     }
-    let copies = copies::check(&client).await?;
-    let (brokers, partitions) = (status.brokers.len(), status.partitions);
-    let well = format!("all is well: {}, {}", counted(brokers, "broker"), counted(partitions, "partition"));
-    match output {
-        Output::Text => [well]
-            .into_iter()
-            .chain(copies.iter().map(|copy| printable(&copy.line())))
-            .try_for_each(|line| writeln!(stdout(), "{line}"))?,
-        Output::Json => {
-            let mut all = json!({ "well": true, "brokers": brokers, "partitions": partitions });
-            if !copies.is_empty() {
-                all["copies"] = copies.iter().map(copies::Copying::json).collect();
-            }
-            writeln!(stdout(), "{all}")?
+    Ok(None)
+}
+
+fn of_tiers(cause: String) -> Condition {
+    Condition::new("tiering-failing", "cluster", cause, "see docs/operations/tiered-storage.md")
+}
+
+fn print(conditions: &[Condition]) -> io::Result<()> {
+    for alike in conditions.chunk_by(|one, other| one.id == other.id) {
+        for condition @ Condition { id, subject, cause, remedy, .. } in alike.iter().take(NAMED_MAX) {
+            let [id, subject, cause, remedy] = [id, subject, cause, remedy].map(|text| printable(text));
+            let severity = match condition.severity() {
+                Severity::Failure => String::new(),
+                other => format!(" ({})", other.name()),
+            };
+            writeln!(stdout(), "{id}{severity}: {subject}\n  cause:  {cause}\n  remedy: {remedy}")?;
+        }
+        if alike.len() > NAMED_MAX {
+            writeln!(stdout(), "and {} more like this, which `-o json` lists", alike.len() - NAMED_MAX)?;
         }
     }
     Ok(())
+}
+
+pub(super) fn json(condition: &Condition) -> Value {
+    let Condition { id, subject, cause, remedy, .. } = condition;
+    json!({ "id": id, "severity": condition.severity().name(), "subject": subject, "cause": cause, "remedy": remedy })
+}
+
+async fn acknowledge(
+    client: &Client,
+    id: &str,
+    subject: Option<&str>,
+    output: Output,
+) -> Result<(), Failure> {
+    let subjects = health::acknowledge(client, id, subject).await?;
+    Ok(match output {
+        Output::Json => writeln!(stdout(), "{}", json!({ "id": id, "acknowledged": subjects })),
+        Output::Text => subjects
+            .iter()
+            .try_for_each(|subject| writeln!(stdout(), "acknowledged {id} of {}", printable(subject))),
+    }?)
 }

@@ -11,6 +11,7 @@ use std::{
 
 use clap::Args;
 use ottla_admin::{
+    health::Severity,
     nodes::Nodes,
     status::{BrokerStatus, NAMED_MAX, Status},
 };
@@ -19,7 +20,7 @@ use ottla_core::{env::Env, types::Mono};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, counted};
+use super::{Connect, Failure, Output, counted, printable};
 
 /// How long a broker has to respond while a cluster is waited for.
 const RESPONSE_WITHIN: Duration = Duration::from_secs(5);
@@ -103,7 +104,13 @@ pub(super) fn text(status: &Status) -> String {
     };
     line(["NODE", "STATE", "ADDRESS", "RACK", "LEADS", "REPLICAS", "IN SYNC", "VERSION"]);
     for (node, b) in &status.brokers {
-        let state = if b.is_fenced { "fenced" } else { "active" };
+        let state = if b.is_fenced {
+            "fenced"
+        } else if b.is_demoted {
+            "demoted"
+        } else {
+            "active"
+        };
         let (leads, holds, in_sync) = (b.leads.to_string(), b.holds.to_string(), b.in_sync.to_string());
         line([
             &node.to_string(),
@@ -144,13 +151,20 @@ pub(super) fn text(status: &Status) -> String {
             counted(fewer / 2, "failure")
         );
     }
-    text + &status.problems().into_iter().map(|what| what + "\n").collect::<String>()
+    let warnings = status.reported(Severity::Warning).map(|warning| warning.to_string());
+    text + &status
+        .problems()
+        .into_iter()
+        .chain(warnings)
+        .map(|what| printable(&what) + "\n")
+        .collect::<String>()
 }
 
 fn json(status: &Status) -> serde_json::Value {
     let broker = |(node, b): (&i32, &BrokerStatus)| {
         json!({ "node": node, "address": b.address, "rack": b.rack, "fenced": b.is_fenced, "leads": b.leads,
-                "replicas": b.holds, "in_sync": b.in_sync })
+                "replicas": b.holds, "in_sync": b.in_sync,
+            "demoted": b.is_demoted })
     };
     json!({ "cluster": status.cluster, "controller": status.controller,
             "brokers": status.brokers.iter().map(broker).collect::<Vec<_>>(), "topics": status.topics,
@@ -159,7 +173,8 @@ fn json(status: &Status) -> serde_json::Value {
             "under_replicated": status.under_replicated, "offline": status.offline,
             "below_min_in_sync": status.below_min_in_sync.len(), "controllers": status.voters,
             "versions": status.versions, "too_few_replicas": status.too_few_replicas.keys().collect::<Vec<_>>(),
-            "full_disks": status.full,
+            "conditions": Vec::from_iter(status.conditions().iter().map(health::json)),
+        "full_disks": status.full,
             "offline_log_dirs": Vec::from_iter(status.offline_dirs.iter().map(|(broker, path)| json!({ "broker": broker, "path": path }))),
             "unreachable": status.unreachable.keys().collect::<Vec<_>>(), "missing_controllers": status.missing.keys().collect::<Vec<_>>() })
 }

@@ -143,7 +143,7 @@ impl<E: Env> Flusher<E> {
         planted!("journal/acknowledges-before-sync", return Ok(()););
         let (_under_way, began) = (self.pending.begin(bytes, 1), self.env.now());
         let result = self.sync_state.sync_apart(&file.handle).await;
-        self.shared.node.times.sync.observe(self.env.now().since(began).as_secs_f64());
+        self.shared.sync_times.observe(self.env.now().since(began), bytes, 1);
         planted!("journal/ignores-failed-syncs": result = Ok(()));
         result
     }

@@ -1,10 +1,12 @@
-//! Checks each committed change of a partition against the state before it: ISR-3 to ISR-6.
+//! Checks each committed change of a partition against the state before it: ISR-3 to ISR-6, and HEALTH-1.
 
 use ottla_core::{
     controller::{
         Image, PartitionImage, TopicImage,
+        health_view::HealthView,
         partitions::allows_unclean,
         records::{Record, uuid},
+        routing::Routing,
     },
     types::{PartitionIndex, Uuid},
 };
@@ -83,7 +85,10 @@ impl Decision {
         for topic in image.topics().filter(|_| !self.unfenced.is_empty()) {
             for (index, partition) in topic.indexed().filter(|(_, partition)| partition.leader.is_none()) {
                 let mut candidates = partition.in_sync.iter().chain(&partition.eligible);
-                if let Some(node) = candidates.find(|node| self.unfenced.contains(node)) {
+                if let Some(node) = candidates.find(|node| {
+                    self.unfenced.contains(node)
+                        && !Routing::of(image, topic, index.0 as usize).cannot_lead(**node)
+                }) {
                     return Err(format!(
                         "ISR-3: the controller makes b{node} active, and does not elect it for {}-{index} ({})",
                         topic.name,
@@ -114,19 +119,31 @@ impl Change {
         keeps_eligible: bool,
     ) -> Option<(&'static str, String)> {
         let Change { before, after, .. } = self;
+        let routing = Routing::of(image, topic, self.index.0 as usize);
         let was_complete = |node: &i32| {
             before.in_sync.contains(node)
                 || before.eligible.contains(node)
                 || before.absent.iter().any(|absent| absent.node == *node)
         };
         if let Some(leader) = after.leader.filter(|_| after.leader != before.leader).map(|leader| leader.0) {
-            // A proposal can add a replica and make it the leader at once, by ending a reassignment or relieving a full disk.
+            // A proposal can add a replica and make it the leader at once, by ending a reassignment or relieving a bad leader.
             let is_reassigning = !before.adding.is_empty() || !before.removing.is_empty();
-            let may_be_proposed = before
-                .leader
-                .is_some_and(|old| image.is_active(old.0) && (is_reassigning || !image.has_room(old.0)));
+            let may_be_proposed = before.leader.is_some_and(|old| {
+                image.is_active(old.0)
+                    && (is_reassigning || routing.is_impaired(old.0) && !routing.cannot_lead(old.0))
+            });
             if !was_complete(&leader) && !may_be_unclean && !may_be_proposed {
                 return Some(("ISR-3", format!("elects b{leader}, which was neither in sync nor eligible,")));
+            }
+            let health = HealthView::of(image);
+            let is_reported = || {
+                health.stored().any(|loss| loss.subject == format!("partition {}-{}", topic.name, self.index))
+            };
+            if !was_complete(&leader) && !may_be_proposed && health.is_tracked() && !is_reported() {
+                return Some((
+                    "HEALTH-1",
+                    format!("elects b{leader}, which may lack committed records, and reports no loss"),
+                ));
             }
             if !image.is_active(leader) {
                 return Some(("ISR-3", format!("elects b{leader}, which is fenced or stopping,")));
@@ -150,7 +167,7 @@ impl Change {
             |p: &PartitionImage, node: &i32| p.replicas.contains(node) && !p.adding.contains(node);
         let mut added =
             after.replicas.iter().filter(|node| is_settled(after, node) && !is_settled(before, node));
-        if let Some(node) = added.find(|node| !after.in_sync.contains(node) && image.has_room(**node)) {
+        if let Some(node) = added.find(|node| !after.in_sync.contains(node) && !routing.is_impaired(**node)) {
             return Some(("ISR-5", format!("ends a reassignment before b{node} is in sync")));
         }
         let needs_epoch = after.leader != before.leader

@@ -1,7 +1,7 @@
 //! What a scenario's workload can ask of its run, and report to it.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     fmt,
     ops::Range,
     pin::Pin,
@@ -48,6 +48,7 @@ pub(super) enum Request {
     Start(usize, ProcessMain),
     Disk(usize, String, DiskFaults),
     Impair(usize),
+    Slow(BTreeSet<usize>),
 }
 
 #[derive(Default)]
@@ -231,6 +232,12 @@ impl Control {
     /// Counts a broker as one with a failing disk, until its next crash. No progress is required of it.
     pub async fn impair(&self, broker: usize) {
         self.carry_out(Request::Impair(broker)).await;
+    }
+
+    /// Counts exactly these brokers as slow. No progress is required of them.
+    #[doc(hidden)]
+    pub async fn set_slow(&self, brokers: BTreeSet<usize>) {
+        self.carry_out(Request::Slow(brokers)).await;
     }
 
     /// Whether writes or syncs of a broker's disks may have failed since then.

@@ -167,6 +167,10 @@ impl Run<'_> {
                     self.world.set_disk_faults(&name(node), DiskFaults::default());
                     self.world.set_faults_of_disk(&name(node), &dir, faults);
                 }
+                Request::Slow(nodes) => {
+                    self.checker.disturb(&Vec::from_iter(&nodes | &self.cluster.outages.slow));
+                    self.cluster.outages.slow = nodes;
+                }
                 Request::Impair(node) => self.checker.watch.lock().excuses.disks.exchange(node),
             }
             control.state().done += 1;

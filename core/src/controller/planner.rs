@@ -3,9 +3,10 @@
 //! A broker's load has three measures, each relative to the cluster's mean: bytes, replicas, and replicas of the same topic. A
 //! replica moves only if that evens out their sum, or brings its partition into more racks. Leaders are spread in the same way.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use ottla_client::cluster_admin::Place;
+use std::{
+    cmp::Ordering,
+    collections::{BTreeMap, BTreeSet},
+};
 
 /// Below this mean per broker, differences in bytes count for less and less.
 const MEAN_MIN_BYTES: f64 = 1e6;
@@ -18,7 +19,7 @@ const PASSES_MAX: usize = 100;
 #[non_exhaustive]
 pub struct Partition {
     /// Its topic and index.
-    pub place: Place,
+    pub place: (String, i32),
     /// The size of its largest replica, or 0 if that is unknown.
     pub bytes: u64,
     /// The brokers that hold it, once a reassignment that is under way has ended.
@@ -28,13 +29,18 @@ pub struct Partition {
 }
 
 impl Partition {
+    /// A partition that stays where it is.
+    pub fn new(place: (String, i32), bytes: u64, replicas: Vec<i32>) -> Partition {
+        Partition { place, bytes, after: replicas.clone(), before: replicas }
+    }
+
     /// The bytes that its new replicas have to copy.
     pub fn bytes_to_copy(&self) -> u64 {
         self.bytes * self.after.iter().filter(|broker| !self.before.contains(broker)).count() as u64
     }
 }
 
-/// An assignment of replicas that is being worked out. It starts from [`survey`](super::survey).
+/// An assignment of replicas that is being worked out.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Plan {
@@ -42,15 +48,23 @@ pub struct Plan {
     pub racks: BTreeMap<i32, Option<String>>,
     /// The brokers that can take replicas.
     pub active: BTreeSet<i32>,
+    /// The bytes that each broker can take, where that is known. Replicas that leave add none, because they are deleted last.
+    pub free: BTreeMap<i32, u64>,
     /// All partitions, in order.
     pub partitions: Vec<Partition>,
 }
 
+/// A partition with its new replicas.
+type Reassignment = ((String, i32), Option<Vec<i32>>);
+
 /// The load of each broker, from all its replicas or only from those that it leads.
+#[derive(Default)]
 struct Loads {
     /// Bytes and replicas by broker.
     brokers: BTreeMap<i32, (f64, f64)>,
     topics: BTreeMap<String, BTreeMap<i32, f64>>,
+    /// The bytes that each broker has to copy.
+    incoming: BTreeMap<i32, f64>,
     /// The mean bytes and replicas.
     mean: (f64, f64),
 }
@@ -58,7 +72,7 @@ struct Loads {
 impl Loads {
     /// Counts the first `slots` replicas of each partition.
     fn of(plan: &Plan, slots: usize) -> Loads {
-        let mut loads = Loads { brokers: BTreeMap::new(), topics: BTreeMap::new(), mean: (0.0, 0.0) };
+        let mut loads = Loads::default();
         for partition in &plan.partitions {
             partition.after.iter().take(slots).for_each(|broker| loads.add(partition, *broker, 1.0));
         }
@@ -73,6 +87,9 @@ impl Loads {
         let (bytes, replicas) = self.brokers.entry(broker).or_default();
         (*bytes, *replicas) = (*bytes + count * partition.bytes as f64, *replicas + count);
         *self.topics.entry(partition.place.0.clone()).or_default().entry(broker).or_default() += count;
+        if !partition.before.contains(&broker) {
+            *self.incoming.entry(broker).or_default() += count * partition.bytes as f64;
+        }
     }
 
     /// A broker's load, in units of what this partition adds to it. Bytes count for more the larger the partition is.
@@ -96,14 +113,53 @@ impl Loads {
     }
 }
 
+/// Moves single replicas of a plan.
+pub(super) struct Relocation<'a> {
+    plan: &'a mut Plan,
+    loads: Loads,
+}
+
+impl<'a> Relocation<'a> {
+    pub(super) fn new(plan: &'a mut Plan) -> Relocation<'a> {
+        Relocation { loads: Loads::of(plan, usize::MAX), plan }
+    }
+
+    /// Moves a replica to the best broker, and returns its size. `crowding` limits how the number of the partition's other
+    /// replicas in its rack may change.
+    pub(super) fn relocate(&mut self, at: usize, from: i32, crowding: Ordering) -> Option<u64> {
+        let partition = &self.plan.partitions[at];
+        let slot = partition.after.iter().position(|holder| *holder == from)?;
+        let in_rack = |broker| self.plan.in_rack(partition, broker, Some(from));
+        if crowding == Ordering::Less && in_rack(from) == 0 {
+            return None;
+        }
+        let to = self
+            .plan
+            .destination(&self.loads, partition, Some(from))
+            .filter(|to| in_rack(*to).cmp(&in_rack(from)) <= crowding)?;
+        self.loads.transfer(partition, from, to);
+        self.plan.partitions[at].after[slot] = to;
+        Some(self.plan.partitions[at].bytes)
+    }
+}
+
 impl Plan {
+    /// A plan for brokers whose free space is not known.
+    pub fn new(
+        racks: BTreeMap<i32, Option<String>>,
+        active: BTreeSet<i32>,
+        partitions: Vec<Partition>,
+    ) -> Plan {
+        Plan { racks, active, free: BTreeMap::new(), partitions }
+    }
+
     /// The partitions whose replicas or preferred leader change.
     pub fn changes(&self) -> impl Iterator<Item = &Partition> {
         self.partitions.iter().filter(|partition| partition.before != partition.after)
     }
 
-    /// The changes, as [`Client::reassign`](ottla_client::Client::reassign) takes them.
-    pub fn moves(&self) -> Vec<(Place, Option<Vec<i32>>)> {
+    /// The changes, as `Client::reassign` takes them.
+    pub fn moves(&self) -> Vec<Reassignment> {
         self.changes().map(|partition| (partition.place.clone(), Some(partition.after.clone()))).collect()
     }
 
@@ -114,9 +170,15 @@ impl Plan {
         others.filter(|other| rack(other).is_some() && rack(other) == rack(&broker)).count()
     }
 
-    /// The best broker for another replica of a partition: first by rack, then by load.
+    /// The best broker with space for another replica of a partition: first by rack, then by load.
     fn destination(&self, loads: &Loads, partition: &Partition, leaving: Option<i32>) -> Option<i32> {
-        let free = self.active.iter().copied().filter(|broker| !partition.after.contains(broker));
+        let fits = |broker: &i32| {
+            let needed = loads.incoming.get(broker).unwrap_or(&0.0) + partition.bytes as f64;
+            partition.before.contains(broker)
+                || self.free.get(broker).is_none_or(|free| needed < *free as f64)
+        };
+        let free =
+            self.active.iter().copied().filter(|broker| !partition.after.contains(broker)).filter(fits);
         least(free, |broker| (self.in_rack(partition, *broker, leaving), loads.on(*broker, partition)))
     }
 
@@ -149,8 +211,7 @@ impl Plan {
             let [old, new] = [from, to].map(|broker| self.in_rack(partition, broker, Some(from)));
             Some(((new.cmp(&old), -loads.gain(partition, from, to)), slot, from, to))
         });
-        let best =
-            least(moves, |(cost, ..)| *cost).filter(|(cost, ..)| *cost < (std::cmp::Ordering::Equal, 0.0));
+        let best = least(moves, |(cost, ..)| *cost).filter(|(cost, ..)| *cost < (Ordering::Equal, 0.0));
         let Some((_, slot, from, to)) = best else { return false };
         loads.transfer(partition, from, to);
         self.partitions[at].after[slot] = to;
@@ -172,26 +233,31 @@ impl Plan {
     /// Moves every replica off a broker.
     ///
     /// # Errors
-    /// Too few other brokers are active.
+    /// Too few other brokers are active, or have the space.
     pub fn drain(&mut self, broker: i32) -> Result<(), String> {
         self.active.remove(&broker);
-        let mut loads = Loads::of(self, usize::MAX);
-        for at in self.selected(&[]) {
-            let partition @ Partition { place: (topic, index), after, .. } = &self.partitions[at];
-            let Some(slot) = after.iter().position(|holder| *holder == broker) else { continue };
-            let to = self.destination(&loads, partition, Some(broker)).ok_or_else(|| {
-                format!("{topic}-{index}: no other broker that is up could hold one of its {} replicas: add a broker, or lower the replication factor", after.len())
-            })?;
-            loads.transfer(partition, broker, to);
-            self.partitions[at].after[slot] = to;
+        let mut held = self.selected(&[]);
+        held.retain(|at| self.partitions[*at].after.contains(&broker));
+        let mut relocation = Relocation::new(self);
+        let Some(at) =
+            held.into_iter().find(|at| relocation.relocate(*at, broker, Ordering::Greater).is_none())
+        else {
+            return Ok(());
+        };
+        let Partition { place: (topic, index), after, .. } = &self.partitions[at];
+        if self.active.iter().any(|other| !after.contains(other)) {
+            return Err(no_space(&self.partitions[at]));
         }
-        Ok(())
+        Err(format!(
+            "{topic}-{index}: no other broker that is up could hold one of its {} replicas: add a broker, or lower the replication factor",
+            after.len()
+        ))
     }
 
     /// Gives each partition of these topics `count` replicas. Replicas on inactive brokers go first, preferred leaders last.
     ///
     /// # Errors
-    /// Too few brokers are active.
+    /// Too few brokers are active, or have the space.
     pub fn replicate(&mut self, topics: &[String], count: usize) -> Result<(), String> {
         let mut loads = Loads::of(self, usize::MAX);
         for at in self.selected(topics) {
@@ -199,6 +265,9 @@ impl Plan {
                 && partition.after.len() < count
             {
                 let too_few = || {
+                    if self.active.len() >= count {
+                        return no_space(partition);
+                    }
                     format!(
                         "a replication factor of {count} needs as many active brokers, and there are {}",
                         self.active.len()
@@ -225,6 +294,12 @@ impl Plan {
     }
 }
 
+fn no_space(Partition { place: (topic, index), bytes, .. }: &Partition) -> String {
+    format!(
+        "{topic}-{index}: no other broker has {bytes} bytes of free space left for it: add a broker or disk space"
+    )
+}
+
 /// `min_by_key` for keys with floats.
 fn least<T, K: PartialOrd>(items: impl Iterator<Item = T>, key: impl Fn(&T) -> K) -> Option<T> {
     items.reduce(|best, item| if key(&item) < key(&best) { item } else { best })
@@ -244,6 +319,7 @@ mod tests {
         };
         let racks: BTreeMap<_, _> = (0..).zip(racks.iter().map(|rack| rack.map(str::to_owned))).collect();
         Plan {
+            free: BTreeMap::new(),
             active: racks.keys().copied().collect(),
             racks,
             partitions: (0..).zip(sizes).map(partition).collect(),
@@ -277,6 +353,16 @@ mod tests {
         assert!(plan.replicate(&[], 4).unwrap_err().contains("there are 3"));
         plan.replicate(&[], 1).unwrap();
         assert_eq!(plan.partitions[0].after, [3]);
+    }
+
+    #[test]
+    fn a_broker_gets_no_more_than_fits() {
+        let mut plan = plan(&[None; 4], &[10; 12], 3);
+        plan.free.insert(3, 25 << 20);
+        assert!(plan.clone().drain(0).unwrap_err().contains("free space"));
+        assert!(plan.clone().replicate(&[], 4).unwrap_err().contains("free space"));
+        plan.balance(&[]);
+        assert_eq!(counts(&plan, 3)[3], 2.0);
     }
 
     proptest! {

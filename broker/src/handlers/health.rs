@@ -1,0 +1,113 @@
+//! ReportHealth, DescribeHealth, AcknowledgeLoss and AbandonPartitions, which are Ottla's own.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use ottla_core::{
+    controller::{Refusal, health::clear, health_changes::losses, health_view::HealthView, refuse},
+    env::{Env, until},
+    errors::ErrorCode,
+    health::report::{Message, Report},
+    types::NodeId,
+};
+use ottla_net::messages::generated::{
+    abandon_partitions::{AbandonPartitionsRequest, AbandonPartitionsResponse, response::AbandonedPartition},
+    acknowledge_loss::{AcknowledgeLossRequest, AcknowledgeLossResponse},
+    describe_health::{DescribeHealthRequest, DescribeHealthResponse},
+    report_health::{ReportHealthRequest, ReportHealthResponse},
+};
+
+use super::rules::Refusable;
+use crate::{broker::Broker, health::lost::may_start_empty};
+
+const ABANDON_WITHIN: Duration = Duration::from_secs(20);
+const POLL_EVERY: Duration = Duration::from_millis(50);
+
+pub(super) async fn report<E: Env>(
+    broker: &Broker<E>,
+    request: &ReportHealthRequest,
+) -> ReportHealthResponse {
+    let result = match Report::decode(&request.report[..]) {
+        Ok(report) => broker.channel.here.supervisor.review(Some((NodeId(request.broker_id), &report))).await,
+        Err(_) => Err(ErrorCode::InvalidRequest),
+    };
+    ReportHealthResponse { error_code: result.err().map_or(0, ErrorCode::code), ..Default::default() }
+}
+
+pub(super) async fn describe<E: Env>(
+    broker: &Broker<E>,
+    request: &DescribeHealthRequest,
+) -> DescribeHealthResponse {
+    let mut description = broker.health.describe();
+    if request.include_replicas {
+        description.usage = broker.replicas.usage().await;
+    }
+    DescribeHealthResponse { description: description.encode_to_vec().into(), ..Default::default() }
+}
+
+pub(super) async fn acknowledge<E: Env>(
+    broker: &Broker<E>,
+    request: &AcknowledgeLossRequest,
+) -> AcknowledgeLossResponse {
+    let decided = broker.channel.here.decide(|image| {
+        let found = losses(image, &request.id, request.subject.as_deref())?;
+        found.iter().for_each(|loss| tracing::warn!("an operator has acknowledged a loss: {}", loss.cause));
+        Ok(found.into_iter().map(|loss| (clear(loss), loss.subject.clone().into())).unzip())
+    });
+    match decided.await {
+        Ok(subjects) => AcknowledgeLossResponse { subjects, ..Default::default() },
+        Err(refusal) => request.refused(&refusal.into()),
+    }
+}
+
+pub(super) async fn abandon<E: Env>(
+    broker: &Broker<E>,
+    request: &AbandonPartitionsRequest,
+) -> AbandonPartitionsResponse {
+    let late = || {
+        refuse(ErrorCode::RequestTimedOut, "The partitions may still be started empty: check `ottla health`.")
+    };
+    match until(broker.env.sleep(ABANDON_WITHIN), start_empty(broker, request)).await.unwrap_or_else(late) {
+        Ok(partitions) => AbandonPartitionsResponse { partitions, ..Default::default() },
+        Err(refusal) => request.refused(&refusal.into()),
+    }
+}
+
+async fn start_empty<E: Env>(
+    broker: &Broker<E>,
+    request: &AbandonPartitionsRequest,
+) -> Result<Vec<AbandonedPartition>, Refusal> {
+    let Broker { env, node, replicas, health, abandoned, .. } = broker;
+    let image = replicas.image();
+    if !HealthView::of(&image).is_tracked() {
+        return refuse(
+            ErrorCode::UnsupportedVersion,
+            "This needs format version 6: run `ottla cluster finalize` first.",
+        );
+    }
+    let named = request
+        .partitions
+        .as_ref()
+        .map(|all| BTreeSet::from_iter(all.iter().map(|one| (&*one.topic, one.index))));
+    let mut lost = replicas.offline();
+    lost.retain(|partition| {
+        named.as_ref().is_none_or(|named| named.contains(&(partition.topic.as_str(), partition.index.0)))
+            && replicas.is_missing(partition)
+            && may_start_empty(&image, partition.id(), *node)
+    });
+    abandoned.lock().extend(lost.iter().map(|partition| partition.id()));
+    while lost.iter().any(|partition| abandoned.lock().contains(&partition.id())) {
+        env.sleep(POLL_EVERY).await;
+    }
+    // The controller elects them once it knows their new directories.
+    health.flush().await;
+    lost.retain(|old| {
+        replicas.find_by_id(old.topic_id, old.index).is_some_and(|new| !replicas.is_missing(&new))
+    });
+    Ok(lost
+        .iter()
+        .map(|partition| AbandonedPartition {
+            topic: partition.topic.to_string().into(),
+            index: partition.index.0,
+        })
+        .collect())
+}

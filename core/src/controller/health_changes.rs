@@ -1,0 +1,73 @@
+//! Stores what brokers report about their health, and removes the losses that an operator acknowledges.
+
+use std::collections::BTreeMap;
+
+use super::{
+    Refusal,
+    health::{placement_record, raise, state_record},
+    health_view::HealthView,
+    image::Image,
+    records::Record,
+    refuse,
+};
+use crate::{
+    errors::ErrorCode,
+    health::{
+        Condition, Severity,
+        report::{Placement, Report},
+    },
+    types::{NodeId, Uuid},
+};
+
+/// Returns the records for what is new in a report.
+pub fn store(image: &Image, node: NodeId, report: &Report) -> Vec<Record> {
+    let mut records = Vec::new();
+    if image.health.brokers.get(&node) != Some(&report.state) {
+        records.push(state_record(node, Some(&report.state)));
+    }
+    records.extend(report.placement.iter().flat_map(|placement| place(image, node, placement)));
+    records.extend(report.losses.iter().map(raise));
+    records
+}
+
+fn place(image: &Image, node: NodeId, placement: &Placement) -> Vec<Record> {
+    let topics =
+        placement.topics.iter().filter_map(|(topic, placed)| Some(((node, topic.parse().ok()?), placed)));
+    let new: BTreeMap<(NodeId, Uuid), _> = topics.collect();
+    let old = &image.health.placements;
+    let gone =
+        old.range((node, Uuid::ZERO)..=(node, Uuid([u8::MAX; 16]))).filter(|(key, _)| !new.contains_key(key));
+    let changed = new.iter().filter(|(key, placed)| old.get(key).is_none_or(|old| **old != ***placed));
+    gone.map(|(key, _)| placement_record(*key, None))
+        .chain(changed.map(|(key, placed)| placement_record(*key, Some(placed))))
+        .collect()
+}
+
+/// Removes what is stored about a broker that is unregistered.
+pub(super) fn forget(image: &Image, node: NodeId) -> Vec<Record> {
+    let mut records = place(image, node, &Placement::default());
+    records.extend(image.health.brokers.contains_key(&node).then(|| state_record(node, None)));
+    records
+}
+
+/// Finds the losses with this id, and with this subject if one is given.
+///
+/// # Errors
+/// There is none.
+pub fn losses<'a>(image: &'a Image, id: &str, subject: Option<&str>) -> Result<Vec<&'a Condition>, Refusal> {
+    let health = HealthView::of(image);
+    if !health.is_tracked() {
+        return refuse(
+            ErrorCode::UnsupportedVersion,
+            "This needs format version 6: run `ottla cluster finalize` first.",
+        );
+    }
+    let is_named = |loss: &&Condition| loss.id == id && subject.is_none_or(|subject| loss.subject == subject);
+    let found: Vec<_> =
+        health.stored().filter(|stored| stored.severity() == Severity::Loss).filter(is_named).collect();
+    if found.is_empty() {
+        let why = "There is no such loss: `ottla health` lists their ids and subjects. Other conditions end with their cause.";
+        return refuse(ErrorCode::InvalidRequest, why);
+    }
+    Ok(found)
+}

@@ -1,0 +1,154 @@
+//! Chooses the leader and the in-sync replicas of a partition so that writes avoid bad brokers, disks and links.
+//!
+//! These rules only choose among replicas that have all committed records, and never leave fewer than
+//! `min.insync.replicas`. Wrong or outdated health can therefore cost time, but no records.
+
+use super::{
+    health_view::HealthView,
+    image::{Image, TopicImage},
+};
+use crate::{
+    health::{
+        directory::{DirState, Directory},
+        verdict::{Action, Suspect, Symptom},
+    },
+    planted,
+    types::{NodeId, PartitionId, PartitionIndex, is_internal},
+};
+
+/// How much a replica holds up writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Impairment {
+    None,
+    Slow,
+    /// It takes no records, but can be read.
+    Full,
+    /// It does not respond at present.
+    Blocked,
+    /// Its directory stays offline until its broker restarts.
+    Offline,
+}
+
+/// The rules for one partition.
+#[derive(Clone, Copy)]
+pub struct Routing<'a> {
+    image: &'a Image,
+    topic: &'a TopicImage,
+    index: usize,
+}
+
+impl<'a> Routing<'a> {
+    /// `index` must be that of a partition of the topic.
+    pub fn of(image: &'a Image, topic: &'a TopicImage, index: usize) -> Routing<'a> {
+        Routing { image, topic, index }
+    }
+
+    fn replicas(self) -> impl Iterator<Item = i32> {
+        self.topic.partitions[self.index].replicas.iter().copied()
+    }
+
+    fn by_verdicts(self, applies: impl Fn(&Suspect) -> bool) -> Impairment {
+        planted!("health/ignores-demotions", return Impairment::None;);
+        let verdicts = HealthView::of(self.image).demotions().filter(|(suspect, _)| applies(suspect));
+        let levels = verdicts.map(|(_, verdict)| match (verdict.symptom(), verdict.action()) {
+            (Symptom::Silent, Action::Demoted) => Impairment::Blocked,
+            _ => Impairment::Slow,
+        });
+        levels.max().unwrap_or(Impairment::None)
+    }
+
+    fn of_replica(self, node: i32) -> Impairment {
+        let health = HealthView::of(self.image);
+        let id = PartitionId { topic: self.topic.id, index: PartitionIndex(self.index as i32) };
+        let directory = health.directory_of(NodeId(node), id);
+        planted!("dirs/keeps-leading": directory = directory.filter(|_| false));
+        let of_disk = match directory.map_or(DirState::Online, Directory::state) {
+            DirState::Failed | DirState::Absent => Impairment::Offline,
+            DirState::Hung => Impairment::Blocked,
+            state if state != DirState::Full && self.image.has_room(node) => Impairment::None,
+            // A full disk has some space left for the logs of coordinators.
+            _ if is_internal(self.topic.name.as_str()) && health.is_tracked() => Impairment::Slow,
+            _ => Impairment::Full,
+        };
+        of_disk.max(self.by_verdicts(|suspect| {
+            suspect.node == node
+                && (suspect.is_broker() || directory.is_some_and(|dir| dir.id == suspect.directory()))
+        }))
+    }
+
+    fn of_link(self, one: i32, other: i32) -> Impairment {
+        self.by_verdicts(|suspect| *suspect == Suspect::link(one, other))
+    }
+
+    fn under(self, leader: i32, node: i32) -> Impairment {
+        self.of_replica(node).max(self.of_link(leader, node))
+    }
+
+    fn bad_links(self, node: i32) -> usize {
+        self.replicas().filter(|other| self.of_link(node, *other) != Impairment::None).count()
+    }
+
+    /// Whether a replica, or its link to another one, holds up writes.
+    pub fn is_impaired(self, node: i32) -> bool {
+        self.of_replica(node) != Impairment::None || self.bad_links(node) > 0
+    }
+
+    /// Whether a replica must leave the leadership to others, even if there is none at present.
+    pub fn cannot_lead(self, node: i32) -> bool {
+        self.replicas().count() > 1 && self.of_replica(node) == Impairment::Offline
+    }
+
+    /// The first of the least impaired replicas.
+    pub(super) fn soundest(self, nodes: impl Iterator<Item = i32>) -> Option<i32> {
+        nodes.min_by_key(|node| self.of_replica(*node))
+    }
+
+    /// The first of the candidates under which writes are least held up.
+    pub(super) fn leader(
+        self,
+        mut candidates: impl Iterator<Item = i32>,
+        in_sync: &[i32],
+        min_in_sync: usize,
+    ) -> Option<i32> {
+        let first = candidates.next()?;
+        if !self.is_impaired(first) {
+            return Some(first);
+        }
+        [first].into_iter().chain(candidates).min_by_key(|leader| {
+            let mut levels = Vec::from_iter(in_sync.iter().map(|node| self.under(*leader, *node)));
+            levels.sort_unstable();
+            let own = self.of_replica(*leader);
+            (levels.into_iter().take(min_in_sync).fold(own, Impairment::max), own, self.bad_links(*leader))
+        })
+    }
+
+    /// Removes the replicas that are more impaired than the leader, the worst first, as long as enough stay.
+    pub(super) fn shrink(self, leader: i32, in_sync: &mut Vec<i32>, min_in_sync: usize) {
+        planted!("health/shrinks-below-the-minimum": min_in_sync = 1);
+        while in_sync.len() > min_in_sync
+            && let Some((worst, at)) = in_sync.iter().map(|node| self.under(leader, *node)).zip(0..).max()
+            && worst > self.of_replica(leader)
+        {
+            in_sync.remove(at);
+        }
+    }
+
+    /// Whether a replica that has caught up may join the in-sync set. A slow one may if there are too few without it.
+    pub fn may_join(self, node: i32) -> bool {
+        let partition = &self.topic.partitions[self.index];
+        let Some(NodeId(leader)) = partition.leader else { return false };
+        match self.under(leader, node) {
+            Impairment::None => true,
+            Impairment::Full | Impairment::Offline => false,
+            level => {
+                let as_sound =
+                    partition.in_sync.iter().filter(|other| self.under(leader, **other) <= level).count();
+                level <= self.of_replica(leader)
+                    || as_sound
+                        < self
+                            .image
+                            .min_in_sync(self.topic, partition.replicas.len() - partition.adding.len())
+            }
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! The bodies of `ReportHealth` and `DescribeHealth`. They are protobuf, so that they can gain fields.
+
+use std::collections::BTreeMap;
+
+pub use prost::Message;
+
+use super::{condition::Condition, directory::Directory, meter::Latency};
+use crate::types::NodeId;
+
+/// What a broker reports to the controller.
+#[derive(Clone, PartialEq, Message)]
+pub struct Report {
+    /// Rises with each report of a process, so that one that arrives late can be ignored.
+    #[prost(uint64, tag = "1")]
+    pub sequence: u64,
+    #[prost(message, required, tag = "2")]
+    pub state: BrokerState,
+    #[prost(message, required, tag = "3")]
+    pub latencies: Latencies,
+    /// `None` if it has not changed.
+    #[prost(message, optional, tag = "4")]
+    pub placement: Option<Placement>,
+    #[prost(message, repeated, tag = "5")]
+    pub losses: Vec<Condition>,
+    /// Sent at intervals while the balancer is on.
+    #[prost(message, repeated, tag = "6")]
+    pub usage: Vec<DirUsage>,
+}
+
+/// What a broker knows about its own health.
+#[derive(Clone, PartialEq, Message)]
+pub struct BrokerState {
+    /// The state ends with this broker epoch.
+    #[prost(int64, tag = "1")]
+    pub epoch: i64,
+    #[prost(message, repeated, tag = "2")]
+    pub directories: Vec<Directory>,
+    /// The conditions that do not follow from the directories' states.
+    #[prost(message, repeated, tag = "3")]
+    pub conditions: Vec<Condition>,
+}
+
+impl BrokerState {
+    pub fn all_conditions(&self, node: NodeId) -> impl Iterator<Item = Condition> {
+        self.directories
+            .iter()
+            .filter_map(move |dir| dir.condition(node))
+            .chain(self.conditions.iter().cloned())
+    }
+}
+
+/// The delays that a broker has measured. Those that are too small to matter are left out.
+#[derive(Clone, PartialEq, Message)]
+pub struct Latencies {
+    /// How late its timers fire.
+    #[prost(message, required, tag = "1")]
+    pub process: Latency,
+    /// By directory id.
+    #[prost(btree_map = "string, message", tag = "2")]
+    pub disks: BTreeMap<String, Latency>,
+    /// By broker id.
+    #[prost(btree_map = "int32, message", tag = "3")]
+    pub peers: BTreeMap<i32, PeerLatency>,
+}
+
+impl Latencies {
+    /// Whether they could lead to a verdict.
+    pub fn has_complaint(&self, limit_ms: u32) -> bool {
+        let mut all =
+            self.peers.values().map(|peer| &peer.latency).chain(self.disks.values()).chain([&self.process]);
+        self.urgent().next().is_some() || all.any(|latency| latency.usual_ms >= limit_ms)
+    }
+
+    /// The peers that are silent, or wrongly taken for silent. Writes wait until the controller knows.
+    pub fn urgent(&self) -> impl Iterator<Item = (i32, bool)> {
+        self.peers
+            .iter()
+            .filter(|(_, peer)| peer.silent_ms > 0 || peer.responds)
+            .map(|(node, peer)| (*node, peer.responds))
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct PeerLatency {
+    /// The delay beyond the shortest round trip.
+    #[prost(message, required, tag = "1")]
+    pub latency: Latency,
+    /// For how long the peer has not responded, or 0 if that is not long enough to count.
+    #[prost(uint32, tag = "2")]
+    pub silent_ms: u32,
+    /// The peer has responded a moment ago, although the controller takes it for silent.
+    #[prost(bool, tag = "3")]
+    pub responds: bool,
+}
+
+/// The replicas in a broker's secondary directories, by topic id. All others are in the primary one.
+#[derive(Clone, PartialEq, Message)]
+pub struct Placement {
+    #[prost(btree_map = "string, message", tag = "1")]
+    pub topics: BTreeMap<String, TopicPlacement>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct TopicPlacement {
+    /// By directory id.
+    #[prost(btree_map = "string, message", tag = "1")]
+    pub directories: BTreeMap<String, Indexes>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Indexes {
+    /// In ascending order.
+    #[prost(int32, repeated, tag = "1")]
+    pub indexes: Vec<i32>,
+}
+
+/// The contents of a log directory.
+#[derive(Clone, PartialEq, Message)]
+pub struct DirUsage {
+    #[prost(string, tag = "1")]
+    pub path: String,
+    /// 0 if the directory is offline.
+    #[prost(uint64, tag = "2")]
+    pub total_bytes: u64,
+    #[prost(uint64, tag = "3")]
+    pub free_bytes: u64,
+    /// Whether it can take new replicas.
+    #[prost(bool, tag = "4")]
+    pub is_available: bool,
+    /// All its replicas, including those that are offline. The largest is the first.
+    #[prost(message, repeated, tag = "5")]
+    pub replicas: Vec<ReplicaSize>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct ReplicaSize {
+    #[prost(string, tag = "1")]
+    pub topic: String,
+    #[prost(int32, tag = "2")]
+    pub index: i32,
+    #[prost(uint64, tag = "3")]
+    pub bytes: u64,
+}
+
+/// The health of a cluster as one node knows it.
+#[derive(Clone, PartialEq, Message)]
+pub struct Description {
+    /// The node. Its own state is current, and the rest is from its metadata.
+    #[prost(int32, tag = "1")]
+    pub node: i32,
+    #[prost(int64, tag = "2")]
+    pub metadata_offset: i64,
+    #[prost(btree_map = "int32, message", tag = "3")]
+    pub brokers: BTreeMap<i32, BrokerState>,
+    /// The controller's conditions, and the losses.
+    #[prost(message, repeated, tag = "4")]
+    pub conditions: Vec<Condition>,
+    /// The brokers that are demoted as a whole.
+    #[prost(int32, repeated, tag = "5")]
+    pub demoted: Vec<i32>,
+    /// The contents of the node's directories, if they were asked for.
+    #[prost(message, repeated, tag = "6")]
+    pub usage: Vec<DirUsage>,
+}
+
+impl Description {
+    pub fn all_conditions(&self) -> impl Iterator<Item = Condition> {
+        let of_brokers = self.brokers.iter().flat_map(|(node, state)| state.all_conditions(NodeId(*node)));
+        of_brokers.chain(self.conditions.iter().cloned())
+    }
+}

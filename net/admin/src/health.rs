@@ -1,0 +1,89 @@
+//! The conditions that an Ottla cluster reports about itself, and an operator's ways to accept a loss.
+
+use ottla_client::{
+    Client, ClientConfig, ClientError, Env, check,
+    cluster_admin::Place,
+    messages::{
+        ApiId,
+        generated::{
+            abandon_partitions::{
+                AbandonPartitionsRequest, AbandonPartitionsResponse, request::LostPartition,
+            },
+            acknowledge_loss::{AcknowledgeLossRequest, AcknowledgeLossResponse},
+            describe_health::{DescribeHealthRequest, DescribeHealthResponse},
+        },
+    },
+};
+use ottla_core::health::report::{Description, Message};
+pub use ottla_core::health::{Condition, Severity};
+
+use crate::nodes::{Nodes, address};
+
+/// Asks one broker. Returns `None` for Kafka and for earlier releases.
+pub(crate) async fn describe<E: Env>(
+    nodes: &Nodes<E>,
+    address: &str,
+    include_replicas: bool,
+) -> Result<Option<Description>, ClientError> {
+    let response: DescribeHealthResponse = match nodes
+        .call_api(address, ApiId::DescribeHealth, &DescribeHealthRequest { include_replicas })
+        .await
+    {
+        Err(ClientError::Unsupported(_)) => return Ok(None),
+        response => response?,
+    };
+    check(response.error_code, None)?;
+    Description::decode(response.description).map(Some).map_err(|_| ClientError::Decode)
+}
+
+/// Takes each broker's own state from that broker, and the rest from the one with the latest metadata.
+pub(crate) fn merge(mut all: Vec<Description>) -> Description {
+    all.sort_by_key(|one| one.metadata_offset);
+    let mut merged = all.pop().unwrap_or_default();
+    merged.brokers.extend(all.into_iter().filter_map(|mut one| one.brokers.remove_entry(&one.node)));
+    merged
+}
+
+/// Removes the losses with this id, and with this subject if one is given. Returns their subjects.
+///
+/// # Errors
+/// There is none, the client may not alter the cluster, or no controller responds.
+pub async fn acknowledge<E: Env>(
+    client: &Client<E>,
+    id: &str,
+    subject: Option<&str>,
+) -> Result<Vec<String>, ClientError> {
+    let request = AcknowledgeLossRequest {
+        id: id.to_owned().into(),
+        subject: subject.map(|subject| subject.to_owned().into()),
+    };
+    let response: AcknowledgeLossResponse = client.call(ApiId::AcknowledgeLoss, &request).await?;
+    check(response.error_code, response.error_message.as_ref())?;
+    Ok(response.subjects.iter().map(ToString::to_string).collect())
+}
+
+/// Starts partitions empty whose replicas are all in missing log directories: those of `places`, or all. Returns them.
+///
+/// # Errors
+/// The client may not alter the cluster, or an active broker does not respond. Other brokers may have done their part.
+pub async fn abandon<E: Env>(
+    client: &Client<E>,
+    places: Option<&[Place]>,
+) -> Result<Vec<Place>, ClientError> {
+    let lost = |(topic, index): &Place| LostPartition { topic: topic.clone().into(), index: *index };
+    let request =
+        AbandonPartitionsRequest { partitions: places.map(|places| places.iter().map(lost).collect()) };
+    let mut started = Vec::new();
+    for broker in client.describe_cluster().await?.brokers.iter().filter(|broker| !broker.is_fenced) {
+        let direct =
+            client.reconfigured(ClientConfig { bootstrap: vec![address(broker)], ..client.config().clone() });
+        let response: AbandonPartitionsResponse = direct.call(ApiId::AbandonPartitions, &request).await?;
+        check(response.error_code, response.error_message.as_ref())?;
+        started.extend(
+            response.partitions.iter().map(|partition| (partition.topic.to_string(), partition.index)),
+        );
+    }
+    // The others have a leader by now. This is for those of which no replica was eligible.
+    client.elect(Some(&started), true).await?;
+    Ok(started)
+}

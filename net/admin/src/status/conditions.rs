@@ -1,0 +1,258 @@
+//! The conditions of a [`Status`]: those that the cluster reports, and those that a survey sees from outside.
+
+use std::collections::BTreeMap;
+
+use super::{NAMED_MAX, Status};
+use crate::{
+    health::{Condition, Severity},
+    words::{counted, partitions_that},
+};
+
+fn of_cluster(id: &str, cause: String, remedy: impl Into<String>) -> Condition {
+    Condition::new(id, "cluster", cause, remedy)
+}
+
+fn of_broker(id: &str, node: i32, cause: String, remedy: impl Into<String>) -> Condition {
+    Condition::new(id, format!("broker {node}"), cause, remedy)
+}
+
+impl Status {
+    /// All conditions: losses first, then causes before their symptoms, and warnings last.
+    pub fn conditions(&self) -> Vec<Condition> {
+        let symptoms = [
+            self.leaderless(),
+            self.unserved(),
+            self.damage(),
+            self.refusing(),
+            self.lacking(),
+            self.exposure(),
+        ];
+        let mut all = Vec::from_iter(
+            self.reported.iter().cloned().chain(self.of_nodes()).chain(symptoms.into_iter().flatten()),
+        );
+        all.sort_by_key(Condition::severity);
+        all
+    }
+
+    /// Whether all brokers and controllers take part, and every partition is led and whole. Past losses do not count.
+    pub fn is_well(&self) -> bool {
+        self.without_leader.len() + self.under_replicated == 0 && self.failures().next().is_none()
+    }
+
+    /// The gravest trouble, and what to do; `None` if all is well.
+    pub fn gravest(&self) -> Option<String> {
+        let cause = self.reported(Severity::Failure).next();
+        let because = |symptom: Condition, why: Option<Condition>| {
+            why.map_or_else(|| symptom.to_string(), |why| format!("{}: {why}", symptom.cause))
+        };
+        if let Some(symptom) = self.leaderless() {
+            // That a partition refuses records says nothing of those without a leader.
+            return Some(because(symptom, self.failures().find(|why| Some(why) != self.refusing().as_ref())));
+        }
+        if let Some(symptom) = self.unserved().or_else(|| self.refusing().filter(|_| cause.is_some())) {
+            return Some(because(symptom, cause));
+        }
+        if let Some(symptom) = self.lacking().filter(|_| self.below_min_in_sync.is_empty()) {
+            return Some(because(symptom, self.failures().next()));
+        }
+        self.problems().into_iter().next().or_else(|| self.risk())
+    }
+
+    /// A sentence for each thing that the counts of partitions do not tell, and for the first losses.
+    pub fn problems(&self) -> Vec<String> {
+        let losses = self.reported(Severity::Loss).take(NAMED_MAX);
+        self.failures().chain(losses).map(|condition| condition.to_string()).collect()
+    }
+
+    /// The conditions of one severity that the cluster itself reports.
+    pub fn reported(&self, severity: Severity) -> impl Iterator<Item = Condition> {
+        self.reported.iter().filter(move |condition| condition.severity() == severity).cloned()
+    }
+
+    /// What the next failure would lose or stop, if anything.
+    pub fn risk(&self) -> Option<String> {
+        self.exposure().map(|condition| condition.to_string())
+    }
+
+    fn failures(&self) -> impl Iterator<Item = Condition> {
+        let symptoms = [self.unserved(), self.damage(), self.refusing()];
+        self.reported(Severity::Failure).chain(symptoms.into_iter().flatten()).chain(self.of_nodes())
+    }
+
+    /// Whether a directory of this broker, or of any, is in one of these states.
+    fn has_directory(&self, node: Option<i32>, states: &[&str]) -> bool {
+        let brokers = self.brokers.iter().filter(|(id, _)| node.is_none_or(|node| node == **id));
+        brokers.flat_map(|(_, broker)| &broker.directories).any(|(_, state)| states.contains(state))
+    }
+
+    fn leaderless(&self) -> Option<Condition> {
+        let first = self.without_leader.first()?;
+        let cause = format!(
+            "{} no leader, and can be neither read nor written",
+            partitions_that(self.without_leader.len(), ["has", "have"])
+        );
+        let remedy = format!(
+            "see 'A partition has no leader' in docs/operations/repair.md if this persists. The first is {first}"
+        );
+        Some(of_cluster("no-leader", cause, remedy))
+    }
+
+    fn unserved(&self) -> Option<Condition> {
+        let cause = format!("{} offline", partitions_that(self.offline, ["is", "are"]));
+        (self.offline > 0 && !self.has_directory(None, &["opening"])).then(|| {
+            of_cluster(
+                "partitions-offline",
+                cause,
+                "see the leaders' logs for the cause and the affected offsets",
+            )
+        })
+    }
+
+    /// Metadata lists a replica as offline whatever the reason, so this is left out if a directory explains it.
+    fn damage(&self) -> Option<Condition> {
+        let cause = format!("{} damaged replicas", partitions_that(self.damaged, ["has", "have"]));
+        let is_explained = self.has_directory(None, &["opening", "hung", "failed", "absent"]);
+        (self.damaged > 0 && !is_explained).then(|| {
+            of_cluster(
+                "replicas-damaged",
+                cause,
+                "see 'A partition is damaged' in docs/operations/repair.md if this persists",
+            )
+        })
+    }
+
+    fn refusing(&self) -> Option<Condition> {
+        let count = self.below_min_in_sync.len();
+        let cause = format!("{} records with acks=all", partitions_that(count, ["refuses", "refuse"]));
+        (count > 0).then(|| {
+            of_cluster(
+                "below-min-in-sync",
+                cause,
+                "fewer replicas are in sync than min.insync.replicas, so bring the others back",
+            )
+        })
+    }
+
+    fn lacking(&self) -> Option<Condition> {
+        let cause = format!("{} replicas", partitions_that(self.under_replicated, ["lacks", "lack"]));
+        let remedy = if self.failures().next().is_some() {
+            "they catch up once the other conditions have ended"
+        } else {
+            "the brokers are catching up, check again soon"
+        };
+        (self.under_replicated > 0).then(|| of_cluster("under-replicated", cause, remedy))
+    }
+
+    fn exposure(&self) -> Option<Condition> {
+        if let Some(&least) = self.too_few_replicas.values().max() {
+            let names =
+                Vec::from_iter(self.too_few_replicas.keys().take(NAMED_MAX).map(String::as_str)).join(" ");
+            let first = if self.active() < least { "add brokers, then " } else { "" };
+            let cause = format!(
+                "{} with fewer replicas than min.insync.replicas, so acks=all protects less than configured",
+                counted(self.too_few_replicas.len(), "topic")
+            );
+            let factor = least.max(self.active().min(least + 1));
+            return Some(of_cluster(
+                "too-few-replicas",
+                cause,
+                format!("{first}run `ottla topic alter {names} --replication-factor {factor}`"),
+            ));
+        }
+        let cause = match self.voters {
+            _ if self.brokers.len() < 3 => return None,
+            1 => format!(
+                "controller {} is the only voter, so no leaders can be elected if it fails",
+                self.controller
+            ),
+            2 => "the quorum has two voters and needs both, so no leaders can be elected if either fails"
+                .to_owned(),
+            _ if self.single > 0 => {
+                let cause = format!(
+                    "{} partitions of internal topics have one replica, so groups and transactions become unavailable if its broker fails",
+                    self.single
+                );
+                return Some(of_cluster(
+                    "too-few-replicas",
+                    cause,
+                    "add replicas with `ottla topic alter NAME --replication-factor 3`",
+                ));
+            }
+            _ => return None,
+        };
+        Some(of_cluster("too-few-voters", cause, "add voters with `ottla quorum add`"))
+    }
+
+    fn of_nodes(&self) -> Vec<Condition> {
+        let mut all = Vec::new();
+        for (&node, _) in self.brokers.iter().filter(|(_, broker)| broker.is_fenced) {
+            all.push(of_broker(
+                "broker-fenced",
+                node,
+                format!("broker {node} is fenced"),
+                "it has stopped, cannot be reached, or its disk is failing. See its log",
+            ));
+        }
+        let mut of_address = BTreeMap::new();
+        for (&node, broker) in self.brokers.iter().filter(|(_, broker)| !broker.is_fenced) {
+            if let Some(other) = of_address.insert(&broker.address, node) {
+                let cause = format!("brokers {other} and {node} both advertise {}", broker.address);
+                all.push(of_broker("duplicate-address", node, cause, "check their advertised.listeners"));
+            }
+        }
+        for (&node, why) in &self.unreachable {
+            let address = self.brokers.get(&node).map_or("", |broker| &broker.address);
+            let is_explained =
+                self.reported(Severity::Failure).any(|known| known.subject == format!("broker {node}"));
+            // Without a controller, a broker that has stopped is not fenced.
+            let (guess, remedy) = match self.controller {
+                _ if is_explained => ("", "see its other conditions"),
+                ..0 => (", and is probably down", "start it"),
+                _ => (
+                    ", so it has just stopped, or its advertised address (advertised.listeners) is wrong",
+                    "check its process and that address",
+                ),
+            };
+            all.push(of_broker(
+                "broker-unreachable",
+                node,
+                format!("broker {node} cannot be reached at {address}{guess} ({why})"),
+                remedy,
+            ));
+        }
+        if self.brokers.is_empty() {
+            all.push(of_cluster(
+                "no-brokers",
+                "no broker is registered".to_owned(),
+                "restart the brokers to register them",
+            ));
+        }
+        // Kafka and earlier releases do not report the states of their directories.
+        for &node in self.full.iter().filter(|node| !self.has_directory(Some(**node), &["full"])) {
+            all.push(of_broker(
+                "disk-full",
+                node,
+                format!("the disk of broker {node} is full"),
+                "it rejects writes until space is freed",
+            ));
+        }
+        for (node, path) in self
+            .offline_dirs
+            .iter()
+            .filter(|(node, _)| !self.has_directory(Some(*node), &["hung", "failed", "absent"]))
+        {
+            let cause = format!("the log directory {} of broker {node} is offline", path.escape_debug());
+            all.push(of_broker("disk-failed", *node, cause, "see that broker's log"));
+        }
+        for (node, why) in &self.missing {
+            let cause = format!("controller {node} is missing, one of {}: {why}", self.voters);
+            all.push(Condition::new(
+                "voter-missing",
+                format!("controller {node}"),
+                cause,
+                "check its process and its log",
+            ));
+        }
+        all
+    }
+}
