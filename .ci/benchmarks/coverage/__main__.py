@@ -20,7 +20,7 @@ from . import branches
 
 WORK = TARGET / "coverage"
 COUNTERS = WORK / "counters"
-SCENARIOS = ("security", "registry", "link", "mirror", "connect", "s3-sink", "streams", "disks")
+SCENARIOS = ("security", "registry", "link", "mirror", "connect", "s3-sink", "streams", "disks", "health")
 SEEDS_PER_PROCESS = 25
 
 

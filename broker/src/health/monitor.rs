@@ -24,6 +24,9 @@ use crate::storage::replicas::health::reported_id;
 const SECOND_NS: u64 = 1_000_000_000;
 const ALERT_STEP_NS: u64 = SECOND_NS / 10;
 
+/// Under traffic there are steps between the ticks, at shifting times. A stall of each second could miss every tick.
+const BUSY_STEP_NS: u64 = 370_000_000;
+
 /// A step that comes this late says nothing about who has responded meanwhile.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -46,10 +49,15 @@ impl<E: Env> Monitor<E> {
         let common = self.reporter.common.clone();
         let env = &common.env;
         let mut is_alert = false;
+        let mut is_busy = false;
         let mut last = env.now();
         for number in 0.. {
-            let period_ns = if is_alert { ALERT_STEP_NS } else { SECOND_NS };
-            let due = Mono((last.0 / period_ns + 1) * period_ns);
+            let next = |period_ns: u64| Mono((last.0 / period_ns + 1) * period_ns);
+            let due = match (is_alert, is_busy) {
+                (true, _) => next(ALERT_STEP_NS),
+                (false, true) => next(SECOND_NS).min(next(BUSY_STEP_NS)),
+                (false, false) => next(SECOND_NS),
+            };
             until(env.sleep_until(due), self.reporter.metadata_changed.notified()).await;
             if common.stopping.is_cancelled() {
                 return;
@@ -59,6 +67,7 @@ impl<E: Env> Monitor<E> {
             let ends_second = std::mem::replace(&mut last, now).0 / SECOND_NS != now.0 / SECOND_NS;
             let limit_ms = common.settings.latest().demotion.limit_ms;
             let had_traffic = ends_second && self.end_second(limit_ms);
+            is_busy = had_traffic || is_busy && !ends_second;
             let step =
                 Step { number, limit_ms, ends_second, had_traffic, is_alert, was_paused: now > due + PAUSE };
             let (peers, has_suspects) = self.pinger.step(step);

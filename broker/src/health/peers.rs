@@ -26,6 +26,9 @@ const TIMEOUT_MIN: Duration = Duration::from_secs(1);
 /// The timeout while the round trip is not known.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// For so long after any late response, timeouts are longer. On a lossy network, a gap of two seconds is no cut.
+const LOSSY_FOR: Duration = Duration::from_secs(10);
+
 /// The round trips that a new connection may need, with TLS and SASL.
 const CONNECT_ROUND_TRIPS: u32 = 10;
 
@@ -40,12 +43,14 @@ struct Peer {
     is_in_flight: bool,
     unanswered_since: Option<Mono>,
     answered_at: Option<Mono>,
+    answered_late_at: Option<Mono>,
 }
 
 impl Peer {
-    fn timeout(&self, limit: Duration) -> Duration {
+    fn timeout(&self, limit: Duration, is_lossy: bool) -> Duration {
+        let patience = TIMEOUT_MIN.max(10 * limit);
         self.shortest.map_or(FIRST_TIMEOUT, |shortest| CONNECT_ROUND_TRIPS * shortest)
-            + TIMEOUT_MIN.max(10 * limit)
+            + if is_lossy { patience * 5 / 2 } else { patience }
     }
 }
 
@@ -86,6 +91,8 @@ impl<E: Env> Pinger<E> {
             image.broker(*node).is_some_and(|broker| broker.is_active() && broker.epoch == *epoch)
         });
         let turns = peers.len().div_ceil(COMPARED_MAX).max(1);
+        let is_lossy =
+            peers.values().filter_map(|peer| peer.answered_late_at).any(|at| now.since(at) < LOSSY_FOR);
         let mut latencies = BTreeMap::new();
         let mut is_alert = false;
         let others =
@@ -97,7 +104,8 @@ impl<E: Env> Pinger<E> {
                 peer.unanswered_since = peer.unanswered_since.map(|_| now);
             }
             let waited = peer.unanswered_since.map_or(Duration::ZERO, |since| now.since(since));
-            let is_silent = waited >= 2 * peer.timeout(limit);
+            let timeout = peer.timeout(limit, is_lossy);
+            let is_silent = waited >= 2 * timeout;
             let is_overdue = peer.shortest.is_some_and(|shortest| waited > shortest + limit);
             if step.ends_second {
                 if is_overdue && !is_silent {
@@ -119,7 +127,7 @@ impl<E: Env> Pinger<E> {
                 peer.unanswered_since.get_or_insert(now);
                 self.env.spawn(
                     "ping",
-                    self.clone().ping((node, broker.epoch), peer.timeout(limit), is_lost || is_accused),
+                    self.clone().ping((node, broker.epoch), limit, timeout, is_lost || is_accused),
                 );
             }
 
@@ -141,7 +149,13 @@ impl<E: Env> Pinger<E> {
 
     /// A broker that only refuses new connections still replicates on its old ones. So a refusal counts as silence only
     /// if there is other evidence.
-    async fn ping(self: Arc<Self>, key: (NodeId, BrokerEpoch), timeout: Duration, refusal_counts: bool) {
+    async fn ping(
+        self: Arc<Self>,
+        key: (NodeId, BrokerEpoch),
+        limit: Duration,
+        timeout: Duration,
+        refusal_counts: bool,
+    ) {
         let address = self.channel.address_of(key.0).unwrap_or_default();
         let request = ApiVersionsRequest {
             client_software_name: "ottla".into(),
@@ -162,6 +176,9 @@ impl<E: Env> Pinger<E> {
             peer.meter.record(took, shortest);
             peer.shortest = Some(shortest);
             peer.answered_at = Some(self.env.now());
+            if took > shortest + limit {
+                peer.answered_late_at = peer.answered_at;
+            }
         }
         if response.is_ok() || !refusal_counts && self.env.now().since(began) < timeout / 2 {
             peer.unanswered_since = None;

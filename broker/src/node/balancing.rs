@@ -11,7 +11,7 @@ use ottla_core::{
         records::Record,
     },
     env::{Disk, Env},
-    health::{Condition, report::DirUsage},
+    health::{Condition, directory::DirState, report::DirUsage},
     types::PartitionIndex,
 };
 
@@ -30,7 +30,11 @@ pub(super) async fn run_on_broker<E: Env>(broker: Arc<Broker<E>>) {
             );
             continue;
         }
-        let usage = replicas.usage().await;
+        let mut usage = replicas.usage().await;
+        let own = broker.health.describe().brokers.remove(&broker.node.0).unwrap_or_default();
+        for slow in own.directories.iter().filter(|dir| dir.state() == DirState::Slow) {
+            usage.iter_mut().filter(|dir| dir.path == slow.path).for_each(|dir| dir.is_available = false);
+        }
         let is_due =
             env.now().since(moved_at) >= settings.settling_time() && !settings.pauses(&replicas.image());
         if !replicas.pending_moves().is_empty() || is_due && relieve(&broker, &settings, &usage).await {

@@ -91,6 +91,15 @@ pub const ALL: &[Mutant] = &[
     mutant("producer/appends-duplicates", "KIP-98: retries that nobody recognises", Plans::One, 0),
     mutant("producer/loses-snapshots", "KAFKA-9892", Plans::One, 0),
     mutant("producer/notes-nothing", "KIP-98: a producer that nobody remembers", Plans::One, 0),
+    breaking(
+        mutant(
+            "health/hides-unclean-elections",
+            "an unclean election that only a counter shows",
+            Plans::Several,
+            0,
+        ),
+        &["HEALTH"],
+    ),
     mutant("controller/elects-anybody", "Kafka 0.8 (Jepsen, 2013)", Plans::Several, 0),
     mutant(
         "controller/trusts-doubted",

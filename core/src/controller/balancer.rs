@@ -309,7 +309,7 @@ impl Balancer {
         if let Some(what) = stuck.filter(|_| reasons.is_empty()) {
             return Err(blocked(
                 format!(
-                    "cannot {what}, because no other broker has the free space, or is in a suitable rack"
+                    "cannot {what}, because a move needs in-sync replicas, and a further healthy broker with free space in a suitable rack"
                 ),
                 "add a broker or disk space",
             ));

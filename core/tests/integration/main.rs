@@ -5,6 +5,7 @@ mod consumers;
 mod controller;
 mod golden;
 mod group;
+mod health;
 mod quorum;
 mod raft;
 mod remote;

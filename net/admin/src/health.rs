@@ -1,5 +1,7 @@
 //! The conditions that an Ottla cluster reports about itself, and an operator's ways to accept a loss.
 
+use std::time::Duration;
+
 use ottla_client::{
     Client, ClientConfig, ClientError, Env, check,
     cluster_admin::Place,
@@ -14,10 +16,16 @@ use ottla_client::{
         },
     },
 };
-use ottla_core::health::report::{Description, Message};
 pub use ottla_core::health::{Condition, Severity};
+use ottla_core::{
+    env::until,
+    health::report::{Description, Message},
+};
 
 use crate::nodes::{Nodes, address};
+
+/// Most fenced brokers are down, so a survey does not wait long for one.
+const FENCED_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Asks one broker. Returns `None` for Kafka and for earlier releases.
 pub(crate) async fn describe<E: Env>(
@@ -34,6 +42,17 @@ pub(crate) async fn describe<E: Env>(
     };
     check(response.error_code, None)?;
     Description::decode(response.description).map(Some).map_err(|_| ClientError::Decode)
+}
+
+/// Asks a fenced broker. With a hung metadata disk, it may be unable to find the controller and report the cause.
+pub(crate) async fn describe_fenced<E: Env>(
+    nodes: &Nodes<E>,
+    node: i32,
+    address: &str,
+) -> Option<Description> {
+    let own =
+        until(nodes.client.env().sleep(FENCED_TIMEOUT), describe(nodes, address, false)).await?.ok()??;
+    (own.node == node).then_some(Description { metadata_offset: -1, ..own })
 }
 
 /// Takes each broker's own state from that broker, and the rest from the one with the latest metadata.

@@ -231,3 +231,58 @@ fn many_logs_are_opened_in_the_background_and_stay_small() {
         machine.assert_whole("t");
     }
 }
+
+#[test]
+fn a_loss_fails_health_until_it_is_acknowledged() {
+    let machine = Machine::new();
+    let node = machine.serve(&["a", "b"], &[]);
+    machine.fill("t");
+    refused(&mut tool(machine.port, &["elect", "--empty", "t-0"]));
+    machine.assert_whole("t");
+    node.stop();
+
+    fs::remove_dir_all(machine.path("b")).unwrap();
+    let ids = || {
+        let health = tool(machine.port, &["health", "--output", "json"]).output().unwrap();
+        let json: Value = serde_json::from_slice(&health.stdout).unwrap();
+        let conditions = json["conditions"].as_array().into_iter().flatten();
+        let ids = Vec::from_iter(conditions.map(|one| one["id"].as_str().unwrap().to_owned()));
+        assert_eq!(health.status.success(), ids.is_empty(), "{json}");
+        ids
+    };
+    let node = machine.serve(&["a", "b"], &[]);
+    wait_for("the missing disk", || ids().contains(&"disk-absent".into()).then_some(()));
+    assert!(refused(&mut tool(machine.port, &["elect", "--empty"])).1.contains("--yes"));
+    machine.run(&["elect", "--empty", "--yes"]);
+    wait_for("the losses", || (ids() == ["partition-abandoned"; 3]).then_some(()));
+    drop(node);
+
+    let node = machine.serve(&["a", "b"], &[]);
+    wait_for("the losses after a restart", || (ids() == ["partition-abandoned"; 3]).then_some(()));
+    machine.run(&["health", "--acknowledge", "partition-abandoned"]);
+    wait_for("health to pass", || ids().is_empty().then_some(()));
+    node.stop();
+}
+
+#[test]
+fn a_drain_right_after_a_start_empties_the_directory() {
+    let machine = Machine::new();
+    let lazy = ["ottla.lazy.partitions=2"];
+    let node = machine.serve(&["a", "b"], &lazy);
+    machine.run(&["topic", "create", "many", "-p", "100"]);
+    machine.fill("t");
+    node.stop();
+    let node = machine.serve(&["a", "b"], &lazy);
+    machine.run(&["reassign", "dirs", "drain", "1", &machine.path("b"), "--wait"]);
+    assert_eq!(logs(&machine.path("b")), Vec::<PathBuf>::new());
+    machine.assert_whole("t");
+    node.stop();
+}
+
+#[test]
+fn the_metadata_is_in_the_directory_that_the_setting_names() {
+    let machine = Machine::new();
+    machine.serve(&["a", "b"], &[&format!("metadata.log.dir={}", machine.path("b"))]).stop();
+    let has_metadata = |dir| Path::new(&machine.path(dir)).join("__cluster_metadata-0").exists();
+    assert_eq!(["a", "b"].map(has_metadata), [false, true]);
+}

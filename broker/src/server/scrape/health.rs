@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_core::env::Env;
+use ottla_core::{env::Env, health::Severity};
 
 use super::family::{Family, label};
 use crate::broker::Broker;
@@ -15,7 +15,9 @@ pub(super) fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
     let mut description = broker.health.describe();
     description.brokers.retain(|node, _| *node == broker.node.0);
     if !broker.quorum.is_active() {
-        description.conditions.clear();
+        // The alert about a loss must not end while there is no controller.
+        let has_controller = broker.quorum.leader().1.is_some();
+        description.conditions.retain(|condition| !has_controller && condition.severity() == Severity::Loss);
     }
     let mut states = Family::gauge("ottla_disk_state", "1 for the state that a log directory is in");
     for dir in description.brokers.values().flat_map(|own| &own.directories) {

@@ -106,9 +106,18 @@ impl Ledger {
     }
 
     /// Returns the times of several rounds with a record for each of these partitions.
-    pub(crate) async fn time_writes(&self, places: &[Place], rounds: usize) -> Result<Vec<Duration>, String> {
+    ///
+    /// It has its own connections, because a response waits for those before it, which may be for a sick partition.
+    pub(crate) async fn time_writes(
+        &self,
+        places: &[Place],
+        rounds: usize,
+        within: Duration,
+    ) -> Result<Vec<Duration>, String> {
         let env = self.client.env();
-        let producer = self.producer(PATIENCE);
+        let client = self.client.reconfigured(self.client.config().clone());
+        let config = ProducerConfig { delivery_timeout: within, ..Default::default() };
+        let producer = Producer::create(client, config).expect("the configuration is valid");
         let mut times = Vec::new();
         for _ in 0..rounds {
             env.sleep(Duration::from_millis(230)).await;

@@ -10,7 +10,7 @@ use ottla_chaos_run::run::scenario::Control;
 use ottla_client::cluster_admin::Place;
 
 use crate::{
-    cluster::{eventually, insist},
+    cluster::{PATIENCE, eventually, insist},
     disks::ledger::Ledger,
 };
 
@@ -94,12 +94,16 @@ impl<'a> Judge<'a> {
 
     /// Each partition of a topic takes a record within a time, or else the rule with this id is broken.
     pub(super) async fn serves(&self, id: &str, topic: &str, within: Duration) -> Result<(), String> {
-        self.ledger.write_each(&self.places(topic), within).await.map_err(|why| why.replace("DIRS-5", id))
+        self.ledger
+            .time_writes(&self.places(topic), 1, within)
+            .await
+            .map(drop)
+            .map_err(|why| why.replace("DIRS-5", id))
     }
 
     /// HEALTH-4: the median time for a write to each partition of a topic is below a limit.
     pub(super) async fn is_fast(&self, topic: &str, limit: Duration) -> Result<(), String> {
-        let mut times = self.ledger.time_writes(&self.places(topic), 9).await?;
+        let mut times = self.ledger.time_writes(&self.places(topic), 9, PATIENCE).await?;
         times.sort();
         if times[times.len() / 2] <= limit {
             Ok(())

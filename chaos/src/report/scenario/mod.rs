@@ -29,7 +29,8 @@ fn names(sentence: &str) -> impl Iterator<Item = &str> {
 
 /// Whether a check of the scenario has found a violation, and not one of the cluster.
 fn is_of_scenario(violation: &str) -> bool {
-    const IDS: [&str; 10] = [
+    const IDS: [&str; 11] = [
+        "HEALTH-",
         "SEC-",
         "REG-",
         "DIRS-",
@@ -42,7 +43,8 @@ fn is_of_scenario(violation: &str) -> bool {
         "PROCESS FAILED:",
     ];
     let is_of_cluster = violation.contains("after the last fault");
-    IDS.iter().any(|id| violation.starts_with(id)) || violation.starts_with("STUCK:") && !is_of_cluster
+    IDS.iter().any(|id| violation.starts_with(id)) && !violation.starts_with("HEALTH-1")
+        || violation.starts_with("STUCK:") && !is_of_cluster
 }
 
 /// The cause that the scenario's checker has recorded for a violation.

@@ -86,10 +86,14 @@ impl Survey {
         for (node, address) in &active {
             reports.push(own_report(nodes, *node, address));
         }
-        let (reports, (quorum, ongoing)) =
-            join(join_all(reports), ask_controller(for_quorum, &metadata)).await;
+        let mut fenced = Vec::new();
+        for (node, broker) in status.brokers.iter().filter(|(_, broker)| broker.is_fenced) {
+            fenced.push(health::describe_fenced(nodes, *node, &broker.address));
+        }
+        let ((reports, fenced), (quorum, ongoing)) =
+            join(join(join_all(reports), join_all(fenced)), ask_controller(for_quorum, &metadata)).await;
         status.compare(&metadata, minimums, &ongoing);
-        let mut descriptions = Vec::new();
+        let mut descriptions = Vec::from_iter(fenced.into_iter().flatten());
         for (report, node) in reports.into_iter().zip(active.keys()) {
             match report {
                 Ok(OwnReport { version, offline, is_full, offline_dirs, health }) => {

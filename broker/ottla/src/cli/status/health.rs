@@ -50,9 +50,11 @@ pub(in crate::cli) async fn main(
     let no_controller =
         |why| Condition::new("no-controller", "cluster", why, "start the missing controllers");
     let mut conditions = Vec::from_iter(unled.iter().map(no_controller).chain(status.conditions()));
+    // A past loss must not hide a present failure.
+    let is_serving = unled.is_none() && status.is_well() && status.risk().is_none();
     let mut gravest = unled.or_else(|| status.gravest());
     let mut copies = Vec::new();
-    if let Some(why) = &mut gravest {
+    if let Some(why) = gravest.as_mut().filter(|_| !is_serving) {
         // A lasting risk must not hide a failing object store, which fills the disks.
         if let Some(also) =
             tiers::problems(&tiers::ask(&nodes, &status.responding(), None).await).into_iter().next()
