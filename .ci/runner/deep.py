@@ -58,6 +58,13 @@ SUITES = [
         for commit in EARLIER
     ],
     on_release("failover", "Two linked clusters fail over and back under load"),
+    Step(
+        "recovery",
+        "A sick node is named and routed around, and an overload demotes none",
+        "OTTLA=target/release/ottla .ci/launch recovery --seconds 20 --overload 60",
+        Sharing.ALONE,
+        RELEASE,
+    ),
     on_release("exactly-once", "Transactional pipelines of real clients under kills", f"--rows 6000 --kills 3 {SEEDED}"),
     on_release("testing", "The examples and fixtures of `ottla test`, and `ottla check` against Kafka and Ottla"),
     on_release("packages", "The Debian package, the wheel and the container image", "target/release/ottla", BOTH),

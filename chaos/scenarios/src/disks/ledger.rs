@@ -19,7 +19,7 @@ use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 
 use crate::{
-    cluster::{PATIENCE, create_topic, eventually},
+    cluster::{create_topic, eventually},
     logs,
 };
 

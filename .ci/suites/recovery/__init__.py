@@ -1,0 +1,1 @@
+"""Recovery from a sick node, on real processes."""
