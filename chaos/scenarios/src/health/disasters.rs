@@ -14,30 +14,29 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(30);
 /// All brokers start once without their second disks. When those are back, no election may need an operator.
 pub(super) async fn unmount_all(judge: &Judge<'_>) -> Result<(), String> {
     let Judge { run, .. } = judge;
-    let mut disks = Vec::from_iter(run.brokers().map(|_| None));
-    for is_missing in [true, false] {
-        for (broker, disk) in run.brokers().zip(&mut disks) {
-            run.crash(broker, Crash::Power).await;
-            *disk = Some(run.world().replace_disk(&run.plan().host(broker), DIRS[1], disk.take()));
-        }
-        for broker in run.brokers() {
-            if is_missing {
-                run.impair(broker).await;
-            }
-            run.boot(broker).await;
-        }
-        if is_missing {
-            run.world().sleep(NOTICED_WITHIN / 2).await;
-            let status = judge.status().await?;
-            let is_named = status.conditions().iter().any(|condition| condition.id == "disk-absent");
-            if status.without_leader.len() + status.offline > 0 && !is_named {
-                return Err(format!(
-                    "HEALTH-2: health names no missing disk, but says that {:?}",
-                    status.gravest()
-                ));
-            }
-            run.count("partitions that waited for their disks", status.without_leader.len() as u64);
-        }
+    let mut disks = Vec::new();
+    for broker in run.brokers() {
+        run.crash(broker, Crash::Power).await;
+        disks.push(run.world().replace_disk(&run.plan().host(broker), DIRS[1], None));
+    }
+    for broker in run.brokers() {
+        run.impair(broker).await;
+        run.boot(broker).await;
+    }
+    run.world().sleep(NOTICED_WITHIN / 2).await;
+    let status = judge.status().await?;
+    let is_named = status.conditions().iter().any(|condition| condition.id == "disk-absent");
+    if status.without_leader.len() + status.offline > 0 && !is_named {
+        return Err(format!("HEALTH-2: health names no missing disk, but says that {:?}", status.gravest()));
+    }
+    run.count("partitions that waited for their disks", status.without_leader.len() as u64);
+    // A mount hides the replicas that were rebuilt in the empty mount point. On all brokers at once, that would lose more
+    // copies than `min.insync.replicas` covers.
+    for (broker, disk) in run.brokers().zip(disks) {
+        run.crash(broker, Crash::Power).await;
+        run.world().replace_disk(&run.plan().host(broker), DIRS[1], Some(disk));
+        run.boot(broker).await;
+        run.world().sleep(NOTICED_WITHIN / 3).await;
     }
     Ok(())
 }
