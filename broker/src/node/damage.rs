@@ -46,6 +46,7 @@ impl<E: Env> Broker<E> {
     async fn report_damage(&self, identity: &mut Identity) {
         let mut in_doubt: BTreeMap<Uuid, Doubted> = BTreeMap::new();
         for partition in self.replicas.all().into_iter().filter(|p| p.is_damaged()) {
+            self.replicas.report_if_sole(&partition);
             let of_topic = in_doubt.entry(partition.topic_id).or_default();
             of_topic.partitions.push(partition.index.0);
             of_topic.damaged.push(partition.index.0);

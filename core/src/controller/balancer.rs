@@ -134,7 +134,8 @@ type Location = (i32, Option<String>);
 pub struct Balancer {
     usage: BTreeMap<i32, (Mono, Vec<DirUsage>)>,
     away_since: BTreeMap<Location, Mono>,
-    began_at: Mono,
+    /// Since when the usage of a broker has been missing.
+    uninformed_since: Option<Mono>,
     /// When a reassignment was last under way, as far as this controller can know.
     moved_at: Mono,
 }
@@ -146,7 +147,12 @@ fn blocked(cause: String, remedy: &str) -> Condition {
 
 impl Balancer {
     pub fn new(now: Mono) -> Balancer {
-        Balancer { usage: BTreeMap::new(), away_since: BTreeMap::new(), began_at: now, moved_at: now }
+        Balancer {
+            usage: BTreeMap::new(),
+            away_since: BTreeMap::new(),
+            uninformed_since: None,
+            moved_at: now,
+        }
     }
 
     pub fn receive(&mut self, now: Mono, node: NodeId, usage: Vec<DirUsage>) {
@@ -164,6 +170,7 @@ impl Balancer {
         settings: &BalancerSettings,
     ) -> Result<Vec<Move>, Condition> {
         let earlier = std::mem::take(&mut self.away_since);
+        let uninformed_since = self.uninformed_since.take().unwrap_or(now);
         if settings.pauses(image) {
             return Ok(Vec::new());
         }
@@ -204,7 +211,8 @@ impl Balancer {
                 format!("does not know the free space of broker {}", silent.node),
                 "set ottla.balancer.enable on all nodes",
             );
-            return if now.since(self.began_at) > 3 * INTERVAL { Err(condition) } else { Ok(Vec::new()) };
+            self.uninformed_since = Some(uninformed_since);
+            return if now.since(uninformed_since) > 3 * INTERVAL { Err(condition) } else { Ok(Vec::new()) };
         }
         if active().any(|broker| reported_at(broker.node) < Some(self.moved_at)) {
             return Ok(Vec::new());

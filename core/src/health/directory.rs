@@ -53,7 +53,7 @@ pub struct Directory {
     pub path: String,
     #[prost(enumeration = "DirState", tag = "3")]
     pub state: i32,
-    /// The error of a directory that is failed or suspect.
+    /// The error of a directory that is failed or suspect, or some replicas of an absent one.
     #[prost(string, tag = "4")]
     pub detail: String,
 }
@@ -86,7 +86,7 @@ impl Directory {
                 "repair or replace its disk, and restart the broker (docs/operations/disks.md)",
             ),
             DirState::Absent => (
-                format!("{name} is missing, with replicas that are not rebuilt"),
+                format!("{name} is missing, with replicas that are not rebuilt, such as {detail}"),
                 "mount its disk, list it in log.dirs and restart the broker. If it is lost, `ottla elect --empty` gives up \
                  the partitions that no other broker has",
             ),

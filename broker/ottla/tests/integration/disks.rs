@@ -286,3 +286,17 @@ fn the_metadata_is_in_the_directory_that_the_setting_names() {
     let has_metadata = |dir| Path::new(&machine.path(dir)).join("__cluster_metadata-0").exists();
     assert_eq!(["a", "b"].map(has_metadata), [false, true]);
 }
+
+#[test]
+fn a_damaged_sole_replica_is_a_loss() {
+    let machine = Machine::new();
+    let node = machine.serve(&["a"], &[]);
+    machine.fill("t");
+    node.stop();
+    fs::remove_dir_all(machine.path("a/t-0")).unwrap();
+    let node = machine.serve(&["a"], &[]);
+    let health = tool(machine.port, &["health"]).output().unwrap();
+    let said = String::from_utf8_lossy(&health.stdout);
+    assert!(said.contains("records-corrupt (loss): partition t-0"), "{said}");
+    node.stop();
+}

@@ -25,6 +25,9 @@ use crate::{
     },
 };
 
+/// The most replicas that the state of a missing directory names.
+const NAMED_MAX: usize = 5;
+
 /// The id by which the controller knows a directory.
 pub(crate) fn reported_id(id: Uuid) -> String {
     if id == PRIMARY { directory::PRIMARY.to_owned() } else { id.to_string() }
@@ -80,11 +83,12 @@ impl<E: Env> ReplicaManager<E> {
                 (DirState::Failed, dir.why.clone()),
             ));
         }
-        all.extend(
-            unopened
-                .into_iter()
-                .map(|id| entry(reported_id(id), &self.path_of(id), (DirState::Absent, String::new()))),
-        );
+        for id in unopened {
+            let held = offline.iter().filter(|partition| self.unopened_dir(partition) == Some(id));
+            let names =
+                Vec::from_iter(held.take(NAMED_MAX).map(|one| format!("{}-{}", one.topic, one.index)));
+            all.push(entry(reported_id(id), &self.path_of(id), (DirState::Absent, names.join(", "))));
+        }
         all
     }
 
@@ -107,6 +111,22 @@ impl<E: Env> ReplicaManager<E> {
     /// Whether a replica is in a directory that the broker was started without.
     pub(crate) fn is_missing(&self, partition: &Partition<E>) -> bool {
         self.unopened_dir(partition).is_some_and(|dir| self.is_absent(dir))
+    }
+
+    /// Reports a damaged replica as a loss if there is no other. Its repair leaves no evidence of what it held.
+    pub(crate) fn report_if_sole(&self, damaged: &Partition<E>) {
+        let is_sole = self
+            .image()
+            .partition(damaged.topic_id, damaged.index)
+            .is_some_and(|partition| self.is_sole_replica(partition));
+        if is_sole && damaged.dir().is_some() {
+            let why = damaged.offline().unwrap_or_default();
+            let cause = format!(
+                "the only replica of {}-{}, on broker {}, is damaged ({why})",
+                damaged.topic, damaged.index, self.node
+            );
+            damaged.report_loss("records-corrupt", &cause);
+        }
     }
 
     pub(crate) fn stray_conditions(&self) -> impl Iterator<Item = Condition> {

@@ -335,6 +335,9 @@ impl<E: Env> ReplicaManager<E> {
         planted!("broker/doubts-nothing", return in_doubt;);
         for partition in self.all() {
             let is_damaged = partition.is_damaged();
+            if is_damaged {
+                self.report_if_sole(&partition);
+            }
             let may_lack =
                 partition.dir().is_some_and(|dir| self.may_lack_records(&partition, &checkpoints[dir]));
             if is_damaged || may_lack {
@@ -355,7 +358,7 @@ impl<E: Env> ReplicaManager<E> {
             self.image().partition(partition.topic_id, partition.index).is_some_and(|p| 1 < p.replicas.len())
         };
         let is_suspect = checkpoints.in_doubt.contains(&partition.id());
-        if (is_cut || is_suspect) && !checkpoints.is_copy && !is_replicated() {
+        if (is_cut || is_suspect && !checkpoints.clean) && !checkpoints.is_copy && !is_replicated() {
             self.report_sole_suspect(partition, is_cut);
         }
         is_old && is_replicated() || is_suspect

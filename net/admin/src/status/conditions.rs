@@ -111,7 +111,7 @@ impl Status {
     /// Metadata lists a replica as offline whatever the reason, so this is left out if a directory explains it.
     fn damage(&self) -> Option<Condition> {
         let cause = format!("{} damaged replicas", partitions_that(self.damaged, ["has", "have"]));
-        let is_explained = self.has_directory(None, &["opening", "hung", "failed", "absent"]);
+        let is_explained = self.has_directory(None, &["opening", "hung", "failed", "absent", "suspect"]);
         (self.damaged > 0 && !is_explained).then(|| {
             of_cluster(
                 "replicas-damaged",
