@@ -626,6 +626,14 @@ impl Disk for SimDisk {
         has_room.unwrap_or_default()
     }
 
+    fn has_reserve(&self) -> bool {
+        false
+    }
+
+    fn since_last_sync(&self) -> Option<std::time::Duration> {
+        None
+    }
+
     fn file_max_bytes(&self) -> u64 {
         self.env_world.state().file_max_bytes
     }

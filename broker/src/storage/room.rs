@@ -91,6 +91,7 @@ impl<E: Env> Room<E> {
 
     /// Whether the disk has room for what a coordinator decides.
     pub(crate) fn has_room_for_coordinators(&self) -> bool {
-        self.disk.has_room(0)
+        // Another program may have taken what records have left.
+        self.disk.has_room(0) || self.disk.has_reserve()
     }
 }

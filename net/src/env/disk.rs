@@ -362,6 +362,14 @@ impl Disk for TokioDisk {
         self.room.has(bytes)
     }
 
+    fn has_reserve(&self) -> bool {
+        self.room.has_reserve()
+    }
+
+    fn since_last_sync(&self) -> Option<std::time::Duration> {
+        Some(self.turns.since_progress())
+    }
+
     fn give_way(&self) {
         self.turns.give_way();
     }

@@ -99,6 +99,14 @@ impl Room {
         self.ask(bytes as u64)
     }
 
+    /// Whether any of the reserve's first quarter is left. The second is for the files that retention needs.
+    pub(super) fn has_reserve(&self) -> bool {
+        let (Ok(file), Ok(system)) = (fs::metadata(&self.path), statvfs(&self.path)) else { return false };
+        // With free blocks, the cause is a quota or a lack of inodes.
+        system.f_bavail.saturating_mul(system.f_frsize) < SLACK_BYTES
+            && file.len() > whole_bytes(&system) / 4 * 3
+    }
+
     /// Whether a new file is very likely to fit.
     pub(super) fn is_plentiful(&self) -> bool {
         self.is_plentiful.load(Ordering::Relaxed) && self.is_whole.load(Ordering::Relaxed)

@@ -55,7 +55,7 @@ impl Syncer {
 
     /// Takes all requests that wait, syncs their files once, and answers them all.
     fn run(&self, requests: &mpsc::Receiver<SyncRequest>) {
-        let Syncer { root, reserve, home, turns, failed } = self;
+        let Syncer { home, turns, failed, .. } = self;
         while let Ok(first) = requests.recv() {
             turns.begin_sync();
             let mut round = vec![first];
@@ -73,9 +73,7 @@ impl Syncer {
             let threads = if matches!(&round[..], [only] if only.is_serial) { 1 } else { SYNC_THREADS };
             if failed.get().is_none() {
                 // A sync in a directory that was deleted or replaced makes nothing durable.
-                if let Err(e) =
-                    sync_all(&files, &dirs, threads, root, reserve, home).and_then(|()| home.check())
-                {
+                if let Err(e) = sync_all(&files, &dirs, threads, self).and_then(|()| home.check()) {
                     failed.get_or_init(|| e);
                 }
             }
@@ -100,14 +98,8 @@ fn for_good(e: &io::Error) -> io::Error {
 
 /// Syncs files and directories: a few threads take one after the other, so that a slow one holds up no other. A sync of the
 /// whole file system covers all of them.
-fn sync_all(
-    files: &[Arc<Handle>],
-    dirs: &[PathBuf],
-    threads: usize,
-    root: &Path,
-    reserve: &Reserve,
-    home: &Home,
-) -> io::Result<()> {
+fn sync_all(files: &[Arc<Handle>], dirs: &[PathBuf], threads: usize, syncer: &Syncer) -> io::Result<()> {
+    let Syncer { root, reserve, home, turns, .. } = syncer;
     let count = files.len() + dirs.len();
     let next = AtomicUsize::new(0);
     let is_all_synced = AtomicBool::new(false);
@@ -124,6 +116,7 @@ fn sync_all(
                 }
                 None => return Ok(()),
             }
+            turns.note_progress();
         }
         Ok(())
     };

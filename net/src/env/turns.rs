@@ -19,6 +19,8 @@ const NO_PANIC: &str = "no thread panics with the lock";
 pub(super) struct Turns {
     rhythm: Mutex<Rhythm>,
     synced: Condvar,
+    /// When a single file or directory was last synced.
+    progressed_at: Mutex<Instant>,
 }
 
 #[derive(Debug)]
@@ -65,7 +67,19 @@ impl Rhythm {
 
 impl Turns {
     pub(super) fn new() -> Turns {
-        Turns { rhythm: Mutex::new(Rhythm::new(Instant::now())), synced: Condvar::new() }
+        Turns {
+            rhythm: Mutex::new(Rhythm::new(Instant::now())),
+            synced: Condvar::new(),
+            progressed_at: Instant::now().into(),
+        }
+    }
+
+    pub(super) fn note_progress(&self) {
+        *self.progressed_at.lock().expect(NO_PANIC) = Instant::now();
+    }
+
+    pub(super) fn since_progress(&self) -> Duration {
+        self.progressed_at.lock().expect(NO_PANIC).elapsed()
     }
 
     fn rhythm(&self) -> MutexGuard<'_, Rhythm> {

@@ -10,7 +10,9 @@ use std::{
 };
 
 use ottla_core::record::{BatchBuilder, Codec};
-use ottla_harness::{Server, ask, assert_accepted, batch, directory, fetch, frame, produce};
+use ottla_harness::{
+    Server, ask, assert_accepted, batch, directory, fetch, frame, ottla, produce, tool, wait_for,
+};
 
 /// Longest that anything here may take.
 const WITHIN: Duration = Duration::from_secs(60);
@@ -665,4 +667,23 @@ fn a_later_start_needs_no_name_server() {
         node.serves();
         node.stop();
     }
+}
+
+#[test]
+fn groups_work_on_a_disk_that_another_program_has_filled() {
+    if !is_root() {
+        return;
+    }
+    let space = Space::new("size=24m");
+    let (mut child, client) = space.with_topic();
+    let port = client.peer_addr().unwrap().port();
+    ottla(port, &["produce", "bench"], "1\n2\n3\n");
+    let next = || ottla(port, &["consume", "bench", "-g", "readers", "-n", "1"], "");
+    assert_eq!(next(), "1\n");
+    std::fs::write(space.seen().join("other"), vec![1; 24 << 20]).unwrap_err();
+    wait_for("the disk to count as full", || {
+        (!tool(port, &["health"]).output().unwrap().status.success()).then_some(())
+    });
+    assert_eq!([next(), next()], ["2\n", "3\n"]);
+    end(&mut child);
 }

@@ -140,7 +140,8 @@ impl<E: Env> Flusher<E> {
 
     /// For how long a sync or a write is overdue: a volume behind a network can hang without an error.
     pub(crate) fn overdue(&self) -> Duration {
-        self.pending.overdue().max(self.shared.writes.as_ref().map_or(Duration::ZERO, PendingSyncs::overdue))
+        let of_syncs = self.pending.overdue().min(self.disk.since_last_sync().unwrap_or(Duration::MAX));
+        of_syncs.max(self.shared.writes.as_ref().map_or(Duration::ZERO, PendingSyncs::overdue))
     }
 
     /// Writes and syncs a file, and returns whether the disk works. A full one does.

@@ -585,7 +585,11 @@ impl<E: Env> Partition<E> {
         // Half of the responses bring only a high watermark.
         let needs_room = !records.is_empty() || self.shared.room.is_full();
         let mut room = if needs_room { self.shared.room.check(records.len() as u64) } else { Ok(()) };
-        if room.is_err() && is_internal(self.topic.as_str()) && self.shared.room.has_room_for_coordinators() {
+        let are_markers = || !records.is_empty() && batches(records).all(|(_, view)| view.is_control());
+        if room.is_err()
+            && (is_internal(self.topic.as_str()) || are_markers())
+            && self.shared.room.has_room_for_coordinators()
+        {
             room = Ok(());
         }
         let mut inner = self.lock();
@@ -595,10 +599,15 @@ impl<E: Env> Partition<E> {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         let is_replica = matches!(inner.role, Role::Follower(_));
-        if is_replica {
-            room?;
-        }
         let before = inner.end()?;
+        if is_replica && let Err(full) = room {
+            // Only committed records can be deleted, so freeing space may depend on this.
+            if inner.high_watermark < high_watermark.min(before) {
+                inner.raise_high_watermark(high_watermark.min(before));
+                self.shared.queues.high_watermark_advanced();
+            }
+            return Err(full);
+        }
         let mut refused = None;
         for (at, view) in batches(records) {
             let Some(size) = view.size().filter(|size| at + size <= records.len()) else { break };

@@ -286,6 +286,18 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// Whether there is room for so many more bytes of records.
     fn has_room(&self, bytes: u64) -> bool;
 
+    /// Whether a small write can take space that was set aside, although [`Disk::has_room`] finds none.
+    #[doc(hidden)]
+    fn has_reserve(&self) -> bool {
+        false
+    }
+
+    /// The time since any single file was synced, if that is known. A sync of many files may be slow and still progress.
+    #[doc(hidden)]
+    fn since_last_sync(&self) -> Option<std::time::Duration> {
+        None
+    }
+
     /// Records found no room where [`Disk::has_room`] said that there is some: a quota may stand in the way.
     fn was_refused(&self) {}
 
