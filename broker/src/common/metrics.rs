@@ -220,12 +220,14 @@ pub(crate) struct Scraped {
     pub(crate) held: (Duration, Mono),
 }
 
+type DirHistograms = Family<DirLabels, Histogram, fn() -> Histogram>;
+
 /// How long the disk takes.
 pub(crate) struct DiskTimes {
     pub(crate) write: Histogram,
     sync: Histogram,
     /// Takes the place of `sync` on a node with several log directories.
-    sync_by_dir: Option<Family<DirLabels, Histogram, fn() -> Histogram>>,
+    sync_by_dir: Option<DirHistograms>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]

@@ -38,6 +38,11 @@ pub(super) async fn describe<E: Env>(
     request: &DescribeHealthRequest,
 ) -> DescribeHealthResponse {
     let mut description = broker.health.describe();
+    for partition in broker.quorum.image().topics().flat_map(|topic| &topic.partitions) {
+        let lacks_replicas = partition.in_sync.len() + partition.adding.len() < partition.replicas.len();
+        description.partitions += 1;
+        description.degraded += u64::from(partition.leader.is_none() || lacks_replicas);
+    }
     if request.include_replicas {
         description.usage = broker.replicas.usage().await;
     }

@@ -78,6 +78,7 @@ impl<E: Env> Reporter<E> {
         Description {
             node: channel.node.0,
             metadata_offset: offset.0,
+            is_balancing: self.common.settings.latest().balancer.is_some(),
             ..HealthView::of(&image).describe(own)
         }
     }

@@ -723,9 +723,14 @@ impl<E: Env> Fetcher<E> {
         } else if partition.refuses_truncation(to, leader, is_clean) {
             return Err(ErrorCode::OffsetNotAvailable);
         } else {
-            partition.report_loss("replica-truncated", &format!(
- "{topic}-{index} has lost the acknowledged records from offset {to} to {}, because broker {leader} was elected without them", high_watermark + -1));
-            tracing::error!( name: "records-lost",
+            let cause = format!(
+                "{topic}-{index} has lost the acknowledged records from offset {to} to {}, because broker \
+                 {leader} was elected without them",
+                high_watermark + -1
+            );
+            partition.report_loss("replica-truncated", &cause);
+            tracing::error!(
+                name: "records-lost",
                 "truncating {topic}-{index} to {to}, below its high watermark {high_watermark}: \
                  acknowledged records are lost. Its leader, broker {leader}, was elected without having \
                  them: by an unclean election, or with older files"

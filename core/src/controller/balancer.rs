@@ -189,6 +189,16 @@ impl Balancer {
             self.moved_at = now;
         }
         let health = HealthView::of(image);
+        for (id, name, partition) in partitions(image).filter(|_| is_busy) {
+            let is_full = |node: &&i32| {
+                health.directory_of(NodeId(**node), id).is_some_and(|dir| dir.state() == DirState::Full)
+            };
+            if let Some(node) = partition.adding.iter().find(is_full) {
+                let cause =
+                    format!("waits for the move of {name}-{} to broker {node}, whose disk is full", id.index);
+                return Err(blocked(cause, "free space there, or use `ottla reassign cancel`"));
+            }
+        }
         let active = || image.brokers().filter(|broker| broker.is_active());
         let mut directories =
             active().filter_map(|broker| health.broker(broker.node)).flat_map(|state| &state.directories);
@@ -254,7 +264,9 @@ impl Balancer {
         };
         let rooms =
             usage().filter_map(|(node, dirs)| Some((node, dirs.iter().map(|dir| settings.room(dir)).max()?)));
-        let free = BTreeMap::from_iter(rooms.filter(|(node, room)| *room > 0 && !is_demoted(*node)));
+        let free = BTreeMap::from_iter(
+            rooms.filter(|(node, room)| *room > 0 && !is_demoted(*node) && !image.is_cordoned(NodeId(*node))),
+        );
         let racks = image.brokers().map(|broker| (broker.node.0, broker.rack.clone())).collect();
         let mut plan = Plan::new(racks, free.keys().copied().collect(), planned);
         plan.free = free;

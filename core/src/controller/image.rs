@@ -299,6 +299,11 @@ impl Image {
         self.next_producer_id
     }
 
+    /// Whether all log directories of a broker are cordoned.
+    pub(super) fn is_cordoned(&self, node: NodeId) -> bool {
+        self.broker_configs(Some(node)).get("cordoned.log.dirs").is_some_and(|dirs| dirs.trim() == "*")
+    }
+
     /// Whether a node takes records: its disk is not known to be full.
     pub fn has_room(&self, node: i32) -> bool {
         self.broker(NodeId(node)).is_none_or(|broker| !broker.is_disk_full)

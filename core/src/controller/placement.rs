@@ -22,11 +22,9 @@ pub struct Candidate {
 /// Fewer brokers are registered than replicas are wanted, or none is active.
 pub fn place(image: &Image, start: u64, count: usize, factor: usize) -> Result<Vec<Vec<i32>>, Refusal> {
     let candidate = |b: &super::BrokerImage| Candidate { node: b.node.0, rack: b.rack.clone() };
-    let is_cordoned = |b: &&super::BrokerImage| {
-        image.broker_configs(Some(b.node)).get("cordoned.log.dirs").is_some_and(|dirs| dirs.trim() == "*")
-    };
+
     let (mut cordoned, mut active): (Vec<_>, Vec<_>) =
-        image.brokers().filter(|b| b.is_active()).partition(is_cordoned);
+        image.brokers().filter(|b| b.is_active()).partition(|b| image.is_cordoned(b.node));
     if active.is_empty() {
         std::mem::swap(&mut active, &mut cordoned);
     }

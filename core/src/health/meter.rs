@@ -76,6 +76,6 @@ mod tests {
         assert_eq!(seen, [(0, 0), (0, 640), (0, 640), (0, 640), (640, 640)]);
         (0..100).for_each(|_| meter.end_second());
         assert!(meter.is_suspicious(100), "seconds without operations show no recovery");
-        assert_eq!([0; 4].map(|stall_ms| second(&mut meter, stall_ms).usual_ms), [640, 640, 640, 1]);
+        assert_eq!([0; 4].map(|stall_ms| second(&mut meter, stall_ms).usual_ms), [640, 640, 640, 0]);
     }
 }

@@ -161,6 +161,15 @@ pub struct Description {
     /// The contents of the node's directories, if they were asked for.
     #[prost(message, repeated, tag = "6")]
     pub usage: Vec<DirUsage>,
+    /// `ottla.balancer.enable` on the node.
+    #[prost(bool, tag = "7")]
+    pub is_balancing: bool,
+    /// The number of partitions, including those that the client may not describe.
+    #[prost(uint64, tag = "8")]
+    pub partitions: u64,
+    /// How many of them lack a leader or in-sync replicas.
+    #[prost(uint64, tag = "9")]
+    pub degraded: u64,
 }
 
 impl Description {

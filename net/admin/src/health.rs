@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ottla_client::{
-    Client, ClientConfig, ClientError, Env, check,
+    Client, ClientConfig, ClientError, Env, ErrorCode, check,
     cluster_admin::Place,
     messages::{
         ApiId,
@@ -33,11 +33,14 @@ pub(crate) async fn describe<E: Env>(
     address: &str,
     include_replicas: bool,
 ) -> Result<Option<Description>, ClientError> {
-    let response: DescribeHealthResponse = match nodes
-        .call_api(address, ApiId::DescribeHealth, &DescribeHealthRequest { include_replicas })
-        .await
-    {
-        Err(ClientError::Unsupported(_)) => return Ok(None),
+    decode(nodes.call_api(address, ApiId::DescribeHealth, &DescribeHealthRequest { include_replicas }).await)
+}
+
+fn decode(response: Result<DescribeHealthResponse, ClientError>) -> Result<Option<Description>, ClientError> {
+    let response = match response {
+        Err(ClientError::Unsupported(_) | ClientError::Broker(ErrorCode::UnsupportedVersion, _)) => {
+            return Ok(None);
+        }
         response => response?,
     };
     check(response.error_code, None)?;
@@ -53,6 +56,16 @@ pub(crate) async fn describe_fenced<E: Env>(
     let own =
         until(nodes.client.env().sleep(FENCED_TIMEOUT), describe(nodes, address, false)).await?.ok()??;
     (own.node == node).then_some(Description { metadata_offset: -1, ..own })
+}
+
+/// Whether the balancer is on.
+///
+/// # Errors
+/// The client may not describe the cluster, or no broker responds.
+#[doc(hidden)]
+pub async fn is_balancing<E: Env>(client: &Client<E>) -> Result<bool, ClientError> {
+    let response = client.call(ApiId::DescribeHealth, &DescribeHealthRequest::default()).await;
+    Ok(decode(response)?.is_some_and(|description| description.is_balancing))
 }
 
 /// Takes each broker's own state from that broker, and the rest from the one with the latest metadata.

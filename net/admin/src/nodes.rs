@@ -60,7 +60,13 @@ impl<E: Env> Nodes<E> {
         let new = || client_at(&self.client, address);
         let client = self.direct.lock().entry(address.to_owned()).or_insert_with(new).clone();
         let response = client.call(key, request).await;
-        if response.as_ref().is_err_and(|e| !matches!(e, ClientError::Unsupported(_))) {
+        if response.as_ref().is_err_and(|e| {
+            !matches!(
+                e,
+                ClientError::Unsupported(_)
+                    | ClientError::Broker(ottla_client::ErrorCode::UnsupportedVersion, _)
+            )
+        }) {
             // After a failure, the client may have learned of other brokers, and would ask those.
             self.direct.lock().remove(address);
         }

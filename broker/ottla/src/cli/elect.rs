@@ -70,7 +70,8 @@ async fn start_empty(
         super::confirm(what, "Go on?", "nothing was changed")?;
     }
     let started = ottla_admin::health::abandon(client, places).await?;
-    let why = "it does not exist, or is not known to be lost: all its brokers must be running, each without its log directory";
+    let why = "it does not exist, or is not known to be lost: all its brokers must be running, each without its \
+               log directory. Cancel any reassignment of it first";
     let outcome = |place: &Place| {
         (
             place.clone(),

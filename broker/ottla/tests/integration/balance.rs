@@ -47,8 +47,13 @@ fn a_topic_gets_more_replicas_and_a_fourth_broker_its_share() {
     assert_eq!(command("consume t").lines().count(), 1_200);
     assert_eq!(status()["versions"]["4"], env!("CARGO_PKG_VERSION"));
 
-    command("cluster alter --config log.retention.ms=86400000");
+    command("cluster alter --config log.retention.ms=86400000 --config ottla.balancer.enable=true");
     wait_for("the inherited value", || {
         command("topic describe t").contains("retention.ms: 86400000 (cluster)").then_some(())
+    });
+
+    wait_for("a drain to keep the balancer away", || {
+        command("reassign drain 4 --wait");
+        command("reassign dirs list").contains("cordoned").then_some(())
     });
 }

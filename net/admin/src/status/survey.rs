@@ -226,6 +226,16 @@ impl Status {
 
     fn add_health(&mut self, health: &Description) {
         self.reported.splice(..0, health.all_conditions());
+        let seen = self.without_leader.len() + self.under_replicated;
+        if health.partitions > self.partitions as u64 && health.degraded > 0 && seen == 0 {
+            let cause = "partitions that this user may not describe lack a leader or replicas";
+            self.reported.push(Condition::new(
+                "hidden-partitions",
+                "cluster",
+                cause,
+                "check again with Describe on all topics",
+            ));
+        }
         for (node, broker) in &mut self.brokers {
             broker.is_demoted = health.demoted.contains(node);
             let directories = health.brokers.get(node).into_iter().flat_map(|state| &state.directories);

@@ -26,7 +26,7 @@ use crate::cli::{
     terminal::{interruption, note},
 };
 
-const CORDONED: &str = "cordoned.log.dirs";
+pub(super) const CORDONED: &str = "cordoned.log.dirs";
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 const POLL_EVERY: Duration = Duration::from_millis(200);
 

@@ -8,7 +8,10 @@ use std::io::{IsTerminal, Write, stdin, stdout};
 
 use bytesize::ByteSize;
 use clap::{Args, Subcommand};
-use ottla_admin::reassign::{Partition, Plan, throttle, topics_of};
+use ottla_admin::{
+    health::is_balancing,
+    reassign::{Partition, Plan, throttle, topics_of},
+};
 use ottla_client::{Client, cluster_admin::Place};
 use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
@@ -115,6 +118,14 @@ pub(super) async fn main(env: TokioEnv, arguments: ReassignArguments, output: Ou
                 return Err(format!("there is no broker {broker}: see `ottla cluster status`").into());
             }
             plan.drain(*broker)?;
+            if plan.active.contains(broker) && is_balancing(client).await? {
+                client.alter_broker_config(Some(*broker), dirs::CORDONED, Some("*")).await?;
+                note(format_args!(
+                    "broker {broker} is now cordoned, so that the balancer moves nothing back. To undo that, run \
+                     `ottla cluster alter --node {broker} --delete-config {}`",
+                    dirs::CORDONED
+                ));
+            }
             start(client, &plan.moves(), pace, output).await
         }
         ReassignCommand::Cancel { partitions } => {

@@ -217,3 +217,17 @@ fn the_audit_file_names_principal_address_and_resource() {
     }
     assert!(!secured.read("log").contains("ottla::audit"));
 }
+
+#[test]
+fn health_needs_describe_and_accepting_a_loss_needs_alter() {
+    let secured = with_topics(Secured::start(&[]));
+    let as_app = |line: &str| format!("{line} --command-config app.properties");
+    let assert_denied = |line| {
+        let said = secured.refuses(&as_app(line));
+        assert!(said.contains("CLUSTER_AUTHORIZATION_FAILED"), "{line}: {said}");
+    };
+    assert_denied("health");
+    secured.run("acl allow app --operation describe --cluster");
+    assert_denied("health --acknowledge unclean-election");
+    assert_denied("elect --empty open-0");
+}
