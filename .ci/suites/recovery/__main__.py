@@ -1,7 +1,7 @@
 """Makes one node of three sick in turn, and prints how long writes take to recover. Then it overloads all nodes.
 
 The times are figures, and decide nothing. The suite fails if `ottla health` does not name a fault or does not pass after it,
-if `ottla check` finds a violation, or if the overload demotes anything. Needs root, cc, ip and nft, and for --kafka also Java
+if `ottla check` finds a violation, or if the overload demotes anything. Needs root, cc, ip and nft, and for Kafka also Java
 and Maven. All traffic stays in network namespaces of its own."""
 
 import argparse
@@ -26,14 +26,14 @@ def main(given: argparse.Namespace, folder: Path, programs: Programs) -> bool:
 
 ask = options.parser(__doc__)
 options.add_ottla(ask)
-ask.add_argument("--kafka", action="store_true", help="also measures Apache Kafka")
+ask.add_argument("--servers", nargs="+", choices=["Ottla", "Kafka"], default=["Ottla"], help="what is measured (Ottla)")
 ask.add_argument("--faults", nargs="*", choices=list(faults.ALL), default=list(faults.ALL), help="the faults (all)")
 ask.add_argument("--seconds", type=int, default=45, help="how long each fault lasts (%(default)s)")
 ask.add_argument("--overload", type=int, default=600, metavar="SECONDS", help="how long the overload lasts (%(default)s)")
 options.add_work(ask)
 arguments = ask.parse_args()
 signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
-class_path = install.kafka_tools() if arguments.kafka else ""
+class_path = install.kafka_tools() if "Kafka" in arguments.servers else ""
 installed = Programs(arguments.ottla, install.importable(install.CONFLUENT_KAFKA), class_path)
 network.create()
 with options.run_directory(arguments.work) as directory:

@@ -23,6 +23,13 @@ def assert_named(cluster: Cluster, fault: faults.Fault, node: int) -> None:
     assert any(one["id"] in fault.conditions and str(node) in one["subject"].split() for one in found), found
 
 
+def warm_up(cluster: Cluster) -> None:
+    """Gives the JVMs time to compile their write paths."""
+    load = Load(cluster.bootstrap)
+    time.sleep(45)
+    load.stop()
+
+
 def measure(cluster: Cluster, name: str, node: int, seconds: int) -> None:
     fault = faults.ALL[name]
     cluster.processes.eventually(lambda: cluster.processes.output(*cluster.command("elect")))
@@ -73,10 +80,12 @@ def overload(cluster: Cluster, seconds: int) -> None:
 
 def run(processes: Processes, given: argparse.Namespace) -> None:
     print("| Fault | Server | Normal median | Within 3 times that after | Longest write | Median at the end |")
-    for server in ["Ottla", "Kafka"] if given.kafka else ["Ottla"]:
+    for server in given.servers:
         cluster = Cluster(processes, server)
         cluster.admin.create(TOPIC, PARTITIONS)
         check = processes.start(f"{server}-check", cluster.command("check", "--rate", 20))
+        if server == "Kafka":
+            warm_up(cluster)
         for name, node in zip(given.faults, itertools.cycle(cluster.brokers)):
             measure(cluster, name, node, given.seconds)
         if server == "Ottla" and given.overload:
