@@ -266,7 +266,11 @@ fn a_sentence_says_how_a_cluster_is() {
     node.stop();
     assert!(complaint(&mut tool(at, &["health"])).contains("refused"));
     let (node, at) = broker(&dir, &["offsets.topic.replication.factor=3".to_owned()]);
-    assert!(complaint(&mut tool(at, &["health"])).contains("offsets.topic.replication.factor is 3"));
+    assert!(
+        ottla_harness::refused(&mut tool(at, &["health"]))
+            .1
+            .contains("offsets.topic.replication.factor is 3")
+    );
     node.stop();
 }
 

@@ -144,7 +144,7 @@ fn the_partitions_of_a_lost_disk_wait_for_it() {
 
     // An empty mount point does not make the partitions start empty.
     let node = machine.serve(&["a", "b"], &[]);
-    assert_eq!(machine.counts(), [Some(9), Some(0)]);
+    assert_eq!(machine.counts(), [Some(9), Some(0), None]);
     node.stop();
     let node = machine.serve(&["a", "away"], &[]);
     ["t", "later"].into_iter().for_each(|topic| machine.assert_whole(topic));

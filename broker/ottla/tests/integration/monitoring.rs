@@ -30,6 +30,9 @@ fn endpoints_answer_by_a_host_name() {
 fn every_metric_of_the_dashboard_and_the_alerts_is_served() {
     let dir = tempfile::tempdir().expect("a directory");
     let operators = port();
+    // A stray directory gives it a condition to report.
+    broker(&dir, &[]).0.stop();
+    std::fs::create_dir(dir.path().join("old-0.GUrGMBqXT3qRQSCJiN_Rdw-stray")).unwrap();
     // Only a node with TLS has certificates to report.
     let own = Certified::authority("node", Timestamp(0)..Timestamp(1 << 42)).expect("a key can be generated");
     let (at, bucket) = (port(), tempfile::tempdir().expect("a directory"));

@@ -174,6 +174,11 @@ fn a_rolling_restart_waits_for_replicas_only_once() {
         let client = cluster(&world, 2).await;
         let env = client.env().clone();
         all_are_in_sync(&client).await;
+        // With demotion, the third broker would lead, and no replica would lag behind the cut.
+        client
+            .alter_broker_config(None, "ottla.demotion.enable", Some("false"))
+            .await
+            .expect("it is dynamic");
         let [controller, leader, restarted] = roles(&client).await;
         let obstacles = || async {
             let impact = client.retry_for(MINUTE, || Impact::of(&client, controller)).await;

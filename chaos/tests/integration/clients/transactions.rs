@@ -21,7 +21,7 @@ use ottla_net::messages::{
 use ottla_sim::{Crash, SimEnv};
 
 use super::nodes::{
-    ALL, NODES, all_are_in, all_are_in_sync, cluster, connect, leaders, read, roles, start, start_with,
+    ALL, NODES, all_are_in, all_are_in_sync, cluster, connect, controller, leaders, read, start, start_with,
     until_so,
 };
 use crate::simulate;
@@ -151,7 +151,8 @@ fn an_aborted_record_stays_aborted_where_its_marker_was_missed() {
         let mut producer = producer(&client, "id").await;
         producer.begin().expect("none is open");
         producer.post(record("t", 0, "a", "aborted")).await.await.expect("it is written");
-        let [_, _, away] = roles(&client).await;
+        let staying = [controller(&client).await, leaders(&client, "t").await[0].0];
+        let away = (1..=3).find(|node| !staying.contains(node)).expect("there are three");
         world.crash(NODES[away as usize - 1], Crash::Process).await;
         producer.abort().await.expect("the others go on");
         // The segments with the transaction are sealed, compacted, and compacted again once the marker may go.
