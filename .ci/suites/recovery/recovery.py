@@ -57,7 +57,9 @@ def overload(cluster: Cluster, seconds: int) -> None:
     """All disks are slow, and a producer sends more than they take."""
 
     def demotions() -> set[str]:
-        return {line for node in cluster.nodes for line in node.log().splitlines() if "and is demoted" in line}
+        lines = (line for node in cluster.nodes for line in node.log().splitlines())
+        # A slow disk that is taken for hung loses its leaderships too.
+        return {line for line in lines if "and is demoted" in line or "has not completed a sync" in line}
 
     before = demotions()
     cluster.admin.create("flood", PARTITIONS, {"retention.bytes": "20000000", "segment.bytes": "20000000"})
