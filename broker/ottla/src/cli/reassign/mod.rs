@@ -117,8 +117,9 @@ pub(super) async fn main(env: TokioEnv, arguments: ReassignArguments, output: Ou
             {
                 return Err(format!("there is no broker {broker}: see `ottla cluster status`").into());
             }
+            let is_running = plan.active.contains(broker);
             plan.drain(*broker)?;
-            if plan.active.contains(broker) && is_balancing(client).await? {
+            if is_running && is_balancing(client).await? {
                 client.alter_broker_config(Some(*broker), dirs::CORDONED, Some("*")).await?;
                 note(format_args!(
                     "broker {broker} is now cordoned, so that the balancer moves nothing back. To undo that, run \
