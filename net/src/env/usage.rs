@@ -37,9 +37,9 @@ mod tests {
     fn open_files_and_memory_are_counted() {
         let before = usage(Duration::ZERO);
         assert!(0 < before.resident_bytes && !before.cpu.is_zero());
-        // Other tests close their files meanwhile.
+        // Other tests open and close hundreds of files meanwhile, so only a lower bound is certain.
         let files = [(); 200].map(|()| fs::File::open("/proc/self/stat").expect("it is there"));
-        assert!(before.open_files < usage(Duration::ZERO).open_files);
+        assert!(files.len() as u64 <= usage(Duration::ZERO).open_files);
         drop(files);
     }
 }
