@@ -53,7 +53,7 @@ def measure(cluster: Cluster, name: str, node: int, seconds: int) -> None:
     cluster.wait_until_well()
 
 
-def overload(cluster: Cluster, seconds: int) -> None:
+def overload(cluster: Cluster, seconds: int, delay_ms: int) -> None:
     """All disks are slow, and a producer sends more than they take."""
 
     def demotions() -> set[str]:
@@ -66,7 +66,7 @@ def overload(cluster: Cluster, seconds: int) -> None:
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "queue.buffering.max.kbytes": 50_000, "log_level": 0})
     with contextlib.ExitStack() as stack:
         for node in cluster.brokers:
-            stack.enter_context(faults.slow_disk(cluster, node))
+            stack.enter_context(faults.slow_disk(cluster, node, delay_ms))
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             try:
@@ -75,6 +75,8 @@ def overload(cluster: Cluster, seconds: int) -> None:
                 producer.poll(0.1)
         assert demotions() == before, demotions() - before
         reported = sorted({one["id"] for one in cluster.conditions()})
+        # Without a controller, nothing could have been demoted.
+        assert "disk-slow" in reported and "no-controller" not in reported, reported
     producer.flush()
     print(f"{seconds} s of overload have demoted nothing. Health reported: {reported}", flush=True)
     cluster.wait_until_well()
@@ -91,7 +93,7 @@ def run(processes: Processes, given: argparse.Namespace) -> None:
         for name, node in zip(given.faults, itertools.cycle(cluster.brokers)):
             measure(cluster, name, node, given.seconds)
         if server == "Ottla" and given.overload:
-            overload(cluster, given.overload)
+            overload(cluster, given.overload, given.overload_ms)
         check.child.send_signal(signal.SIGINT)
         assert check.join() == 0 or server == "Kafka", check.log()
         for process in cluster.nodes:
