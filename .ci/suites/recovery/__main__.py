@@ -30,7 +30,7 @@ ask.add_argument("--servers", nargs="+", choices=["Ottla", "Kafka"], default=["O
 ask.add_argument("--faults", nargs="*", choices=list(faults.ALL), default=list(faults.ALL), help="the faults (all)")
 ask.add_argument("--seconds", type=int, default=45, help="how long each fault lasts (%(default)s)")
 ask.add_argument("--overload", type=int, default=600, metavar="SECONDS", help="how long the overload lasts (%(default)s)")
-ask.add_argument("--overload-ms", type=int, default=150, metavar="MS", help="the delay of each sync meanwhile (%(default)s)")
+ask.add_argument("--overload-ms", type=int, default=400, metavar="MS", help="the delay of each sync meanwhile (%(default)s)")
 options.add_work(ask)
 arguments = ask.parse_args()
 signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))

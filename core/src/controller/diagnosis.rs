@@ -17,7 +17,7 @@ pub(super) const UNHEARD_AFTER: Duration = Duration::from_millis(1_500);
 /// What is known about an active broker.
 pub(super) struct Evidence<'a> {
     pub(super) latencies: &'a Latencies,
-    /// Old measurements still serve for comparison, but accuse nobody.
+    /// Stale measurements are used for comparison, but never cause a demotion.
     pub(super) is_recent: bool,
     /// Whether the controller hears from it. A new controller does not know that yet.
     pub(super) is_heard: Option<bool>,
@@ -46,7 +46,7 @@ pub(super) struct Diagnosis<'a> {
 impl Diagnosis<'_> {
     pub(super) fn findings(&self) -> BTreeMap<Suspect, Finding> {
         let mut found = BTreeMap::new();
-        // The links of a broker that nobody hears say nothing about their other ends.
+        // Ignore the links of an unreachable broker: their failures are not evidence against its peers.
         let mut rest = Vec::new();
         for (&node, evidence) in &self.brokers {
             let silent_ms =

@@ -65,7 +65,7 @@ pub fn propose(
     if !is_held || !in_sync.contains(&from.0) || distinct.len() < in_sync.len() {
         return Err(ErrorCode::InvalidRequest);
     }
-    // A fenced broker joins no in-sync set (KIP-841), nor does what a broker was before it began anew (KIP-903). Nor does
+    // A fenced broker joins no in-sync set (KIP-841), nor does one with a stale broker epoch (KIP-903). Nor does
     // a replica that would hold up the others.
     let is_eligible = |(node, epoch): &(i32, BrokerEpoch)| {
         image.broker(NodeId(*node)).is_some_and(|b| {
