@@ -220,7 +220,7 @@ impl<E: Env> Quorum<E> {
     async fn ask(self: Arc<Self>, voter: ReplicaKey, ballot: Ballot) {
         let request = requests::vote(self.cluster_id(), voter, self.directory, &ballot);
         let Some(address) = self.address_of(voter.node) else { return };
-        let within = self.settings.timing.election_timeout;
+        let within = self.state.lock().raft.election_timeout();
         let asked = self
             .peers
             .ask::<_, m::vote::VoteResponse>(

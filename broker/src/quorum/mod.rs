@@ -358,7 +358,9 @@ impl<E: Env> Quorum<E> {
         let (sender, answer) = oneshot::channel();
         self.state.lock().asking.insert((ballot.candidate, ballot.is_pre_vote), sender);
         self.tell(Input::Asked(ballot));
-        until(self.env.sleep(self.settings.timing.election_timeout), answer).await?.ok()
+        // The candidate's epoch may double the timeout.
+        let within = 2 * self.state.lock().raft.election_timeout();
+        until(self.env.sleep(within), answer).await?.ok()
     }
 
     /// Gives the machine an input that somebody else's message is.

@@ -83,6 +83,7 @@ impl Raft {
     pub(super) fn advance(&mut self, high_watermark: Offset, effects: &mut Vec<Effect>) {
         if self.high_watermark < high_watermark {
             self.high_watermark = high_watermark;
+            self.backoff = std::time::Duration::ZERO;
             effects.push(Effect::Commit(high_watermark));
         }
     }

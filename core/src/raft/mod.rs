@@ -49,7 +49,10 @@ mod mutants;
 mod timing;
 mod voters;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 pub use history::VoterHistory;
 pub use timing::Timing;
@@ -234,6 +237,8 @@ pub struct Raft {
     me: ReplicaKey,
     members: Membership,
     timing: Timing,
+    /// A lower bound of the election timeout, which grows with each epoch until an entry is committed.
+    backoff: Duration,
     state: ElectionState,
     /// The state that is on disk.
     persisted: ElectionState,
@@ -263,6 +268,7 @@ impl Raft {
             me,
             members,
             timing,
+            backoff: Duration::ZERO,
             state,
             persisted: state,
             held: Vec::new(),
@@ -342,6 +348,11 @@ impl Raft {
     /// The time at which the driver must send the next [`Input::Tick`].
     pub fn deadline(&self) -> Mono {
         self.deadline
+    }
+
+    /// The current election timeout. It grows while elections fail.
+    pub fn election_timeout(&self) -> Duration {
+        self.timing.election_timeout.max(self.backoff)
     }
 
     /// Processes an input and appends the resulting actions to `effects`. `random` adds jitter to timeouts, which
@@ -485,7 +496,7 @@ impl Raft {
             effects.push(Effect::StepDown);
         }
         self.role = Role::Unattached;
-        self.deadline = now + self.timing.election(random);
+        self.deadline = now + self.timing.election(self.backoff, random);
         effects.push(Effect::FindLeader);
     }
 
@@ -507,7 +518,7 @@ impl Raft {
     /// Starts a pre-vote, so that a node that cannot win does not disrupt the quorum (KIP-996).
     fn start_pre_vote(&mut self, now: Mono, random: u64, effects: &mut Vec<Effect>) {
         self.role = Role::Prospective { granted: self.own_vote(), refused: BTreeSet::new() };
-        self.deadline = now + self.timing.election(random);
+        self.deadline = now + self.timing.election(self.backoff, random);
         self.ask_all(true, effects);
         self.count(now, random, effects);
     }
@@ -517,7 +528,7 @@ impl Raft {
         let epoch = LeaderEpoch(self.state.epoch.0 + 1);
         self.write(ElectionState { epoch, voted_for: Some(self.me.node) }, effects);
         self.role = Role::Candidate { granted: BTreeSet::new(), refused: BTreeSet::new() };
-        self.deadline = now + self.timing.election(random);
+        self.deadline = now + self.timing.election(self.backoff, random);
         self.ask_all(false, effects);
     }
 
@@ -530,6 +541,9 @@ impl Raft {
     fn write(&mut self, state: ElectionState, effects: &mut Vec<Effect>) {
         // Drop the effects that were held back for an earlier state.
         self.held.clear();
+        if self.state.epoch < state.epoch {
+            self.backoff = self.timing.next_backoff(self.backoff);
+        }
         self.state = state;
         effects.push(Effect::Persist(state));
     }
@@ -591,7 +605,7 @@ impl Raft {
             self.write(ElectionState { epoch, voted_for: Some(ballot.candidate) }, effects);
             // Give the candidate time to win.
             self.role = Role::Unattached;
-            self.deadline = now + self.timing.election(random);
+            self.deadline = now + self.timing.election(self.backoff, random);
         }
         self.is_needed_as_candidate |= is_current && !is_up_to_date && !has_leader && !self.is_voter();
         let epoch = self.state.epoch;

@@ -25,8 +25,14 @@ fn with_jitter(time: Duration, random: u64) -> Duration {
 }
 
 impl Timing {
-    pub(super) fn election(&self, random: u64) -> Duration {
-        with_jitter(self.election_timeout, random)
+    pub(super) fn election(&self, backoff: Duration, random: u64) -> Duration {
+        with_jitter(self.election_timeout.max(backoff), random)
+    }
+
+    /// Returns the backoff after one more epoch without a commit. It exceeds the election timeout from the third such epoch
+    /// on, so that voters whose disks need longer than that for a vote still elect a leader.
+    pub(super) fn next_backoff(&self, backoff: Duration) -> Duration {
+        (2 * backoff).clamp(self.election_timeout / 2, 16 * self.election_timeout)
     }
 
     pub(super) fn fetch(&self, random: u64) -> Duration {
@@ -52,7 +58,7 @@ impl Timing {
     pub(super) fn successor(&self, rank: Option<usize>, random: u64) -> Duration {
         match rank {
             Some(rank) => self.election_timeout / 4 * rank.min(8) as u32,
-            None => self.election(random),
+            None => self.election(Duration::ZERO, random),
         }
     }
 }

@@ -84,3 +84,13 @@ fn who_is_missed_stands_though_it_does_not_know_that_it_votes() {
     // is lost.
     survive(189, 4, 0);
 }
+
+#[test]
+fn voters_whose_writes_outlast_the_election_timeout_elect_a_leader() {
+    for seed in 0..5 {
+        let mut world = World::new(seed, 3, 0);
+        (world.loss_one_in, world.write_ms) = (u64::MAX, Some(700));
+        world.run(90_000);
+        assert!(!world.committed.is_empty(), "seed {seed}");
+    }
+}

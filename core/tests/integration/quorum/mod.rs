@@ -100,6 +100,8 @@ pub(crate) struct World {
     pub(crate) network: Vec<(u64, NodeId, NodeId, Message)>,
     pub(crate) blocked: BTreeSet<(i32, i32)>,
     pub(crate) loss_one_in: u64,
+    /// If set, election states reach the disk only at multiples of so many milliseconds.
+    pub(crate) write_ms: Option<u64>,
     /// The leader of each epoch.
     pub(crate) leaders: BTreeMap<i32, NodeId>,
     /// The record that was committed at each offset.
@@ -177,6 +179,7 @@ impl World {
             network: Vec::new(),
             blocked: BTreeSet::new(),
             loss_one_in,
+            write_ms: None,
             leaders: BTreeMap::new(),
             committed: Vec::new(),
             transitions: BTreeSet::new(),
@@ -445,7 +448,7 @@ impl World {
             }
             // A write takes its time.
             if !self.nodes[at].writing.is_empty()
-                && self.draw.below(20) == 0
+                && self.write_ms.map_or_else(|| self.draw.below(20) == 0, |ms| self.now_ms.is_multiple_of(ms))
                 && let Some(state) = self.nodes[at].writing.pop_front()
             {
                 self.nodes[at].state = state;
