@@ -149,6 +149,14 @@ fn a_lost_file_refuses_the_start_of_the_only_replica_until_the_loss_is_accepted(
     }
     let (_node, at) = broker(&dir, &settings());
     assert_eq!(count(at), PARTITIONS as usize);
+    reports_a_loss(at);
+}
+
+fn reports_a_loss(at: u16) {
+    wait_for("health to report the loss", || {
+        let health = ottla_harness::tool(at, &["health", "--output", "json"]).output().unwrap();
+        String::from_utf8_lossy(&health.stdout).contains("unsynced-records").then_some(())
+    });
 }
 
 fn refusal(dir: &TempDir) -> String {
@@ -209,6 +217,7 @@ fn lost_pending_entries_refuse_the_start_until_the_loss_is_accepted() {
     fs::remove_file(dir.path().join(PENDING_LIST_FILE)).unwrap();
     let (_node, at) = broker(&dir, &settings());
     assert_eq!(count(at), 4 * PARTITIONS as usize - 3);
+    reports_a_loss(at);
 }
 
 #[test]

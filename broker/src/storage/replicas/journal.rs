@@ -124,7 +124,7 @@ impl<E: Env> ReplicaManager<E> {
             known.filter(|_| !checkpoints.clean).partition(|(id, topic)| {
                 topic.partition(id.index).is_none_or(|partition| !self.is_sole_replica(partition))
             });
-        let ids: Vec<_> = suspects.iter().map(|(id, _)| *id).collect();
+        let ids: Vec<_> = suspects.iter().chain(&sole).map(|(id, _)| *id).collect();
         dir.flusher.note_suspects(&ids).await.map_err(failed)?;
         checkpoints.in_doubt.extend(ids);
         let describe = |(id, topic): &(PartitionId, &TopicImage)| {
@@ -163,10 +163,12 @@ impl<E: Env> ReplicaManager<E> {
         for topic in image.topics() {
             for (index, partition) in self.mine(topic) {
                 let id = PartitionId { topic: topic.id, index };
-                match locations.is_in(id, dir.index) {
-                    true if self.is_sole_replica(partition) => sole = Some((&topic.name, index)),
-                    true => suspects.push(id),
-                    false => {}
+                if locations.is_in(id, dir.index) {
+                    // A sole replica is recorded too, so that a start without the journal reports its loss.
+                    suspects.push(id);
+                    if self.is_sole_replica(partition) {
+                        sole = Some((&topic.name, index));
+                    }
                 }
             }
         }

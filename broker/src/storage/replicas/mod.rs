@@ -373,7 +373,7 @@ impl<E: Env> ReplicaManager<E> {
             ),
             false => (
                 "unsynced-records",
-                "may lack the records that were acknowledged and not synced when its machine or disk failed",
+                "may lack the records that were not synced, or only in a damaged journal, when its broker or disk failed",
             ),
         };
         partition.report_loss(
