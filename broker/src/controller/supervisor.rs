@@ -27,8 +27,8 @@ const COMPLAINT_LASTS: Duration = Duration::from_secs(10);
 /// The time in which a restored replica rejoins its in-sync sets, before it is elected again.
 const REJOIN_TIME: Duration = Duration::from_secs(5);
 
-/// A node hands the quorum over at most this often. Each new controller restarts the sessions, which delays fencing.
-const RESIGN_EVERY: Duration = Duration::from_secs(30);
+/// A node hands the quorum over at most twice in this time. Each new controller restarts the sessions, which delays fencing.
+const RESIGN_WINDOW: Duration = Duration::from_secs(30);
 
 /// What lasts for one epoch of the quorum.
 struct Term {
@@ -42,7 +42,8 @@ struct Term {
 struct State {
     term: Option<Term>,
     reviews_until: Mono,
-    may_resign_at: Mono,
+    /// When each of the last two resignations stops counting, the earlier one first.
+    may_resign_at: [Mono; 2],
     usage: BTreeMap<NodeId, (Mono, Vec<DirUsage>)>,
 }
 
@@ -169,9 +170,10 @@ impl<E: Env> Supervisor<E> {
             voter.fetched_ago.is_some_and(|ago| ago < 2 * REVIEW_EVERY)
                 && !health.is_unfit_to_control(voter.replica.node)
         });
-        let may_resign = self.env.now() >= self.state.lock().may_resign_at;
+        let may_resign = self.env.now() >= self.state.lock().may_resign_at[0];
         if has_successor && may_resign && self.quorum.resign() {
-            self.state.lock().may_resign_at = self.env.now() + RESIGN_EVERY;
+            let times = &mut self.state.lock().may_resign_at;
+            *times = [times[1], self.env.now() + RESIGN_WINDOW];
             tracing::warn!("resigning as the controller: {why}");
         }
     }

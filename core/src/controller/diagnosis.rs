@@ -102,7 +102,8 @@ impl Diagnosis<'_> {
 
     fn of_link(&self, one: i32, other: i32) -> Option<(Symptom, u32)> {
         let [there, back] = [self.seen_by(one, other), self.seen_by(other, one)];
-        // A broker pings more often once it has seen a delay. Until both ends do, their other links are no fair comparison.
+        // A broker pings more often once it has seen a delay. Until both ends do, their other links are no fair comparison,
+        // unless the end that does finds all of its other links well.
         let confirms = |observer: i32, node: i32| {
             let Evidence { latencies, is_heard, .. } = &self.brokers[&observer];
             *is_heard == Some(false)
@@ -111,9 +112,18 @@ impl Diagnosis<'_> {
                     .get(&node)
                     .is_some_and(|peer| peer.latency.high_ms >= self.limit_ms / OUTLIER_FACTOR)
         };
+        let singles_out = |observer: i32, seen: PeerLatency| {
+            seen.latency.usual_ms >= self.limit_ms && self.brokers[&observer].latencies.peers.len() == 1
+        };
+        let is_confirmed = || {
+            confirms(one, other) && confirms(other, one)
+                || singles_out(one, there)
+                || singles_out(other, back)
+        };
         match (there.silent_ms.max(back.silent_ms), there.latency.usual_ms.max(back.latency.usual_ms)) {
-            (0, delay_ms) => (delay_ms >= self.limit_ms && confirms(one, other) && confirms(other, one))
-                .then_some((Symptom::SlowNetwork, delay_ms)),
+            (0, delay_ms) => {
+                (delay_ms >= self.limit_ms && is_confirmed()).then_some((Symptom::SlowNetwork, delay_ms))
+            }
             (silent_ms, _) => Some((Symptom::Silent, silent_ms)),
         }
     }

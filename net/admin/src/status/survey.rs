@@ -363,3 +363,18 @@ pub async fn being_reassigned<E: Env>(
     }
     Ok(count)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn degraded_partitions_that_the_user_cannot_see_are_reported() {
+        for (partitions, degraded, expected) in [(5, 1, &["hidden-partitions"][..]), (5, 0, &[]), (2, 1, &[])]
+        {
+            let mut status = Status { partitions: 2, ..Status::default() };
+            status.add_health(&Description { partitions, degraded, ..Description::default() });
+            assert_eq!(Vec::from_iter(status.reported.iter().map(|condition| &condition.id[..])), expected);
+        }
+    }
+}
