@@ -44,6 +44,8 @@ struct State {
     reviews_until: Mono,
     /// When each of the last two resignations stops counting, the earlier one first.
     may_resign_at: [Mono; 2],
+    /// The epoch of the last resignation. Several reviews can end before it takes effect.
+    resigned_in: Option<LeaderEpoch>,
     usage: BTreeMap<NodeId, (Mono, Vec<DirUsage>)>,
 }
 
@@ -141,7 +143,7 @@ impl<E: Env> Supervisor<E> {
         if outcome.has_restored {
             self.quorum.rebalance_within(REJOIN_TIME);
         }
-        self.resign_if_unfit(outcome.is_cut_off);
+        self.resign_if_unfit(epoch, outcome.is_cut_off);
         Ok(())
     }
 
@@ -157,7 +159,7 @@ impl<E: Env> Supervisor<E> {
         heard
     }
 
-    fn resign_if_unfit(&self, is_cut_off: bool) {
+    fn resign_if_unfit(&self, epoch: LeaderEpoch, is_cut_off: bool) {
         let image = self.quorum.image();
         let health = HealthView::of(&image);
         let why = match health.is_unfit_to_control(self.quorum.replica().node) {
@@ -172,9 +174,11 @@ impl<E: Env> Supervisor<E> {
         });
         let may_resign = self.env.now() >= self.state.lock().may_resign_at[0];
         if has_successor && may_resign && self.quorum.resign() {
-            let times = &mut self.state.lock().may_resign_at;
-            *times = [times[1], self.env.now() + RESIGN_WINDOW];
-            tracing::warn!("resigning as the controller: {why}");
+            let State { may_resign_at, resigned_in, .. } = &mut *self.state.lock();
+            if resigned_in.replace(epoch) != Some(epoch) {
+                *may_resign_at = [may_resign_at[1], self.env.now() + RESIGN_WINDOW];
+                tracing::warn!("resigning as the controller: {why}");
+            }
         }
     }
 }
