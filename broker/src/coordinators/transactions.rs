@@ -44,6 +44,7 @@ use super::{
     markers::Markers,
     producer_ids::ProducerIds,
     shard::{ShardDriver, Unanswered},
+    witnesses,
 };
 use crate::{
     common::{NO_PANIC, peers::ConnectionPurpose, settings::TRANSACTIONS_TOPIC},
@@ -204,7 +205,26 @@ impl<E: Env> Transactions<E> {
     /// # Errors
     /// The coordinator is elsewhere, or cannot answer now.
     pub(crate) async fn ask(&self, id: &str, request: Request) -> Result<Answer, Unanswered> {
-        self.of(id)?.ask(request).await
+        self.ask_driver(&*self.of(id)?, request).await
+    }
+
+    /// Before it returns an error that is fatal to a producer, this confirms that the coordinator has no successor. The
+    /// producer may have continued there, so that the state here is stale.
+    async fn ask_driver(&self, driver: &Driver<E>, request: Request) -> Result<Answer, Unanswered> {
+        use ErrorCode::{InvalidProducerIdMapping, InvalidTxnState, ProducerFenced};
+        let since = self.common.env.now();
+        let answer = driver.ask(request).await?;
+        let is_fatal = match &answer {
+            Answer::Identity(Err(code), None) | Answer::Added(Err(code)) | Answer::Missing(Err(code)) => {
+                matches!(code, InvalidProducerIdMapping | InvalidTxnState | ProducerFenced)
+            }
+            Answer::Missing(Ok(partitions)) => !partitions.is_empty(),
+            _ => false,
+        };
+        if is_fatal {
+            witnesses::confirm(&self.common, driver, since).await.map_err(|_| Unanswered::Moved)?;
+        }
+        Ok(answer)
     }
 
     /// Asks for the identity of a producer: how it begins, or how it goes on once its transaction has ended. `make` puts an id
@@ -220,7 +240,7 @@ impl<E: Env> Transactions<E> {
         let driver = self.of(id)?;
         let mut fresh = None;
         loop {
-            match driver.ask(make(fresh)).await? {
+            match self.ask_driver(&driver, make(fresh)).await? {
                 Answer::Identity(identity, prepared) => {
                     prepared
                         .into_iter()

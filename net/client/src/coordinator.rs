@@ -181,6 +181,13 @@ impl<E: Env> Coordinator<E> {
         self.judge(result, code)
     }
 
+    /// Makes the next call look the coordinator up, after a pause in which a change of leader reaches all brokers.
+    pub(crate) async fn rediscover(&mut self) {
+        const PAUSE: Duration = Duration::from_millis(500);
+        self.close_if_lost(None);
+        self.client.env().sleep(PAUSE).await;
+    }
+
     /// Whether it has a coordinator to ask.
     pub(crate) fn is_found(&self) -> bool {
         self.connection.is_some()

@@ -507,8 +507,14 @@ impl<E: Env> TransactionalProducer<E> {
         };
         let code = |answer: &EndTxnResponse| answer.error_code;
         let Some(enlisted) = &self.identified.classic else {
-            let ended = self.coordinator.ask_with_retries(END, &request, self.within, code).await?;
-            return Ok((ProducerId(ended.producer_id), ended.producer_epoch));
+            let mut ended = self.coordinator.ask_with_retries(END, &request, self.within, code).await;
+            // The leaders may have opened the transaction at a new coordinator. In Ottla 0.2.0, the previous one refuses
+            // the commit until it learns of its successor.
+            if matches!(ended, Err(ClientError::Broker(ErrorCode::InvalidTxnState, _))) {
+                self.coordinator.rediscover().await;
+                ended = self.coordinator.ask_with_retries(END, &request, self.within, code).await;
+            }
+            return ended.map(|ended| (ProducerId(ended.producer_id), ended.producer_epoch));
         };
         enlisted.lock().await.partitions.clear();
         let has_failed = self.lacks_offsets || self.identified.failure().is_some();

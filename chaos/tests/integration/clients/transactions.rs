@@ -13,9 +13,13 @@ use ottla_client::{
 use ottla_core::{env::Env, errors::ErrorCode};
 use ottla_net::messages::{
     ApiKey,
-    generated::fetch::{
-        FetchRequest, FetchResponse,
-        request::{FetchPartition, FetchTopic},
+    generated::{
+        end_txn::{EndTxnRequest, EndTxnResponse},
+        fetch::{
+            FetchRequest, FetchResponse,
+            request::{FetchPartition, FetchTopic},
+        },
+        init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
     },
 };
 use ottla_sim::{Crash, SimEnv};
@@ -57,6 +61,35 @@ fn a_transaction_ends_though_its_topic_has_fewer_partitions_now() {
         next.post(record("t", 0, "k", "next")).await.await.expect("it is written");
         next.commit().await.expect("its outcome is known");
         assert_eq!(read(&client, "t", 0).await, ["next"]);
+    });
+}
+
+/// The producer is still connected to a coordinator that is cut off, and that has never heard of the transaction.
+#[test]
+fn a_coordinator_that_was_replaced_refuses_no_commit() {
+    simulate(1, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        drop(producer(&client, "id").await);
+        let coordinators = leaders(&client, "__transaction_state").await;
+        let old = coordinators[ottla_core::group::partition_of("id", coordinators.len() as _) as usize].0;
+        let connection = connect(&client, old).await;
+        let transactional_id = ottla_net::wire::Str::from("id");
+        let init = InitProducerIdRequest {
+            transactional_id: Some(transactional_id.clone()),
+            transaction_timeout_ms: 60_000,
+            ..Default::default()
+        };
+        let InitProducerIdResponse { producer_id, producer_epoch, .. } =
+            connection.call(ApiKey::InitProducerId, &init).await.unwrap();
+        let request = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed: true };
+        let commit = async || {
+            let ended: EndTxnResponse = connection.call(ApiKey::EndTxn, &request).await.unwrap();
+            ErrorCode::from_code(ended.error_code)
+        };
+        assert_eq!(commit().await, ErrorCode::InvalidTxnState, "no transaction is open");
+        (1..=3).filter(|node| *node != old).for_each(|node| super::cut(&world, [old, node], true));
+        client.env().sleep(3 * super::SESSION).await;
+        assert_eq!(commit().await, ErrorCode::NotCoordinator, "its successor may have opened one");
     });
 }
 
