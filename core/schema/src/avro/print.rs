@@ -60,7 +60,7 @@ fn record<const N: usize>(name: String, fields: [(&str, Json); N]) -> Json {
     object([("type", "record".into()), ("name", Json::String(name)), ("fields", Json::Array(fields.into()))])
 }
 
-/// The properties of a valid logical type, which normalization puts first.
+/// The properties of a valid logical type, which normalization puts first. Confluent's does not know `duration`.
 fn logical_keys(of: &super::Type) -> &'static [&'static str] {
     let number = |key: &str| of.properties.get(key).map_or(Some(0), Json::number::<u32>);
     let digits_max = if let Kind::Fixed(size) = of.kind {
@@ -79,7 +79,6 @@ fn logical_keys(of: &super::Type) -> &'static [&'static str] {
         ("date" | "time-millis", Kind::Int)
         | ("uuid", Kind::String | Kind::Fixed(16))
         | ("big-decimal", Kind::Bytes)
-        | ("duration", Kind::Fixed(12))
         | ("time-micros", Kind::Long) => 1,
         (name, Kind::Long) => matches!(
             name.trim_start_matches("local-"),
