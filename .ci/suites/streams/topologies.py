@@ -71,6 +71,19 @@ def until_difference(case: Case, expected: list[Record], response: Response) -> 
     return Case(case.steps, case.records[: last + 1]), up_to(expected, last)
 
 
+def java_misses_a_sliding_window(case: Case, expected: list[Record], outputs: list[Record]) -> bool:
+    """Whether Java only lacks the windows that start 1 ms after a record beyond the grace period: a documented difference."""
+    starts = [
+        f"@{record['ts'] + 1}/{record['ts'] + 1 + step['sliding_ms']}]"
+        for step in case.steps
+        if "sliding_ms" in step
+        for at, record in enumerate(case.records)
+        if any(record["ts"] + step["grace_ms"] < earlier["ts"] for earlier in case.records[:at])
+    ]
+    shared = [output for output in outputs if output in expected or not (output["key"] or "").endswith(tuple(starts))]
+    return shared == expected != outputs
+
+
 class Comparison:
     def __init__(self, ours: Interpreter, java: Interpreter | None = None) -> None:
         self.ours = ours
@@ -109,6 +122,9 @@ class Comparison:
         case, expected = until_difference(case, expected, response)
         if self.java:
             case, expected = self.shrunk(self.java, case)
+        if java_misses_a_sliding_window(case, expected, self.ours.run(case).get("outputs", [])):
+            print(f"case {self.different.pop()} is compared only up to a sliding window that Java misses", flush=True)
+            return
         print(f"case {number} differs; `outputs` are Java's:\n{as_line(case, expected, ottla=self.ours.run(case))}", flush=True)
 
     def conclude(self) -> str:
