@@ -240,15 +240,8 @@ def check_secrets(release: Release) -> None:
     release.processes.output(*release.tool("helm"), "uninstall", NAME)
 
 
-def check_copies(release: Release) -> None:
-    """A packaged chart cannot refer to files outside its directory, so it has copies."""
+def check_version(release: Release) -> None:
     ottla = release.processes.programs.ottla
-    alerts = release.processes.output(ottla, "generate", "alerts")
-    assert (CHART / "files/alerts.yml").read_text() == alerts, "run `ottla generate alerts > broker/chart/files/alerts.yml`"
-    reference = (ROOT / "docs/reference/configuration.md").read_text().partition("## Broker keys")[2].partition("\n## ")[0]
-    documented = set(re.findall(r"^\| `(.+?)`", reference, re.MULTILINE))
-    differing = documented ^ set((CHART / "files/settings.txt").read_text().split())
-    assert not differing, f"broker/chart/files/settings.txt and the reference of broker keys differ in {sorted(differing)}"
     version = release.processes.output(ottla, "--version").split()[1]
     expect((CHART / "Chart.yaml").read_text(), f"\nappVersion: {version}\n")
 
@@ -260,5 +253,5 @@ def check(release: Release) -> str:
     with release.cluster.kubelet.holding(release.namespace):
         check_unfinished_growth(release)
         check_secrets(release)
-    check_copies(release)
+    check_version(release)
     return f"{accepted}; {len(BAD_VALUES) + len(BAD_CHANGES)} bad ones are refused"

@@ -34,6 +34,27 @@ groups:
         annotations:
           summary: "an out-of-sync replica was elected leader: acknowledged records may be lost"
           description: "The controller's log names the partition."
+      - alert: OttlaDataLost
+        expr: count by (id) (ottla_condition{job="ottla", severity="loss"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "acknowledged records are or may be lost: {{ $labels.id }}"
+          description: "`ottla health` names the partitions. The alert lasts until `ottla health --acknowledge {{ $labels.id }}`."
+      - alert: OttlaCondition
+        # Full and offline disks have alerts of their own.
+        expr: max by (id, subject) (ottla_condition{job="ottla", severity="failure", id!~"disk-(full|failed|absent|hung|opening)"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subject }}: {{ $labels.id }}"
+          description: "`ottla health` has the cause and the remedy."
+      - alert: OttlaLastingWarning
+        expr: max by (id, subject) (ottla_condition{job="ottla", severity="warning"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subject }}: {{ $labels.id }}"
+          description: "`ottla health` has the cause and the remedy."
       - alert: OttlaPartitionsWithoutLeader
         expr: sum(kafka_controller_kafkacontroller_offlinepartitionscount{job="ottla"}) > 0
         for: 1m

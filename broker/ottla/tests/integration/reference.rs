@@ -13,7 +13,11 @@ use ottla_core::config::{
     BrokerConfig, Check, Setting, changes_at_run_time,
     keys::{Key, Scope},
 };
-use ottla_harness::{broker, get, manual::assert_generated, ottla, port, program, run};
+use ottla_harness::{
+    broker, get,
+    manual::{assert_file, assert_generated},
+    ottla, port, program, run,
+};
 use serde_json::Value as Json;
 
 const FIRST_KEYS: [&str; 10] = [
@@ -100,6 +104,16 @@ fn configuration() {
         }
     }
     assert_generated("configuration.md", &page);
+}
+
+/// A packaged chart cannot refer to files outside its directory, so it has copies.
+#[test]
+fn files_of_the_chart() {
+    let alerts = run(std::process::Command::new(program()).args(["generate", "alerts"]), "");
+    assert_file("broker/chart/files/alerts.yml", &format!("{}\n", alerts.trim_end()));
+    let effective = Scope::Broker.keys().filter(|key| key.effect.is_some());
+    let names = BTreeSet::from_iter(effective.map(|key| format!("{}\n", key.setting.name)));
+    assert_file("broker/chart/files/settings.txt", &String::from_iter(names));
 }
 
 /// Adds the help of a command and of all below it. Options that all commands share stand only at the top.
