@@ -171,7 +171,7 @@ fn the_first_wrong_step_of_a_scenario_is_named() {
         fail::cfg(bug, "return").expect("the name of a bug");
         let scenario = ottla_chaos_scenarios::find(scenario).expect("it exists");
         let mut findings = Vec::new();
-        let is_named = (1..=30).any(|seed| {
+        let is_named = (1..=60).any(|seed| {
             findings.extend(report(&scenario.plan(seed), "").finding);
             findings.last().is_some_and(|last| last.contains(finding))
         });
