@@ -266,6 +266,15 @@ impl<E: Env> Cleaner<E> {
             return Ok(());
         };
         let (topic, index) = (&partition.topic, partition.index);
+        // A replica that is out of sync may have a key without its tombstone, and would serve it as a later leader.
+        if self
+            .quorum
+            .image()
+            .partition(partition.topic_id, index)
+            .is_none_or(|p| p.in_sync.len() < p.replicas.len())
+        {
+            run.keep_tombstones();
+        }
         tracing::info!(target: "ottla::compaction", "{topic}-{index}: compacting {before} bytes");
         let gives_up = || {
             tracing::info!(target: "ottla::compaction", "{topic}-{index}: compaction stopped early: the log or its policy has changed");

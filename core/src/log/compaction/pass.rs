@@ -178,15 +178,20 @@ pub struct Compaction<D: Disk> {
     output: Option<Output<D>>,
     /// The number of records removed because they have no key.
     keyless: u64,
-    /// A batch with unreadable keys was retained. All later tombstones must stay, because any of them may delete one of
-    /// those keys.
-    has_unreadable: bool,
+    /// No further tombstone expires. This is also set once a batch with unreadable keys was retained, because any later
+    /// tombstone may delete one of those keys.
+    keeps_tombstones: bool,
 }
 
 impl<D: Disk> Compaction<D> {
     /// The number of records that this run has removed because they have no key.
     pub fn keyless(&self) -> u64 {
         self.keyless
+    }
+
+    /// Lets no tombstone expire in this run.
+    pub fn keep_tombstones(&mut self) {
+        self.keeps_tombstones = true;
     }
 
     pub(super) fn new(
@@ -225,7 +230,7 @@ impl<D: Disk> Compaction<D> {
             epochs: known.epochs,
             output: None,
             keyless: 0,
-            has_unreadable: false,
+            keeps_tombstones: false,
         }
     }
 
@@ -481,11 +486,11 @@ impl<D: Disk> Compaction<D> {
             return Some(Action::Keep);
         }
         let Ok(plain) = plain(view) else {
-            self.has_unreadable |= 0 < view.record_count();
+            self.keeps_tombstones |= 0 < view.record_count();
             return Some(Action::Keep);
         };
         let horizon = delete_horizon(view);
-        let is_over = !self.has_unreadable && horizon.is_some_and(|horizon| self.is_over(horizon));
+        let is_over = !self.keeps_tombstones && horizon.is_some_and(|horizon| self.is_over(horizon));
         let (mut stays, mut has_tombstones) = (Vec::new(), false);
         for record in records(&plain) {
             let offset = view.base_offset() + record.offset_delta;
@@ -499,7 +504,7 @@ impl<D: Disk> Compaction<D> {
             has_tombstones |= is_last && is_tombstone;
         }
         if stays.len() != view.record_count().max(0) as usize {
-            self.has_unreadable = true;
+            self.keeps_tombstones = true;
             return Some(Action::Keep);
         }
         if !stays.contains(&true) {
