@@ -433,7 +433,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Compaction, "The memory for the log cleaner's table of keys, which needs 24 bytes for each key. Keys that do not \
             fit are left for later runs. The default is at most a sixteenth of the cgroup's memory limit."),
     row("log.cleaner.delete.retention.ms", Long, Some("86400000"), AtLeast(0), true)
-        .effect(Compaction, "The minimum time that a tombstone stays after compaction first reaches it. A consumer or replica \
+        .effect(Compaction, "The minimum time that a tombstone stays after compaction first reaches it. A consumer \
             that falls further behind can miss the deletion."),
     row("log.cleaner.enable", Boolean, Some("true"), Any, false)
         .effect(Compaction, "Whether this broker compacts logs. With `false`, compacted topics grow without bound, including the \

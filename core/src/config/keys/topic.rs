@@ -59,7 +59,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Records, "The level that the broker uses when it recompresses a batch with zstd. Higher levels save space and \
             cost more CPU."),
     topic("delete.retention.ms", Long, "86400000", AtLeast(0), &["log.cleaner.delete.retention.ms"])
-        .effect(Compaction, "The minimum time that a tombstone stays after compaction first reaches it. A consumer or replica \
+        .effect(Compaction, "The minimum time that a tombstone stays after compaction first reaches it. A consumer \
             that falls further behind can miss the deletion."),
     topic("file.delete.delay.ms", Long, "60000", AtLeast(0), &["log.segment.delete.delay.ms"])
         .effect(Segments, "How long the files of a deleted segment stay on disk before they are removed."),
