@@ -63,5 +63,5 @@ fn all_measured_answers_match() {
     };
     let differences: Vec<String> = cases().filter_map(difference).collect();
     assert!(differences.is_empty(), "{} differ:\n{}", differences.len(), differences.concat());
-    assert_eq!(cases().count(), 1_571);
+    assert_eq!(cases().count(), 1_572);
 }
