@@ -4,6 +4,7 @@ mod aborts;
 mod mutants;
 mod planted;
 mod proposals;
+#[allow(dead_code, reason = "only the integration tests make random runs")]
 #[path = "../integration/quorum/mod.rs"]
 mod quorum;
 mod share;

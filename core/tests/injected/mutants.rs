@@ -6,7 +6,7 @@ use ottla_core::raft::Raft;
 
 use crate::{
     planted::{said, with_bug, without_bugs},
-    quorum::{Node, Said, TIMING, World, survive},
+    quorum::{Node, Said, TIMING, World},
 };
 
 /// The first of some runs that finds a bug shows that one of these does not hold; without the bug all of them hold.
@@ -104,7 +104,18 @@ fn cut_off(seed: u64) {
 /// A voter that tells its vote before it is on disk (K4): it crashes, and votes again in the same epoch.
 #[test]
 fn votes_before_they_are_on_disk() {
-    is_found("raft/votes-before-disk", |seed| drop(survive(seed, 3, 0)), &["RAFT-2"], 5_000);
+    let crash_after_an_election = |seed| {
+        let mut world = World::new(seed, 3, 0);
+        until(&mut world, |world| world.committed.iter().position(|entry| entry.1 == Said::Formed));
+        world.write_ms = Some(200);
+        // All crash as soon as one has won, and only its voters return.
+        for _ in 0..3 {
+            let winner = until(&mut world, leader);
+            (0..3).for_each(|at| vanish(&mut world, at));
+            (0..3).filter(|at| Some(*at) != winner).for_each(|at| world.boot(at));
+        }
+    };
+    is_found("raft/votes-before-disk", crash_after_an_election, &["RAFT-2"], 100);
 }
 
 /// A later leader may overwrite records of an earlier epoch that a majority has (Raft, figure 8). Chance
