@@ -12,6 +12,7 @@ const REGION: &str = "ottla.remote.storage.region";
 const KEY_ID: &str = "ottla.remote.storage.access.key.id";
 const SECRET_KEY: &str = "ottla.remote.storage.secret.access.key";
 
+const CREDENTIALS_FILE: &str = "ottla.remote.storage.credentials.file";
 const ENABLE: &str = "remote.storage.enable";
 const COPY_DISABLE: &str = "remote.log.copy.disable";
 const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
@@ -98,7 +99,9 @@ impl BrokerConfig {
         let given = |name: &str| self.given(name).filter(|value| !value.is_empty());
         let wrong = |name: &'static str| move |why: String| ConfigError { name: name.into(), why };
         let Some(url) = given(URL) else {
-            return match [ENDPOINT, REGION, KEY_ID, SECRET_KEY].into_iter().find(|name| given(name).is_some())
+            return match [ENDPOINT, REGION, KEY_ID, SECRET_KEY, CREDENTIALS_FILE]
+                .into_iter()
+                .find(|name| given(name).is_some())
             {
                 Some(name) => mistake(name, format!("there is no object store: set {URL} too")),
                 None => Ok(None),
@@ -121,6 +124,9 @@ impl BrokerConfig {
             (Some(_), None) => return mistake(KEY_ID, format!("set {SECRET_KEY} too")),
             (None, Some(_)) => return mistake(SECRET_KEY, format!("set {KEY_ID} too")),
             (None, None) => {}
+        }
+        if let Some(path) = given(CREDENTIALS_FILE) {
+            store = store.with_credentials_file(path).map_err(wrong(CREDENTIALS_FILE))?;
         }
         let ms = |name: &str| Duration::from_millis(self.number(name) as u64);
         let rate =

@@ -74,8 +74,8 @@ impl BucketError {
             StoreErrorKind::Denied => (
                 BucketErrorKind::Denied,
                 format!("the store denies access to {url}/{key} ({verb}): {error}"),
-                "check the access key and its secret (ottla.remote.storage.access.key.id and secret.access.key, or the \
-                 AWS environment), and that they may put, get, list and delete below this prefix",
+                "check the access key or other credentials (ottla.remote.storage.*), and that they may put, get, list and \
+                 delete below this prefix and use the bucket's encryption key",
             ),
             StoreErrorKind::NoBucket => (
                 BucketErrorKind::NoBucket,

@@ -73,7 +73,7 @@ impl<E: Env> Bucket<E> {
         self.counters.usage(operation)
     }
 
-    /// The size of an upload's parts. Pieces of this size are uploaded without a copy.
+    /// The size of an upload's parts.
     pub(crate) fn part_bytes(&self) -> usize {
         self.store.part_bytes().max(1)
     }
@@ -151,10 +151,18 @@ impl<E: Env> Bucket<E> {
             Ok(bytes) => {
                 format!("it ends at byte {}, before {}", range.start + bytes.len() as u64, range.end)
             }
-            Err(error) if error.kind() == StoreErrorKind::Invalid => error.to_string(),
+            // Many refusals share this kind. It is about the range only if the object's start can be read.
+            Err(error) if error.kind() == StoreErrorKind::Invalid && self.is_readable(key).await => {
+                error.to_string()
+            }
             Err(error) => return Err(self.failed(Operation::Get, key, &error)),
         };
         Err(BucketError::damaged(&self.url, key, &why))
+    }
+
+    async fn is_readable(&self, key: &str) -> bool {
+        // An empty object has no first byte.
+        self.read(key, Some(0..1)).await.is_ok() || self.read(key, None).await.is_ok()
     }
 
     /// Reads and decodes a whole object. It counts as damaged only if a second read is wrong too.

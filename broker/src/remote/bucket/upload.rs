@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use ottla_core::{
     env::{Env, objects::Upload},
     log::aborted::Aborted,
@@ -77,31 +77,26 @@ impl<E: Env> ObjectWriter<'_, E> {
         let upload = self.upload.as_mut().expect("the upload has begun");
         let mut attempts = bucket.attempts(Operation::Put, bytes as u64);
         loop {
-            if let Some(result) = attempts.run(upload.put_part(part.clone())).await {
+            if let Some(result) = attempts.run(upload.put_pieces(part.clone())).await {
                 return result.map_err(|error| bucket.failed(Operation::Put, key, &error));
             }
         }
     }
 
-    /// Takes the first bytes of the buffer. They are copied only if they span pieces.
-    fn take(&mut self, bytes: usize) -> Bytes {
+    /// Takes the first bytes of the buffer, without a copy.
+    fn take(&mut self, mut bytes: usize) -> Vec<Bytes> {
         self.buffered -= bytes;
-        let mut joined = BytesMut::new();
-        while let Some(mut piece) = self.pieces.pop_front() {
-            let taken = piece.split_to(piece.len().min(bytes - joined.len()));
-            if !piece.is_empty() {
-                self.pieces.push_front(piece);
+        let mut taken = Vec::new();
+        while bytes > 0
+            && let Some(mut piece) = self.pieces.pop_front()
+        {
+            if piece.len() > bytes {
+                self.pieces.push_front(piece.split_off(bytes));
             }
-            if taken.len() == bytes {
-                return taken;
-            }
-            joined.reserve(bytes - joined.len());
-            joined.extend_from_slice(&taken);
-            if joined.len() == bytes {
-                break;
-            }
+            bytes -= piece.len();
+            taken.push(piece);
         }
-        joined.freeze()
+        taken
     }
 }
 

@@ -109,18 +109,20 @@ pub(in crate::config) const OTTLA: &[Key] = &[
         .effect(Tiering, "The memory for records and indexes that were read from the object store. The default is at most an \
             eighth of the cgroup's memory limit."),
     row("ottla.remote.storage.access.key.id", Password, None, Any, false)
-        .effect(Tiering, "The access key for an `s3://` store. Without it, the credentials come from the usual AWS \
-            sources."),
+        .effect(Tiering, "The access key of an `s3://` store, or the account of an `az://` store. Without it, the credentials \
+            come from the provider's usual sources."),
+    row("ottla.remote.storage.credentials.file", String, Some(""), Any, false)
+        .effect(Tiering, "A file with the store's credentials, which is read again when it changes: an AWS credentials file, a \
+            Google service account's key, or an Azure connection string."),
     row("ottla.remote.storage.endpoint", String, Some(""), Any, false)
-        .effect(Tiering, "The `http://` or `https://` address of an S3-compatible server. Without it, an `s3://` store is at \
-            AWS."),
+        .effect(Tiering, "The `http://` or `https://` address of the store, if it is not the provider's own."),
     row("ottla.remote.storage.region", String, Some(""), Any, false)
         .effect(Tiering, "The region of an `s3://` store."),
     row("ottla.remote.storage.secret.access.key", Password, None, Any, false)
         .effect(Tiering, "The secret of `ottla.remote.storage.access.key.id`."),
     row("ottla.remote.storage.url", String, Some(""), Any, false)
-        .effect(Tiering, "The object store for tiered topics: `s3://BUCKET/PREFIX` or `file:///DIRECTORY`. All brokers of a \
-            cluster must name the same one, and no other cluster may use it."),
+        .effect(Tiering, "The object store for tiered topics: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX` \
+            or `file:///DIRECTORY`. All brokers of a cluster must name the same one, and no other cluster may use it."),
     row("ottla.remote.upload.max.delay.ms", Long, Some("600000"), AtLeast(1), false)
         .effect(Tiering, "The active segment of a tiered partition is closed and uploaded once its oldest record has waited \
             this long. This bounds what a restore from the object store loses."),

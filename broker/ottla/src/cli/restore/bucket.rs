@@ -1,6 +1,7 @@
 //! `ottla restore --from`: builds a new cluster from the bucket of tiered storage.
 
 use std::io::{Write as _, stderr, stdout};
+use std::mem::discriminant;
 
 use clap::Args;
 use ottla_broker::{real, restore::from_bucket::Options};
@@ -20,7 +21,7 @@ use crate::cli::{Failure, Output, service::raise_descriptor_limit};
 #[derive(Args)]
 pub(super) struct BucketArguments {
     /// Restores from tiered storage: the original cluster's ottla.remote.storage.url. The keys come from --config, or
-    /// from the usual AWS sources.
+    /// from the provider's usual sources.
     #[arg(long, value_name = "URL")]
     from: Option<String>,
     /// Copies the records to this empty prefix for the new cluster, and leaves the original's as it is.
@@ -66,10 +67,10 @@ impl BucketArguments {
         let from = self.store("--from", self.from.as_deref().unwrap_or_default(), configured.as_ref())?;
         let to = self.to.as_deref().map(|url| self.store("--to", url, configured.as_ref())).transpose()?;
         if (self.endpoint.is_some() || self.region.is_some())
-            && !is_s3(&from)
-            && !to.as_ref().is_some_and(is_s3)
+            && !is_service(&from)
+            && !to.as_ref().is_some_and(is_service)
         {
-            return Err("--endpoint and --region are for s3:// URLs: remove them".into());
+            return Err("--endpoint and --region are not for file:// URLs: remove them".into());
         }
         let mut options = Options::new(from, dirs);
         options.until = self.until(env.wall())?;
@@ -99,8 +100,14 @@ impl BucketArguments {
     /// The store at `url`. Flags take precedence over the brokers' settings.
     fn store(&self, flag: &str, url: &str, configured: Option<&StoreConfig>) -> Result<StoreConfig, String> {
         let mut store = StoreConfig::new(url).map_err(|why| format!("{flag}: {why}"))?;
-        if !is_s3(&store) {
+        if !is_service(&store) {
             return Ok(store);
+        }
+        // One provider's credentials are never sent to another.
+        let configured =
+            configured.filter(|other| discriminant(other.location()) == discriminant(store.location()));
+        if let Some(path) = configured.and_then(StoreConfig::credentials_file) {
+            store = store.with_credentials_file(path)?;
         }
         if let Some(endpoint) = self.endpoint.as_deref().or(configured.and_then(StoreConfig::endpoint)) {
             store = store.with_endpoint(endpoint).map_err(|why| format!("--endpoint: {why}"))?;
@@ -126,6 +133,6 @@ impl BucketArguments {
     }
 }
 
-fn is_s3(store: &StoreConfig) -> bool {
-    matches!(store.location(), StoreLocation::S3 { .. })
+fn is_service(store: &StoreConfig) -> bool {
+    !matches!(store.location(), StoreLocation::Directory { .. })
 }

@@ -4,7 +4,8 @@ use std::fmt;
 
 use crate::secret::Secret;
 
-const URL_FORMS: &str = "use s3://BUCKET/PREFIX or file:///DIRECTORY";
+const URL_FORMS: &str =
+    "use s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///DIRECTORY";
 
 /// What a store's URL names.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +16,20 @@ pub enum StoreLocation {
         /// The bucket's name.
         bucket: String,
         /// The folder within the bucket, without a slash at either end. It may be empty.
+        prefix: String,
+    },
+    /// A bucket of Google Cloud Storage.
+    Google {
+        /// The bucket's name.
+        bucket: String,
+        /// The folder within the bucket, as for S3.
+        prefix: String,
+    },
+    /// A container of Azure Blob Storage.
+    Azure {
+        /// The container's name.
+        container: String,
+        /// The folder within the container, as for S3.
         prefix: String,
     },
     /// A directory of this machine.
@@ -44,26 +59,28 @@ pub struct StoreConfig {
     endpoint: Option<String>,
     region: Option<String>,
     keys: Option<StaticKeys>,
+    credentials_file: Option<String>,
 }
 
 impl Eq for StoreConfig {}
 
 impl StoreConfig {
-    /// Parses `s3://BUCKET/PREFIX` or `file:///DIRECTORY`. The text is taken literally, without percent-decoding.
+    /// Parses `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX` or `file:///DIRECTORY`.
+    /// The text is taken literally, without percent-decoding.
     ///
     /// # Errors
     /// The URL has another form. The message never repeats the URL, which might hold a password.
     pub fn new(url: &str) -> Result<StoreConfig, String> {
         let location = match url.split_once("://") {
-            Some(("s3", rest)) => parse_bucket(rest)?,
+            Some((scheme @ ("s3" | "gs" | "az"), rest)) => parse_bucket(scheme, rest)?,
             Some(("file", path)) => parse_directory(path)?,
             Some(("http" | "https", _)) => {
                 return Err(format!("a server's address belongs in the endpoint; for the URL {URL_FORMS}"));
             }
-            _ => return Err(format!("the URL starts with neither s3:// nor file://; {URL_FORMS}")),
+            _ => return Err(format!("the URL has no known scheme; {URL_FORMS}")),
         };
         let url = url.trim_end_matches('/').to_owned();
-        Ok(StoreConfig { url, location, endpoint: None, region: None, keys: None })
+        Ok(StoreConfig { url, location, endpoint: None, region: None, keys: None, credentials_file: None })
     }
 
     /// Sends requests to `http://HOST:PORT` or `https://HOST:PORT` instead of to AWS, with the bucket in the path.
@@ -71,7 +88,7 @@ impl StoreConfig {
     /// # Errors
     /// The endpoint has another form, or the store is a directory.
     pub fn with_endpoint(mut self, endpoint: &str) -> Result<StoreConfig, String> {
-        self.require_s3("endpoint")?;
+        self.require_service("endpoint")?;
         let endpoint = endpoint.trim_end_matches('/');
         let rest = endpoint.strip_prefix("http://").or_else(|| endpoint.strip_prefix("https://"));
         let Some(rest) = rest else {
@@ -104,7 +121,10 @@ impl StoreConfig {
     /// # Errors
     /// The text is no region's name, or the store is a directory.
     pub fn with_region(mut self, region: &str) -> Result<StoreConfig, String> {
-        self.require_s3("region")?;
+        self.require_service("region")?;
+        if !matches!(self.location, StoreLocation::S3 { .. }) {
+            return Err("only an s3:// store has a region; remove it".into());
+        }
         if region.is_empty() || !region.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c)) {
             return Err(format!("{region:?} is not the name of a region, such as eu-west-1"));
         }
@@ -112,12 +132,18 @@ impl StoreConfig {
         Ok(self)
     }
 
-    /// Logs in with these keys instead of with the usual AWS credential sources.
+    /// Logs in with these keys instead of with the usual credential sources. For Azure, the id is the account's name.
     ///
     /// # Errors
     /// A key is empty or malformed, or the store is a directory.
     pub fn with_keys(mut self, id: Secret, secret: Secret) -> Result<StoreConfig, String> {
-        self.require_s3("access key")?;
+        self.require_service("access key")?;
+        if matches!(self.location, StoreLocation::Google { .. }) {
+            return Err(
+                "a gs:// store has no access key; give a service account's key as the credentials file"
+                    .into(),
+            );
+        }
         if id.expose().is_empty() || secret.expose().is_empty() {
             return Err("give both the access key's id and its secret, or neither".into());
         }
@@ -128,12 +154,31 @@ impl StoreConfig {
         Ok(self)
     }
 
-    fn require_s3(&self, what: &str) -> Result<(), String> {
+    /// Logs in with the credentials in a file, which is read again when it changes: an AWS credentials file, a Google service
+    /// account's key, or an Azure connection string.
+    ///
+    /// # Errors
+    /// The store is a directory, or has static keys.
+    pub fn with_credentials_file(mut self, path: &str) -> Result<StoreConfig, String> {
+        self.require_service("credentials file")?;
+        if self.keys.is_some() {
+            return Err("give either an access key or a credentials file".into());
+        }
+        self.credentials_file = Some(path.to_owned());
+        Ok(self)
+    }
+
+    /// The path of the credentials file, if one was given.
+    pub fn credentials_file(&self) -> Option<&str> {
+        self.credentials_file.as_deref()
+    }
+
+    fn require_service(&self, what: &str) -> Result<(), String> {
         match self.location {
-            StoreLocation::S3 { .. } => Ok(()),
             StoreLocation::Directory { .. } => {
                 Err(format!("a file:// store has no {what}; remove it, or use an s3:// URL"))
             }
+            _ => Ok(()),
         }
     }
 
@@ -173,7 +218,7 @@ impl fmt::Debug for StoreConfig {
     }
 }
 
-fn parse_bucket(rest: &str) -> Result<StoreLocation, String> {
+fn parse_bucket(scheme: &str, rest: &str) -> Result<StoreLocation, String> {
     let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
     if rest.contains(['@', '?', '#']) {
         return Err(
@@ -181,19 +226,27 @@ fn parse_bucket(rest: &str) -> Result<StoreLocation, String> {
         );
     }
     if bucket.contains(':') {
-        return Err("s3:// is followed by the bucket's name; a host and port belong in the endpoint".into());
+        return Err(format!(
+            "{scheme}:// is followed by the bucket's name; a host and port belong in the endpoint"
+        ));
     }
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
     if !bucket.starts_with(|c: char| c.is_ascii_alphanumeric()) || !bucket.chars().all(is_allowed) {
-        return Err(
-            "s3:// must be followed by a bucket's name, made of letters, digits, '-', '.' and '_'".into()
-        );
+        return Err(format!(
+            "{scheme}:// must be followed by a bucket's name, made of letters, digits, '-', '.' and '_'"
+        ));
     }
     let prefix = prefix.trim_end_matches('/');
     if !prefix.is_empty() {
         check_folders(prefix)?;
     }
-    Ok(StoreLocation::S3 { bucket: bucket.to_owned(), prefix: prefix.to_owned() })
+    let bucket = bucket.to_owned();
+    let prefix = prefix.to_owned();
+    Ok(match scheme {
+        "gs" => StoreLocation::Google { bucket, prefix },
+        "az" => StoreLocation::Azure { container: bucket, prefix },
+        _ => StoreLocation::S3 { bucket, prefix },
+    })
 }
 
 fn parse_directory(path: &str) -> Result<StoreLocation, String> {

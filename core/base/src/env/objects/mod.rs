@@ -55,6 +55,11 @@ pub trait Upload: Send {
     /// Appends a part. If the call fails or is dropped, the next call takes the place of this part.
     fn put_part(&mut self, part: Bytes) -> Pending<'_, ()>;
 
+    /// Appends the concatenation of `pieces` as one part. A store that can send them as they are saves a copy.
+    fn put_pieces(&mut self, pieces: Vec<Bytes>) -> Pending<'_, ()> {
+        self.put_part(pieces.concat().into())
+    }
+
     /// Makes the object visible and durable. It needs at least one part.
     fn complete(self: Box<Self>) -> Pending<'static, ()>;
 

@@ -1,4 +1,4 @@
-//! S3's failures as errors that name the cause and the fix.
+//! A provider's failures as errors that name the cause and the fix.
 //!
 //! The body of an error response may repeat parts of the request, so only its code and its message are used.
 
@@ -42,9 +42,11 @@ impl ErrorResponse {
 
     fn classify(&self) -> (StoreErrorKind, String) {
         let (kind, cause) = match (self.status.as_u16(), self.code.as_str()) {
-            (_, "NoSuchBucket") => (NoBucket, "the bucket does not exist; create it, or correct the URL"),
-            (_, "NoSuchKey") => (NotFound, "the object does not exist"),
-            (304 | 412, _) => (AlreadyExists, "the object exists already"),
+            (_, "NoSuchBucket" | "ContainerNotFound") => {
+                (NoBucket, "the bucket does not exist; create it, or correct the URL")
+            }
+            (_, "NoSuchKey" | "BlobNotFound") => (NotFound, "the object does not exist"),
+            (304 | 412, _) | (_, "BlobAlreadyExists") => (AlreadyExists, "the object exists already"),
             (_, "InvalidAccessKeyId") => (Denied, "the store does not know the access key's id; correct it"),
             (_, "SignatureDoesNotMatch") => (Denied, "the secret access key is wrong; correct it"),
             (_, "RequestTimeTooSkewed") => {
@@ -53,11 +55,21 @@ impl ErrorResponse {
             (_, "ExpiredToken" | "InvalidToken") => {
                 (Denied, "the session token is invalid or has expired; renew it")
             }
-            (401 | 403, _) => (
-                Denied,
-                "access is denied; check the access key, and allow it s3:ListBucket, s3:GetObject, s3:PutObject, \
-                 s3:DeleteObject and s3:AbortMultipartUpload",
-            ),
+            (_, "InvalidObjectState" | "BlobArchived") => {
+                return (
+                    Denied,
+                    format!(
+                        "the object is archived ({}); move it back to a readable storage class",
+                        self.message
+                    ),
+                );
+            }
+            (_, code) if code.starts_with("KMS.") => {
+                return (Denied, format!("the bucket's encryption key cannot be used: {}", self.message));
+            }
+            (401 | 403, _) => {
+                return (Denied, format!("access is denied: {}", self.message));
+            }
             (301 | 307, _) | (_, "AuthorizationHeaderMalformed") if !self.region.is_empty() => {
                 return (
                     Invalid,
@@ -67,7 +79,7 @@ impl ErrorResponse {
             (300..=399, _) | (_, "AuthorizationHeaderMalformed") => {
                 (Invalid, "the bucket is not served here; check the region and the endpoint")
             }
-            (429, _) | (_, "SlowDown") => (Throttled, "the store asks for fewer requests"),
+            (429, _) | (_, "SlowDown" | "ServerBusy") => (Throttled, "the store asks for fewer requests"),
             (_, "BadDigest") => (Unavailable, "the data was damaged on its way to the store"),
             (416, _) => (Invalid, "the range starts after the object's end"),
             (501, _) => (
@@ -79,7 +91,7 @@ impl ErrorResponse {
             (200 | 408 | 409 | 500.., _) | (_, "RequestTimeout" | "IncompleteBody") => {
                 (Unavailable, "the store failed")
             }
-            (_, "") => (Invalid, "the response is not S3's; check the endpoint"),
+            (_, "") => (Invalid, "the response is not an object store's; check the endpoint"),
             _ => return (Invalid, format!("the store refused the request: {}", self.message)),
         };
         (kind, cause.to_owned())
@@ -118,11 +130,10 @@ pub(super) fn explain(action: &str, error: &object_store::Error) -> StoreError {
 }
 
 /// Explains why a role has not provided credentials.
-pub(super) fn no_credentials(error: &object_store::Error) -> StoreError {
-    let message = format!(
-        "cannot get AWS credentials for a role ({}); configure an access key, set AWS_ACCESS_KEY_ID and \
-         AWS_SECRET_ACCESS_KEY, or give this machine a role",
-        root_cause(error)
-    );
-    StoreError::new(Denied, message)
+pub(super) fn no_credentials(provider: &str, fix: &str, error: &object_store::Error) -> StoreError {
+    let cause = root_cause(error);
+    StoreError::new(
+        Denied,
+        format!("cannot get {provider} credentials for a role ({cause}); {fix}, or give this machine a role"),
+    )
 }

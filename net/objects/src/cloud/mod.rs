@@ -1,17 +1,19 @@
-//! S3 and compatible stores, through `object_store` with its retries switched off.
+//! S3, Google Cloud Storage and Azure, through `object_store` with its retries switched off.
 
+mod azure;
 mod errors;
+mod google;
 mod http;
-mod settings;
+mod s3;
+mod session;
 
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use object_store::{
-    GetOptions, GetRange, ObjectStore as _, ObjectStoreExt as _, PutMode, PutPayload, RetryConfig,
-    aws::AmazonS3,
-    list::{PaginatedListOptions, PaginatedListResult, PaginatedListStore},
-    multipart::{MultipartStore, PartId},
+    GetOptions, GetRange, ObjectStoreExt as _, PutMode, PutPayload,
+    list::{PaginatedListOptions, PaginatedListResult},
+    multipart::PartId,
     path::Path,
 };
 use ottla_base::env::objects::{
@@ -19,37 +21,33 @@ use ottla_base::env::objects::{
     folder_prefix,
 };
 
+use self::session::{Service, Session};
 use crate::{PART_BYTES, worker::Worker};
 
 #[derive(Clone)]
-pub(crate) struct S3Store {
+pub(crate) struct CloudStore {
     worker: Worker,
     client: Arc<Client>,
 }
 
 /// Makes requests on the worker's thread.
 struct Client {
-    s3: AmazonS3,
-    bucket: String,
+    session: Session,
+    url: String,
     /// Empty, or a folder and a slash.
     prefix: String,
 }
 
-impl S3Store {
+impl CloudStore {
     pub(crate) fn new(
         worker: Worker,
         config: &StoreConfig,
         bucket: &str,
         prefix: &str,
-    ) -> Result<S3Store, String> {
-        let s3 = settings::builder(config, &|name| std::env::var(name).ok())?
-            .with_bucket_name(bucket)
-            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
-            .with_http_connector(http::Connector)
-            .build()
-            .map_err(|e| format!("cannot open {}: {e}", config.url()))?;
+    ) -> Result<CloudStore, String> {
+        let session = Session::open(config, bucket)?;
         let prefix = folder_prefix(prefix).map_err(|e| e.to_string())?;
-        Ok(S3Store { worker, client: Arc::new(Client { s3, bucket: bucket.to_owned(), prefix }) })
+        Ok(CloudStore { worker, client: Arc::new(Client { session, url: config.url().to_owned(), prefix }) })
     }
 
     /// Runs a request for the object `key` on the worker's thread.
@@ -57,13 +55,12 @@ impl S3Store {
         &self,
         verb: &'static str,
         key: &str,
-        send: impl FnOnce(AmazonS3, Path) -> F + Send + 'static,
+        send: impl FnOnce(Arc<dyn Service>, Path) -> F + Send + 'static,
     ) -> Pending<'static, T> {
         let (client, key) = (self.client.clone(), key.to_owned());
         self.worker.run(async move {
             let path = client.path_of(&key)?;
-            client.log_in().await?;
-            send(client.s3.clone(), path).await.map_err(|e| client.explain(verb, &key, &e))
+            send(client.session.log_in().await?, path).await.map_err(|e| client.explain(verb, &key, &e))
         })
     }
 }
@@ -76,13 +73,8 @@ impl Client {
         Path::parse(key).map_err(|e| StoreError::new(StoreErrorKind::Invalid, e.to_string()))
     }
 
-    /// Fetches the credentials unless they are cached, so that a failure to get them is not taken for the store's.
-    async fn log_in(&self) -> Result<(), StoreError> {
-        self.s3.credentials().get_credential().await.map(drop).map_err(|e| errors::no_credentials(&e))
-    }
-
     fn explain(&self, verb: &str, key: &str, error: &object_store::Error) -> StoreError {
-        errors::explain(&format!("cannot {verb} s3://{}/{}{key}", self.bucket, self.prefix), error)
+        errors::explain(&format!("cannot {verb} {}/{key}", self.url), error)
     }
 
     /// Lists one page below `folder`, which is empty or ends with a slash.
@@ -91,10 +83,10 @@ impl Client {
         folder: &str,
         options: PaginatedListOptions,
     ) -> Result<PaginatedListResult, StoreError> {
-        self.log_in().await?;
+        let service = self.session.log_in().await?;
         let prefix = format!("{}{folder}", self.prefix);
         let prefix = Some(prefix.as_str()).filter(|prefix| !prefix.is_empty());
-        self.s3.list_paginated(prefix, options).await.map_err(|e| self.explain("list", folder, &e))
+        service.list_paginated(prefix, options).await.map_err(|e| self.explain("list", folder, &e))
     }
 
     /// Returns the part of `path` below `folder`. The empty object by which some tools mark the folder itself has none.
@@ -104,20 +96,20 @@ impl Client {
     }
 }
 
-impl ObjectStore for S3Store {
+impl ObjectStore for CloudStore {
     fn create<'a>(&'a self, key: &'a str, body: Vec<Bytes>) -> Pending<'a, ()> {
         let body: PutPayload = body.into_iter().filter(|part| !part.is_empty()).collect();
-        self.request("write", key, move |s3, path| async move {
-            s3.put_opts(&path, body, PutMode::Create.into()).await.map(drop)
+        self.request("write", key, move |service, path| async move {
+            service.put_opts(&path, body, PutMode::Create.into()).await.map(drop)
         })
     }
 
     fn begin_upload<'a>(&'a self, key: &'a str) -> Pending<'a, Box<dyn Upload>> {
         Box::pin(async move {
             let id = self
-                .request("write", key, |s3, path| async move { s3.create_multipart(&path).await })
+                .request("write", key, |service, path| async move { service.create_multipart(&path).await })
                 .await?;
-            Ok(Box::new(S3Upload { store: self.clone(), key: key.to_owned(), id, parts: Vec::new() })
+            Ok(Box::new(CloudUpload { store: self.clone(), key: key.to_owned(), id, parts: Vec::new() })
                 as Box<dyn Upload>)
         })
     }
@@ -128,9 +120,9 @@ impl ObjectStore for S3Store {
                 StoreError::new(StoreErrorKind::Invalid, format!("the range to read of {key} is empty"));
             return Box::pin(std::future::ready(Err(error)));
         }
-        self.request("read", key, move |s3, path| async move {
+        self.request("read", key, move |service, path| async move {
             let options = GetOptions { range: range.map(GetRange::Bounded), ..GetOptions::default() };
-            s3.get_opts(&path, options).await?.bytes().await
+            service.get_opts(&path, options).await?.bytes().await
         })
     }
 
@@ -175,7 +167,10 @@ impl ObjectStore for S3Store {
 
     fn delete<'a>(&'a self, key: &'a str) -> Pending<'a, ()> {
         Box::pin(async move {
-            match self.request("delete", key, |s3, path| async move { s3.delete(&path).await }).await {
+            match self
+                .request("delete", key, |service, path| async move { service.delete(&path).await })
+                .await
+            {
                 Err(error) if error.kind() == StoreErrorKind::NotFound => Ok(()),
                 result => result,
             }
@@ -187,18 +182,22 @@ impl ObjectStore for S3Store {
     }
 }
 
-struct S3Upload {
-    store: S3Store,
+struct CloudUpload {
+    store: CloudStore,
     key: String,
     id: String,
     parts: Vec<PartId>,
 }
 
-impl Upload for S3Upload {
+impl Upload for CloudUpload {
     fn put_part(&mut self, part: Bytes) -> Pending<'_, ()> {
+        self.put_pieces(vec![part])
+    }
+
+    fn put_pieces(&mut self, pieces: Vec<Bytes>) -> Pending<'_, ()> {
         let (id, index) = (self.id.clone(), self.parts.len());
-        let put = self.store.request("write", &self.key, move |s3, path| async move {
-            s3.put_part(&path, &id, index, part.into()).await
+        let put = self.store.request("write", &self.key, move |service, path| async move {
+            service.put_part(&path, &id, index, pieces.into_iter().collect()).await
         });
         Box::pin(async move {
             let part = put.await?;
@@ -208,20 +207,20 @@ impl Upload for S3Upload {
     }
 
     fn complete(self: Box<Self>) -> Pending<'static, ()> {
-        let S3Upload { store, key, id, parts } = *self;
+        let CloudUpload { store, key, id, parts } = *self;
         if parts.is_empty() {
             let error = StoreError::new(StoreErrorKind::Invalid, format!("the upload of {key} has no part"));
             return Box::pin(std::future::ready(Err(error)));
         }
-        store.request("write", &key, move |s3, path| async move {
-            s3.complete_multipart(&path, &id, parts).await.map(drop)
+        store.request("write", &key, move |service, path| async move {
+            service.complete_multipart(&path, &id, parts).await.map(drop)
         })
     }
 
     fn abort(self: Box<Self>) -> Pending<'static, ()> {
-        let S3Upload { store, key, id, .. } = *self;
-        store.request("abort the upload of", &key, move |s3, path| async move {
-            s3.abort_multipart(&path, &id).await
+        let CloudUpload { store, key, id, .. } = *self;
+        store.request("abort the upload of", &key, move |service, path| async move {
+            service.abort_multipart(&path, &id).await
         })
     }
 }

@@ -1,4 +1,4 @@
-//! The client's settings: what the configuration gives, then AWS's environment variables and credentials file.
+//! The settings of a client for S3: what the configuration gives, then AWS's environment variables and credentials file.
 
 use std::{io::ErrorKind, sync::Arc};
 
@@ -8,8 +8,7 @@ use object_store::{
 };
 use ottla_base::env::objects::StoreConfig;
 
-/// Looks up an environment variable.
-type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
+use super::session::Variables;
 
 /// The variables that `object_store` interprets. It knows more, but those would need features that our HTTP client lacks.
 const PASSED_ON: [(&str, Key); 8] = [
@@ -54,7 +53,10 @@ pub(super) fn builder(config: &StoreConfig, variables: Variables<'_>) -> Result<
     };
     let keys = match config.keys() {
         Some(keys) => Some(credential(keys.id.expose(), keys.secret.expose(), None)),
-        None => find_keys(variables)?,
+        None => match config.credentials_file() {
+            Some(path) => Some(keys_in_file(path, variables)?),
+            None => find_keys(variables)?,
+        },
     };
     if let Some(keys) = keys {
         return Ok(builder.with_credentials(Arc::new(StaticCredentialProvider::new(keys))));
@@ -90,7 +92,7 @@ fn find_keys(variables: Variables<'_>) -> Result<Option<AwsCredential>, String> 
         return Ok(None);
     }
     let (named_file, named_profile) = (variables("AWS_SHARED_CREDENTIALS_FILE"), variables("AWS_PROFILE"));
-    let path = named_file.clone().or_else(|| Some(format!("{}/.aws/credentials", variables("HOME")?)));
+    let path = usual_file(variables);
     let text = match path.as_ref().map(|path| (path, std::fs::read_to_string(path))) {
         Some((_, Ok(text))) => text,
         // A service often cannot enter the home directory that it has inherited.
@@ -102,9 +104,8 @@ fn find_keys(variables: Variables<'_>) -> Result<Option<AwsCredential>, String> 
         }
         _ => String::new(),
     };
-    let value = |key| profile_value(&text, named_profile.as_deref().unwrap_or("default"), key);
-    if let (Some(id), Some(secret)) = (value("aws_access_key_id"), value("aws_secret_access_key")) {
-        return Ok(Some(credential(id, secret, value("aws_session_token").map(str::to_owned))));
+    if let Some(keys) = profile_keys(&text, named_profile.as_deref().unwrap_or("default")) {
+        return Ok(Some(keys));
     }
     if let Some(profile) = &named_profile {
         return Err(format!(
@@ -129,6 +130,30 @@ fn profile_value<'a>(text: &'a str, profile: &str, key: &str) -> Option<&'a str>
     let lines = text.lines().map(str::trim).skip_while(|line| *line != header).skip(1);
     let mut pairs = lines.take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once('='));
     pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case(key)).map(|(_, value)| value.trim())
+}
+
+/// The credentials file that AWS's tools use.
+pub(super) fn usual_file(variables: Variables<'_>) -> Option<String> {
+    variables("AWS_SHARED_CREDENTIALS_FILE")
+        .or_else(|| Some(format!("{}/.aws/credentials", variables("HOME")?)))
+}
+
+fn keys_in_file(path: &str, variables: Variables<'_>) -> Result<AwsCredential, String> {
+    let text =
+        std::fs::read_to_string(path).map_err(|e| format!("cannot read the credentials file {path}: {e}"))?;
+    let profile = variables("AWS_PROFILE").unwrap_or_else(|| "default".into());
+    profile_keys(&text, &profile).ok_or_else(|| {
+        format!("{path} must have aws_access_key_id and aws_secret_access_key below [{profile}]")
+    })
+}
+
+fn profile_keys(text: &str, profile: &str) -> Option<AwsCredential> {
+    let value = |key| profile_value(text, profile, key);
+    Some(credential(
+        value("aws_access_key_id")?,
+        value("aws_secret_access_key")?,
+        value("aws_session_token").map(str::to_owned),
+    ))
 }
 
 #[cfg(test)]
