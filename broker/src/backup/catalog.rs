@@ -4,6 +4,11 @@ use std::collections::BTreeMap;
 
 use ottla_client::batches::visible;
 use ottla_core::{
+    config::{BrokerConfig, has_effect},
+    controller::store,
+    types::NodeId,
+};
+use ottla_core::{
     config::{Kind, keys::Scope},
     controller::{Image, health::is_about_health, links::is_about_links, records::Record},
     env::Env,
@@ -20,6 +25,26 @@ use crate::{
     controller::Common,
     schema_ids::source::{Leader, Source},
 };
+
+/// The beginnings of the names of settings that decide about data and access, and not about one machine.
+const KEPT_SETTINGS: [&str; 16] = [
+    "allow.everyone.",
+    "authorizer.",
+    "auto.create.",
+    "default.replication.",
+    "delete.topic.",
+    "group.share.",
+    "log.cleaner.enable",
+    "num.partitions",
+    "offsets.retention.",
+    "ottla.remote.backup.",
+    "ottla.remote.upload.",
+    "producer.id.",
+    "schema.registry.topic",
+    "super.users",
+    "transaction.max.",
+    "transactional.id.",
+];
 
 /// The records of the registry's topic, which is read again only when it has changed.
 #[derive(Default)]
@@ -85,8 +110,11 @@ async fn latest_records<E: Env>(
 }
 
 /// Leaves out what a new cluster must not use, and every secret that is stored in the clear.
-pub(super) fn build(image: &Image, schemas: &Schemas) -> Catalog {
+pub(super) fn build(image: &Image, schemas: &Schemas, config: &BrokerConfig, voters: &[NodeId]) -> Catalog {
     let mut catalog = Catalog {
+        controllers: voters.iter().filter(|node| image.broker(**node).is_none()).map(|node| node.0).collect(),
+        brokers: image.brokers().map(|broker| broker.node.0).collect(),
+        settings: settings(config),
         links: image.links().all().keys().cloned().collect(),
         schemas_topic: schemas.topic.clone(),
         schemas: schemas.records.clone(),
@@ -95,7 +123,10 @@ pub(super) fn build(image: &Image, schemas: &Schemas) -> Catalog {
     for record in image.snapshot() {
         match &record {
             Record::RegisterBroker(_) => {}
-            Record::Config(config) if is_about_links(config) || is_about_health(config) => {}
+            Record::Config(config)
+                if is_about_links(config)
+                    || is_about_health(config)
+                    || config.resource_type == store::RESOURCE => {}
             Record::Config(config) if is_password(&config.name) => {
                 catalog.passwords.push(config.name.clone())
             }
@@ -109,6 +140,23 @@ pub(super) fn build(image: &Image, schemas: &Schemas) -> Catalog {
 fn is_password(name: &str) -> bool {
     let mut passwords = Scope::Broker.keys().filter(|key| key.setting.kind == Kind::Password);
     passwords.any(|key| name.ends_with(key.setting.name))
+}
+
+/// The defaults of topics, each under the name that can change at run time, and the given settings of [`KEPT_SETTINGS`].
+fn settings(config: &BrokerConfig) -> BTreeMap<String, String> {
+    let is_kept = |name: &str| {
+        KEPT_SETTINGS.iter().any(|prefix| name.starts_with(prefix)) && has_effect(name) && !is_password(name)
+    };
+    let kept = config
+        .all_given()
+        .filter(|(name, _)| is_kept(name))
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let defaults = Scope::Topic.keys().filter_map(|key| {
+        let (value, source) = config.topic_default(&key.setting);
+        config.given(source?)?;
+        Some((key.setting.synonyms[0].to_owned(), value))
+    });
+    kept.chain(defaults).collect()
 }
 
 #[cfg(test)]

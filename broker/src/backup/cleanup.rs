@@ -2,6 +2,7 @@
 
 use ottla_core::{env::Env, log::retention_clock::DIFFERENCE_MAX_MS};
 
+use super::point::names;
 use super::point::{CATALOGS, Name, POINTS};
 use crate::remote::bucket::{Bucket, BucketError};
 
@@ -23,10 +24,6 @@ pub(super) async fn delete_old<E: Env>(
         }
     }
     Ok(())
-}
-
-async fn names<E: Env>(bucket: &Bucket<E>, folder: &str) -> Result<Vec<Name>, BucketError> {
-    Ok(bucket.list(folder).await?.iter().filter_map(|object| Name::parse(folder, &object.key)).collect())
 }
 
 /// Returns the points and the catalogs to delete.

@@ -3,12 +3,12 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_core::{
-    config::is_tiered,
     controller::Image,
     env::Env,
     errors::ErrorCode,
     types::{Offset, PartitionId, PartitionIndex, Uuid},
 };
+use ottla_core::{controller::PartitionImage, types::is_internal};
 use ottla_net::{
     messages::generated::collect_restore_point::{
         CollectRestorePointRequest, CollectRestorePointResponse, response::LedCoordinator,
@@ -18,6 +18,7 @@ use ottla_net::{
 use prost::Message as _;
 
 use super::point::{GroupOffset, GroupPositions, PartitionPosition, Positions};
+use crate::common::settings::TRANSACTIONS_TOPIC;
 use crate::{
     controller::Common,
     coordinators::{
@@ -88,7 +89,11 @@ impl<E: Env> Member<E> {
                 let image = self.common.replicas.image();
                 // Groups come first, so that they are rarely ahead of their partitions.
                 let groups = self.groups(&image, &mut response.coordinators).await?;
-                let positions = Positions { partitions: self.partitions(&image).await?, groups };
+                let positions = Positions {
+                    partitions: self.partitions(&image).await?,
+                    groups,
+                    unsaved_transactional: self.unsaved_transactional(&image).await,
+                };
                 response.positions = positions.encode_to_vec().into();
             }
             step if step == Step::Release as i8 => {
@@ -110,7 +115,7 @@ impl<E: Env> Member<E> {
     async fn partitions(&self, image: &Image) -> Result<Vec<PartitionPosition>, String> {
         let Common { env, replicas, channel, .. } = &self.common;
         let mut positions = Vec::new();
-        for topic in image.topics().filter(|topic| is_tiered(&topic.configs)) {
+        for topic in image.topics().filter(|topic| self.remote.uploads(topic)) {
             for (index, _) in topic.indexed().filter(|(_, partition)| partition.leader == Some(channel.node))
             {
                 let position = match replicas.find_by_id(topic.id, index) {
@@ -135,9 +140,7 @@ impl<E: Env> Member<E> {
             return Err(ErrorCode::OffsetNotAvailable);
         }
         let status = status.ok_or(ErrorCode::OffsetNotAvailable)?;
-        let producers = partition.producers()?;
-        let has_transactional_producer =
-            producers.iter().any(|producer| 0 <= producer.coordinator_epoch || producer.open_since.is_some());
+        let has_transactional_producer = has_transactional_producer(partition)?;
         // The partition forgets a producer that has been idle for this long.
         let forgotten_before =
             self.common.env.wall().0 - self.common.settings.latest().producer_expiration_ms;
@@ -150,8 +153,56 @@ impl<E: Env> Member<E> {
             leader_epoch: positions.epoch.0,
             has_transactions: has_transactional_producer || may_have_forgotten,
             uploaded_end: status.uploaded_end.unwrap_or(Offset(0)).0,
+            is_compacted: partition.config().is_some_and(|config| config.compact),
+            compacted_to: self
+                .remote
+                .view(partition)
+                .map_or(0, |view| view.manifest.annotations.compacted_to),
             is_paused: partition.tiering().is_copy_disabled,
         })
+    }
+
+    /// The topics that are not uploaded, and in which a replica here knows a transactional producer or cannot tell.
+    async fn unsaved_transactional(&self, image: &Image) -> Vec<String> {
+        let mut names = Vec::new();
+        if image.topic(TRANSACTIONS_TOPIC).is_none() {
+            return names;
+        }
+        let settings = self.common.settings.latest();
+        for (count, topic) in (1usize..).zip(image.topics()) {
+            let name = topic.name.as_str();
+            let is_saved = is_internal(name)
+                || self.remote.uploads(topic)
+                || settings.config.get("schema.registry.topic") == Some(name);
+            let may_have_some = |(index, partition): (PartitionIndex, &PartitionImage)| match partition.leader
+            {
+                Some(leader) if leader != self.common.channel.node => false,
+                _ => self
+                    .common
+                    .replicas
+                    .find_by_id(topic.id, index)
+                    .is_none_or(|replica| has_transactional_producer(&replica) != Ok(false)),
+            };
+            if !is_saved && topic.indexed().any(may_have_some) {
+                names.push(name.to_owned());
+            }
+            if count.is_multiple_of(PARTITIONS_AT_ONCE) {
+                self.common.env.yield_now().await;
+            }
+        }
+        names
+    }
+
+    /// The partition that an offset was committed for, unless its topic is not uploaded or has been replaced.
+    fn uploaded_partition(
+        &self,
+        image: &Image,
+        name: &str,
+        index: PartitionIndex,
+        topic_id: Uuid,
+    ) -> Option<PartitionId> {
+        let topic = image.topic(name).filter(|topic| self.remote.uploads(topic))?;
+        (topic_id == topic.id || topic_id == Uuid::ZERO).then_some(PartitionId { topic: topic.id, index })
     }
 
     async fn groups(
@@ -167,7 +218,7 @@ impl<E: Env> Member<E> {
                 for group in offsets.groups() {
                     let committed = offsets.of(group).into_iter().flatten();
                     let tiered = committed.filter_map(|((name, index), committed)| {
-                        let id = tiered_partition(image, name, *index, committed.topic_id)?;
+                        let id = self.uploaded_partition(image, name, *index, committed.topic_id)?;
                         Some(group_offset(id, committed.offset, &committed.metadata))
                     });
                     groups.push(GroupPositions {
@@ -185,7 +236,7 @@ impl<E: Env> Member<E> {
             let mut starts = BTreeMap::<Arc<str>, Vec<GroupOffset>>::new();
             let found = self.look(&driver, |states| {
                 let is_wanted = |id: PartitionId| {
-                    image.topic_by_id(id.topic).is_some_and(|topic| is_tiered(&topic.configs))
+                    image.topic_by_id(id.topic).is_some_and(|topic| self.remote.uploads(topic))
                 };
                 for key in states.keys().filter(|key| is_wanted(key.partition)) {
                     let start =
@@ -216,8 +267,9 @@ impl<E: Env> Member<E> {
     }
 }
 
-/// The partition that an offset was committed for, unless its topic is not tiered or has been replaced.
-fn tiered_partition(image: &Image, name: &str, index: PartitionIndex, topic_id: Uuid) -> Option<PartitionId> {
-    let topic = image.topic(name).filter(|topic| is_tiered(&topic.configs))?;
-    (topic_id == topic.id || topic_id == Uuid::ZERO).then_some(PartitionId { topic: topic.id, index })
+fn has_transactional_producer<E: Env>(partition: &Partition<E>) -> Result<bool, ErrorCode> {
+    Ok(partition
+        .producers()?
+        .iter()
+        .any(|producer| producer.coordinator_epoch >= 0 || producer.open_since.is_some()))
 }

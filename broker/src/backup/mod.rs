@@ -5,6 +5,8 @@
 
 mod catalog;
 mod cleanup;
+mod flush;
+pub(crate) mod heartbeat;
 mod member;
 pub(crate) mod point;
 mod progress;
@@ -52,7 +54,12 @@ impl<E: Env> Backup<E> {
     /// Starts writing restore points, if the broker has a store.
     pub(crate) fn start(self: &Arc<Self>) {
         let common = &self.member.common;
-        if common.settings.latest().remote.is_some() {
+        if let Some(interval) = common.settings.latest().remote.as_ref().map(|config| config.backup_interval)
+        {
+            let this = self.clone();
+            common.env.spawn("store-heartbeats", async move {
+                this.member.common.stopping.run_until_cancelled(heartbeat::run(&this.member, interval)).await;
+            });
             let this = self.clone();
             // The first core carries heartbeats, and a large catalog takes a while to encode.
             common.env.spawn_on(common.env.cores() - 1, "restore-points", async move {
@@ -91,6 +98,7 @@ impl<E: Env> Backup<E> {
             if let Some(problem) = problem.as_ref().filter(|_| failures == FAILURES_TOLERATED) {
                 tracing::warn!("{problem}");
             }
+            let problem = problem.or_else(|| writer.lateness(&common.replicas.image(), config));
             let (newest_ms, restorable_ms) = writer.times();
             *self.status.lock() = Some(BackupStatus { newest_ms, restorable_ms, problem });
             match failures {

@@ -1,9 +1,16 @@
 //! What a restore point stores, and its keys in the bucket.
 
+use crate::remote::bucket::{Bucket, BucketError};
+use ottla_core::{
+    controller::Image,
+    env::Env,
+    remote::envelope::{self, Kind},
+};
 use ottla_core::{
     controller::records::Record,
     types::{PartitionId, PartitionIndex, Uuid},
 };
+use std::collections::BTreeMap;
 
 /// The folder of restore points.
 pub(crate) const POINTS: &str = "backup/points/";
@@ -36,7 +43,20 @@ impl Name {
     }
 }
 
-/// The state of the tiered topics at one moment. No transaction has its commit marker below the end of only some partitions.
+/// The names in the folder of points or of catalogs, oldest first.
+pub(crate) async fn names<E: Env>(bucket: &Bucket<E>, folder: &str) -> Result<Vec<Name>, BucketError> {
+    let mut names = Vec::from_iter(
+        bucket.list(folder).await?.iter().filter_map(|object| Name::parse(folder, &object.key)),
+    );
+    names.sort_unstable();
+    Ok(names)
+}
+
+pub(crate) async fn read<E: Env>(bucket: &Bucket<E>, name: Name) -> Result<RestorePoint, BucketError> {
+    bucket.get_verified(&name.key(POINTS), |object| envelope::open(Kind::RestorePoint, object)).await
+}
+
+/// The state of the uploaded topics at one moment. No transaction has its commit marker below the end of only some partitions.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct RestorePoint {
     /// A time by which everything in the point had happened.
@@ -50,6 +70,9 @@ pub(crate) struct RestorePoint {
     pub(crate) catalog: String,
     #[prost(message, required, tag = "4")]
     pub(crate) positions: Positions,
+    /// Whether all topics were backed up.
+    #[prost(bool, tag = "5")]
+    pub(crate) has_all_topics: bool,
 }
 
 /// Where partitions and groups stand: those of one broker, or of the whole cluster.
@@ -59,6 +82,9 @@ pub(crate) struct Positions {
     pub(crate) partitions: Vec<PartitionPosition>,
     #[prost(message, repeated, tag = "2")]
     pub(crate) groups: Vec<GroupPositions>,
+    /// The topics that are not uploaded, and may have records of transactions. A name can repeat.
+    #[prost(string, repeated, tag = "3")]
+    pub(crate) unsaved_transactional: Vec<String>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -85,6 +111,11 @@ pub(crate) struct PartitionPosition {
     /// Whether `remote.log.copy.disable` is set. A restore does not wait for such a partition's transactions.
     #[prost(bool, tag = "8")]
     pub(crate) is_paused: bool,
+    #[prost(bool, tag = "9")]
+    pub(crate) is_compacted: bool,
+    /// The manifest cannot restore an end below this offset, because of compaction.
+    #[prost(int64, tag = "10")]
+    pub(crate) compacted_to: i64,
 }
 
 impl PartitionPosition {
@@ -141,13 +172,29 @@ pub(crate) struct Catalog {
     /// The names of the broker settings that were left out because they are passwords.
     #[prost(string, repeated, tag = "5")]
     pub(crate) passwords: Vec<String>,
+    /// The nodes that were only controllers.
+    #[prost(int32, repeated, tag = "6")]
+    pub(crate) controllers: Vec<i32>,
+    #[prost(int32, repeated, tag = "7")]
+    pub(crate) brokers: Vec<i32>,
+    /// The writer's settings that decide about data and access.
+    #[prost(btree_map = "string, string", tag = "8")]
+    pub(crate) settings: BTreeMap<String, String>,
 }
 
 impl Catalog {
+    pub(crate) async fn read<E: Env>(bucket: &Bucket<E>, key: &str) -> Result<Catalog, BucketError> {
+        bucket.get_verified(key, |object| envelope::open(Kind::Catalog, object)).await
+    }
+
     /// # Errors
     /// A later release has written a record.
-    pub(crate) fn records(&self) -> Result<Vec<Record>, String> {
-        self.metadata.iter().map(|bytes| Record::decode(bytes)).collect()
+    pub(crate) fn image(&self) -> Result<Image, String> {
+        let mut image = Image::default();
+        for bytes in &self.metadata {
+            image.replay(&Record::decode(bytes)?);
+        }
+        Ok(image)
     }
 }
 

@@ -21,13 +21,20 @@ impl Progress {
         self.uploaded
     }
 
+    /// The oldest point that waits for uploads, and a partition that it waits for.
+    pub(super) fn awaited(&self) -> Option<(Name, PartitionId)> {
+        let (name, ends) = self.watched.front()?;
+        Some((*name, ends.first()?.0))
+    }
+
     /// Adds a point, whose positions also show how far the earlier ones are.
     pub(super) fn note(&mut self, name: Name, positions: &Positions, uploads: impl Fn(PartitionId) -> bool) {
         let awaited = positions.partitions.iter().filter(|position| uploads(position.id()));
         let now: BTreeMap<PartitionId, &PartitionPosition> = awaited.map(|at| (at.id(), at)).collect();
-        // A point is void once an unclean election has lost records of it.
-        self.watched
-            .retain(|(_, ends)| ends.iter().all(|(id, end)| now.get(id).is_none_or(|at| *end <= at.end)));
+        // A point is void once an unclean election or a compaction has removed records of it before their upload.
+        self.watched.retain(|(_, ends)| {
+            ends.iter().all(|(id, end)| now.get(id).is_none_or(|at| (at.compacted_to..=at.end).contains(end)))
+        });
         self.watched.truncate(WATCHED_MAX - 1);
         self.watched.push_back((name, now.iter().map(|(id, at)| (*id, at.end)).collect()));
         for (_, ends) in &mut self.watched {

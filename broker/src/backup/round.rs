@@ -4,7 +4,6 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use futures_util::future::join_all;
 use ottla_core::{
-    config::is_tiered,
     controller::Image,
     env::Env,
     share::config::STATE_TOPIC,
@@ -36,7 +35,9 @@ pub(super) async fn collect<E: Env>(member: &Member<E>) -> Result<(Positions, Ar
     let quorum = &member.common.channel.quorum;
     let image = quorum.image();
     // No commit should wait for a round that cannot succeed.
-    if expected(&image, |name| image.topic(name).is_some_and(|topic| is_tiered(&topic.configs)))?.is_empty() {
+    if expected(&image, |name| image.topic(name).is_some_and(|topic| member.remote.uploads(topic)))?
+        .is_empty()
+    {
         return Ok((Positions::default(), image));
     }
     expected(&image, |name| [TRANSACTIONS_TOPIC, OFFSETS_TOPIC, STATE_TOPIC].contains(&name))?;
@@ -66,11 +67,13 @@ pub(super) async fn collect<E: Env>(member: &Member<E>) -> Result<(Positions, Ar
             .merge(&response.positions[..])
             .map_err(|e| format!("a broker's positions cannot be read: {e}"))?;
     }
-    let tiered = expected(&image, |name| image.topic(name).is_some_and(|topic| is_tiered(&topic.configs)))?;
+    let tiered =
+        expected(&image, |name| image.topic(name).is_some_and(|topic| member.remote.uploads(topic)))?;
     agree(
         &tiered,
         positions.partitions.iter().map(|position| (position.id(), position.leader_epoch)).collect(),
-    )?;
+    )
+    .map_err(|why| format!("{why}, or the brokers differ in ottla.remote.backup.all.topics"))?;
     Ok((positions, image))
 }
 

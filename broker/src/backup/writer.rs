@@ -1,6 +1,7 @@
 //! Writes one restore point, and its catalog if that has changed.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_core::{
@@ -19,10 +20,14 @@ use super::{
     progress::Progress,
     round,
 };
+use crate::controller::Common;
 use crate::remote::bucket::Bucket;
 
 /// Old points are deleted after every so many new ones.
 const POINTS_PER_CLEANUP: u64 = 30;
+
+/// The backup is late if it is this much older than twice the upload delay and the interval.
+const LATE_AFTER: Duration = Duration::from_secs(60);
 
 /// The catalog in the bucket that new points refer to.
 struct Stored {
@@ -47,6 +52,20 @@ impl Writer {
         (self.newest_ms, self.progress.uploaded().map(|name| name.time_ms))
     }
 
+    /// Says why a restore would lose much more than the settings allow, if it would.
+    pub(super) fn lateness(&self, image: &Image, config: &RemoteConfig) -> Option<String> {
+        let (oldest, partition) = self.progress.awaited()?;
+        let since_ms = self.progress.uploaded().unwrap_or(oldest).time_ms;
+        let allowed = config
+            .upload_max_delay
+            .saturating_add(config.backup_interval)
+            .saturating_mul(2)
+            .saturating_add(LATE_AFTER);
+        let topic = &image.topic_by_id(partition.topic)?.name;
+        (self.newest_ms?.saturating_sub(since_ms).max(0) as u128 > allowed.as_millis()).then(|| format!("none since {} has all its records uploaded, because {topic}-{} is behind; see `ottla topic describe {topic}`, and \
+                 check remote.log.manager.copy.max.bytes.per.second", Timestamp(since_ms), partition.index))
+    }
+
     pub(super) async fn write<E: Env>(
         &mut self,
         member: &Member<E>,
@@ -64,9 +83,10 @@ impl Writer {
         }
         let time_ms = common.clock.wall(&common.env).0;
         let name = Name { generation, time_ms, random: common.env.random_u64() };
-        let catalog = self.store_catalog(bucket, name, &image).await?.key(CATALOGS);
+        let catalog = self.store_catalog(common, bucket, name, &image).await?.key(CATALOGS);
         let interval_ms = config.backup_interval.as_millis() as i64;
-        let point = RestorePoint { time_ms, interval_ms, catalog, positions };
+        let point =
+            RestorePoint { time_ms, interval_ms, catalog, positions, has_all_topics: config.backs_up_all };
         let object = seal(Kind::RestorePoint, &point);
         bucket.create(&name.key(POINTS), vec![object]).await.map_err(|e| e.to_string())?;
         common.env.remark(format_args!("backup: writes the restore point of {time_ms}"));
@@ -93,18 +113,25 @@ impl Writer {
     /// Returns the name of a catalog with the present content. A new one gets the name of its first point.
     async fn store_catalog<E: Env>(
         &mut self,
+        common: &Common<E>,
         bucket: &Bucket<E>,
         point: Name,
         image: &Arc<Image>,
     ) -> Result<Name, String> {
         self.catalog
             .take_if(|stored| !(0..CATALOG_AGE_MAX_MS).contains(&(point.time_ms - stored.name.time_ms)));
+        if let Some(stored) = &self.catalog {
+            match bucket.get_range(&stored.name.key(CATALOGS), 0..1).await {
+                Err(error) if error.is_loss() => self.catalog = None,
+                found => drop(found?),
+            }
+        }
         if let Some(stored) = &self.catalog
             && stored.image.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, image))
         {
             return Ok(stored.name);
         }
-        let object = seal(Kind::Catalog, &catalog::build(image, &self.schemas));
+        let object = seal_catalog(common, image, &self.schemas);
         let name = match self.catalog.as_ref().filter(|stored| stored.object == object) {
             Some(stored) => stored.name,
             None => {
@@ -115,4 +142,14 @@ impl Writer {
         self.catalog = Some(Stored { name, object, image: Some(image.clone()) });
         Ok(name)
     }
+}
+
+pub(super) fn seal_catalog<E: Env>(common: &Common<E>, image: &Image, schemas: &Schemas) -> Bytes {
+    let voters = Vec::from_iter(common.channel.quorum.members().voters.nodes());
+    let (config, _) = common
+        .settings
+        .latest()
+        .given
+        .changed([None, Some(common.channel.node)].map(|node| image.broker_configs(node)));
+    seal(Kind::Catalog, &catalog::build(image, schemas, &config, &voters))
 }

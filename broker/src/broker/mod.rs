@@ -133,8 +133,8 @@ impl<E: Env> Broker<E> {
         let transactions = Transactions::new(&common, groups.clone(), producer_ids.clone());
         let share_states = StateClient::new(&common);
         let share_groups = ShareGroups::new(&common, groups.clone(), share_states.clone());
-        let links = Links::new(&common, groups.clone());
         let reads = Reads::new(&common, remote.clone());
+        let links = Links::new(&common, groups.clone(), reads.clone());
         let queues = Queues::new(&common, share_states.clone(), reads.clone());
         let health = Reporter::new(&common);
         let schema_ids = SchemaIds::new(&common);

@@ -12,6 +12,7 @@ use std::{
 };
 
 use ottla_client::ClientError;
+use ottla_core::controller::store::Change;
 use ottla_core::{
     controller::{
         FeatureChange, NewTopic, Refusal,
@@ -25,6 +26,7 @@ use ottla_core::{
     health::report::{Message as _, Report},
     types::{BrokerEpoch, NodeId, PartitionId, Uuid},
 };
+use ottla_net::messages::generated::change_store::{ChangeStoreRequest, ChangeStoreResponse};
 use ottla_net::{
     messages::{
         ApiId, ApiKey,
@@ -321,6 +323,17 @@ impl<E: Env> Channel<E> {
         let response: ReportHealthResponse =
             self.unless_replaced(self.ask(ApiId::ReportHealth, &request, ConnectionPurpose::Health)).await?;
         check(response.error_code)
+    }
+
+    /// Has the controller commit a change. This broker's metadata may not show it yet.
+    pub(crate) async fn change_store(&self, change: &Change) -> Result<(), String> {
+        if let Some(here) = self.active_here() {
+            return here.change_store(change).await.map_err(|refusal| refusal.message);
+        }
+        let request = ChangeStoreRequest { broker_id: self.node.0, change: change.encode_to_vec().into() };
+        let asked = self.ask(ApiId::ChangeStore, &request, ConnectionPurpose::Backup).await;
+        let check = |r: ChangeStoreResponse| ottla_client::check(r.error_code, r.error_message.as_ref());
+        asked.and_then(check).map_err(|e| e.to_string())
     }
 
     /// Proposes who is in sync; returns the code of each proposal.

@@ -88,6 +88,12 @@ impl<E: Env> Controller<E> {
         decided.await.map_err(unwritten)?
     }
 
+    pub(crate) async fn change_store(&self, change: &controller::store::Change) -> Result<(), Refusal> {
+        let settings = self.settings.latest();
+        let random = self.env.random_u64();
+        self.decide(|image| Ok((change.decide(image, self.defaults(), &settings.config, random)?, ()))).await
+    }
+
     /// Changes the settings of each resource by itself, or only judges the changes.
     pub(crate) async fn configure<R>(
         &self,

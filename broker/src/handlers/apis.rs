@@ -98,6 +98,7 @@ impl Api {
             DescribeLinks,
             DescribeQueues,
             CollectRestorePoint,
+            FlushUploads,
             InitializeShareGroupState,
             ReadShareGroupState,
             WriteShareGroupState,
@@ -231,6 +232,10 @@ pub(crate) const APIS: &[Api] = &[
     api(ApiId::DescribeHealth,              Clients,   Asked),
     api(ApiId::AcknowledgeLoss,             Both,      Controller),
     api(ApiId::AbandonPartitions,           Clients,   Asked),
+    api(ApiId::ChangeStore,                 Nodes,     Asked),
+    api(ApiId::AttachHistory,               Clients,   Asked),
+    api(ApiId::AdoptStore,                  Clients,   Asked),
+    api(ApiId::FlushUploads,                Clients,   Asked),
 ];
 
 #[cfg(test)]

@@ -43,6 +43,7 @@ pub(super) async fn describe<E: Env>(
         description.partitions += 1;
         description.degraded += u64::from(partition.leader.is_none() || lacks_replicas);
     }
+    description.restorable_ms = broker.backup.status().and_then(|status| status.restorable_ms);
     if request.include_replicas {
         description.usage = broker.replicas.usage().await;
     }

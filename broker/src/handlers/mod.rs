@@ -25,6 +25,7 @@ mod quorum;
 pub(crate) mod request;
 mod rules;
 mod share;
+mod store;
 mod tiers;
 mod topics;
 mod transactions;
@@ -170,6 +171,10 @@ impl<E: Env> Broker<E> {
                 return refuse(&request, ErrorCode::InvalidRequest, &why, reply);
             }
         }
+        if api.key == ApiId::DeleteTopics && !origin.is_forwarded && self.settings.latest().remote.is_some() {
+            let topics = store::deleted_topics(&Caller::of(self, origin, &request), &request.unguarded()?);
+            Box::pin(self.backup.before_deletion(topics)).await;
+        }
         let is_for_another =
             api.decider == Decider::Controller && !origin.is_forwarded && !self.quorum.is_active();
         let is_for_another = is_for_another && !configs::alter::is_about_loggers(&request);
@@ -288,6 +293,10 @@ impl<E: Env> Broker<E> {
             ApiId::DescribeHealth => serve!(|q| Box::pin(health::describe(self, q)).await),
             ApiId::AcknowledgeLoss => serve!(|q| Box::pin(health::acknowledge(self, q)).await),
             ApiId::AbandonPartitions => serve!(|q| Box::pin(health::abandon(self, q)).await),
+            ApiId::ChangeStore => serve!(|q| Box::pin(store::change(self, q)).await),
+            ApiId::AttachHistory => serve!(|q| Box::pin(store::attach(self, q)).await),
+            ApiId::AdoptStore => serve!(|q| Box::pin(store::adopt(self, q)).await),
+            ApiId::FlushUploads => serve!(|q| Box::pin(self.backup.flush(q)).await),
             ApiId::CollectRestorePoint => serve!(|q| Box::pin(self.backup.member.step(q)).await),
             ApiId::DescribeShareGroupOffsets => {
                 serve!(|q| Box::pin(ShareGroupApis::of(self).describe_offsets(q)).await)

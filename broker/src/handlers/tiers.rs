@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_core::{config::is_tiered, controller::TopicImage, env::Env, errors::ErrorCode, types::Offset};
+use ottla_core::{controller::TopicImage, env::Env, errors::ErrorCode, types::Offset};
 use ottla_net::{
     messages::generated::describe_tiers::{
         DescribeTiersRequest, DescribeTiersResponse,
@@ -23,13 +23,17 @@ impl<E: Env> Broker<E> {
         let (image, mut topics, mut looks) = (self.quorum.image(), Vec::new(), 0);
         let names: BTreeSet<Str> = match &request.topics {
             Some(names) => names.iter().cloned().collect(),
-            None => {
-                image.topics().filter(|t| is_tiered(&t.configs)).map(|t| Str::from(t.name.as_str())).collect()
-            }
+            None => image
+                .topics()
+                .filter(|t| self.remote.uploads(t))
+                .map(|t| Str::from(t.name.as_str()))
+                .collect(),
         };
         for name in names {
             let (error, partitions) = match image.topic(&name) {
-                Some(topic) if is_tiered(&topic.configs) => (ErrorCode::None, self.describe_led(topic).await),
+                Some(topic) if self.remote.uploads(topic) => {
+                    (ErrorCode::None, self.describe_led(topic).await)
+                }
                 Some(_) => continue,
                 None => (ErrorCode::UnknownTopicOrPartition, Vec::new()),
             };

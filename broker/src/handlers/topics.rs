@@ -43,6 +43,7 @@ use super::{
     offsets::find_here,
     text,
 };
+use crate::remote::Remote;
 use crate::{
     broker::Broker,
     common::{published::Published, settings::Settings},
@@ -85,14 +86,15 @@ pub(super) struct TopicApis<'a, E: Env> {
     quorum: &'a Quorum<E>,
     channel: &'a Channel<E>,
     replicas: &'a ReplicaManager<E>,
+    remote: &'a Remote<E>,
     groups: &'a Arc<Groups<E>>,
     stopping: &'a CancellationToken,
 }
 
 impl<'a, E: Env> TopicApis<'a, E> {
     pub(super) fn of(broker: &'a Broker<E>, caller: &'a Caller<'a>) -> Self {
-        let Broker { env, settings, quorum, channel, replicas, groups, stopping, .. } = broker;
-        TopicApis { caller, env, settings, quorum, channel, replicas, groups, stopping }
+        let Broker { env, settings, quorum, channel, replicas, remote, groups, stopping, .. } = broker;
+        TopicApis { caller, env, settings, quorum, channel, replicas, remote, groups, stopping }
     }
 }
 
@@ -458,7 +460,8 @@ impl<E: Env> TopicApis<'_, E> {
         loop {
             let image = self.quorum.image();
             let lives = |node| image.broker(node).is_some_and(|broker| broker.is_active());
-            if partition.is_deleted_below(start, lives)? {
+            if partition.is_deleted_below(start, lives)? && !self.remote.would_attach_below(partition, start)
+            {
                 return Ok(());
             }
             if deadline <= self.env.now() || self.stopping.is_cancelled() {

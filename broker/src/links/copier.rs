@@ -138,7 +138,7 @@ impl<E: Env> Copier<'_, E> {
 
     async fn begin(&mut self, place: &Place) {
         let Some(copy) = self.copies.get_mut(place) else { return };
-        match copy.begin(self.link.common.env.now()).await {
+        match copy.begin(&self.link.reads, self.link.common.env.now()).await {
             Ok(offset) => self.reader.assign(place, offset.0),
             Err(problem) => self.pause(place, problem),
         }

@@ -30,6 +30,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{credentials, keys::KeyComparisons, source::Source};
 use crate::controller::Common;
+use crate::remote::read::Reads;
 
 /// If the copier does not report within this time, its partitions are left out, and so count as stalled.
 const REPORT_WITHIN: Duration = Duration::from_secs(3);
@@ -43,6 +44,7 @@ pub(super) struct Link<E: Env> {
     pub(super) name: String,
     pub(super) settings: LinkSettings,
     pub(super) common: Common<E>,
+    pub(super) reads: Arc<Reads<E>>,
     /// The error says why the settings cannot be used.
     pub(super) source: Result<Source<E>, String>,
     pub(super) stopping: CancellationToken,
@@ -69,7 +71,12 @@ pub(super) struct Link<E: Env> {
 }
 
 impl<E: Env> Link<E> {
-    pub(super) fn new(name: &str, settings: &LinkSettings, common: &Common<E>) -> Arc<Link<E>> {
+    pub(super) fn new(
+        name: &str,
+        settings: &LinkSettings,
+        common: &Common<E>,
+        reads: Arc<Reads<E>>,
+    ) -> Arc<Link<E>> {
         let source =
             credentials::open(&common.settings.latest().given, name, settings).and_then(|settings| {
                 Source::open(&common.env, name, &settings)
@@ -80,6 +87,7 @@ impl<E: Env> Link<E> {
             name: name.into(),
             settings: settings.clone(),
             common: common.clone(),
+            reads,
             source,
             stopping: common.stopping.child_token(),
             signal: Arc::default(),

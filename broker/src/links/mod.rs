@@ -36,18 +36,20 @@ use ottla_net::messages::generated::describe_links::response::DescribedLink;
 use parking_lot::Mutex;
 
 use self::link::Link;
+use crate::remote::read::Reads;
 use crate::{controller::Common, coordinators::groups::Groups};
 
 /// The links that run on this broker.
 pub(crate) struct Links<E: Env> {
     common: Common<E>,
+    reads: Arc<Reads<E>>,
     groups: Arc<Groups<E>>,
     running: Mutex<BTreeMap<String, Arc<Link<E>>>>,
 }
 
 impl<E: Env> Links<E> {
-    pub(crate) fn new(common: &Common<E>, groups: Arc<Groups<E>>) -> Links<E> {
-        Links { common: common.clone(), groups, running: Mutex::default() }
+    pub(crate) fn new(common: &Common<E>, groups: Arc<Groups<E>>, reads: Arc<Reads<E>>) -> Links<E> {
+        Links { reads, common: common.clone(), groups, running: Mutex::default() }
     }
 
     /// Starts, restarts and stops links to match an image that the replicas have applied.
@@ -58,7 +60,7 @@ impl<E: Env> Links<E> {
         ended.values().for_each(|link| link.stopping.cancel());
         for (name, settings) in wanted {
             let start = || {
-                let link = Link::new(name, settings, &self.common);
+                let link = Link::new(name, settings, &self.common, self.reads.clone());
                 ended.get(name).inspect(|earlier| link.inherit_problems(earlier));
                 copier::start(&link);
                 topics::start(&link);

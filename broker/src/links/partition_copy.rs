@@ -32,6 +32,7 @@ use super::{
     key_check::KeyCheck,
     lookups::{Asker, Lookup, Lookups, Reply},
 };
+use crate::remote::read::Reads;
 use crate::storage::partition::{
     Partition,
     linked::{LinkedOffsets, SourceBatches},
@@ -42,6 +43,8 @@ const SHORT_MAX: Duration = Duration::from_secs(5);
 /// A partition counts as stalled if its source has been silent for this long, or nothing was committed although it lags.
 const QUIET_MAX: Duration = Duration::from_secs(10);
 const NO_PROGRESS_MAX: Duration = Duration::from_secs(60);
+/// How long the other partitions wait for a batch from the object store. The next attempt finds it in the cache.
+const REMOTE_READ_MAX: Duration = Duration::from_millis(200);
 /// How many batches are read back to find the tail, fillers included.
 const READ_BACK_MAX: usize = 64;
 
@@ -195,7 +198,7 @@ impl<E: Env> PartitionCopy<E> {
     }
 
     /// Begins an attempt, and returns the offset to fetch.
-    pub(super) async fn begin(&mut self, now: Mono) -> Result<Offset, Problem> {
+    pub(super) async fn begin(&mut self, reads: &Arc<Reads<E>>, now: Mono) -> Result<Offset, Problem> {
         (self.is_waiting, self.asked_after) = (false, now);
         let LinkedOffsets { start, end, .. } = self.offsets()?;
         if start == end {
@@ -204,7 +207,7 @@ impl<E: Env> PartitionCopy<E> {
         self.prepare_adoption(start, end)?;
         let tail = match self.tail.take().filter(|(_, of)| *of == end) {
             Some((tail, _)) => tail,
-            None => self.read_tail(start, end).await.map_err(failed_here)?,
+            None => self.read_tail(reads, start, end).await.map_err(failed_here)?,
         };
         let from = tail.first_offset().unwrap_or(end);
         planted!("link/trusts-the-source": from = end);
@@ -347,18 +350,16 @@ impl<E: Env> PartitionCopy<E> {
         Some(Problem { state: State::Incomplete, why })
     }
 
-    async fn read_tail(&self, start: Offset, end: Offset) -> Result<Tail, ErrorCode> {
+    async fn read_tail(&self, reads: &Arc<Reads<E>>, start: Offset, end: Offset) -> Result<Tail, ErrorCode> {
         let (mut tail, mut before) = (Tail::default(), end);
         for _ in 0..READ_BACK_MAX {
             if before <= start || tail.is_full() {
                 break;
             }
-            self.partition.load(before + -1, 1).await;
-            self.partition.read_some(before + -1, end, 1, |bytes| {
-                let batch = BatchView::new(bytes).expect("the batch is whole");
-                tail.push_earlier(&batch);
-                before = batch.base_offset();
-            })?;
+            let bytes = reads.read_some(&self.partition, before + -1..end, 1, REMOTE_READ_MAX).await?;
+            let batch = BatchView::new(&bytes).ok_or(ErrorCode::KafkaStorageError)?;
+            tail.push_earlier(&batch);
+            before = batch.base_offset();
         }
         Ok(tail)
     }

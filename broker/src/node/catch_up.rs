@@ -1,29 +1,34 @@
-//! Lets a log directory that was restored from a backup catch up with the object store, before anything is served.
+//! Lets a log directory that may come from a backup or an old volume image catch up, before anything is served.
 //!
 //! The original may have uploaded more since the backup, and used later leader epochs. A sole replica that led as it is would
 //! remove those records from its manifest, and give their offsets and epochs to others.
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
 use ottla_core::{
-    config::is_tiered,
-    controller::raise_leader_epoch,
-    env::Env,
-    log::local_start::LocalStart,
-    remote::keys,
-    types::{LeaderEpoch, Uuid},
+    controller::{Image, PartitionImage, store::Binding},
+    env::until,
+    remote::Manifest,
+    types::Mono,
 };
+use ottla_core::{env::Env, remote::keys, types::Uuid};
 
+use super::empty_replicas;
+use crate::storage::{partition::tiering::TierState, replicas::Checkpoints};
 use crate::{broker::Broker, storage::partition::Partition};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
+/// How long a start waits for the manifests, unless its directory is known to be a copy.
+const COMPARISON_MAX: Duration = Duration::from_secs(2);
+const MANIFESTS_AT_ONCE: usize = 32;
 const APPLY_PAUSE: Duration = Duration::from_millis(10);
 
 impl<E: Env> Broker<E> {
     /// Returns whether every sole replica of a tiered topic has what its manifest has. Only a stop ends the attempts.
     pub(super) async fn catch_up_with_store(&self) -> bool {
         while !self.stopping.is_cancelled() {
-            let Err(why) = self.try_to_catch_up().await else { return true };
+            let Err(why) = self.try_to_catch_up(None).await else { return true };
             tracing::warn!(
                 "log.dirs is a copy, and is not served until it has been compared with the object store: {why}"
             );
@@ -32,56 +37,97 @@ impl<E: Env> Broker<E> {
         false
     }
 
-    async fn try_to_catch_up(&self) -> Result<(), String> {
-        let image = self.quorum.image();
-        for partition in self.replicas.all().iter().filter(|partition| partition.is_tiered()) {
-            if image.partition(partition.topic_id, partition.index).is_some_and(|p| p.replicas.len() == 1) {
-                self.catch_up(partition).await?;
+    /// Does the same for as long as the store responds quickly, since an old image of a volume looks like the original. The
+    /// partitions that are left out are compared once they lead.
+    pub(super) async fn compare_with_store(&self, checkpoints: &[Checkpoints]) {
+        for (dir, found) in self.replicas.dirs.iter().zip(checkpoints).filter(|(dir, _)| dir.is_online()) {
+            let candidates = if found.clean { self.replicas.all_in(dir) } else { Vec::new() };
+            empty_replicas::load(&dir.disk, &candidates);
+        }
+        if let Err(why) = self.try_to_catch_up(Some(self.env.now() + COMPARISON_MAX)).await {
+            tracing::info!("the logs will be compared with the object store later: {why}");
+        }
+    }
+
+    /// Has the compacted replicas of an old directory rebuilt. They were in sync while their leaders removed later tombstones, so
+    /// fetching would leave deleted keys here.
+    pub(super) fn discard_old_compacted(&self, image: &Image) {
+        ottla_core::planted!("replica/keeps-old-compacted", return;);
+        for partition in self.replicas.all() {
+            let leader =
+                image.partition(partition.topic_id, partition.index).and_then(|listed| listed.leader);
+            let has_keys =
+                partition.size_bytes() > 0 && partition.config().is_some_and(|config| config.compact);
+            if has_keys && leader.is_some_and(|leader| leader != self.node) {
+                partition.discard("it comes from an old copy of the log directory, and may have keys that were deleted since");
             }
         }
-        if image.brokers().count() == 1 {
+    }
+
+    async fn try_to_catch_up(&self, deadline: Option<Mono>) -> Result<(), String> {
+        let image = self.quorum.image();
+        // Only a restored cluster has had no leader for its replicated partitions since the backup.
+        let is_candidate = |partition: &Arc<Partition<E>>| {
+            let listed = image.partition(partition.topic_id, partition.index);
+            partition.is_uploaded()
+                && listed.is_some_and(|p| {
+                    p.replicas.len() == 1 || p.leader.is_none() && Binding::of(&image) != Binding::own(&image)
+                })
+        };
+        for some in self
+            .replicas
+            .filter_map(|partition| is_candidate(partition).then(|| partition.clone()))
+            .chunks(MANIFESTS_AT_ONCE)
+        {
+            let loads =
+                join_all(Vec::from_iter(some.iter().map(|partition| self.remote.newest_manifest(partition))));
+            let manifests = match deadline {
+                Some(deadline) => {
+                    until(self.env.sleep_until(deadline), loads).await.ok_or("it responds slowly")?
+                }
+                None => loads.await,
+            };
+            for (partition, manifest) in some.iter().zip(manifests) {
+                if let Some(manifest) = manifest? {
+                    self.catch_up(partition, &manifest).await?;
+                }
+            }
+        }
+        if deadline.is_none() && image.brokers().count() == 1 {
             self.name_later_topics().await?;
         }
         Ok(())
     }
 
-    async fn catch_up(&self, partition: &Arc<Partition<E>>) -> Result<(), String> {
-        let manifest = self.remote.newest_manifest(partition).await.map_err(|problem| problem.to_string())?;
-        let Some(manifest) = manifest else { return Ok(()) };
-        // This comes first: a start refuses metadata that is older than a log.
-        self.pass_epoch(partition, manifest.fence().epoch).await?;
-        let (topic, index, uploaded_end) = (&partition.topic, partition.index, manifest.end());
-        let Some((end, _)) = partition.ends().ok().filter(|(end, _)| *end < uploaded_end) else {
+    async fn catch_up(&self, partition: &Arc<Partition<E>>, manifest: &Manifest) -> Result<(), String> {
+        let listed = || self.quorum.image().partition(partition.topic_id, partition.index).cloned();
+        let is_first_leader = |p: &PartitionImage| p.replicas.len() == 1 || manifest.annotations.is_adopted;
+        let (Some(mut image), Some(log)) = (listed().filter(is_first_leader), partition.tier_state()) else {
             return Ok(());
         };
-        let bucket = self.remote.bucket().map_err(|problem| problem.to_string())?;
-        let producers = bucket.producers_at(&manifest, uploaded_end).await.map_err(|e| e.to_string())?;
-        let start =
-            LocalStart::new(manifest.log_start(), uploaded_end, manifest.epochs(), &producers.snapshot(&[]));
-        let start = start.ok_or("a manifest ends before its log start offset")?;
-        let restarted = self.replicas.restart_from(partition, partition.epoch(), start).await;
-        restarted.map_err(|code| format!("{topic}-{index} cannot be restarted: {code}"))?;
-        tracing::warn!(
-            "{topic}-{index} ends at offset {end} in this copy, and continues at {uploaded_end}, after its uploaded records"
-        );
-        Ok(())
-    }
-
-    /// Raises the partition's leader epoch above one that the original has used.
-    async fn pass_epoch(&self, partition: &Partition<E>, used: LeaderEpoch) -> Result<(), String> {
-        let id = partition.id();
-        let is_behind =
-            || self.quorum.image().partition(id.topic, id.index).is_some_and(|p| p.leader_epoch <= used);
-        if is_behind() {
-            let raised = self.quorum.command(|image, _, _| (raise_leader_epoch(image, id, used), ())).await;
-            raised.map_err(|code| {
-                format!("the leader epoch of {}-{} cannot be raised: {code}", partition.topic, id.index)
-            })?;
+        let history = self.remote.history(partition, manifest)?;
+        let end = history.continuation(&log).await?;
+        // This comes first: a start refuses metadata that is older than a log.
+        if image.leader_epoch <= manifest.fence().epoch
+            && (end.is_some() || image.leader_epoch < manifest.fence().epoch)
+        {
+            history.raise_epoch(image.leader_epoch).await?;
+            while image.leader_epoch <= manifest.fence().epoch {
+                self.stopping
+                    .run_until_cancelled(self.env.sleep(APPLY_PAUSE))
+                    .await
+                    .ok_or("the node stops")?;
+                image = listed().ok_or("a topic has been deleted")?;
+            }
         }
-        while is_behind() && !self.stopping.is_cancelled() {
-            self.env.sleep(APPLY_PAUSE).await;
-        }
-        Ok(())
+        let Some(end) = end else { return Ok(()) };
+        history.report_outdated(log.log_end);
+        self.health.flush().await;
+        let epoch = partition.epoch().max(manifest.fence().epoch);
+        partition
+            .become_leaderless(self.node, &PartitionImage { leader: None, leader_epoch: epoch, ..image })
+            .await;
+        Ok(history.catch_up(&TierState { epoch, ..log }, end).await?)
     }
 
     /// Warns of the topics that have objects, but are not tiered in this copy's metadata.
@@ -90,10 +136,10 @@ impl<E: Env> Broker<E> {
         let folders = bucket.list_folders(keys::TOPICS).await.map_err(|e| e.to_string())?;
         let image = self.quorum.image();
         for id in folders.iter().filter_map(|name| name.parse::<Uuid>().ok()) {
-            if image.topic_by_id(id).is_none_or(|topic| !is_tiered(&topic.configs)) {
+            if image.topic_by_id(id).is_none_or(|topic| !self.remote.uploads(topic)) {
                 tracing::warn!(
                     "{}/{} belongs to no tiered topic of this copy. If the topic was created or tiered after the backup, get its \
-                     records back with `ottla restore --from URL --to URL --until TIME`: they will be deleted after \
+                     records back with `ottla topic attach` or `ottla restore --until --to`: they will be deleted after \
                      ottla.remote.backup.retention.ms",
                     bucket.url(),
                     keys::topic_folder(id)

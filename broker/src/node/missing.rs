@@ -38,8 +38,13 @@ async fn start_empty<E: Env>(broker: &Arc<Broker<E>>, lost: &[Arc<Partition<E>>]
         return;
     }
     for partition in lost {
+        let start = if partition.is_uploaded() {
+            "continues with only its uploaded records"
+        } else {
+            "started empty"
+        };
         let cause = format!(
-            "{}-{} was given up and started empty, because its log directory on broker {} is missing",
+            "{}-{} was given up and {start}, because its log directory on broker {} is missing",
             partition.topic, partition.index, broker.node
         );
         tracing::warn!("{cause}");

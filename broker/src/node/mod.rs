@@ -8,6 +8,7 @@ mod damage;
 mod deferred;
 mod directory;
 mod disk_watch;
+mod empty_replicas;
 pub mod inspect;
 mod metadata;
 mod missing;

@@ -511,6 +511,7 @@ impl<E: Env> Broker<E> {
         let endpoints = topology.endpoints(&self.settings.latest().config, ports)?;
         let incarnation = self.quorum.incarnation();
         let mut identity = Identity { incarnation, endpoints, directory, in_doubt: BTreeMap::new() };
+        let last_epoch = self.last_epoch()?;
         self.register(&identity).await?;
         self.quorum.wait_for_vote().await;
         if !topology.is_controller && self.quorum.members().voters.has(self.quorum.replica()) {
@@ -523,6 +524,10 @@ impl<E: Env> Broker<E> {
         }
         self.check_secondaries(owners)?;
         let (opened, report) = self.open_replicas(checkpoints).await?;
+        let served_epoch = opened.broker(self.node).map_or(BrokerEpoch::NONE, |broker| broker.active_epoch);
+        if checkpoints[0].is_copy || last_epoch != BrokerEpoch::NONE && last_epoch < served_epoch {
+            self.discard_old_compacted(&opened);
+        }
         // Before a damaged copy is begun from scratch: an empty one looks sound.
         identity.in_doubt = self.replicas.in_doubt(checkpoints);
         if !identity.in_doubt.is_empty() {
@@ -553,6 +558,8 @@ impl<E: Env> Broker<E> {
             if std::mem::take(&mut checkpoints[0].is_moved) {
                 original::mark_durably(&self.disk).await?;
             }
+        } else if self.settings.latest().remote.is_some() {
+            self.compare_with_store(checkpoints).await;
         }
         self.serve_replicas(&opened).await;
         let next_producer = ProducerId(self.quorum.image().next_producer_id());

@@ -31,6 +31,7 @@ const LAST_ANSWERS_MAX: Duration = Duration::from_secs(3);
 impl<E: Env> Broker<E> {
     /// Answers what is in flight, and leaves the directories clean. `connections` has a receiver for each open connection.
     pub(super) async fn stop(&self, connections: &watch::Sender<()>, is_recovered: bool) {
+        Box::pin(self.backup.before_stop()).await;
         // A single broker needs no controlled shutdown.
         let image = self.quorum.image();
         if self.channel.epoch() != BrokerEpoch::NONE && 1 < image.brokers().count() {
@@ -76,6 +77,7 @@ async fn close<E: Env>(dir: Arc<LogDir<E>>, all: Vec<Arc<Partition<E>>>, may_mar
     let is_whole = are_kept && all.iter().all(|p| p.checkpoint_state().is_complete());
     let mark = async {
         dir.flusher.remove_journal().await?;
+        super::empty_replicas::store(&dir.disk, &all).await;
         let marker = clean_marker(&dir.disk)?;
         replace_file(&dir.disk, CLEAN_FILE, marker.into()).await
     };

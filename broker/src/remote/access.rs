@@ -5,6 +5,11 @@
 
 use std::{sync::Arc, time::Duration};
 
+use ottla_core::env::until;
+use ottla_core::{
+    controller::store::{self, Bind, Binding, Change},
+    remote::keys,
+};
 use ottla_core::{
     env::{Env, objects::StoreConfig},
     types::{ClusterId, Mono, Uuid},
@@ -16,8 +21,11 @@ use super::{
     bucket::{Bucket, BucketError, BucketErrorKind},
     status::{Problem, StoreStatus},
 };
-use crate::quorum::Quorum;
+use crate::controller::Channel;
 
+/// How long a broker waits to see its cluster's binding in its own metadata, and how often it looks.
+const BIND_WITHIN: Duration = Duration::from_secs(5);
+const BIND_POLL: Duration = Duration::from_millis(10);
 /// How long a check of the owner allows writes.
 const CHECK_LIFETIME: Duration = Duration::from_secs(60);
 /// The first and the longest pause between the checks of a store that fails.
@@ -38,28 +46,30 @@ struct State {
 /// A broker's bucket, and the result of its last check.
 pub(super) struct Access<E: Env> {
     env: E,
-    quorum: Arc<Quorum<E>>,
+    channel: Arc<Channel<E>>,
     pub(super) bucket: Arc<Bucket<E>>,
     state: Mutex<State>,
     /// Held during a check, so that callers share it.
     checking: tokio::sync::Mutex<()>,
     has_failed: Notify,
+    is_rebound: Notify,
 }
 
 impl<E: Env> Access<E> {
     /// Opens the store, without a request.
     pub(super) fn open(
         env: &E,
-        quorum: Arc<Quorum<E>>,
+        channel: Arc<Channel<E>>,
         config: &StoreConfig,
     ) -> Result<Access<E>, BucketError> {
         Ok(Access {
             env: env.clone(),
-            quorum,
+            channel,
             bucket: Arc::new(Bucket::open(env, config)?),
             state: Mutex::default(),
             checking: tokio::sync::Mutex::default(),
             has_failed: Notify::new(),
+            is_rebound: Notify::new(),
         })
     }
 
@@ -73,6 +83,21 @@ impl<E: Env> Access<E> {
     /// Whether the last check failed.
     pub(super) fn is_failing(&self) -> bool {
         self.state.lock().failure.is_some()
+    }
+
+    /// Whether the metadata has a later generation, because an operator has adopted the store.
+    pub(super) fn is_outdated(&self, generation: u32) -> bool {
+        self.state.lock().generation.is_some_and(|known| generation < known)
+    }
+
+    /// Has the store checked again if the metadata binds the cluster in another generation than the last check found.
+    pub(super) fn note_binding(&self, binding: Binding) {
+        let mut state = self.state.lock();
+        if state.generation < Some(binding.generation) {
+            state.generation = state.generation.map(|_| binding.generation);
+            state.checked_at = None;
+            self.is_rebound.notify_waiters();
+        }
     }
 
     /// Returns this cluster's generation if it may write.
@@ -103,7 +128,7 @@ impl<E: Env> Access<E> {
             Err(problem) => problem,
         };
         let kind = self.state.lock().failure.as_ref().map(BucketError::kind);
-        if kind == Some(BucketErrorKind::OtherOwner) {
+        if matches!(kind, Some(BucketErrorKind::OtherOwner | BucketErrorKind::OtherStore)) {
             return Err(problem);
         }
         let (cluster, founder) = self.identity()?;
@@ -132,7 +157,11 @@ impl<E: Env> Access<E> {
             let mut pause = RETRY_PAUSES[0];
             while self.is_failing() {
                 let is_fenced = self.status().is_fenced;
-                self.env.sleep(if is_fenced { FENCED_PAUSE } else { pause }).await;
+                until(
+                    self.is_rebound.notified(),
+                    self.env.sleep(if is_fenced { FENCED_PAUSE } else { pause }),
+                )
+                .await;
                 pause = RETRY_PAUSES[1].min(2 * pause);
                 let _checking = self.checking.lock().await;
                 self.check().await.ok();
@@ -149,7 +178,7 @@ impl<E: Env> Access<E> {
     }
 
     fn identity(&self) -> Result<(ClusterId, Option<Uuid>), Problem> {
-        let image = self.quorum.image();
+        let image = self.channel.quorum.image();
         let unknown =
             || Problem::new("this broker does not know its cluster yet", "wait until it has started");
         Ok((image.cluster_id().ok_or_else(unknown)?, image.founder()))
@@ -160,11 +189,58 @@ impl<E: Env> Access<E> {
         let is_probed = self.state.lock().checked_at.is_some();
         let probed = if is_probed { Ok(()) } else { self.bucket.probe().await };
         let claimed = match probed {
-            Ok(()) => self.bucket.claim(&cluster, founder).await,
+            Ok(()) => self.claim(&cluster, founder).await,
             Err(error) => Err(error),
         };
         self.record(began, &claimed);
         claimed.map_err(Problem::from)
+    }
+
+    /// Checks that the store is the one that the metadata names, and that this cluster owns it. Returns the generation.
+    async fn claim(&self, cluster: &ClusterId, founder: Option<Uuid>) -> Result<u32, BucketError> {
+        let image = self.channel.quorum.image();
+        let bound = Binding::own(&image);
+        if let Some(bound) = bound {
+            let generation = self.compare(bound).await?;
+            let is_known = self.state.lock().checked_at.is_some();
+            if is_known && generation == u64::from(bound.generation) {
+                return Ok(bound.generation);
+            }
+        }
+        let generation = self.bucket.claim(cluster, founder).await?;
+        if store::is_tracked(&image) && bound.is_none_or(|bound| bound.generation < generation) {
+            self.bind(generation).await?;
+        }
+        Ok(generation)
+    }
+
+    /// Returns the generation of the store's owner, if it is the store of `binding`.
+    async fn compare(&self, binding: Binding) -> Result<u64, BucketError> {
+        let (ids, generation) = self.bucket.identity().await?;
+        let lacks = |key: String| BucketError::other_store(self.bucket.url(), &key);
+        if !ids.contains(&binding.store) {
+            return Err(lacks(keys::store_id(binding.store)));
+        }
+        let least = u64::from(binding.generation);
+        generation.filter(|found| *found >= least).ok_or_else(|| lacks(keys::version(keys::OWNER, least)))
+    }
+
+    /// Stores the store's id in the metadata. Fails if a broker with another store was first.
+    pub(super) async fn bind(&self, generation: u32) -> Result<(), BucketError> {
+        let bind = Bind { store: self.bucket.ensure_id().await?.0.to_vec(), generation };
+        let unbound = |why: &str| BucketError::unbound(self.bucket.url(), why);
+        self.channel
+            .change_store(&Change { bind: Some(bind), ..Change::default() })
+            .await
+            .map_err(|why| unbound(&why))?;
+        let deadline = self.env.now() + BIND_WITHIN;
+        while self.env.now() < deadline {
+            match Binding::own(&self.channel.quorum.image()).filter(|bound| bound.generation >= generation) {
+                Some(bound) => return self.compare(bound).await.map(drop),
+                None => self.env.sleep(BIND_POLL).await,
+            }
+        }
+        Err(unbound("this broker's metadata is behind"))
     }
 
     fn record(&self, began: Mono, claimed: &Result<u32, BucketError>) {

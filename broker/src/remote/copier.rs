@@ -25,7 +25,17 @@ const READ_BYTES: usize = 1 << 20;
 /// How often a copy that exceeds the rate asks again.
 const THROTTLE_PAUSE: Duration = Duration::from_millis(50);
 
+const SLOTS_MAX: usize = 1 << 16;
+
 type Job = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+/// A segment that is in the bucket.
+pub(super) struct Copied {
+    pub(super) segment: Segment,
+    /// Some of its offsets have no record, as after compaction.
+    pub(super) is_sparse: bool,
+    pub(super) last_batch_crc: u32,
+}
 
 /// Why a segment was not copied.
 pub(super) enum CopyError {
@@ -39,6 +49,8 @@ pub(super) enum CopyError {
 pub(super) struct Copier<E: Env> {
     common: Common<E>,
     slots: Semaphore,
+    /// The permits that `slots` has, including those in use.
+    slot_count: Mutex<usize>,
     throttle: Mutex<Throttle>,
     /// The thread starts with the first copy.
     jobs: OnceLock<mpsc::UnboundedSender<Job>>,
@@ -46,10 +58,10 @@ pub(super) struct Copier<E: Env> {
 
 impl<E: Env> Copier<E> {
     pub(super) fn new(common: &Common<E>) -> Arc<Copier<E>> {
-        let slots = common.settings.latest().remote.as_ref().map_or(1, |config| config.uploads_max);
         Arc::new(Copier {
             common: common.clone(),
-            slots: Semaphore::new(slots.clamp(1, Semaphore::MAX_PERMITS)),
+            slots: Semaphore::new(0),
+            slot_count: Mutex::default(),
             throttle: Mutex::default(),
             jobs: OnceLock::new(),
         })
@@ -57,7 +69,33 @@ impl<E: Env> Copier<E> {
 
     /// Waits for the right to copy. A copy holds about two parts in memory, so this bounds the memory of all.
     pub(super) async fn slot(&self) -> SemaphorePermit<'_> {
-        self.slots.acquire().await.expect("the semaphore is never closed")
+        loop {
+            self.grow_slots();
+            let permit = self.slots.acquire().await.expect("the semaphore is never closed");
+            let mut count = self.slot_count.lock();
+            if *count <= self.wanted_slots() {
+                return permit;
+            }
+            *count -= 1;
+            permit.forget();
+        }
+    }
+
+    fn wanted_slots(&self) -> usize {
+        self.common
+            .settings
+            .latest()
+            .remote
+            .as_ref()
+            .map_or(1, |config| config.uploads_max)
+            .clamp(1, SLOTS_MAX)
+    }
+
+    fn grow_slots(&self) {
+        let mut count = self.slot_count.lock();
+        let more = self.wanted_slots().saturating_sub(*count);
+        *count += more;
+        self.slots.add_permits(more);
     }
 
     /// Uploads `range` under `fence`. The segment counts only once a manifest with it is committed.
@@ -67,7 +105,7 @@ impl<E: Env> Copier<E> {
         partition: Arc<Partition<E>>,
         fence: Fence,
         range: UploadRange<E::Disk>,
-    ) -> Result<Segment, CopyError> {
+    ) -> Result<Copied, CopyError> {
         let (this, (sender, result)) = (self.clone(), oneshot::channel());
         let job: Job = Box::pin(async move {
             let copied = this.copy_here(&bucket, &partition, fence, range).await;
@@ -91,10 +129,12 @@ impl<E: Env> Copier<E> {
         partition: &Partition<E>,
         fence: Fence,
         mut range: UploadRange<E::Disk>,
-    ) -> Result<Segment, CopyError> {
+    ) -> Result<Copied, CopyError> {
         let dir = self.common.replicas.dir_of(partition).ok_or(CopyError::Obsolete)?;
         let read_bytes = bucket.part_bytes().min(READ_BYTES) as u64;
         let mut upload = bucket.begin_segment(partition.id(), fence);
+        let mut is_sparse = false;
+        let mut last_batch_crc = 0;
         let producers = loop {
             let read = dir.unless_offline(range.next_batches(read_bytes)).await;
             let batches = match read {
@@ -122,6 +162,10 @@ impl<E: Env> Copier<E> {
                     _ => Err(CopyError::Obsolete),
                 };
             }
+            for (_, batch) in ottla_core::record::batch::batches(&batches) {
+                is_sparse |= batch.record_count() <= batch.last_offset_delta();
+                last_batch_crc = batch.crc();
+            }
             while !self.admits(batches.len() as u64) {
                 self.common.env.sleep(THROTTLE_PAUSE).await;
             }
@@ -130,7 +174,10 @@ impl<E: Env> Copier<E> {
             }
         };
         match producers {
-            Ok(producers) => upload.finish(range.aborted, producers).await.map_err(CopyError::Bucket),
+            Ok(producers) => {
+                let segment = upload.finish(range.aborted, producers).await.map_err(CopyError::Bucket)?;
+                Ok(Copied { segment, is_sparse, last_batch_crc })
+            }
             Err(error) => {
                 upload.abort().await;
                 Err(error)
@@ -139,9 +186,7 @@ impl<E: Env> Copier<E> {
     }
 
     fn is_obsolete(&self, partition: &Partition<E>, fence: Fence, range: &UploadRange<E::Disk>) -> bool {
-        self.common.stopping.is_cancelled()
-            || !partition.is_upload_current(fence.epoch, range)
-            || range.end <= partition.local_start()
+        self.common.stopping.is_cancelled() || !partition.is_upload_current(fence.epoch, range)
     }
 
     /// Counts bytes against `remote.log.manager.copy.max.bytes.per.second`, unless that rate is exceeded.

@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use ottla_core::types::PartitionId;
 use ottla_core::{
     env::{Env, until},
     remote::keys,
@@ -188,7 +189,7 @@ impl<E: Env> DeletedTopics<E> {
         let void: Vec<String> = markers
             .values()
             .flatten()
-            .filter(|marker| marker.generation < generation)
+            .filter(|marker| marker.generation < generation || !is_unknown(&marker.topic))
             .map(Marker::key)
             .collect();
         delete_all(&self.access, &void).await?;
@@ -204,15 +205,43 @@ impl<E: Env> DeletedTopics<E> {
         Ok(markers)
     }
 
-    async fn partition_folders(&self, topic: Uuid) -> Result<Vec<String>, Problem> {
-        let folder = keys::topic_folder(topic);
-        let names = self.access.bucket.list_folders(&folder).await?;
-        Ok(names.iter().map(|name| format!("{folder}{name}/")).collect())
+    /// Fails if the deletion of a topic's objects may begin before the topic is back.
+    pub(super) async fn check_retained(&self, topic: Uuid, generation: u32) -> Result<(), Problem> {
+        let margin_ms = (self.retention_ms / 2).min(2 * TURN.as_millis() as i64);
+        let markers = self.markers().await?.remove(&topic).unwrap_or_default();
+        if markers
+            .iter()
+            .any(|marker| marker.generation == generation && self.is_due(Timestamp(marker.at.0 - margin_ms)))
+        {
+            return Err(Problem::new(
+                "the topic's objects are being deleted",
+                "a topic can be attached only within ottla.remote.backup.retention.ms",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Deletes the markers of a topic that is about to exist again.
+    pub(super) async fn unmark(&self, topic: Uuid) -> Result<(), Problem> {
+        let markers = self.markers().await?.remove(&topic).unwrap_or_default();
+        delete_all(&self.access, &Vec::from_iter(markers.iter().map(Marker::key))).await
+    }
+
+    /// Returns the keys of a partition's manifests and of its data. Another program may use the same folder.
+    async fn own_keys(&self, partition: PartitionId) -> Result<[Vec<String>; 2], Problem> {
+        let objects = self.access.bucket.list(&keys::partition_folder(partition)).await?;
+        let folder = keys::manifest_folder(partition);
+        let (manifests, mut data): (Vec<_>, Vec<_>) = objects
+            .into_iter()
+            .map(|object| object.key)
+            .partition(|key| keys::parse_version(&folder, key).is_some());
+        data.retain(|key| keys::parse_data(partition, key).is_some());
+        Ok([manifests, data])
     }
 
     async fn is_empty(&self, topic: Uuid) -> Result<bool, Problem> {
-        for folder in self.partition_folders(topic).await? {
-            if !self.access.bucket.list(&folder).await?.is_empty() {
+        for partition in self.access.bucket.partitions(topic).await? {
+            if !self.own_keys(partition).await?.iter().all(Vec::is_empty) {
                 return Ok(false);
             }
         }
@@ -220,15 +249,13 @@ impl<E: Env> DeletedTopics<E> {
     }
 
     async fn delete_topic(&self, topic: Uuid) -> Result<(), Problem> {
-        for folder in self.partition_folders(topic).await? {
-            let objects = self.access.bucket.list(&folder).await?;
+        for partition in self.access.bucket.partitions(topic).await? {
+            let [manifests, data] = self.own_keys(partition).await?;
             self.access.checked_since(self.common.env.now()).await?;
+            if self.common.channel.quorum.image().topic_by_id(topic).is_some() {
+                return Ok(());
+            }
             // The manifest goes first, so that it never lists an object that is missing.
-            let manifest_folder = format!("{folder}manifest/");
-            let (manifests, data): (Vec<String>, Vec<String>) = objects
-                .into_iter()
-                .map(|object| object.key)
-                .partition(|key| key.starts_with(&manifest_folder));
             delete_all(&self.access, &manifests).await?;
             delete_all(&self.access, &data).await?;
         }

@@ -4,20 +4,25 @@
 //! manifest and status. Nothing here delays a start: the store is checked in the background.
 
 mod access;
+pub(crate) mod adoption;
+mod attach;
 pub(crate) mod bucket;
 mod copier;
 mod deleted_topics;
 mod deletion;
+mod history;
 mod manifests;
 pub(crate) mod read;
 mod scheduler;
 pub(crate) mod status;
+mod undelete;
 mod worker;
 
+use std::time::Duration;
 use std::{collections::BTreeSet, sync::Arc};
 
+use ottla_core::controller::{TopicImage, store::Binding};
 use ottla_core::{
-    config::is_tiered,
     controller::Image,
     env::Env,
     log::retention_clock::RetentionTime,
@@ -26,6 +31,8 @@ use ottla_core::{
 };
 use tokio::sync::Notify;
 
+pub(crate) use self::attach::Attachment;
+use self::history::History;
 pub(crate) use self::status::{PartitionStatus, Problem, StoreStatus, View};
 use self::{
     access::Access,
@@ -39,10 +46,13 @@ use crate::{
     storage::{partition::Partition, replicas::Delta},
 };
 
+/// How often a task looks whether a worker has done what it waits for.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
 /// A broker's tiered storage.
 pub(crate) struct Remote<E: Env> {
     common: Common<E>,
-    is_configured: bool,
+
     /// The store, or why this broker has none.
     store: Result<Store<E>, Problem>,
 }
@@ -57,32 +67,32 @@ impl<E: Env> Remote<E> {
     /// Opens the configured store, without a request.
     pub(crate) fn new(common: &Common<E>) -> Arc<Remote<E>> {
         let config = common.settings.latest().remote.clone();
-        let is_configured = config.is_some();
+
         let unconfigured = || {
             let fix =
                 "set remote.log.storage.system.enable=true and ottla.remote.storage.url, and restart it";
             Problem::new("this broker has no object store", fix)
         };
         let store = config.ok_or_else(unconfigured).and_then(|config| {
-            let access = Arc::new(Access::open(&common.env, common.channel.quorum.clone(), &config.store)?);
+            let access = Arc::new(Access::open(&common.env, common.channel.clone(), &config.store)?);
             let deleted_topics =
                 Arc::new(DeletedTopics::new(common, access.clone(), config.backup_retention));
             let scheduler = Scheduler::new(Context::new(common, access.clone(), config));
             Ok(Store { access, scheduler, deleted_topics })
         });
-        Arc::new(Remote { common: common.clone(), is_configured, store })
+        Arc::new(Remote { common: common.clone(), store })
     }
 
     /// Starts the background tasks of a broker that has joined its cluster.
     pub(crate) fn start(&self) {
         let Store { access, scheduler, deleted_topics } = match &self.store {
             Ok(store) => store,
-            Err(problem) if self.is_configured => {
+            Err(problem) if self.is_wanted() => {
                 return tracing::error!(name: "store-access", "this broker uploads nothing: {problem}");
             }
             Err(_) => return,
         };
-        for topic in self.common.replicas.image().topics().filter(|topic| is_tiered(&topic.configs)) {
+        for topic in self.common.replicas.image().topics().filter(|topic| self.uploads(topic)) {
             scheduler.note_stored(topic.id);
         }
         let (access, deleted_topics, told) = (access.clone(), deleted_topics.clone(), scheduler.clone());
@@ -105,6 +115,62 @@ impl<E: Env> Remote<E> {
         self.store.as_ref().map_err(Problem::clone)
     }
 
+    /// Whether the settings name a store, or ask for a backup that needs one.
+    fn is_wanted(&self) -> bool {
+        let settings = self.common.settings.latest();
+        settings.remote.is_some()
+            || settings
+                .config
+                .get("ottla.remote.backup.all.topics")
+                .is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// Whether a topic is tiered or backed up.
+    pub(crate) fn uploads(&self, topic: &TopicImage) -> bool {
+        self.common.settings.latest().config.uploads_topic(topic.name.as_str(), &topic.configs)
+    }
+
+    pub(crate) fn history<'a>(
+        &'a self,
+        partition: &'a Arc<Partition<E>>,
+        manifest: &'a Manifest,
+    ) -> Result<History<'a, E>, Problem> {
+        Ok(History { common: &self.common, bucket: self.bucket()?, partition, manifest })
+    }
+
+    /// Uploads the committed records of those `partitions` that this broker leads. Returns whether all were in time.
+    pub(crate) async fn flush(&self, mut partitions: Vec<Arc<Partition<E>>>, within: Duration) -> bool {
+        let Ok(store) = &self.store else { return true };
+        partitions.retain(|partition| partition.is_uploaded() && !partition.tiering().is_copy_disabled);
+        let mut waiting = Vec::from_iter(
+            partitions
+                .into_iter()
+                .filter(|partition| partition.led_epoch().is_some())
+                .map(|partition| (partition.request_upload(), partition)),
+        );
+        let deadline = self.common.env.now() + within;
+        loop {
+            waiting.retain(|(end, partition)| {
+                end.0 > 0
+                    && partition.led_epoch().is_some()
+                    && self.view(partition).is_none_or(|view| !view.is_own || view.manifest.end() < *end)
+            });
+            if waiting.is_empty() || store.access.is_failing() || self.common.env.now() >= deadline {
+                return waiting.is_empty();
+            }
+            store.scheduler.wake();
+            self.common.env.sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Whether a later leader would attach records below `start` again, because the manifest has yet to give them up.
+    pub(crate) fn would_attach_below(&self, partition: &Partition<E>, start: Offset) -> bool {
+        partition.is_tiered()
+            && self.view(partition).is_some_and(|view| {
+                view.manifest.log_start() < start && start.0 <= view.manifest.annotations.attached_below
+            })
+    }
+
     /// The bucket, for reading.
     pub(crate) fn bucket(&self) -> Result<&Arc<Bucket<E>>, Problem> {
         Ok(&self.store()?.access.bucket)
@@ -125,7 +191,7 @@ impl<E: Env> Remote<E> {
 
     /// The state of the store; `None` if none is configured.
     pub(crate) fn store_status(&self) -> Option<StoreStatus> {
-        self.is_configured.then(|| match &self.store {
+        self.is_wanted().then(|| match &self.store {
             Ok(store) => store.access.status(),
             Err(problem) => {
                 StoreStatus { is_fenced: false, is_unchecked: false, problem: Some(problem.clone()) }
@@ -208,9 +274,9 @@ impl<E: Env> Remote<E> {
         })
     }
 
-    /// The state of a replica; `None` if it is offline or its topic is not tiered.
+    /// The state of a replica; `None` if it is offline or its topic is neither tiered nor backed up.
     pub(crate) async fn status(&self, partition: &Partition<E>) -> Option<PartitionStatus> {
-        let log = partition.tier_state().filter(|_| partition.is_tiered())?;
+        let log = partition.tier_state().filter(|_| partition.is_uploaded())?;
         let view = self.find(partition).and_then(|replica| replica.manifest.view(&log));
         let uploaded_end = view.as_ref().map(|view| view.end).filter(|end| log.log_start < *end);
         let pending = uploaded_end.map_or(log.local_start, |end| end.max(log.local_start));
@@ -257,10 +323,11 @@ impl<E: Env> Remote<E> {
     /// that was tiered and has been deleted or switched off since.
     pub(crate) fn take_in(&self, delta: &Delta, image: &Image, is_snapshot: bool) {
         let Ok(store) = &self.store else { return };
+        if let Some(binding) = Binding::own(image) {
+            store.access.note_binding(binding);
+        }
         let touched = delta.touched.keys().filter_map(|id| image.topic_by_id(*id));
-        touched
-            .filter(|topic| is_tiered(&topic.configs))
-            .for_each(|topic| store.scheduler.note_stored(topic.id));
+        touched.filter(|topic| self.uploads(topic)).for_each(|topic| store.scheduler.note_stored(topic.id));
         let stored = delta.removed.iter().filter(|id| store.scheduler.forget(**id)).count();
         if 0 < stored || is_snapshot {
             store.deleted_topics.wake();

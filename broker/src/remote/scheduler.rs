@@ -1,6 +1,6 @@
 //! Knows the replicas that have work in the bucket, and starts their rounds.
 //!
-//! A replica is listed if its topic is tiered, or has been and may have left objects. Without any, there is no timer.
+//! A replica is listed if its topic is tiered or backed up, or has been and may have left objects. Without any, there is no timer.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use ottla_core::log::retention::Reason;
 use ottla_core::{
     env::{Env, until},
     types::{PartitionId, Uuid},
@@ -39,11 +40,13 @@ struct Work {
     /// The latest run of retention that the worker has not been given.
     retention: Option<RetentionRun>,
     problem: Option<Problem>,
+    /// Another task has committed the manifest.
+    must_reload: bool,
 }
 
 impl Replica {
     fn new() -> Arc<Replica> {
-        let work = Work { worker: Some(Box::default()), retention: None, problem: None };
+        let work = Work { worker: Some(Box::default()), retention: None, problem: None, must_reload: false };
         Arc::new(Replica { manifest: KnownManifest::default(), work: Mutex::new(work) })
     }
 
@@ -58,14 +61,46 @@ impl Replica {
         let work = &mut *guard;
         let worker = work.worker.as_mut()?;
         worker.retention = work.retention.take().or(worker.retention);
+        if std::mem::take(&mut work.must_reload) {
+            worker.reload();
+        }
         let is_due = worker.is_due(context, partition);
-        work.problem.clone_from(&worker.problem);
+        work.problem = worker.problem();
         if is_due { work.worker.take() } else { None }
     }
 
     fn put_back(&self, worker: Box<Worker>) {
         let mut work = self.work.lock();
-        (work.problem, work.worker) = (worker.problem.clone(), Some(worker));
+        (work.problem, work.worker) = (worker.problem(), Some(worker));
+    }
+
+    /// Has the worker read the manifest again.
+    pub(super) fn reload(&self) {
+        self.work.lock().must_reload = true;
+    }
+
+    /// Lets retention and compaction go on without the store. Once all remote records have expired, the ages of the local ones
+    /// decide again (KAFKA-19952).
+    fn bridge_outage<E: Env>(&self, context: &Context<E>, partition: &Partition<E>) {
+        let (is_idle, run) = {
+            let work = self.work.lock();
+            (work.worker.is_some(), work.retention)
+        };
+        if is_idle {
+            partition.hold_for_upload(None);
+        }
+        if let Some(RetentionRun(Some(time))) = run
+            && !partition.follows_link()
+            && context.common.channel.quorum.is_recent()
+            && let Some(log) =
+                partition.tier_state().filter(|log| log.leads && log.log_start < log.local_start)
+            && let Some(view) = self.manifest.view(&log)
+            && let Some(config) = partition.config()
+            && let Some(retention_ms) = config.retention_ms
+            && view.manifest.has_all_expired(&config, time)
+        {
+            partition.advance_log_start(log.epoch, view.end, Reason::Time { retention_ms });
+        }
     }
 }
 
@@ -91,6 +126,11 @@ impl<E: Env> Scheduler<E> {
         self.replicas.lock().get(&partition).cloned()
     }
 
+    /// Has the replicas looked at before the next tick.
+    pub(super) fn wake(&self) {
+        self.changed.notify_one();
+    }
+
     /// Returns a replica's state, and lists the replica if it is not yet.
     pub(super) fn replica(&self, partition: PartitionId) -> Arc<Replica> {
         let replica = self.replicas.lock().entry(partition).or_insert_with(Replica::new).clone();
@@ -102,7 +142,7 @@ impl<E: Env> Scheduler<E> {
     pub(super) fn settle(&self, changed: &[Arc<Partition<E>>]) {
         for partition in changed {
             let has_objects = self.stored_topics.lock().contains(&partition.topic_id);
-            if has_objects || partition.is_tiered() {
+            if has_objects || partition.is_uploaded() {
                 self.replica(partition.id());
             }
         }
@@ -170,7 +210,7 @@ impl<E: Env> Scheduler<E> {
             return;
         };
         if self.context.access.is_failing() {
-            return;
+            return replica.bridge_outage(&self.context, &partition);
         }
         let Some(mut worker) = replica.take_due(&self.context, &partition) else { return };
         let this = self.clone();
@@ -179,7 +219,7 @@ impl<E: Env> Scheduler<E> {
             while worker.run(context, &partition, &replica.manifest).await {
                 let mut work = replica.work.lock();
                 worker.retention = work.retention.take().or(worker.retention);
-                work.problem.clone_from(&worker.problem);
+                work.problem = worker.problem();
             }
             replica.put_back(worker);
         });

@@ -69,3 +69,9 @@ pub(crate) struct PartitionStatus {
     pub(crate) oldest_pending: Option<Timestamp>,
     pub(crate) problem: Option<Problem>,
 }
+
+impl From<Problem> for String {
+    fn from(problem: Problem) -> String {
+        problem.to_string()
+    }
+}

@@ -12,7 +12,6 @@ use std::{
 
 use ottla_core::{
     env::Env,
-    log::local_start::LocalStart,
     remote::Manifest,
     types::{LeaderEpoch, Offset},
 };
@@ -22,10 +21,7 @@ use crate::{
     common::NO_PANIC,
     controller::Common,
     remote::Remote,
-    storage::{
-        partition::{Partition, replication::FollowerPosition},
-        replicas::ReplicaManager,
-    },
+    storage::partition::{Partition, replication::FollowerPosition},
 };
 
 /// The first and the longest pause after a failed attempt.
@@ -39,7 +35,7 @@ const NO_MANIFEST: &str = "its leader has not committed a manifest for these rec
 pub(super) struct RemoteStarts<E: Env> {
     env: E,
     remote: Arc<Remote<E>>,
-    replicas: Arc<ReplicaManager<E>>,
+
     stopping: CancellationToken,
     /// The addresses of the partitions for whose leadership a task reads the manifest.
     leaders: Mutex<BTreeSet<usize>>,
@@ -47,8 +43,8 @@ pub(super) struct RemoteStarts<E: Env> {
 
 impl<E: Env> RemoteStarts<E> {
     pub(super) fn new(common: &Common<E>, remote: Arc<Remote<E>>) -> Arc<RemoteStarts<E>> {
-        let Common { env, replicas, stopping, .. } = common.clone();
-        Arc::new(RemoteStarts { env, remote, replicas, stopping, leaders: Mutex::default() })
+        let Common { env, stopping, .. } = common.clone();
+        Arc::new(RemoteStarts { env, remote, stopping, leaders: Mutex::default() })
     }
 
     /// Makes one attempt for a follower at `at`, whose leader has the offsets `remote` only in the store. After a failure, which is the
@@ -73,7 +69,9 @@ impl<E: Env> RemoteStarts<E> {
                 bucket.resolve(partition.id(), |pages| manifest.entry_at(remote.end + -1, pages)).await;
             let end = last.map_err(|e| e.to_string())?.map(|entry| entry.end);
             let end = end.filter(|end| manifest.log_start() <= *end).unwrap_or(manifest.end());
-            self.restart(partition, at.epoch, &manifest, remote.start..end).await
+            Ok::<_, String>(
+                self.remote.history(partition, &manifest)?.restart(at.epoch, remote.start, end).await?,
+            )
         };
         let Err(why) = restarted.await else { return true };
         self.pause(
@@ -108,7 +106,7 @@ impl<E: Env> RemoteStarts<E> {
                 Err(why) => {
                     self.pause(
                         &partition,
-                        "is empty, and is not served until its manifest is read",
+                        "is not served until it has been compared with its manifest",
                         &why,
                         attempt,
                     )
@@ -130,53 +128,29 @@ impl<E: Env> RemoteStarts<E> {
 
     /// Gives a replica that is to lead in `epoch` whatever the manifest has beyond its end.
     async fn adopt_manifest(&self, partition: &Arc<Partition<E>>, epoch: LeaderEpoch) -> Result<(), String> {
-        let manifest = self.manifest(partition).await?;
-        let (end, _) = partition.ends().map_err(|_| "its log is offline")?;
-        let Some(manifest) = manifest.filter(|manifest| end < manifest.end()) else { return Ok(()) };
-        if Some(epoch) < manifest.epochs().latest() {
+        if !partition.is_uploaded() {
+            return Ok(());
+        }
+        let Some(manifest) = self.manifest(partition).await? else { return Ok(()) };
+        let history = self.remote.history(partition, &manifest)?;
+        let log = partition
+            .tier_state()
+            .filter(|log| log.epoch == epoch)
+            .ok_or("its log is offline, or its role has changed")?;
+        let Some(end) = history.continuation(&log).await.map_err(|e| e.to_string())? else { return Ok(()) };
+        if epoch < manifest.fence().epoch {
+            if history.raise_epoch(epoch).await.is_ok() {
+                history.report_outdated(log.log_end);
+            }
             return Err(format!(
-                "the manifest has records from after leader epoch {epoch}: this broker's metadata is out of date"
+                "the manifest is from after leader epoch {epoch}: this broker's metadata is out of date"
             ));
         }
-        self.restart(partition, epoch, &manifest, Offset(0)..manifest.end()).await?;
-        tracing::warn!(
-            "{}-{} had no records when it became the leader, and has those of the object store now. Any from offset {} on were \
-             not uploaded, and are lost",
-            partition.topic,
-            partition.index,
-            manifest.end()
-        );
-        Ok(())
+        Ok(history.catch_up(&log, end).await?)
     }
 
     async fn manifest(&self, partition: &Partition<E>) -> Result<Option<Arc<Manifest>>, String> {
         self.remote.newest_manifest(partition).await.map_err(|problem| problem.to_string())
-    }
-
-    async fn restart(
-        &self,
-        partition: &Arc<Partition<E>>,
-        epoch: LeaderEpoch,
-        manifest: &Manifest,
-        Range { start: log_start, end }: Range<Offset>,
-    ) -> Result<(), String> {
-        let bucket = self.remote.bucket().map_err(|problem| problem.to_string())?;
-        let producers = bucket.producers_at(manifest, end).await.map_err(|e| e.to_string())?;
-        let start = LocalStart::new(
-            log_start.max(manifest.log_start()),
-            end,
-            manifest.epochs(),
-            &producers.snapshot(&[]),
-        );
-        let start = start.ok_or("the manifest ends before the log start offset")?;
-        let restarted = self.replicas.restart_from(partition, epoch, start).await;
-        restarted.map_err(|code| format!("its log cannot be restarted: {code}"))?;
-        let (topic, index) = (&partition.topic, partition.index);
-        tracing::info!(
-            "{topic}-{index} restarts at offset {end}: the earlier records are in the object store"
-        );
-        self.env.remark(format_args!("{topic}-{index}: restarts at offset {end}, from its manifest"));
-        Ok(())
     }
 
     async fn pause(&self, partition: &Partition<E>, what: &str, why: &str, attempt: u32) {

@@ -13,6 +13,7 @@ const KEY_ID: &str = "ottla.remote.storage.access.key.id";
 const SECRET_KEY: &str = "ottla.remote.storage.secret.access.key";
 
 const CREDENTIALS_FILE: &str = "ottla.remote.storage.credentials.file";
+const ALL_TOPICS: &str = "ottla.remote.backup.all.topics";
 const ENABLE: &str = "remote.storage.enable";
 const COPY_DISABLE: &str = "remote.log.copy.disable";
 const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
@@ -44,6 +45,10 @@ pub struct RemoteConfig {
     pub copy_bytes_per_s: Option<u64>,
     /// `remote.log.manager.copier.thread.pool.size`.
     pub uploads_max: usize,
+    /// `ottla.remote.backup.all.topics`.
+    pub backs_up_all: bool,
+    /// `ottla.remote.scrub.interval.ms`.
+    pub scrub_interval: Duration,
 }
 
 /// A topic's tiering settings. The default is a topic without tiering.
@@ -133,6 +138,8 @@ impl BrokerConfig {
             |name: &str| Some(self.number(name)).filter(|rate| *rate < i64::MAX).map(|rate| rate as u64);
         Ok(Some(RemoteConfig {
             store,
+            backs_up_all: self.boolean(ALL_TOPICS),
+            scrub_interval: ms("ottla.remote.scrub.interval.ms"),
             upload_max_delay: ms("ottla.remote.upload.max.delay.ms"),
             cache_bytes: self.number("ottla.remote.cache.bytes") as u64,
             backup_interval: ms("ottla.remote.backup.interval.ms"),
@@ -167,6 +174,17 @@ impl BrokerConfig {
     /// Whether this node is a broker without an object store. A node that is only a controller needs none.
     fn lacks_store(&self) -> bool {
         self.list("process.roles") != ["controller"] && self.given(URL).is_none_or(str::is_empty)
+    }
+
+    /// Whether a topic's records go to the object store, because it is tiered or all topics are backed up. A restore point has
+    /// the state of the internal topics and of the registry's.
+    #[doc(hidden)]
+    pub fn uploads_topic(&self, name: &str, overrides: &Overrides) -> bool {
+        is_tiered(overrides)
+            || self.boolean(ALL_TOPICS)
+                && !self.lacks_store()
+                && !crate::types::is_internal(name)
+                && self.get("schema.registry.topic") != Some(name)
     }
 
     /// Returns the tiering settings of a topic with these overrides.

@@ -218,6 +218,10 @@ impl Image {
         self.configs.get(&(BROKER, name)).unwrap_or(&NO_CONFIGS)
     }
 
+    pub(super) fn store_fields(&self) -> &BTreeMap<String, String> {
+        self.configs.get(&(super::store::RESOURCE, String::new())).unwrap_or(&NO_CONFIGS)
+    }
+
     /// The settings that a group has of its own.
     pub fn group_configs(&self, group: &str) -> &BTreeMap<String, String> {
         self.configs.get(&(GROUP, group.to_owned())).unwrap_or(&NO_CONFIGS)

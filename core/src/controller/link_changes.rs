@@ -308,7 +308,8 @@ impl<'a> Decision<'a> {
         if topic.id == source.id {
             return refuse(
                 ErrorCode::InvalidRequest,
-                "The source is this cluster: give another one with --source.",
+                "The source is this cluster, or was restored from it: give another one with --source. To get deleted \
+                 records back from the bucket, use `ottla topic attach`.",
             );
         }
         if self.image.links().topic(name, topic.id).is_some_and(LinkedTopic::is_following) {
@@ -319,14 +320,6 @@ impl<'a> Decision<'a> {
                 ErrorCode::InvalidPartitions,
                 format!(
                     "The topic {name} has more partitions here than in the source: delete it here, or leave it out."
-                ),
-            );
-        }
-        if crate::config::is_tiered(&topic.configs) {
-            return refuse(
-                ErrorCode::InvalidConfig,
-                format!(
-                    "The tiered topic {name} cannot follow a link: switch its tiering off, or leave it out."
                 ),
             );
         }

@@ -39,6 +39,8 @@ pub mod restore;
 pub mod routing;
 pub mod sessions;
 pub mod snapshot;
+#[doc(hidden)]
+pub mod store;
 mod tiering;
 mod topics;
 pub mod version;

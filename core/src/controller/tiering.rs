@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use super::{
     Image, Refusal, Subject,
     link_changes::next_epoch,
-    links::LinkedTopic,
     records::{Feature, Record},
     refuse,
 };
@@ -43,9 +42,6 @@ pub(super) fn check_topic(
         return invalid(
             "remote.storage.enable needs format version 5: upgrade all nodes, then run `ottla cluster finalize`.".into(),
         );
-    }
-    if topic.and_then(|topic| image.links().topic(name, topic.id)).is_some_and(LinkedTopic::is_following) {
-        return invalid(format!("remote.storage.enable: {name} follows a link: promote it first."));
     }
     Ok(())
 }

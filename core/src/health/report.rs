@@ -170,6 +170,9 @@ pub struct Description {
     /// How many of them lack a leader or in-sync replicas.
     #[prost(uint64, tag = "9")]
     pub degraded: u64,
+    /// The time of the newest restore point whose records are all uploaded, if the node writes the points.
+    #[prost(int64, optional, tag = "10")]
+    pub restorable_ms: Option<i64>,
 }
 
 impl Description {

@@ -117,6 +117,25 @@ impl<D: Disk> Log<D> {
         self.stored_local_start.map_or(self.log_start, |stored| stored.max(self.log_start))
     }
 
+    /// The first offset in the segments. It is below the log start while deleted records wait for their removal.
+    #[doc(hidden)]
+    pub fn disk_start(&self) -> Offset {
+        self.first_base().max(self.stored_local_start.unwrap_or_default())
+    }
+
+    /// Adopts a durable local start together with its log start, which is lower than the present one.
+    ///
+    /// # Panics
+    /// The offset is above the durable end.
+    #[doc(hidden)]
+    pub fn lower_log_start(&mut self, start: &LocalStart) {
+        self.advance_local_start(start);
+        self.log_start = start.log_start;
+        self.epochs.truncate_from_start(start.offset);
+        self.epochs.replace_below(start.offset, start.epochs.clone());
+        self.epochs_dirty = true;
+    }
+
     /// Whether the log depends on a [`LOCAL_START_FILE`]. [`Log::restart_at`] ends that, and its caller must then call
     /// [`Log::remove_local_start`] after the sync, and sync the directory again before appending.
     pub fn has_local_start(&self) -> bool {

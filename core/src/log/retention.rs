@@ -127,7 +127,24 @@ impl<D: Disk> Log<D> {
         time: Option<RetentionTime>,
     ) -> Option<Offset> {
         let config = LogConfig { retention_ms, retention_bytes, delete: true, ..(*self.config).clone() };
-        let (end, _) = self.expired_end(&config, uploaded_end, time)?;
+        let by_timestamps = self.expired_end(&config, uploaded_end, time).map(|(end, _)| end);
+        // A timestamp in the future must not keep an uploaded segment on the disk (KAFKA-20609).
+        let is_old = |segment: &&segment::Segment<D>| {
+            let written = || segment.written_at.or_else(|| segment.stored_before(&self.disk).ok()?);
+            let age_ms = |time: RetentionTime| {
+                Some(time.age_ms(time.stored_ms(
+                    written()?.0,
+                    segment.written_at.is_some(),
+                    segment.written_after,
+                )))
+            };
+            segment.end <= uploaded_end
+                && segment.size > 0
+                && retention_ms.is_some()
+                && time.and_then(age_ms) > retention_ms
+        };
+        let end =
+            by_timestamps.max(self.segments.iter().take_while(is_old).last().map(|segment| segment.end))?;
         (self.local_start() < end).then_some(end)
     }
 

@@ -164,20 +164,37 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// A disk read fails.
     pub fn upload_range(&self, from: Offset, limit: Offset) -> io::Result<Option<UploadRange<D>>> {
+        self.upload_part(from..Offset(i64::MAX), limit)
+    }
+
+    /// Does the same, but also stops at the end of `offsets`, which must be the end of a batch.
+    ///
+    /// # Errors
+    /// A disk read fails.
+    #[doc(hidden)]
+    pub fn upload_part(
+        &self,
+        offsets: std::ops::Range<Offset>,
+        limit: Offset,
+    ) -> io::Result<Option<UploadRange<D>>> {
+        let from = offsets.start;
         let is_ready = |end: &Offset| *end <= limit.min(self.durable_end) && !self.has_buffered_below(*end);
         let Some(end) = self.closed_end(from).filter(is_ready) else {
             return Ok(None);
         };
         let segment = &self.segments[self.segment_of(from)];
         let Some((position, start)) = self.batch_at(segment, from)? else { return Ok(None) };
+        let last =
+            if offsets.end < end { self.batch_at(segment, offsets.end)? } else { Some((segment.size, end)) };
+        let Some((size, end)) = last.filter(|(size, _)| position < *size) else { return Ok(None) };
         let (epochs, generation) = (self.epochs.clone(), self.generation);
         let mut reader =
-            Scrub::open(&self.disk, &self.dir, segment.base..end, segment.size, epochs.clone(), generation)?;
+            Scrub::open(&self.disk, &self.dir, segment.base..end, size, epochs.clone(), generation)?;
         reader.skip_to(position, start);
         let mut aborted = self.aborted.between(start, end);
         aborted.retain(|aborted| aborted.last < end);
         crate::planted!("remote/omits-aborts-that-span-segments", aborted.retain(|aborted| start <= aborted.first););
-        let (bytes, producers) = (segment.size - position, self.producers_at(end));
+        let (bytes, producers) = (size - position, self.producers_at(end));
         Ok(Some(UploadRange { start, end, bytes, aborted, epochs, generation, reader, producers }))
     }
 

@@ -33,6 +33,13 @@ impl Referenced {
         self.objects.iter().map(|(kind, id)| keys::data(self.partition, *kind, *id))
     }
 
+    /// Adds what all of the manifest's copies need, so that the other objects of their fences become garbage.
+    #[doc(hidden)]
+    pub fn include_copies(&mut self, copies: Vec<Referenced>) {
+        self.objects.extend(copies.into_iter().flat_map(|copy| copy.objects));
+        self.held_up_to = None;
+    }
+
     /// Whether a listed key is an object that no manifest lists or ever will. Unknown keys are left alone.
     ///
     /// The manifest must be a committed one. `is_idle` says that the caller holds its fence, committed it last without a

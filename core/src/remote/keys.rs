@@ -3,6 +3,7 @@
 //! ```text
 //! probe
 //! owner/VERSION
+//! owner/store-ID
 //! topics/TOPIC-ID/PARTITION/manifest/VERSION
 //! topics/TOPIC-ID/PARTITION/data/GENERATION-EPOCH-RANDOM.{log,index,page,manifest}
 //! ```
@@ -115,4 +116,16 @@ pub fn version(folder: &str, number: u64) -> String {
 pub fn parse_version(folder: &str, key: &str) -> Option<u64> {
     let number = key.strip_prefix(folder)?.parse().ok()?;
     (version(folder, number) == key).then_some(number)
+}
+
+/// The key of the empty object that gives a store its id.
+#[doc(hidden)]
+pub fn store_id(id: Uuid) -> String {
+    format!("{OWNER}store-{id}")
+}
+
+/// Reads a key that [`store_id`] gives.
+#[doc(hidden)]
+pub fn parse_store_id(key: &str) -> Option<Uuid> {
+    key.strip_prefix(OWNER)?.strip_prefix("store-")?.parse().ok()
 }

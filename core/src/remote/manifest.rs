@@ -79,6 +79,25 @@ struct Gap {
     at: i64,
 }
 
+/// What a manifest's writer tells later leaders and restores.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+#[non_exhaustive]
+pub struct Annotations {
+    /// Compaction may have removed records in favour of others below this offset, so a shorter prefix can lack keys.
+    #[prost(int64, tag = "1")]
+    pub compacted_to: i64,
+    /// An operator has lowered the log start from this offset. Up to it, the manifest's log start overrides a replica's.
+    #[prost(int64, tag = "2")]
+    pub attached_below: i64,
+    /// The records were uploaded under other metadata, and no leader has compared its log with them yet.
+    #[prost(bool, tag = "3")]
+    pub is_adopted: bool,
+    /// The checksum of the last uploaded batch. It shows when old metadata has used a leader epoch for other records.
+    #[prost(fixed32, optional, tag = "4")]
+    pub last_batch_crc: Option<u32>,
+}
+
 /// The uploaded segments of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Manifest {
@@ -104,6 +123,8 @@ pub struct Manifest {
     /// The name of the newest such copy, even after it has been purged.
     last_copy: Option<ObjectId>,
     last_gap: Option<Gap>,
+    #[doc(hidden)]
+    pub annotations: Annotations,
 }
 
 impl Manifest {
@@ -125,6 +146,7 @@ impl Manifest {
             superseded: Vec::new(),
             last_copy: None,
             last_gap: None,
+            annotations: Annotations::default(),
         }
     }
 
@@ -326,6 +348,7 @@ impl Manifest {
             next.last_gap = Some(Gap { start: entry.start.0, end: entry.end.0, at: entry.uploaded_at.0 });
         }
         next.recent.push(entry);
+        next.annotations.last_batch_crc = None;
         next.bytes += entry.bytes;
         next.count += 1;
         Some(next)
@@ -336,6 +359,9 @@ impl Manifest {
         let mut next = Manifest { log_start, ..self.clone() };
         if self.log_start < log_start && self.uploaded_end().is_some() {
             next.rises.push(Rise { offset: log_start.0, at: now.0 });
+        }
+        if log_start.0 >= next.annotations.attached_below {
+            next.annotations.attached_below = 0;
         }
         for rise in &mut next.rises {
             rise.offset = rise.offset.min(log_start.0);
@@ -361,8 +387,35 @@ impl Manifest {
         }
         next.last_gap.take_if(|gap| end.0 < gap.end);
         let uploaded_end = next.uploaded_end();
+        next.annotations.last_batch_crc.take_if(|_| uploaded_end != self.uploaded_end());
+        next.annotations.compacted_to = next.annotations.compacted_to.min(end.0);
         next.epochs.retain(|epoch| uploaded_end.is_some_and(|end| epoch.start < end.0));
         next.recount(pages)
+    }
+
+    /// The manifest with `segments`, which hold the same records, in place of the entry `old`.
+    #[doc(hidden)]
+    pub fn with_replaced(&self, old: &Entry, segments: &[Segment], pages: &Pages) -> Lookup<Manifest> {
+        let mut next = self.clone();
+        while let Some(page) = next.pages.pop_if(|page| old.start < page.end) {
+            next.recent
+                .splice(..0, page.entries(pages)?.iter().filter(|entry| self.purged_to < entry.end).copied());
+        }
+        if let Some(at) = next.recent.iter().position(|entry| entry == old) {
+            let new = segments.iter().map(|new| Entry {
+                start: new.entry.start.max(old.start),
+                uploaded_at: old.uploaded_at,
+                ..new.entry
+            });
+            next.recent.splice(at..=at, new);
+        }
+        next.recount(pages)
+    }
+
+    /// The pages that hold the old entries.
+    #[doc(hidden)]
+    pub fn pages(&self) -> &[PageRef] {
+        &self.pages
     }
 
     /// Notes that `copy` holds the manifest as it was before a truncation. No object of its fence or an earlier one is
@@ -442,6 +495,7 @@ impl Manifest {
             superseded: self.superseded.iter().map(superseded).collect(),
             last_copy: self.last_copy.map(StoredId::from),
             last_gap: self.last_gap,
+            annotations: Some(self.annotations).filter(|own| *own != Annotations::default()),
         };
         envelope::seal(Kind::Manifest, &stored)
     }
@@ -469,6 +523,7 @@ impl Manifest {
             superseded: stored.superseded.iter().map(superseded).collect(),
             last_copy: stored.last_copy.map(ObjectId::from),
             last_gap: stored.last_gap,
+            annotations: stored.annotations.unwrap_or_default(),
             topic: stored.topic,
             epochs: stored.epochs,
             rises: stored.rises,
@@ -520,4 +575,6 @@ struct StoredManifest {
     last_copy: Option<StoredId>,
     #[prost(message, optional, tag = "17")]
     last_gap: Option<Gap>,
+    #[prost(message, optional, tag = "18")]
+    annotations: Option<Annotations>,
 }

@@ -22,6 +22,6 @@ pub use garbage::Referenced;
 pub use index::{Block, SegmentIndex};
 pub use keys::{Fence, ObjectId};
 pub use lineage::{Reconciliation, ReplicaLog};
-pub use manifest::{Manifest, Segment};
+pub use manifest::{Annotations, Manifest, Segment};
 pub use owner::Owner;
 pub use retention::LocalBytes;

@@ -59,6 +59,22 @@ impl Manifest {
         self.scan(from, pages, |_| true, stays)?;
         Ok(removal)
     }
+
+    /// Whether `retention.ms` has expired every uploaded record. This needs no page, so it works during an outage.
+    #[doc(hidden)]
+    pub fn has_all_expired(&self, config: &LogConfig, time: RetentionTime) -> bool {
+        let (Some(limit), Some(next)) = (config.retention_ms.filter(|_| config.delete), self.recent.first())
+        else {
+            return false;
+        };
+        // A page's entries were uploaded before `next`, and some may have no timestamps.
+        let bounds = self
+            .pages
+            .iter()
+            .flat_map(|page| [page.max_timestamp, -1])
+            .map(|max_timestamp| Entry { max_timestamp, ..*next });
+        bounds.chain(self.recent.iter().copied()).all(|entry| age_ms(&entry, config, time) > limit)
+    }
 }
 
 /// The age of an entry's newest record, by the rules for local segments. Records without timestamps age from their upload.

@@ -16,6 +16,8 @@ pub mod shape;
 pub mod sizes;
 pub mod status;
 pub mod stopping;
+#[doc(hidden)]
+pub mod store;
 pub mod tiers;
 pub mod transactions;
 pub mod words;

@@ -106,6 +106,15 @@ enum ClusterCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Makes this cluster the owner of its object store: after a restore from log directories, or when the store has been emptied,
+    /// replaced or taken over.
+    AdoptStore {
+        #[command(flatten)]
+        connect: Connect,
+        /// Takes the store from a cluster that is running or was restored later, and discards what that has uploaded.
+        #[arg(long)]
+        take_over: bool,
+    },
     /// Finalizes an upgrade by enabling the newest formats. Nodes cannot be downgraded afterwards.
     Finalize {
         #[command(flatten)]
@@ -125,6 +134,7 @@ impl ClusterArguments {
                 | ClusterCommand::Alter { connect, .. }
                 | ClusterCommand::Config { connect, .. }
                 | ClusterCommand::Shape { connect }
+                | ClusterCommand::AdoptStore { connect, .. }
                 | ClusterCommand::Finalize { connect },
             ) => Some(connect),
             Some(ClusterCommand::Start { .. }) | None => None,
@@ -232,6 +242,9 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
         Some(ClusterCommand::Scale(arguments)) => super::scale::main(&env, &arguments, output).await,
         Some(ClusterCommand::CanStop(arguments)) => super::can_stop::main(&env, &arguments, output).await,
         Some(ClusterCommand::Start { node, dir }) => start_again(&env, node, &dir).await,
+        Some(ClusterCommand::AdoptStore { connect, take_over }) => {
+            super::store::adopt(&connect.client(&env).await?, take_over, output).await
+        }
         Some(ClusterCommand::Finalize { connect }) => super::finalize::main(&env, &connect, output).await,
         Some(ClusterCommand::Unregister { connect, node, yes }) => {
             let client = connect.client(&env).await?;

@@ -49,11 +49,44 @@ pub(super) async fn elect(env: TokioEnv, arguments: ElectArguments, output: Outp
                     a broker with all records is only starting again";
         super::confirm(what, "Go on?", "nothing was changed")?;
     }
-    let outcomes = client.elect(places, arguments.unclean).await?;
+    let attached = if arguments.unclean {
+        continue_from_store(&client, places.unwrap_or_default()).await?
+    } else {
+        Vec::new()
+    };
+    let mut outcomes = client.elect(places, arguments.unclean).await?;
+    outcomes
+        .iter_mut()
+        .filter(|(place, _)| attached.contains(place))
+        .for_each(|(_, outcome)| *outcome = Ok(()));
     if outcomes.is_empty() && output == Output::Text {
         writeln!(stdout(), "nothing to do")?;
     }
     print_outcomes(&outcomes, output, "done")
+}
+
+/// The object store counts as an out-of-sync replica of a tiered partition whose disks are all missing. Returns those of
+/// `places` that continue from it.
+async fn continue_from_store(client: &Client, places: &[Place]) -> Result<Vec<Place>, Failure> {
+    let mut tiered = Vec::new();
+    for place in places {
+        let configs = client.topic_configs(&place.0).await.unwrap_or_default();
+        if configs
+            .iter()
+            .any(|entry| &*entry.name == "remote.storage.enable" && entry.value.as_deref() == Some("true"))
+        {
+            tiered.push(place.clone());
+        }
+    }
+    if tiered.is_empty() {
+        return Ok(tiered);
+    }
+    match ottla_admin::health::abandon(client, Some(&tiered)).await {
+        Err(ClientError::Unsupported(_) | ClientError::Broker(ErrorCode::UnsupportedVersion, _)) => {
+            Ok(Vec::new())
+        }
+        started => Ok(started?),
+    }
 }
 
 async fn start_empty(

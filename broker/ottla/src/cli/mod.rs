@@ -36,6 +36,7 @@ mod secure;
 mod serve;
 mod service;
 mod status;
+mod store;
 mod stored_passwords;
 mod supervisor;
 mod table;

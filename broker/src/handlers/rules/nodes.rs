@@ -12,11 +12,13 @@ refusable! {
     begin_quorum_epoch: BeginQuorumEpochRequest => BeginQuorumEpochResponse {},
     broker_heartbeat: BrokerHeartbeatRequest => BrokerHeartbeatResponse {},
     broker_registration: BrokerRegistrationRequest => BrokerRegistrationResponse {},
+    change_store: ChangeStoreRequest => ChangeStoreResponse { error_message },
     collect_restore_point: CollectRestorePointRequest => CollectRestorePointResponse { error_message },
     end_quorum_epoch: EndQuorumEpochRequest => EndQuorumEpochResponse {},
     envelope: EnvelopeRequest => EnvelopeResponse {},
     fetch: FetchRequest => FetchResponse {},
     fetch_snapshot: FetchSnapshotRequest => FetchSnapshotResponse {},
+    flush_uploads: FlushUploadsRequest => FlushUploadsResponse {},
     update_raft_voter: UpdateRaftVoterRequest => UpdateRaftVoterResponse {},
     vote: VoteRequest => VoteResponse {},
 }
@@ -30,6 +32,7 @@ whole! {
     },
     broker_heartbeat: BrokerHeartbeatRequest => |request, caller| caller.require_node(request.broker_id),
     broker_registration: BrokerRegistrationRequest => |request, caller| caller.require_node(request.broker_id),
+    change_store: ChangeStoreRequest => |request, caller| caller.require_node(request.broker_id),
     collect_restore_point: CollectRestorePointRequest => |_, caller| caller.require_any_node(),
     end_quorum_epoch: EndQuorumEpochRequest => |request, caller| {
         require_nodes(caller, request.topics.iter().flat_map(|topic| &topic.partitions).map(|asked| asked.leader_id))
@@ -38,6 +41,7 @@ whole! {
     // Of the metadata log.
     fetch: FetchRequest => |request, caller| caller.require_node(request.replica_state.replica_id),
     fetch_snapshot: FetchSnapshotRequest => |request, caller| caller.require_node(request.replica_id),
+    flush_uploads: FlushUploadsRequest => |_, caller| caller.require_any_node(),
     update_raft_voter: UpdateRaftVoterRequest => |request, caller| caller.require_node(request.voter_id),
     vote: VoteRequest => |request, caller| {
         require_nodes(caller, request.topics.iter().flat_map(|topic| &topic.partitions).map(|asked| asked.replica_id))

@@ -1,4 +1,4 @@
-//! The rule for the status of tiered storage. A problem's text names the store and its objects, so it takes `Describe` on the
+//! The rules for tiered storage. A problem's text names the store and its objects, so it takes `Describe` on the
 //! cluster. Others learn only that there is one.
 
 use ottla_core::{
@@ -19,6 +19,8 @@ use crate::handlers::caller::Caller;
 const HIDDEN: &str = "the cause is in the broker's log, and is shown to users who may describe the cluster";
 
 refusable! {
+    adopt_store: AdoptStoreRequest => AdoptStoreResponse { error_message },
+    attach_history: AttachHistoryRequest => AttachHistoryResponse { error_message },
     describe_tiers: DescribeTiersRequest => DescribeTiersResponse { error_message },
 }
 
@@ -55,5 +57,33 @@ impl Rule for DescribeTiersRequest {
             }
         }
         response.topics.extend(denied.topics);
+    }
+}
+
+impl Rule for m::adopt_store::AdoptStoreRequest {
+    fn admit(&mut self, caller: &Caller<'_>, _: &mut Self::Response) -> Result<(), ErrorCode> {
+        caller.require_on_cluster(Alter)
+    }
+
+    fn complete(&self, caller: &Caller<'_>, _: Self::Response, response: &mut Self::Response) {
+        caller.changed("Cluster", "kafka-cluster", "", response.error_code);
+    }
+}
+
+/// Deleted records become readable again, perhaps under a name with other ACLs. So it takes the permission that changing ACLs does.
+impl Rule for m::attach_history::AttachHistoryRequest {
+    fn admit(&mut self, caller: &Caller<'_>, _: &mut Self::Response) -> Result<(), ErrorCode> {
+        caller.require_on_cluster(Alter)
+    }
+
+    fn complete(&self, caller: &Caller<'_>, _: Self::Response, response: &mut Self::Response) {
+        if !self.validate_only {
+            caller.changed(
+                "Topic",
+                &self.topic,
+                self.create_as.as_deref().unwrap_or_default(),
+                response.error_code,
+            );
+        }
     }
 }

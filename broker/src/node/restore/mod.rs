@@ -21,6 +21,7 @@ pub(super) mod replay;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::BytesMut;
+use ottla_core::{config::is_tiered, controller::store::Binding};
 use ottla_core::{
     config::{BrokerConfig, print_property},
     controller::{
@@ -46,6 +47,7 @@ use ottla_core::{
 };
 
 use self::{logs::Logs, outdated::Seen};
+use crate::remote::{adoption::Adoption, bucket::Bucket};
 use crate::{
     common::{
         StartError,
@@ -260,8 +262,37 @@ pub async fn restore_all<E: Env>(
             replace_file(&source.disk, META_FILE, text.into()).await,
         )?;
     }
+    notes.extend(adopt_store(env, config, &restored, image.founder()).await);
     let (topics, partitions) = (restored.topics().count(), restored.partition_count());
     Ok(Restored { cluster, nodes, topics, partitions, notes })
+}
+
+/// Gives the original's object store to the restored cluster, unless another cluster needs it. Returns notes for the operator.
+async fn adopt_store<E: Env>(
+    env: &E,
+    config: &BrokerConfig,
+    image: &Image,
+    original: Option<Uuid>,
+) -> Vec<String> {
+    if Binding::of(image).is_none() && !image.topics().any(|topic| is_tiered(&topic.configs)) {
+        return Vec::new();
+    }
+    let adopted = async {
+        let remote = config
+            .remote_config()
+            .map_err(|e| e.to_string())?
+            .ok_or("run this command again with --config")?;
+        let bucket = Bucket::open(env, &remote.store)?;
+        bucket.owner().await?.ok_or_else(|| format!("{} is empty", bucket.url()))?;
+        let (_, mut notes) =
+            Adoption { env, bucket: &bucket, image, original, takes_over: false }.run().await?;
+        notes.push(format!(
+            "{} now belongs to the new cluster, which continues with its records",
+            bucket.url()
+        ));
+        Ok::<_, String>(notes)
+    };
+    adopted.await.unwrap_or_else(|why| vec![format!("the new cluster cannot read the records in the original's object store until it adopts that: {why}")])
 }
 
 fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {

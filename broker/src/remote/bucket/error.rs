@@ -26,6 +26,8 @@ pub(crate) enum BucketErrorKind {
     Unconditional,
     /// Another cluster owns the prefix, or has taken it over.
     OtherOwner,
+    /// The store is not the one that the metadata names.
+    OtherStore,
     /// A later leader has taken the partition's manifest over.
     Fenced,
     /// Another writer was first, or has committed since. What was written may be part of its version.
@@ -49,6 +51,28 @@ pub(crate) struct BucketError {
 impl BucketError {
     pub(crate) fn kind(&self) -> BucketErrorKind {
         self.kind
+    }
+
+    /// Whether an object is missing or damaged, so that asking again will not help.
+    pub(crate) fn is_loss(&self) -> bool {
+        matches!(self.kind, BucketErrorKind::Missing | BucketErrorKind::Damaged)
+    }
+
+    pub(crate) fn other_store(url: &str, key: &str) -> BucketError {
+        BucketError {
+            kind: BucketErrorKind::OtherStore,
+            cause: format!("{url} is not this cluster's store, or has lost objects: it lacks {key}"),
+            fix: "give all brokers the same ottla.remote.storage.url, on a shared file system for file://, or put the objects \
+                  back. To go on with this store as it is, run `ottla cluster adopt-store`",
+        }
+    }
+
+    pub(crate) fn unbound(url: &str, why: &str) -> BucketError {
+        BucketError {
+            kind: BucketErrorKind::Outage,
+            cause: format!("the id of {url} cannot be stored in the metadata: {why}"),
+            fix: "check that the cluster has a controller",
+        }
     }
 
     pub(crate) fn cause(&self) -> &str {
@@ -102,7 +126,7 @@ impl BucketError {
         BucketError { kind, cause, fix }
     }
 
-    pub(super) fn missing(url: &str, key: &str) -> BucketError {
+    pub(crate) fn missing(url: &str, key: &str) -> BucketError {
         BucketError {
             kind: BucketErrorKind::Missing,
             cause: format!(
@@ -176,7 +200,7 @@ impl BucketError {
             kind: BucketErrorKind::OtherOwner,
             cause: format!("{url} belongs to {who} {}{since}", owner.cluster),
             fix: "give each cluster its own prefix in ottla.remote.storage.url; to continue with that cluster's data, use \
-                  `ottla restore --from`",
+                  `ottla restore --from`, or `ottla cluster adopt-store` if one of the two was restored from the other",
         }
     }
 

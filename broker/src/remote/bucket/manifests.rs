@@ -11,6 +11,7 @@ use ottla_core::{
     },
     types::PartitionId,
 };
+use ottla_core::{remote::Entry, types::Offset};
 
 use super::{Bucket, BucketError};
 
@@ -24,14 +25,12 @@ impl<E: Env> Bucket<E> {
         self.load_document(&keys::manifest_folder(partition), decode).await
     }
 
-    /// A copy that [`Manifest::superseded`] names.
-    pub(crate) async fn superseded(
-        &self,
-        partition: PartitionId,
-        id: ObjectId,
-    ) -> Result<Manifest, BucketError> {
+    /// A copy that [`Manifest::superseded`] names, as the successor of the `newest` manifest.
+    pub(crate) async fn superseded(&self, newest: &Manifest, id: ObjectId) -> Result<Manifest, BucketError> {
+        let partition = newest.partition();
         let key = keys::data(partition, DataKind::Superseded, id);
-        self.get_verified(&key, |object| Manifest::decode(partition, object)).await
+        let copy = self.get_verified(&key, |object| Manifest::decode(partition, object)).await?;
+        self.resolve(partition, |pages| copy.succeeding(newest, pages)).await
     }
 
     /// Commits a manifest as the version after the one that it was derived from, and returns it as committed.
@@ -63,6 +62,16 @@ impl<E: Env> Bucket<E> {
             let page = self.page(partition, &wanted).await?;
             pages.insert(wanted.id, page);
         }
+    }
+
+    /// The entry that holds `offset`, if it is a single block and can be found without a request.
+    pub(crate) fn small_entry_at(&self, manifest: &Manifest, offset: Offset) -> Option<Entry> {
+        let entry = manifest.entry_at(offset, &Pages::new()).unwrap_or_else(|wanted| {
+            let page =
+                self.pages.lock().get(&keys::data(manifest.partition(), DataKind::Page, wanted.id))?.clone();
+            manifest.entry_at(offset, &Pages::from([(wanted.id, page)])).ok()?
+        });
+        entry.filter(|entry| entry.bytes <= self.block_bytes() as u64)
     }
 
     /// A page, from the cache if it is there.

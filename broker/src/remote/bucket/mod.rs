@@ -9,6 +9,7 @@ mod documents;
 mod error;
 mod manifests;
 mod owner;
+mod presence;
 mod segments;
 mod takeover;
 #[cfg(test)]
@@ -32,6 +33,9 @@ use self::{attempts::Attempts, counters::Counters};
 pub(crate) use self::{
     counters::{Operation, Usage},
     error::{BucketError, BucketErrorKind},
+    presence::Listing,
+    segments::SCANNED_BLOCKS,
+    takeover::Takeover,
 };
 
 /// The size of a segment's blocks.

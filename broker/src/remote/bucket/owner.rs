@@ -28,6 +28,23 @@ impl<E: Env> Bucket<E> {
         self.load_document(keys::OWNER, Owner::decode).await
     }
 
+    /// Returns the store's ids and the owner's generation, with one request. Brokers that start together may each add an id.
+    pub(crate) async fn identity(&self) -> Result<(Vec<Uuid>, Option<u64>), BucketError> {
+        let objects = self.list(keys::OWNER).await?;
+        let ids = objects.iter().filter_map(|object| keys::parse_store_id(&object.key)).collect();
+        Ok((ids, objects.iter().filter_map(|object| keys::parse_version(keys::OWNER, &object.key)).max()))
+    }
+
+    /// Returns an id of the store, after giving it one if it has none.
+    pub(crate) async fn ensure_id(&self) -> Result<Uuid, BucketError> {
+        if let Some(id) = self.identity().await?.0.first() {
+            return Ok(*id);
+        }
+        let id = Uuid::from_random(|| self.env.random_u64());
+        self.create(&keys::store_id(id), Vec::new()).await?;
+        Ok(id)
+    }
+
     /// Checks that this cluster owns the prefix, and returns its generation. Claims a prefix without an owner, so
     /// [`Bucket::probe`] must have succeeded before.
     pub(crate) async fn claim(&self, cluster: &ClusterId, founder: Option<Uuid>) -> Result<u32, BucketError> {

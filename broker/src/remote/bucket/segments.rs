@@ -18,7 +18,7 @@ use ottla_core::{
 use super::{Bucket, BucketError};
 
 /// The blocks that a scan reads with one request.
-pub(super) const SCANNED_BLOCKS: usize = 8;
+pub(crate) const SCANNED_BLOCKS: usize = 8;
 
 impl<E: Env> Bucket<E> {
     /// An entry's index.

@@ -14,10 +14,8 @@ use ottla_core::{
     types::{Offset, PartitionId},
 };
 
-use super::{Bucket, BucketError, BucketErrorKind};
+use super::{Bucket, BucketError};
 
-/// How often a takeover starts again because the previous leader has committed meanwhile.
-const RESTARTS: u32 = 3;
 /// The most offsets of one empty batch.
 const EMPTY_BATCH_OFFSETS: i64 = 1 << 30;
 
@@ -32,7 +30,7 @@ pub(crate) struct Takeover {
 }
 
 impl<E: Env> Bucket<E> {
-    /// Loads a partition's manifest, reconciles it with the leader's log and commits it under `fence`. Afterwards no
+    /// Reconciles the partition's newest manifest, `found`, with the leader's log, and commits it under `fence`. Afterwards no
     /// earlier commit can take effect, so a leader also calls this after a commit has failed.
     pub(crate) async fn take_over(
         &self,
@@ -40,26 +38,17 @@ impl<E: Env> Bucket<E> {
         topic: &str,
         fence: Fence,
         log: &ReplicaLog<'_>,
+        found: Option<Manifest>,
     ) -> Result<Takeover, BucketError> {
-        let mut restarts = 0;
-        loop {
-            let found = match self.manifest(partition).await? {
-                Some(found) => found,
-                None if log.local_start <= log.log_start => {
-                    Manifest::new(partition, topic, fence, log.log_start)
-                }
-                None => {
-                    let folder = keys::manifest_folder(partition);
-                    return Err(BucketError::missing_manifest(&self.url, &folder, log.local_start));
-                }
-            };
-            match self.reconcile(&found, fence, log).await {
-                Err(error) if error.kind() == BucketErrorKind::Conflict && restarts < RESTARTS => {
-                    restarts += 1
-                }
-                result => return result,
+        let found = match found {
+            Some(found) => found,
+            None if log.local_start <= log.log_start => Manifest::new(partition, topic, fence, log.log_start),
+            None => {
+                let folder = keys::manifest_folder(partition);
+                return Err(BucketError::missing_manifest(&self.url, &folder, log.local_start));
             }
-        }
+        };
+        self.reconcile(&found, fence, log).await
     }
 
     async fn reconcile(
@@ -103,6 +92,7 @@ impl<E: Env> Bucket<E> {
             let gap = self.upload_gap(&next, log.local_start, log.epochs).await?;
             next = next.with_segment(&gap).expect("the gap begins at the manifest's end");
         }
+        next.annotations.is_adopted = false;
         let from = plan.cut.max(found.log_start()).max(log.log_start);
         let removed = (from < found.end()).then_some(from..found.end());
         Ok(Takeover { manifest: self.commit(next).await?, removed, lost: plan.lost })

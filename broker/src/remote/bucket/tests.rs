@@ -50,7 +50,7 @@ async fn take_over(
         log_end: Offset(log_end),
         epochs: &epochs,
     };
-    bucket.take_over(PARTITION, "orders", fence(epoch), &log).await
+    bucket.take_over(PARTITION, "orders", fence(epoch), &log, bucket.manifest(PARTITION).await?).await
 }
 
 /// Uploads batches of one record each. Offset 2 begins a transaction that stays open.
@@ -129,7 +129,11 @@ fn unclean_leaders_clip_the_manifest_and_leave_a_gap() {
         let producers = bucket.producers_at(&second.manifest, Offset(4)).await.unwrap();
         assert_eq!(producers.first_open(), Some(Offset(2)));
         let copy = second.manifest.superseded().next().unwrap();
-        assert_eq!(bucket.superseded(PARTITION, copy).await.unwrap(), whole);
+        let copy = bucket.superseded(&second.manifest, copy).await.unwrap();
+        assert_eq!(
+            bucket.entries(&copy, Offset(0)..copy.end()).await,
+            bucket.entries(&whole, Offset(0)..whole.end()).await
+        );
         upload(bucket, &second.manifest, 1).await.unwrap();
         assert_eq!(read(bucket).await.unwrap(), [(0, 1, 1), (1, 1, 1), (2, 1, 1), (3, 1, 1), (4, 1, 2)]);
 

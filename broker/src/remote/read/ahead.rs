@@ -16,7 +16,7 @@ const CHUNK_MAX_BYTES: u64 = 8 << 20;
 /// How many chunks of that size may lie ahead of a reader.
 const LARGE_CHUNKS_AHEAD: u64 = 4;
 /// How many chunks of any size may. Small segments have a chunk each.
-const CHUNKS_AHEAD: u32 = 8;
+const CHUNKS_AHEAD: u32 = 32;
 
 impl<E: Env> Reads<E> {
     fn chunk_max_bytes(&self) -> u64 {
@@ -34,7 +34,7 @@ impl<E: Env> Reads<E> {
         streak.max(wanted).min(self.chunk_max_bytes()).min(self.spare_bytes() / 4)
     }
 
-    /// Starts to load the first missing chunk after the reader's, if that lies within its window and below `end`.
+    /// Starts to load the missing chunks after the reader's, as far as they lie within its window and below `end`.
     pub(super) fn read_ahead(
         self: &Arc<Self>,
         partition: &Arc<Partition<E>>,
@@ -43,7 +43,8 @@ impl<E: Env> Reads<E> {
         is_stable: bool,
         end: Offset,
     ) {
-        let mut window = reader.streak.saturating_mul(2).min(LARGE_CHUNKS_AHEAD * self.chunk_max_bytes());
+        let whole = reader.streak.saturating_mul(2).min(LARGE_CHUNKS_AHEAD * self.chunk_max_bytes());
+        let mut window = whole;
         let mut from = reader.end;
         for _ in 0..CHUNKS_AHEAD {
             if window == 0 || end <= from {
@@ -54,9 +55,25 @@ impl<E: Env> Reads<E> {
                 if self.chunk_max_bytes() <= self.spare_bytes()
                     && !self.has_just_failed(partition.id(), target)
                 {
-                    self.start(partition, Demand { target, max_bytes: 0, ahead: Some(reader.key.1) }, None);
+                    self.start(
+                        partition,
+                        Demand {
+                            target,
+                            max_bytes: 0,
+                            ahead: Some(reader.key.1),
+                            streak: reader.streak.saturating_add(whole - window).saturating_add(reader.bytes),
+                        },
+                        None,
+                    );
+                } else {
+                    return;
                 }
-                return;
+                // Only its index tells where a chunk ends, unless it is a whole small segment.
+                let entry =
+                    self.remote.bucket().ok().and_then(|bucket| bucket.small_entry_at(manifest, from));
+                let Some(entry) = entry else { return };
+                (from, window) = (entry.end, window.saturating_sub(entry.bytes));
+                continue;
             };
             (from, window) = (next.end, window.saturating_sub(next.bytes));
         }

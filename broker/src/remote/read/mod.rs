@@ -195,7 +195,7 @@ impl<E: Env> Reads<E> {
         if self.has_just_failed(partition.id(), target) {
             return Err(UNREADABLE);
         }
-        if self.start(partition, Demand { target, max_bytes, ahead: None }, signal) {
+        if self.start(partition, Demand { target, max_bytes, ahead: None, streak: 0 }, signal) {
             self.counters.misses.fetch_add(1, Relaxed);
         }
         Ok(())

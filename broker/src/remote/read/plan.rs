@@ -33,6 +33,8 @@ pub(super) struct Demand {
     pub(super) max_bytes: u64,
     /// For read-ahead, the offset of the reader's chunk.
     pub(super) ahead: Option<Offset>,
+    /// The bytes in sequence before it, for when the chunk before it is not planned yet.
+    pub(super) streak: u64,
 }
 
 impl<E: Env> Reads<E> {
@@ -95,7 +97,7 @@ impl<E: Env> Reads<E> {
         let first = index.block_at(from).ok_or_else(|| self.lacks(id, from))?;
         let start = index.blocks[first].start.max(entry.start);
         let before = self.find(manifest, start + -1, None).filter(|before| before.end == start);
-        let streak = before.map_or(0, |before| before.streak.saturating_add(before.bytes));
+        let streak = before.map_or(demand.streak, |before| before.streak.saturating_add(before.bytes));
         let count = blocks_for(&index.blocks[first..], self.chunk_bytes(streak, demand.max_bytes), view.end);
         // These come first, so that loading their indexes cannot evict the chunk.
         let offsets = start..index.block_end(first + count - 1);

@@ -68,8 +68,8 @@ impl<E: Env> Reads<E> {
         let is_stale = |at: Mono| STALE_AFTER <= began.since(at);
         let mut has_started = false;
         for (partition, target, at) in self.relevant_failures() {
-            has_started |=
-                is_stale(at) && self.start(&partition, Demand { target, max_bytes: 0, ahead: None }, None);
+            has_started |= is_stale(at)
+                && self.start(&partition, Demand { target, max_bytes: 0, ahead: None, streak: 0 }, None);
         }
         for _ in 0..if has_started { RECHECK_STEPS } else { 0 } {
             env.sleep(RECHECK_STEP).await;

@@ -2,49 +2,60 @@
 
 use std::time::Duration;
 
-use ottla_core::{
-    env::Env,
-    remote::{Manifest, keys},
-    types::Mono,
-};
+use ottla_core::remote::Referenced;
+use ottla_core::{env::Env, remote::Manifest, types::Mono};
 
 use super::{Failure, Round, acquire};
+use crate::remote::bucket::{BucketError, Listing};
 use crate::remote::deletion::delete_all;
 
 /// A write that has timed out may still take effect. A sweep this much later finds it.
 const LATE_WRITES: Duration = Duration::from_secs(120);
-/// A partition that is being written is swept this often, for what a paused leader has left after its successor's sweeps.
-const SWEEP_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+/// The first and the longest pause before lost objects are looked for again.
+const LOSS_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)];
 
-/// When a leader lists its partition's objects to find garbage. A listing costs a request for every 500 segments.
+/// When a leader lists its partition's objects, to find garbage and to scrub. A listing costs a request for every 500 segments.
 pub(super) struct Sweeps {
     is_wanted: bool,
+    /// An object of a local segment has failed its check.
+    is_thorough: bool,
     again_at: Option<Mono>,
-    last: Mono,
+    next_at: Mono,
+    loss_pause: Duration,
 }
 
 impl Sweeps {
     /// Nothing is uploaded before the first version of a manifest.
-    pub(super) fn after_takeover(manifest: &Manifest, now: Mono) -> Sweeps {
+    pub(super) fn after_takeover(manifest: &Manifest, now: Mono, interval: Duration) -> Sweeps {
         let is_wanted = 1 < manifest.version();
-        Sweeps { is_wanted, again_at: is_wanted.then(|| now + LATE_WRITES), last: now }
+        Sweeps {
+            is_wanted,
+            is_thorough: false,
+            again_at: is_wanted.then(|| now + LATE_WRITES),
+            next_at: now + interval,
+            loss_pause: LOSS_PAUSES[0],
+        }
     }
 
     pub(super) fn note_failure(&mut self, now: Mono) {
         self.again_at = Some(now + LATE_WRITES);
     }
 
-    pub(super) fn note_commit(&mut self, now: Mono) {
-        self.is_wanted |= SWEEP_INTERVAL <= now.since(self.last);
+    pub(super) fn note_bad_object(&mut self) {
+        self.is_wanted = true;
+        self.is_thorough = true;
     }
 
     pub(super) fn is_due(&self, now: Mono) -> bool {
-        self.is_wanted || self.again_at.is_some_and(|at| at <= now)
+        self.is_wanted || self.next_at <= now || self.again_at.is_some_and(|at| at <= now)
     }
 
-    fn note_sweep(&mut self, began: Mono) {
-        (self.is_wanted, self.last) = (false, began);
+    fn note_sweep(&mut self, began: Mono, interval: Duration, has_loss: bool) {
+        self.is_wanted = false;
+        self.is_thorough = false;
         self.again_at.take_if(|at| *at <= began);
+        self.next_at = began + if has_loss { interval.min(self.loss_pause) } else { interval };
+        self.loss_pause = if has_loss { LOSS_PAUSES[1].min(self.loss_pause * 3 / 2) } else { LOSS_PAUSES[0] };
     }
 }
 
@@ -78,34 +89,60 @@ impl<E: Env> Round<'_, E> {
         let _permit = acquire(&context.cleanups).await;
         self.check_owner().await?;
         let began = context.common.env.now();
-        self.sweep(&manifest, true).await?;
-        self.writer()?.sweeps.note_sweep(began);
+        if context.access.bucket.manifest(manifest.partition()).await?.is_none() {
+            // The copy in memory may be the last one.
+            self.commit(Manifest::clone(&manifest)).await?;
+            return Ok(());
+        }
+        let listing = context.access.bucket.listing(manifest.partition()).await?;
+        let swept = self.sweep(&manifest, &listing, true).await;
+        let is_thorough = self.writer()?.sweeps.is_thorough;
+        self.scrub(&listing, is_thorough).await?;
+        swept?;
+        let has_loss = self.worker.loss.is_some();
+        self.writer()?.sweeps.note_sweep(began, context.config.scrub_interval, has_loss);
         Ok(())
     }
 
     /// Deletes what this broker has uploaded after its successor's takeover. That one may have swept already.
     pub(super) async fn sweep_for_successor(&self) -> Result<(), Failure> {
         match self.context.access.bucket.manifest(self.partition.id()).await? {
-            Some(manifest) => self.sweep(&manifest, false).await,
+            Some(manifest) => {
+                self.sweep(&manifest, &self.context.access.bucket.listing(manifest.partition()).await?, false)
+                    .await
+            }
             None => Ok(()),
         }
     }
 
     /// Deletes the objects that a committed manifest does not list, and that no later one can.
-    async fn sweep(&self, manifest: &Manifest, is_own: bool) -> Result<(), Failure> {
+    async fn sweep(&self, manifest: &Manifest, listing: &Listing, is_own: bool) -> Result<(), Failure> {
         let (access, partition) = (&self.context.access, manifest.partition());
-        let listed = access.bucket.list(&keys::data_folder(partition)).await?;
+
         let listed_at = self.context.common.env.now();
-        let referenced = access.bucket.resolve(partition, |pages| manifest.referenced(pages)).await?;
-        let garbage: Vec<String> = listed
-            .into_iter()
-            .map(|object| object.key)
-            .filter(|key| referenced.is_garbage(key, is_own))
-            .collect();
+        let mut referenced = access.bucket.resolve(partition, |pages| manifest.referenced(pages)).await?;
+        // A compacted log may never be without a copy, so its garbage cannot wait for that.
+        if manifest.annotations.compacted_to > 0
+            && let Ok(copies) = self.referenced_by_copies(manifest).await
+        {
+            referenced.include_copies(copies);
+        }
+        let garbage =
+            Vec::from_iter(listing.keys().filter(|key| referenced.is_garbage(key, is_own)).cloned());
         if garbage.is_empty() {
             return Ok(());
         }
         access.checked_since(listed_at).await.map_err(|_| Failure::Postponed)?;
         delete_all(access, &garbage).await.map_err(Failure::Transient)
+    }
+
+    async fn referenced_by_copies(&self, manifest: &Manifest) -> Result<Vec<Referenced>, BucketError> {
+        let bucket = &self.context.access.bucket;
+        let mut all = Vec::new();
+        for id in Vec::from_iter(manifest.superseded()) {
+            let copy = bucket.superseded(manifest, id).await?;
+            all.push(bucket.resolve(manifest.partition(), |pages| copy.referenced(pages)).await?);
+        }
+        Ok(all)
     }
 }

@@ -3,6 +3,9 @@
 
 mod garbage;
 mod retention;
+mod rewrite;
+mod scrub;
+mod takeover;
 mod uploads;
 
 use std::{sync::Arc, time::Duration};
@@ -11,7 +14,7 @@ use ottla_core::{
     config::RemoteConfig,
     env::Env,
     log::{retention::Reason, retention_clock::RetentionTime},
-    remote::{Fence, Manifest, Pages},
+    remote::{Manifest, Pages},
     types::{LeaderEpoch, Mono, Offset},
 };
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
@@ -21,7 +24,7 @@ use super::{
     access::Access,
     bucket::{BucketError, BucketErrorKind},
     copier::Copier,
-    manifests::{KnownManifest, replica_log},
+    manifests::KnownManifest,
     status::Problem,
 };
 use crate::{
@@ -92,11 +95,13 @@ impl From<BucketError> for Failure {
 struct Writer {
     /// The last manifest that it has committed. No attempt has failed since.
     manifest: Arc<Manifest>,
-    /// Whether the topic was tiered at the takeover. Switching it off retires every entry, and only a takeover starts again.
+    /// Whether the topic was tiered or backed up at the takeover. Switching it off retires every entry, and only a takeover starts again.
     is_enabled: bool,
     /// The page with the oldest entries, so that retention needs no request while nothing expires.
     oldest_pages: Pages,
     sweeps: Sweeps,
+    /// The bucket must get the whole log again.
+    needs_rewrite: bool,
 }
 
 impl Writer {
@@ -119,27 +124,40 @@ pub(super) struct Worker {
     retry_at: Mono,
     /// The leader epoch at the last look. A new one does not wait for the pause after a failure.
     epoch: LeaderEpoch,
-    pub(super) problem: Option<Problem>,
+    problem: Option<Problem>,
+    /// The records that the last scrub could not upload again.
+    loss: Option<scrub::Loss>,
+    comparison: takeover::Comparison,
+    /// The leader epoch, the leader's log start and its own for which this follower has read the manifest.
+    compared_starts: Option<(LeaderEpoch, Offset, Offset)>,
 }
 
 impl Worker {
     /// Whether a round has something to do. This makes no request.
     pub(super) fn is_due<E: Env>(&mut self, context: &Context<E>, partition: &Partition<E>) -> bool {
-        let (now, is_enabled) = (context.common.env.now(), partition.is_tiered());
+        let (now, is_enabled) = (context.common.env.now(), partition.is_uploaded());
         let Some(log) = partition.tier_state() else { return false };
-        self.writer.take_if(|writer| !writer.is_for(&log, is_enabled));
+        self.writer.take_if(|writer| {
+            !writer.is_for(&log, is_enabled) || context.access.is_outdated(writer.manifest.fence().generation)
+        });
+        self.loss.take_if(|loss| !log.leads || !is_enabled || loss.end <= log.log_start);
+        let working = self.writer.as_ref().filter(|_| self.failures < QUIET_FAILURES);
+        partition
+            .hold_for_upload(working.and_then(|writer| uploads::hold(context, partition, &writer.manifest)));
         self.unused_in.take_if(|_| is_enabled);
         if std::mem::replace(&mut self.epoch, log.epoch) != log.epoch {
             self.retry_at = now;
         }
         let has_work = match &self.writer {
             Some(writer) => {
-                writer.manifest.log_start() != log.log_start && is_enabled
+                writer.manifest.log_start() != uploads::log_start(partition, &log, &writer.manifest)
+                    && is_enabled
+                    || writer.needs_rewrite
                     || 0 < writer.manifest.segments() && !is_enabled
                     || writer.sweeps.is_due(now)
                     || uploads::is_due(context, partition, &log, &writer.manifest)
             }
-            None => self.needs_takeover(&log),
+            None => self.needs_takeover(&log) || self.uncompared_starts(&log).is_some(),
         };
         if !has_work && self.retention.is_none() {
             self.succeeded(partition);
@@ -152,6 +170,23 @@ impl Worker {
     fn needs_takeover(&self, log: &TierState) -> bool {
         let is_new = log.epoch == LeaderEpoch(0) && log.log_end == Offset(0);
         log.leads && !is_new && self.unused_in != Some(log.epoch)
+    }
+
+    /// A leader whose log starts earlier than this follower's may have attached records.
+    fn uncompared_starts(&self, log: &TierState) -> Option<(LeaderEpoch, Offset, Offset)> {
+        Some((log.epoch, log.leader_start?, log.log_start))
+            .filter(|starts| self.compared_starts != Some(*starts))
+    }
+
+    /// Why the last round failed, or which records are lost.
+    pub(super) fn problem(&self) -> Option<Problem> {
+        self.problem.clone().or_else(|| Some(self.loss.as_ref()?.problem.clone()))
+    }
+
+    /// Has the next round read the manifest again, which another task has changed.
+    pub(super) fn reload(&mut self) {
+        self.writer = None;
+        self.retry_at = Mono::default();
     }
 
     /// Runs one round, and returns whether it has left segments for the next.
@@ -228,6 +263,7 @@ impl<E: Env> Round<'_, E> {
             self.take_over().await?;
         }
         if self.worker.writer.is_none() {
+            self.follow_attachment().await?;
             if let Some(run) = self.worker.retention {
                 self.retain_locally(run).await?;
             }
@@ -237,7 +273,8 @@ impl<E: Env> Round<'_, E> {
         // A segment that cannot be uploaded must not stop retention, and an object that cannot be deleted must not stop uploads.
         let uploaded = self.upload().await;
         let cleaned = self.clean_up().await;
-        uploaded.and(cleaned)
+        let swept = self.sweep_if_due().await;
+        uploaded.and(cleaned).and(swept)
     }
 
     async fn clean_up(&mut self) -> Result<(), Failure> {
@@ -250,10 +287,11 @@ impl<E: Env> Round<'_, E> {
         if let Some(run) = run {
             self.retain_locally(run).await?;
             self.purge().await?;
+            self.rewrite_if_bloated()?;
         }
         expired?;
         self.worker.retention = None;
-        self.sweep_if_due().await
+        Ok(())
     }
 
     fn log(&self) -> Result<TierState, Failure> {
@@ -265,7 +303,7 @@ impl<E: Env> Round<'_, E> {
     fn leading(&self) -> Result<(TierState, Arc<Manifest>), Failure> {
         let log = self.log()?;
         let writer =
-            self.worker.writer.as_ref().filter(|writer| writer.is_for(&log, self.partition.is_tiered()));
+            self.worker.writer.as_ref().filter(|writer| writer.is_for(&log, self.partition.is_uploaded()));
         Ok((log, writer.ok_or(Failure::Postponed)?.manifest.clone()))
     }
 
@@ -280,59 +318,6 @@ impl<E: Env> Round<'_, E> {
         self.writer().map(|_| ())
     }
 
-    async fn take_over(&mut self) -> Result<(), Failure> {
-        let (context, partition) = (self.context, self.partition);
-        let _permit = acquire(&context.takeovers).await;
-        let generation = context.access.writable().await.map_err(|_| Failure::Postponed)?;
-        let (bucket, is_enabled) = (&context.access.bucket, partition.is_tiered());
-        if !is_enabled {
-            // A takeover without tiering gives records up, so the setting must be the current one.
-            if !context.common.channel.quorum.is_recent() {
-                return Err(Failure::Postponed);
-            }
-            if bucket.manifest(partition.id()).await?.is_none() {
-                self.worker.unused_in = Some(partition.epoch());
-                return Ok(());
-            }
-        }
-        let log = self.log()?;
-        if !log.leads {
-            return Err(Failure::Postponed);
-        }
-        let fence = Fence { generation, epoch: log.epoch };
-        let taken =
-            bucket.take_over(partition.id(), partition.topic.as_str(), fence, &replica_log(&log)).await;
-        let taken = match taken {
-            Ok(taken) => taken,
-            Err(error) => {
-                if error.kind() == BucketErrorKind::Fenced && self.worker.failures <= 1 {
-                    self.sweep_for_successor().await.ok();
-                }
-                return Err(error.into());
-            }
-        };
-        let (topic, index) = (&partition.topic, partition.index);
-        if let Some(removed) = taken.removed.filter(|_| is_enabled) {
-            let (first, last) = (removed.start, removed.end + -1);
-            tracing::warn!(
-                "{topic}-{index}: removing the uploaded offsets {first} to {last}, which this leader's log does not have"
-            );
-        }
-        if let Some(lost) = taken.lost {
-            let (first, last) = (lost.start, lost.end + -1);
-            tracing::error!(
-                name: "records-lost",
-                "{topic}-{index}: offsets {first} to {last} are lost: this replica has deleted them from its disk, and another \
-                 leader has removed them from the object store"
-            );
-        }
-        let (manifest, now) = (Arc::new(taken.manifest), context.common.env.now());
-        let sweeps = Sweeps::after_takeover(&manifest, now);
-        self.known.set_committed(manifest.clone(), now);
-        self.worker.writer = Some(Writer { manifest, is_enabled, oldest_pages: Pages::new(), sweeps });
-        Ok(())
-    }
-
     /// Commits a manifest that was derived from the last one. A commit that failed may still take effect, so only a new takeover
     /// tells what the bucket has.
     async fn commit(&mut self, next: Manifest) -> Result<(), Failure> {
@@ -340,7 +325,7 @@ impl<E: Env> Round<'_, E> {
         let mut writer = self.worker.writer.take().ok_or(Failure::Postponed)?;
         writer.manifest = Arc::new(self.context.access.bucket.commit(next).await?);
         let now = self.context.common.env.now();
-        writer.sweeps.note_commit(now);
+        self.partition.hold_for_upload(uploads::hold(self.context, self.partition, &writer.manifest));
         self.known.set_committed(writer.manifest.clone(), now);
         self.worker.writer = Some(writer);
         Ok(())
@@ -354,7 +339,8 @@ impl<E: Env> Round<'_, E> {
             // This replica has missed a deletion. If its high watermark is still lower, a later round does this.
             self.partition.advance_log_start(log.epoch, manifest.log_start(), Reason::Leader);
         }
-        let start = if is_enabled { log.log_start } else { manifest.end() };
+        let start =
+            if is_enabled { uploads::log_start(self.partition, &log, &manifest) } else { manifest.end() };
         if start <= manifest.log_start() {
             return Ok(());
         }

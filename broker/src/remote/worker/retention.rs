@@ -22,7 +22,8 @@ impl<E: Env> Round<'_, E> {
         self.partition.load(self.leading()?.1.end(), 0).await;
         let ((log, manifest), context, partition) = (self.leading()?, self.context, self.partition);
         let config = partition.config().ok_or(Failure::Postponed)?;
-        if manifest.segments() == 0 || !partition.is_tiered() {
+        // A linked partition deletes only what its source has deleted.
+        if manifest.segments() == 0 || !partition.is_tiered() || partition.follows_link() {
             return Ok(());
         }
         let not_uploaded = partition.local_bytes_from(manifest.end());
@@ -72,7 +73,7 @@ impl<E: Env> Round<'_, E> {
 
     /// Deletes the local segments that `local.retention.*` no longer asks for, as far as the bucket has their records.
     ///
-    /// Even the leader reads the manifest first. The bucket may have been emptied or taken over since its last commit.
+    /// Even the leader first reads the manifest and checks the objects. They may have been deleted since its last commit.
     pub(super) async fn retain_locally(&mut self, RetentionRun(time): RetentionRun) -> Result<(), Failure> {
         let (context, partition) = (self.context, self.partition);
         let point_below = |end| context.common.replicas.local_retention_point(partition, end, time);
@@ -107,12 +108,23 @@ impl<E: Env> Round<'_, E> {
             self.worker.writer = None;
             return Err(Failure::Postponed);
         }
-        let agreed_end = loaded.and_then(|manifest| manifest.agreed_end(&replica_log(&log)));
+        let agreed_end = loaded.as_ref().and_then(|manifest| manifest.agreed_end(&replica_log(&log)));
         planted!("remote/deletes-before-upload": agreed_end = Some(log.active_base));
-        if let Some(end) = agreed_end
-            && let Some(to) = point_below(end).await
-            && self.may_delete()
-        {
+        let Some((manifest, end)) = loaded.zip(agreed_end) else { return Ok(()) };
+        let Some(to) = point_below(end).await else { return Ok(()) };
+        let verified =
+            context.access.bucket.verify(&manifest, log.local_start.max(manifest.log_start())..to).await;
+        planted!("remote/deletes-on-belief": verified = Ok::<(), crate::remote::bucket::BucketError>(()));
+        if let Err(error) = verified {
+            if !error.is_loss() {
+                return Err(error.into());
+            }
+            if let Some(writer) = &mut self.worker.writer {
+                writer.sweeps.note_bad_object();
+            }
+            return Err(Failure::Transient(error.into()));
+        }
+        if self.may_delete() {
             context.common.replicas.advance_local_start(partition, to, log.generation).await;
         }
         Ok(())

@@ -1,16 +1,19 @@
 //! The leader uploads its closed segments, from exactly the manifest's end.
 
+use std::ops::Range;
 use std::{pin::pin, time::Duration};
 
+use ottla_core::types::LeaderEpoch;
 use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
     planted,
-    remote::{Manifest, Segment},
+    remote::Manifest,
     types::Offset,
 };
 
 use super::{Context, Failure, Round};
+use crate::remote::copier::Copied;
 use crate::{
     remote::{bucket::BucketErrorKind, copier::CopyError, status::Problem},
     storage::partition::{Partition, tiering::TierState},
@@ -23,6 +26,8 @@ const ROLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The most segments of one commit.
 const COMMIT_SEGMENTS_MAX: usize = 64;
 
+/// How much longer than `ottla.remote.upload.max.delay.ms` records are held for their upload.
+const HOLD_GRACE: Duration = Duration::from_secs(60);
 const REPAIR: &str = "if this lasts, move the leadership to another replica, and check this broker's disk (docs/operations/repair.md)";
 
 /// Whether a closed segment waits for its upload, or the active one has waited long enough.
@@ -32,42 +37,71 @@ pub(super) fn is_due<E: Env>(
     log: &TierState,
     manifest: &Manifest,
 ) -> bool {
-    let from = manifest.end().max(log.log_start);
-    may_upload(partition) && from < log.last_stable && from < log.active_base
+    let from = manifest.end().max(log_start(partition, log, manifest));
+    may_upload(partition) && from < log.high_watermark && from < log.active_base
         || is_overdue(context, partition, log, from)
 }
 
 pub(super) fn may_upload<E: Env>(partition: &Partition<E>) -> bool {
-    let tiering = partition.tiering();
-    tiering.is_enabled && !tiering.is_copy_disabled
+    partition.is_uploaded() && !partition.tiering().is_copy_disabled
 }
 
-/// Whether the record at `from` is in the active segment, and has waited for `ottla.remote.upload.max.delay.ms`.
+/// The log start that the manifest should have. It does not pass deleted records that can still be uploaded, because a restore to
+/// an earlier time needs them.
+pub(super) fn log_start<E: Env>(partition: &Partition<E>, log: &TierState, manifest: &Manifest) -> Offset {
+    let can_continue = may_upload(partition) && log.disk_start <= manifest.end();
+    if can_continue { log.log_start.min(manifest.end()) } else { log.log_start }
+}
+
+/// The records that compaction and retention should leave for their upload. Late uploads hold nothing, or the disk would fill.
+pub(super) fn hold<E: Env>(
+    context: &Context<E>,
+    partition: &Partition<E>,
+    manifest: &Manifest,
+) -> Option<(LeaderEpoch, Offset)> {
+    let is_late = |since| {
+        context.common.env.now().since(since) > context.config.upload_max_delay.saturating_add(HOLD_GRACE)
+    };
+    (may_upload(partition) && !partition.waiting_since(manifest.end()).is_some_and(is_late))
+        .then(|| (manifest.fence().epoch, manifest.end()))
+}
+
+/// Whether the record at `from` is in the active segment, and has waited for `ottla.remote.upload.max.delay.ms` or is
+/// wanted at once.
 fn is_overdue<E: Env>(context: &Context<E>, partition: &Partition<E>, log: &TierState, from: Offset) -> bool {
     planted!("remote/idle-stays-local", return false;);
     let has_waited = |since| context.config.upload_max_delay <= context.common.env.now().since(since);
     (log.active_base..log.log_end).contains(&from)
         && may_upload(partition)
-        && partition.waiting_since(from).is_some_and(has_waited)
+        && (from < log.flush_to || partition.waiting_since(from).is_some_and(has_waited))
 }
 
 impl<E: Env> Round<'_, E> {
     /// Uploads the segments that are ready, and commits them together with the log start.
     pub(super) async fn upload(&mut self) -> Result<(), Failure> {
+        if self.writer()?.needs_rewrite {
+            return self.rewrite().await;
+        }
         let ((log, committed), context) = (self.leading()?, self.context);
         if !is_due(context, self.partition, &log, &committed) {
             return Ok(());
         }
         let mut next = Manifest::clone(&committed);
-        if next.log_start() < log.log_start {
-            next = self.with_log_start(&committed, log.log_start).await?;
+        let start = log_start(self.partition, &log, &committed);
+        if next.log_start() < start {
+            next = self.with_log_start(&committed, start).await?;
         }
         let (began, mut count, mut result) = (context.common.env.now(), 0, Ok(()));
         let mut is_full = false;
         while !is_full {
-            match self.upload_from(next.end(), count == 0).await {
+            match self.upload_from(next.end()..Offset(i64::MAX), count == 0).await {
                 Ok(None) => break,
-                Ok(Some(segment)) => {
+                // Compaction may have removed the tombstone of a key that the bucket has.
+                Ok(Some(copied)) if copied.is_sparse && self.is_compacted() => {
+                    self.writer()?.needs_rewrite = true;
+                    break;
+                }
+                Ok(Some(Copied { segment, last_batch_crc, .. })) => {
                     let Some(longer) = next.with_segment(&segment) else {
                         let (start, end) = (segment.entry().start, next.end());
                         let cause = format!(
@@ -77,6 +111,7 @@ impl<E: Env> Round<'_, E> {
                         break;
                     };
                     (next, count) = (longer, count + 1);
+                    next.annotations.last_batch_crc = Some(last_batch_crc);
                     is_full = count == COMMIT_SEGMENTS_MAX
                         || COMMIT_INTERVAL <= context.common.env.now().since(began);
                 }
@@ -103,8 +138,13 @@ impl<E: Env> Round<'_, E> {
         result
     }
 
-    /// Uploads the rest of the segment that contains `from`, if it is ready.
-    async fn upload_from(&mut self, from: Offset, is_first: bool) -> Result<Option<Segment>, Failure> {
+    /// Uploads the part of `offsets` that is in their first segment, if that is ready.
+    pub(super) async fn upload_from(
+        &mut self,
+        offsets: Range<Offset>,
+        is_first: bool,
+    ) -> Result<Option<Copied>, Failure> {
+        let from = offsets.start;
         let (context, partition) = (self.context, self.partition);
         let (log, manifest) = self.leading()?;
         if is_first && is_overdue(context, partition, &log, from) {
@@ -120,7 +160,7 @@ impl<E: Env> Round<'_, E> {
             }
         };
         partition.load(from, 0).await;
-        let range = match partition.next_upload(log.epoch, from) {
+        let range = match partition.next_upload(log.epoch, offsets) {
             Ok(Some(range)) => range,
             // In the second case the log start has risen meanwhile.
             Ok(None) | Err(ErrorCode::OffsetOutOfRange) => return Ok(None),
@@ -135,7 +175,7 @@ impl<E: Env> Round<'_, E> {
         self.check_owner().await?;
         let bucket = context.access.bucket.clone();
         match context.copier.copy(bucket, partition.clone(), manifest.fence(), range).await {
-            Ok(segment) => Ok(Some(segment)),
+            Ok(copied) => Ok(Some(copied)),
             Err(CopyError::Obsolete) => Err(Failure::Postponed),
             Err(CopyError::Bucket(error)) => Err(error.into()),
             Err(CopyError::Disk(e)) => {

@@ -12,6 +12,7 @@ use ottla_core::{
 
 use super::Flusher;
 use crate::storage::partition::Partition;
+use crate::storage::partition::tiering::TierState;
 
 impl<E: Env> Flusher<E> {
     /// Raises the local start to `to`, unless the log has been truncated since `generation`. Returns whether it did.
@@ -43,6 +44,23 @@ impl<E: Env> Flusher<E> {
             snapshot.ok().and_then(|snapshot| LocalStart::new(next.log_start, to, next.epochs, &snapshot));
         let Some(start) = start else { return false };
         self.write_local_start(partition, &start).await.is_ok() && partition.advance_local_start(&start)
+    }
+
+    /// Lowers the log start to that of `start`, unless the log has changed since `seen`. Returns whether it did.
+    pub(crate) async fn lower_log_start(
+        &self,
+        partition: &Arc<Partition<E>>,
+        start: &LocalStart,
+        seen: &TierState,
+    ) -> bool {
+        if !partition.checkpoint_state().covers(start.offset) {
+            self.checkpoint_some(std::slice::from_ref(partition)).await;
+        }
+        let _turn = self.turn.lock().await;
+        partition.checkpoint_state().covers(start.offset)
+            && partition.may_lower_start(start, seen)
+            && self.write_local_start(partition, start).await.is_ok()
+            && partition.lower_log_start(start, seen)
     }
 
     /// Empties a log that does not lead in `epoch`, and lets it continue at `start`, which lies beyond its end.

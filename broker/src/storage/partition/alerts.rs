@@ -28,7 +28,11 @@ pub(crate) struct Alerts {
 impl Alerts {
     /// Reports lost records of the partition with this name.
     pub(super) fn note_loss(&self, id: &str, partition: &str, cause: &str) {
-        let loss = Condition::loss(id, format!("partition {partition}"), cause);
+        self.raise(Condition::loss(id, format!("partition {partition}"), cause));
+    }
+
+    /// Reports a loss, which stays until an operator acknowledges it.
+    pub(crate) fn raise(&self, loss: Condition) {
         let mut losses = self.losses.lock().expect(NO_PANIC);
         if losses.last() != Some(&loss) {
             losses.push(loss);

@@ -20,9 +20,9 @@ use super::{Inner, Partition};
 const LINKED_DELAY: Duration = Duration::from_secs(60);
 
 impl<E: Env> Inner<E> {
-    /// Returns the last stable offset, or in a linked partition an earlier one.
+    /// Returns the last stable offset, or an earlier one in a partition that is linked or waits for uploads.
     fn settled_end(&self, log: &Log<E::Disk>, now: Mono) -> Offset {
-        let stable = log.last_stable(self.high_watermark);
+        let stable = log.last_stable(self.high_watermark).min(self.held_from());
         if self.is_linked() { stable.min(self.arrivals.older_than(LINKED_DELAY, now)) } else { stable }
     }
 

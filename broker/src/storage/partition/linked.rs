@@ -63,6 +63,10 @@ impl<E: Env> Partition<E> {
         }
     }
 
+    pub(crate) fn follows_link(&self) -> bool {
+        self.lock().is_linked()
+    }
+
     /// Aborts the transactions that were open at the promotion. A new leader does so before it accepts any batch.
     pub(super) fn abort_copied(self: &Arc<Self>, inner: &mut Inner<E>) {
         let (epoch, leads) = (inner.epoch, inner.leads());

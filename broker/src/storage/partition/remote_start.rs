@@ -14,6 +14,7 @@ use ottla_core::{
     types::{LeaderEpoch, NodeId, Offset, PartitionEpoch},
 };
 
+use super::tiering::TierState;
 use super::{Inner, Partition, replication::Role};
 
 /// What decides whether a replica without records may lead.
@@ -27,6 +28,8 @@ pub(super) struct EmptyReplica {
     pub(super) pending: Option<Box<(NodeId, PartitionImage, usize)>>,
     /// The log was restarted from the manifest in order to lead. No leader will send the markers of its open transactions.
     pub(super) lacks_markers: bool,
+    /// The log has records, but the manifest has more. It is completed before it leads again.
+    pub(super) is_behind: bool,
 }
 
 impl EmptyReplica {
@@ -34,7 +37,7 @@ impl EmptyReplica {
     pub(super) fn note_image(&mut self, me: NodeId, image: &PartitionImage) {
         let is_in_sync = image.in_sync.contains(&me.0);
         let is_next = self.seen.is_none_or(|(seen, _)| image.partition_epoch.0 <= seen.0 + 1);
-        self.is_complete &= is_in_sync && is_next;
+        self.is_complete &= (is_in_sync || image.eligible.contains(&me.0)) && is_next;
         self.seen = Some((image.partition_epoch, is_in_sync));
     }
 
@@ -55,14 +58,62 @@ impl<E: Env> Inner<E> {
     /// Whether this replica must be compared with the manifest before it leads.
     pub(super) fn awaits_manifest(&self) -> bool {
         let is_empty = self.log.as_ref().is_ok_and(|log| log.log_start() == log.log_end());
-        self.tiering.settings.is_enabled && is_empty && !self.tiering.empty.is_complete
+        let EmptyReplica { is_complete, is_behind, .. } = self.tiering.empty;
+        self.tiering.is_uploaded && (is_behind || is_empty && !is_complete && !self.leads())
     }
 }
 
 impl<E: Env> Partition<E> {
-    /// Records that the partition has just been created, so that the object store has nothing of it.
+    /// Records that the object store has no more than this log: it is new, or was complete at a clean stop.
     pub(crate) fn set_new(&self) {
         self.lock().tiering.empty.is_complete = true;
+    }
+
+    /// Whether the log is empty and is known to lack nothing.
+    pub(crate) fn is_known_empty(&self) -> bool {
+        let inner = self.lock();
+        inner.tiering.is_uploaded
+            && inner.tiering.empty.is_complete
+            && inner.log.as_ref().is_ok_and(|log| log.log_start() == log.log_end())
+    }
+
+    /// Has the next leadership wait until the log has caught up with the manifest, or no longer.
+    pub(crate) fn set_behind_manifest(&self, is_behind: bool) {
+        self.lock().tiering.empty.is_behind = is_behind;
+    }
+
+    /// Records that the log ends where the manifest does, so that the markers of its open transactions are lost.
+    pub(crate) fn note_downloaded(&self) {
+        let mut inner = self.lock();
+        inner.tiering.empty.lacks_markers = matches!(inner.role, Role::Follower(None));
+    }
+
+    /// Whether the log start may be lowered to that of `start`. The log must be as it was in `seen`.
+    pub(crate) fn may_lower_start(&self, start: &LocalStart, seen: &TierState) -> bool {
+        let is_same = |now: TierState| {
+            (now.generation, now.epoch, now.log_start, now.leader_start)
+                == (seen.generation, seen.epoch, seen.log_start, seen.leader_start)
+                && (now.local_start..=now.high_watermark).contains(&start.offset)
+        };
+        self.tier_state().is_some_and(is_same) && {
+            let inner = self.lock();
+            !inner.is_moving && !inner.is_finished
+        }
+    }
+
+    /// Adopts a durable local start, and also its lower log start unless records have been deleted since `seen`.
+    pub(crate) fn lower_log_start(&self, start: &LocalStart, seen: &TierState) -> bool {
+        let mut inner = self.lock();
+        let Ok(log) = &mut inner.log else { return false };
+        let is_same = log.log_start() == seen.log_start;
+        if is_same {
+            log.lower_log_start(start)
+        } else {
+            log.advance_local_start(start)
+        }
+        inner.waiters.sessions.changed();
+        self.drop_remote_unless_tiered(&mut inner);
+        is_same
     }
 
     /// Returns the epoch in which this broker is to lead once the manifest has been read.
@@ -78,6 +129,7 @@ impl<E: Env> Partition<E> {
             return;
         }
         inner.tiering.empty.is_complete = true;
+        inner.tiering.empty.is_behind = false;
         // During a role change, that change decides.
         if !inner.is_changing
             && let Some(pending) = inner.tiering.empty.pending.take()
@@ -93,7 +145,7 @@ impl<E: Env> Partition<E> {
             return;
         }
         let (epoch, lacks_markers) = (inner.epoch, std::mem::take(&mut inner.tiering.empty.lacks_markers));
-        let must_abort = lacks_markers && inner.leads();
+        let must_abort = lacks_markers && inner.leads() && !inner.is_linked();
         let Ok(log) = &mut inner.log else { return };
         if !must_abort {
             return;

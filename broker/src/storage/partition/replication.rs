@@ -117,7 +117,7 @@ impl<E: Env> Inner<E> {
     /// Whether this broker is the leader and remains so in `image`. Appends then continue across the epoch
     /// change.
     fn stays_leader(&self, me: NodeId, image: &PartitionImage) -> bool {
-        matches!(self.role, Role::Leader(_)) && image.leader == Some(me)
+        matches!(self.role, Role::Leader(_)) && image.leader == Some(me) && !self.tiering.empty.is_behind
     }
 
     fn end(&self) -> Result<Offset, ErrorCode> {
@@ -217,7 +217,8 @@ impl<E: Env> Partition<E> {
         min_in_sync: usize,
         pending_proposal: Option<Proposal>,
     ) {
-        let must_wait = image.leader == Some(me) && !inner.leads() && inner.awaits_manifest();
+        let must_wait = image.leader == Some(me) && inner.awaits_manifest();
+        inner.tiering.empty.is_behind &= image.leader.is_none_or(|leader| leader == me);
         inner.tiering.empty.pending = must_wait.then(|| Box::new((me, image.clone(), min_in_sync)));
         inner.role = if must_wait {
             Role::Follower(None)

@@ -83,6 +83,7 @@ impl<E: Env> Partition<E> {
     /// Adopts the leader's log start offset, capped at the local high watermark.
     pub(crate) fn follow_log_start(&self, start: Offset) {
         let mut inner = self.lock();
+        inner.tiering.leader_start = inner.tiering.settings.is_enabled.then_some(start);
         let to = start.min(inner.high_watermark);
         let removal = inner.log.as_ref().ok().and_then(|log| log.removal(to, Reason::Leader));
         self.remove(&mut inner, removal);
@@ -101,6 +102,8 @@ impl<E: Env> Partition<E> {
     pub(crate) fn delete_segments(&self, durable_start: Offset, now: Timestamp) -> Vec<String> {
         let mut inner = self.lock();
         let durable_start = durable_start.min(inner.checkpointed.log_start);
+        let durable_start =
+            if self.shared.room.is_full() { durable_start } else { durable_start.min(inner.held_from()) };
         let Ok(log) = &mut inner.log else { return Vec::new() };
         let deleted = log.delete_below_start(durable_start, now);
         inner.disk_result("deleting segments", deleted).unwrap_or_default()

@@ -28,6 +28,14 @@ pub(super) struct Tiering {
     pub(super) empty: EmptyReplica,
     /// The topic has been tiered since the log was opened.
     was_enabled: bool,
+    /// The topic is tiered or backed up.
+    pub(super) is_uploaded: bool,
+    /// While this leader epoch lasts, records from this offset on are neither compacted nor removed from the disk.
+    hold: Option<(LeaderEpoch, Offset)>,
+    /// Records below this offset are uploaded without the usual delay.
+    flush_to: Offset,
+    /// The log start that this follower has last heard from a leader.
+    pub(super) leader_start: Option<Offset>,
 }
 
 /// A consistent snapshot of a replica's offsets.
@@ -43,6 +51,11 @@ pub(crate) struct TierState {
     pub(crate) active_base: Offset,
     pub(crate) log_end: Offset,
     pub(crate) last_stable: Offset,
+    pub(crate) high_watermark: Offset,
+    /// The first offset in the segments, which may be below the log start.
+    pub(crate) disk_start: Offset,
+    pub(crate) flush_to: Offset,
+    pub(crate) leader_start: Option<Offset>,
     pub(crate) local_bytes: u64,
     pub(crate) epochs: LeaderEpochs,
 }
@@ -51,12 +64,19 @@ impl<E: Env> Inner<E> {
     fn leads_in(&self, epoch: LeaderEpoch) -> bool {
         self.epoch == epoch && self.leads() && !self.is_changing
     }
+
+    /// The offset from which the records wait for their upload as they are.
+    pub(super) fn held_from(&self) -> Offset {
+        let hold = self.tiering.hold.filter(|(epoch, _)| *epoch == self.epoch && self.tiering.is_uploaded);
+        hold.map_or(Offset(i64::MAX), |(_, from)| from)
+    }
 }
 
 impl<E: Env> Partition<E> {
     /// Applies the topic's tiering settings, and returns whether tiering has just been enabled.
-    pub(crate) fn set_tiering(&self, settings: TopicTiering) -> bool {
+    pub(crate) fn set_tiering(&self, settings: TopicTiering, is_uploaded: bool) -> bool {
         let mut inner = self.lock();
+        inner.tiering.is_uploaded = is_uploaded;
         let before = std::mem::replace(&mut inner.tiering.settings, settings);
         inner.tiering.was_enabled |= settings.is_enabled;
         self.drop_remote_unless_tiered(&mut inner);
@@ -96,6 +116,23 @@ impl<E: Env> Partition<E> {
         self.lock().tiering.settings.is_enabled
     }
 
+    /// Whether the topic is tiered or backed up.
+    pub(crate) fn is_uploaded(&self) -> bool {
+        self.lock().tiering.is_uploaded
+    }
+
+    /// Keeps compaction and the removal of segments below an offset, for one leader epoch at most.
+    pub(crate) fn hold_for_upload(&self, hold: Option<(LeaderEpoch, Offset)>) {
+        self.lock().tiering.hold = hold;
+    }
+
+    /// Has the committed records uploaded without the usual delay, and returns their end.
+    pub(crate) fn request_upload(&self) -> Offset {
+        let mut inner = self.lock();
+        inner.tiering.flush_to = inner.high_watermark;
+        inner.high_watermark
+    }
+
     /// The first offset that can be read from this broker's disk, or 0 while the log is offline.
     pub(crate) fn local_start(&self) -> Offset {
         self.lock().log.as_ref().map_or(Offset(0), |log| log.local_start())
@@ -115,6 +152,13 @@ impl<E: Env> Partition<E> {
             log_end: log.log_end(),
             last_stable: log.last_stable(inner.high_watermark),
             local_bytes: log.size_bytes(),
+            high_watermark: inner.high_watermark,
+            disk_start: log.disk_start(),
+            flush_to: inner.tiering.flush_to,
+            leader_start: inner
+                .tiering
+                .leader_start
+                .filter(|start| !inner.leads() && *start < log.log_start()),
             epochs: log.epochs().clone(),
         })
     }
@@ -124,33 +168,35 @@ impl<E: Env> Partition<E> {
         self.lock().log.as_ref().map_or(Vec::new(), |log| log.aborted_between(from, to))
     }
 
-    /// Returns the range from `from` to the end of its segment, once that is closed, durable and below the last stable offset.
+    /// Returns the part of `offsets` that is in their first segment, once that is closed, durable and committed.
     ///
     /// # Errors
-    /// This broker does not lead in `epoch`, a disk read fails, or `from` is below the log start (`OffsetOutOfRange`) or the local
-    /// start (`OffsetMovedToTieredStorage`).
+    /// This broker does not lead in `epoch`, a disk read fails, or the first record has left the disk: deleted
+    /// (`OffsetOutOfRange`) or not (`OffsetMovedToTieredStorage`).
     pub(crate) fn next_upload(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
-        from: Offset,
+        offsets: std::ops::Range<Offset>,
     ) -> Result<Option<UploadRange<E::Disk>>, ErrorCode> {
+        let from = offsets.start;
         let mut inner = self.lock();
         let positions = inner.positions()?;
         if !inner.leads_in(epoch) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
-        if from < positions.log_start {
-            return Err(ErrorCode::OffsetOutOfRange);
-        }
-        if from < positions.local_start {
-            return Err(ErrorCode::OffsetMovedToTieredStorage);
-        }
         let log = inner.log.as_ref().expect("it has positions");
+        if from < log.disk_start() {
+            return Err(if from < positions.log_start {
+                ErrorCode::OffsetOutOfRange
+            } else {
+                ErrorCode::OffsetMovedToTieredStorage
+            });
+        }
         if log.closed_end(from).is_some_and(|end| log.durable_end() < end || log.has_buffered_below(end)) {
             // A topic that relies on the page cache would not sync the segment before the next checkpoint.
             self.shared.queues.enqueue(&self.queued, self);
         }
-        let range = log.upload_range(from, positions.last_stable);
+        let range = log.upload_part(offsets, positions.high_watermark);
         range.map_err(|e| inner.cannot_read(from, &e))
     }
 
@@ -162,7 +208,11 @@ impl<E: Env> Partition<E> {
     /// Whether this broker still leads in `epoch`, and what was read from `range` is what its log has.
     pub(crate) fn is_upload_current(&self, epoch: LeaderEpoch, range: &UploadRange<E::Disk>) -> bool {
         let inner = self.lock();
-        inner.leads_in(epoch) && inner.log.as_ref().is_ok_and(|log| log.generation() == range.generation)
+        inner.leads_in(epoch)
+            && inner
+                .log
+                .as_ref()
+                .is_ok_and(|log| log.generation() == range.generation && log.disk_start() < range.end)
     }
 
     /// Handles a failure of [`UploadRange::next_batches`] like that of any other read, unless the records are gone anyway.
@@ -196,7 +246,7 @@ impl<E: Env> Partition<E> {
     }
 
     /// Returns the local start that `local.retention.*` asks for, if it is higher than the current one. It is at most
-    /// `uploaded_end` and the high watermark.
+    /// `uploaded_end` and the last stable offset.
     pub(crate) fn local_retention_point(
         &self,
         uploaded_end: Offset,
@@ -205,7 +255,8 @@ impl<E: Env> Partition<E> {
         let inner = self.lock();
         let settings = Some(inner.tiering.settings).filter(|settings| settings.is_enabled)?;
         let limits = (settings.local_retention_ms, settings.local_retention_bytes);
-        inner.log.as_ref().ok()?.expired_locally(limits, uploaded_end.min(inner.high_watermark), time)
+        let log = inner.log.as_ref().ok()?;
+        log.expired_locally(limits, uploaded_end.min(log.last_stable(inner.high_watermark)), time)
     }
 
     /// Returns the size of the local records from `offset` on.

@@ -39,6 +39,8 @@ impl Delta {
                 // A topic that begins or ceases to follow a link also gets new leader epochs.
                 Record::Config(config) if ottla_core::controller::links::is_about_links(config) => {}
                 Record::Config(config) if ottla_core::controller::health::is_about_health(config) => {}
+                Record::Config(config) if config.resource_type == ottla_core::controller::store::RESOURCE => {
+                }
                 Record::RegisterBroker(_) | Record::Defaults(_) | Record::Config(_) => delta.touch_all(image),
                 _ => {}
             }

@@ -448,7 +448,7 @@ impl<E: Env> ReplicaManager<E> {
             here.topic,
             here.index
         );
-        let truncated = self.truncate(here, epoch, to, false).await;
+        let truncated = self.truncate(here, epoch, here.truncation_target(to), false).await;
         truncated
             .inspect_err(|code| {
                 tracing::error!(

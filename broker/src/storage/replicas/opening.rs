@@ -130,7 +130,8 @@ impl<E: Env> ReplicaManager<E> {
                     known.log_start = Offset(0);
                 }
                 // A copy is compared with the object store before anything is served.
-                let must_compare = checkpoints.is_moved && is_tiered(&topic.configs);
+                let must_compare = checkpoints.is_moved
+                    && self.settings.latest().config.uploads_topic(topic.name.as_str(), &topic.configs);
                 if is_lazy
                     && !must_compare
                     && journal.entries(id).is_empty()

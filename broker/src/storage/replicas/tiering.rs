@@ -12,6 +12,7 @@ use ottla_core::{
 
 use super::ReplicaManager;
 use crate::storage::partition::Partition;
+use crate::storage::partition::tiering::TierState;
 
 impl<E: Env> ReplicaManager<E> {
     /// Calls [`Partition::roll_for_upload`] on a thread that may wait for the disk.
@@ -46,8 +47,9 @@ impl<E: Env> ReplicaManager<E> {
     ) {
         let settings = self.settings.latest();
         let tiering = settings.config.topic_tiering(&topic.configs);
+        let is_uploaded = settings.config.uploads_topic(topic.name.as_str(), &topic.configs);
         for partition in partitions {
-            if !partition.set_tiering(tiering) {
+            if !partition.set_tiering(tiering, is_uploaded) {
                 continue;
             }
             let (name, index) = (&topic.name, partition.index);
@@ -96,6 +98,26 @@ impl<E: Env> ReplicaManager<E> {
             self.remove_later(dir, paths, delay_ms);
         }
         true
+    }
+
+    /// Lowers a partition's log start to records that are in the object store, and returns whether it did. If the checkpoint
+    /// fails, a crash takes that back until the manifest is read again.
+    pub(crate) async fn lower_log_start(
+        &self,
+        partition: &Arc<Partition<E>>,
+        start: LocalStart,
+        seen: TierState,
+    ) -> bool {
+        let Some(dir) = self.dir_of(partition) else { return false };
+        let flusher = dir.flusher.clone();
+        let partition = partition.clone();
+        let is_lowered =
+            dir.call(async move { flusher.lower_log_start(&partition, &start, &seen).await }).await
+                == Some(true);
+        if is_lowered {
+            dir.rewrite_checkpoints().await;
+        }
+        is_lowered
     }
 
     /// Restarts a log as [`Flusher::restart_from`](crate::storage::flusher::Flusher::restart_from) does.

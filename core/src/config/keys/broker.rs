@@ -99,6 +99,9 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.scram.initial.users", Password, None, Any, false)
         .effect(Authentication, "The SCRAM users that a controller creates if the cluster has never had any, as in \
             `SCRAM-SHA-512=[name=admin,password=secret]`, separated by semicolons."),
+    row("ottla.remote.backup.all.topics", Boolean, Some("false"), Any, true)
+        .effect(Tiering, "Also uploads the topics that are not tiered, including compacted ones, so that a restore brings the \
+            whole cluster back. Their records stay on the disks. All brokers need the same value."),
     row("ottla.remote.backup.interval.ms", Long, Some("60000"), AtLeast(100), false)
         .effect(Tiering, "How often a restore point with the metadata and the groups' offsets is written to the object \
             store."),
@@ -108,6 +111,8 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.remote.cache.bytes", Long, Some("268435456"), AtLeast(0), false)
         .effect(Tiering, "The memory for records and indexes that were read from the object store. The default is at most an \
             eighth of the cgroup's memory limit."),
+    row("ottla.remote.scrub.interval.ms", Long, Some("86400000"), AtLeast(1000), false)
+        .effect(Tiering, "How often a leader checks that all objects of a partition exist, and uploads missing ones again."),
     row("ottla.remote.storage.access.key.id", Password, None, Any, false)
         .effect(Tiering, "The access key of an `s3://` store, or the account of an `az://` store. Without it, the credentials \
             come from the provider's usual sources."),

@@ -109,6 +109,10 @@ pub mod report_health;
 pub mod describe_health;
 pub mod acknowledge_loss;
 pub mod abandon_partitions;
+pub mod change_store;
+pub mod attach_history;
+pub mod adopt_store;
+pub mod flush_uploads;
 
 /// The key of an API of release 0.2.0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -601,6 +605,14 @@ pub enum ApiId {
     AcknowledgeLoss = 20008,
     /// AbandonPartitions, key 20009.
     AbandonPartitions = 20009,
+    /// ChangeStore, key 20010.
+    ChangeStore = 20010,
+    /// AttachHistory, key 20011.
+    AttachHistory = 20011,
+    /// AdoptStore, key 20012.
+    AdoptStore = 20012,
+    /// FlushUploads, key 20013.
+    FlushUploads = 20013,
 }
 
 impl ApiId {
@@ -705,6 +717,10 @@ impl ApiId {
         ApiId::DescribeHealth,
         ApiId::AcknowledgeLoss,
         ApiId::AbandonPartitions,
+        ApiId::ChangeStore,
+        ApiId::AttachHistory,
+        ApiId::AdoptStore,
+        ApiId::FlushUploads,
     ];
 }
 
@@ -1025,6 +1041,10 @@ impl ApiId {
             ApiId::DescribeHealth => ApiSpec { name: "DescribeHealth", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
             ApiId::AcknowledgeLoss => ApiSpec { name: "AcknowledgeLoss", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: true },
             ApiId::AbandonPartitions => ApiSpec { name: "AbandonPartitions", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
+            ApiId::ChangeStore => ApiSpec { name: "ChangeStore", versions: (0, 0), flexible: Some(0), on_broker: false, on_controller: true },
+            ApiId::AttachHistory => ApiSpec { name: "AttachHistory", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
+            ApiId::AdoptStore => ApiSpec { name: "AdoptStore", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
+            ApiId::FlushUploads => ApiSpec { name: "FlushUploads", versions: (0, 0), flexible: Some(0), on_broker: true, on_controller: false },
         }
     }
 }
@@ -1835,6 +1855,14 @@ pub enum AnyRequest {
     AcknowledgeLoss(acknowledge_loss::AcknowledgeLossRequest),
     /// AbandonPartitions.
     AbandonPartitions(abandon_partitions::AbandonPartitionsRequest),
+    /// ChangeStore.
+    ChangeStore(change_store::ChangeStoreRequest),
+    /// AttachHistory.
+    AttachHistory(attach_history::AttachHistoryRequest),
+    /// AdoptStore.
+    AdoptStore(adopt_store::AdoptStoreRequest),
+    /// FlushUploads.
+    FlushUploads(flush_uploads::FlushUploadsRequest),
 }
 
 impl AnyRequest {
@@ -1943,6 +1971,10 @@ impl AnyRequest {
             ApiId::DescribeHealth => Self::DescribeHealth(Message::decode(r, version)?),
             ApiId::AcknowledgeLoss => Self::AcknowledgeLoss(Message::decode(r, version)?),
             ApiId::AbandonPartitions => Self::AbandonPartitions(Message::decode(r, version)?),
+            ApiId::ChangeStore => Self::ChangeStore(Message::decode(r, version)?),
+            ApiId::AttachHistory => Self::AttachHistory(Message::decode(r, version)?),
+            ApiId::AdoptStore => Self::AdoptStore(Message::decode(r, version)?),
+            ApiId::FlushUploads => Self::FlushUploads(Message::decode(r, version)?),
         })
     }
 
@@ -2048,6 +2080,10 @@ impl AnyRequest {
             Self::DescribeHealth(m) => m.encode(w, version),
             Self::AcknowledgeLoss(m) => m.encode(w, version),
             Self::AbandonPartitions(m) => m.encode(w, version),
+            Self::ChangeStore(m) => m.encode(w, version),
+            Self::AttachHistory(m) => m.encode(w, version),
+            Self::AdoptStore(m) => m.encode(w, version),
+            Self::FlushUploads(m) => m.encode(w, version),
         }
     }
 
@@ -2153,6 +2189,10 @@ impl AnyRequest {
             Self::DescribeHealth(_) => ApiId::DescribeHealth,
             Self::AcknowledgeLoss(_) => ApiId::AcknowledgeLoss,
             Self::AbandonPartitions(_) => ApiId::AbandonPartitions,
+            Self::ChangeStore(_) => ApiId::ChangeStore,
+            Self::AttachHistory(_) => ApiId::AttachHistory,
+            Self::AdoptStore(_) => ApiId::AdoptStore,
+            Self::FlushUploads(_) => ApiId::FlushUploads,
         }
     }
 
@@ -2259,6 +2299,10 @@ impl AnyRequest {
             ApiId::DescribeHealth => Self::DescribeHealth(Message::sample(s, version)),
             ApiId::AcknowledgeLoss => Self::AcknowledgeLoss(Message::sample(s, version)),
             ApiId::AbandonPartitions => Self::AbandonPartitions(Message::sample(s, version)),
+            ApiId::ChangeStore => Self::ChangeStore(Message::sample(s, version)),
+            ApiId::AttachHistory => Self::AttachHistory(Message::sample(s, version)),
+            ApiId::AdoptStore => Self::AdoptStore(Message::sample(s, version)),
+            ApiId::FlushUploads => Self::FlushUploads(Message::sample(s, version)),
         }
     }
 }
@@ -3054,6 +3098,14 @@ pub enum AnyResponse {
     AcknowledgeLoss(acknowledge_loss::AcknowledgeLossResponse),
     /// AbandonPartitions.
     AbandonPartitions(abandon_partitions::AbandonPartitionsResponse),
+    /// ChangeStore.
+    ChangeStore(change_store::ChangeStoreResponse),
+    /// AttachHistory.
+    AttachHistory(attach_history::AttachHistoryResponse),
+    /// AdoptStore.
+    AdoptStore(adopt_store::AdoptStoreResponse),
+    /// FlushUploads.
+    FlushUploads(flush_uploads::FlushUploadsResponse),
 }
 
 impl AnyResponse {
@@ -3162,6 +3214,10 @@ impl AnyResponse {
             ApiId::DescribeHealth => Self::DescribeHealth(Message::decode(r, version)?),
             ApiId::AcknowledgeLoss => Self::AcknowledgeLoss(Message::decode(r, version)?),
             ApiId::AbandonPartitions => Self::AbandonPartitions(Message::decode(r, version)?),
+            ApiId::ChangeStore => Self::ChangeStore(Message::decode(r, version)?),
+            ApiId::AttachHistory => Self::AttachHistory(Message::decode(r, version)?),
+            ApiId::AdoptStore => Self::AdoptStore(Message::decode(r, version)?),
+            ApiId::FlushUploads => Self::FlushUploads(Message::decode(r, version)?),
         })
     }
 
@@ -3267,6 +3323,10 @@ impl AnyResponse {
             Self::DescribeHealth(m) => m.encode(w, version),
             Self::AcknowledgeLoss(m) => m.encode(w, version),
             Self::AbandonPartitions(m) => m.encode(w, version),
+            Self::ChangeStore(m) => m.encode(w, version),
+            Self::AttachHistory(m) => m.encode(w, version),
+            Self::AdoptStore(m) => m.encode(w, version),
+            Self::FlushUploads(m) => m.encode(w, version),
         }
     }
 
@@ -3372,6 +3432,10 @@ impl AnyResponse {
             Self::DescribeHealth(_) => ApiId::DescribeHealth,
             Self::AcknowledgeLoss(_) => ApiId::AcknowledgeLoss,
             Self::AbandonPartitions(_) => ApiId::AbandonPartitions,
+            Self::ChangeStore(_) => ApiId::ChangeStore,
+            Self::AttachHistory(_) => ApiId::AttachHistory,
+            Self::AdoptStore(_) => ApiId::AdoptStore,
+            Self::FlushUploads(_) => ApiId::FlushUploads,
         }
     }
 
@@ -3478,6 +3542,10 @@ impl AnyResponse {
             ApiId::DescribeHealth => Self::DescribeHealth(Message::sample(s, version)),
             ApiId::AcknowledgeLoss => Self::AcknowledgeLoss(Message::sample(s, version)),
             ApiId::AbandonPartitions => Self::AbandonPartitions(Message::sample(s, version)),
+            ApiId::ChangeStore => Self::ChangeStore(Message::sample(s, version)),
+            ApiId::AttachHistory => Self::AttachHistory(Message::sample(s, version)),
+            ApiId::AdoptStore => Self::AdoptStore(Message::sample(s, version)),
+            ApiId::FlushUploads => Self::FlushUploads(Message::sample(s, version)),
         }
     }
 }

@@ -30,13 +30,14 @@ pub(super) struct RestoreArguments {
     #[arg(long, value_name = "ID")]
     cluster_id: Option<String>,
     /// Accepts data loss: partitions whose replicas are all missing start empty, and those whose replicas are
-    /// all damaged are truncated before the damage. With --from: restores without objects that are missing.
+    /// all damaged are truncated before the damage. With --from: accepts the losses that the plan names.
     #[arg(long)]
     accept_loss: bool,
     /// Only writes the records of each directory's journal into its segments, and makes no new cluster. Do this before you copy a partition out of the directory.
     #[arg(long, conflicts_with_all = ["cluster_id", "accept_loss", "from"])]
     journal_only: bool,
-    /// The brokers' properties file. Needed if message.max.bytes is above the default. With --from, it supplies the store's endpoint, region and keys.
+    /// The brokers' properties file. Needed if message.max.bytes is above the default, and to adopt the original's
+    /// object store. With --from, it supplies the store's endpoint, region and keys.
     #[arg(long)]
     config: Option<String>,
     #[command(flatten)]

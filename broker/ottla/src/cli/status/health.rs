@@ -15,6 +15,7 @@ use ottla_net::env::TokioEnv;
 use serde_json::{Value, json};
 
 use super::copies;
+use crate::cli::table::age;
 use crate::cli::{Connect, Failure, Output, counted, printable, terminal::note};
 
 #[derive(Args)]
@@ -76,11 +77,16 @@ pub(in crate::cli) async fn main(
         }
     }
 
+    let restorable_ms = ottla_admin::store::restorable_ms(&nodes, &status.responding()).await;
+    let backup_age_ms = restorable_ms.map(|ms| (ottla_client::Env::wall(env).0 - ms).max(0));
     let (brokers, partitions) = (status.brokers.len(), status.partitions);
     if output == Output::Json {
         let mut all = json!({ "well": gravest.is_none(), "brokers": brokers, "partitions": partitions });
         if !conditions.is_empty() {
             all["conditions"] = conditions.iter().map(json).collect();
+        }
+        if let Some(ms) = backup_age_ms {
+            all["restorable_age_ms"] = ms.into();
         }
         if !copies.is_empty() {
             all["copies"] = copies.iter().map(copies::Copying::json).collect();
@@ -94,6 +100,9 @@ pub(in crate::cli) async fn main(
                 counted(brokers, "broker"),
                 counted(partitions, "partition")
             )?;
+        }
+        if let Some(ms) = backup_age_ms {
+            writeln!(stdout(), "backup: the newest state that can be restored whole is {} old", age(ms))?;
         }
         copies.iter().try_for_each(|copy| writeln!(stdout(), "{}", printable(&copy.line())))?;
         print(&conditions)?;

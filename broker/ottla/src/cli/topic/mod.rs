@@ -18,7 +18,7 @@ use ottla_core::{
 };
 use ottla_net::env::TokioEnv;
 
-use self::propagation::await_brokers;
+pub(super) use self::propagation::await_brokers;
 use super::{
     Connect, Failure, Output, complete, configuration, confirm, missing,
     reassign::{self, Pace},
@@ -91,6 +91,8 @@ enum TopicCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Brings a deleted topic, or the deleted records of a tiered one, back from the object store.
+    Attach(super::store::AttachArguments),
     /// Lists the topics with their sizes.
     List,
     /// Shows a topic's whole configuration, with the origin of each value.
@@ -232,6 +234,7 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             let what = if output == Output::Text { format!("{name}-{partition}") } else { name };
             done(output, "trimmed", &what)?;
         }
+        TopicCommand::Attach(arguments) => super::store::attach(&client, &arguments, output).await?,
         TopicCommand::List => show::list(&client, output).await?,
         TopicCommand::Describe { name } => show::describe(&client, &name, output).await?,
         TopicCommand::Config { name } => {

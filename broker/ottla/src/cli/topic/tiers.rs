@@ -24,16 +24,13 @@ pub(super) struct TierReport {
 }
 
 impl TierReport {
-    /// Asks the leaders. Returns `None` unless the topic is tiered, or the cluster is not Ottla.
+    /// Asks the leaders. Returns `None` if the topic is neither tiered nor backed up, or the cluster is not Ottla.
     pub(super) async fn ask(
         client: &Client,
         topic: &str,
         count: usize,
         is_tiered: bool,
     ) -> Option<TierReport> {
-        if !is_tiered {
-            return None;
-        }
         let (all, mut problems) = match client.describe_cluster().await {
             Ok(cluster) => {
                 let active = cluster.brokers.iter().filter(|broker| !broker.is_fenced);
@@ -42,7 +39,7 @@ impl TierReport {
             }
             Err(e) => (Tiers::default(), vec![format!("the brokers cannot be listed: {e}")]),
         };
-        if all.brokers.is_empty() && problems.is_empty() {
+        if all.brokers.is_empty() && problems.is_empty() || !is_tiered && all.partitions.is_empty() {
             return None;
         }
         problems.extend(tiers::problems(&all));

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, future::poll_fn, io};
 
 use bytes::{Bytes, BytesMut};
+use ottla_core::record::batch::batches;
 use ottla_core::{
     config::{BrokerConfig, is_tiered, print_property},
     controller::{
@@ -28,7 +29,9 @@ use ottla_core::{
     },
 };
 
+use super::plan::PartitionPlan;
 use super::{Options, metadata::partitions_of, plan::Plan, publish::LocalStarts};
+use crate::remote::bucket::{Bucket, SCANNED_BLOCKS};
 use crate::{
     common::{
         StartError,
@@ -72,6 +75,8 @@ pub(super) struct Locked<D: Disk> {
 struct Content<'a> {
     local_start: Option<&'a LocalStart>,
     batches: Vec<Bytes>,
+    /// The records of a topic without tiering, which go back to the disk.
+    download: Option<&'a PartitionPlan>,
 }
 
 impl<D: Disk> Directories<D> {
@@ -151,6 +156,7 @@ impl<D: Disk> Locked<D> {
         config: &BrokerConfig,
         plan: &Plan,
         starts: &LocalStarts,
+        bucket: &Bucket<E>,
     ) -> Result<(), StartError> {
         let mut image = plan.image.clone();
         image.replay(&skip_producer_ids(&image, env.random_u64()));
@@ -161,7 +167,7 @@ impl<D: Disk> Locked<D> {
             let replicas = &topic.partitions[id.index.0 as usize].replicas;
             for node in &mut self.nodes {
                 if replicas.contains(&node.node.0) {
-                    let end = write_log(env, &config, node, topic, id.index, &content).await?;
+                    let end = write_log(env, &config, node, topic, id.index, &content, bucket).await?;
                     copies.entry(id).or_default().insert(node.node.0, end);
                 }
             }
@@ -216,14 +222,21 @@ fn empty_source<D: Disk>(path: String, disk: D, node: NodeId) -> Source<D> {
 
 /// What every partition holds. Empty ones get a log too, since electing a replica without one counts as unclean.
 fn contents<'a>(
-    plan: &Plan,
+    plan: &'a Plan,
     starts: &'a LocalStarts,
     now: Timestamp,
 ) -> Result<BTreeMap<PartitionId, Content<'a>>, StartError> {
     let all = plan.image.topics().flat_map(partitions_of);
     let mut contents: BTreeMap<_, _> = all.map(|id| (id, Content::default())).collect();
     for (id, start) in starts.iter().filter(|(_, start)| Offset(0) < start.offset) {
-        contents.entry(*id).or_default().local_start = Some(start);
+        let content = contents.entry(*id).or_default();
+        if start.log_start == start.offset
+            || plan.image.topic_by_id(id.topic).is_some_and(|topic| is_tiered(&topic.configs))
+        {
+            content.local_start = Some(start);
+        } else {
+            content.download = plan.partitions.get(id);
+        }
     }
     for (id, records) in plan.groups.records(&plan.image, now)? {
         let mut batches = Batches::default();
@@ -274,6 +287,7 @@ async fn write_log<E: Env>(
     topic: &TopicImage,
     index: PartitionIndex,
     content: &Content<'_>,
+    bucket: &Bucket<E>,
 ) -> Result<LogEnd, StartError> {
     let (name, path, now) = (topic.name.as_str(), node.path.clone(), env.wall());
     let (dir, key) = (directory(name, index), (name.to_owned(), index));
@@ -296,6 +310,12 @@ async fn write_log<E: Env>(
     let (mut log, _) =
         opened.map_err(|why| StartError::Refused(format!("{path}/{dir} cannot be opened: {why}")))?;
     let epoch = topic.partitions[index.0 as usize].leader_epoch;
+    if let Some(plan) = content.download {
+        let id = PartitionId { topic: topic.id, index };
+        download(bucket, id, plan, &mut log, now)
+            .await
+            .map_err(|why| StartError::Refused(format!("{doing} in {path} failed: {why}")))?;
+    }
     // The coordinators of the transactions that are open at the end are gone, and so are their other partitions' records.
     step(&doing, &path, log.abort_open(epoch, now))?;
     for batch in &content.batches {
@@ -304,4 +324,49 @@ async fn write_log<E: Env>(
     step(&doing, &path, log.submit())?;
     step(&doing, &path, poll_fn(|cx| log.poll_writes(cx)).await)?;
     node.keep(key, &mut log).await
+}
+
+/// Fills an empty log with a partition's restored records.
+async fn download<E: Env>(
+    bucket: &Bucket<E>,
+    id: PartitionId,
+    plan: &PartitionPlan,
+    log: &mut Log<E::Disk>,
+    now: Timestamp,
+) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    let offsets = &plan.offsets;
+    for entry in &plan.uploads.entries {
+        if entry.end <= offsets.start || offsets.end <= entry.start {
+            continue;
+        }
+        for blocks in bucket.index(id, entry).await?.blocks.chunks(SCANNED_BLOCKS) {
+            let records = bucket.blocks(id, entry, blocks).await?;
+            for (at, batch) in batches(&records) {
+                if !offsets.contains(&batch.last_offset()) {
+                    continue;
+                }
+                if log.log_end() == Offset(0) && (Offset(1)..=offsets.start).contains(&batch.base_offset()) {
+                    log.restart_at(batch.base_offset(), now)?;
+                }
+                let staged = log.stage_fetched(
+                    records.slice(at..at + batch.size().unwrap_or(0)),
+                    batch.leader_epoch(),
+                    now,
+                )?;
+                staged.map_err(|why| {
+                    format!("the uploaded batch at offset {} does not fit ({why:?})", batch.base_offset())
+                })?;
+            }
+            log.submit()?;
+            poll_fn(|cx| log.poll_writes(cx)).await?;
+            log.close_idle();
+        }
+    }
+    if log.log_end() != offsets.end {
+        return Err(
+            format!("the uploaded batches end at offset {}, before {}", log.log_end(), offsets.end).into()
+        );
+    }
+    log.advance_start(offsets.start);
+    Ok(())
 }

@@ -11,6 +11,7 @@
 
 mod directories;
 mod groups;
+mod losses;
 mod metadata;
 mod plan;
 mod points;
@@ -20,6 +21,7 @@ mod uploads;
 
 use std::{collections::BTreeSet, time::Duration};
 
+use ottla_core::controller::store::{self, Binding};
 use ottla_core::{
     config::BrokerConfig,
     env::{Env, objects::StoreConfig},
@@ -30,6 +32,7 @@ use ottla_core::{
 pub use self::report::{Report, TopicReport};
 use self::{directories::Directories, plan::Plan, points::Points};
 use super::refused;
+use crate::backup::heartbeat;
 use crate::{
     common::StartError,
     remote::bucket::{Bucket, BucketError},
@@ -37,8 +40,6 @@ use crate::{
 
 /// The partitions whose requests are under way at once.
 const PARTITIONS_AT_ONCE: usize = 16;
-/// A running cluster may write its next restore point this much later than its interval says.
-const POINT_DELAY_MS: i64 = 5_000;
 
 /// What to restore, and where to.
 #[derive(Clone, Debug)]
@@ -58,7 +59,7 @@ pub struct Options {
     pub cluster: Option<ClusterId>,
     /// Whether to take the prefix over even if the original may be running.
     pub takes_over: bool,
-    /// Whether to go on although uploaded records cannot be restored.
+    /// Whether to go on although the plan names losses.
     pub accepts_loss: bool,
     /// Whether to stop after the plan.
     pub is_dry_run: bool,
@@ -135,8 +136,9 @@ pub async fn restore<E: Env>(
         return Ok(report);
     }
     if copy.is_none() && !options.takes_over && !is_repeated {
-        check_stopped(env, &source, &points, plan.interval_ms, progress).await?;
+        check_stopped(env, &source, progress).await?;
     }
+    check_losses(&plan, options)?;
     target.probe().await?;
     let mut locked = directories.begin(&plan.nodes).await?;
     // The owner's document may have been lost, and the generation must still exceed that of everything else.
@@ -146,6 +148,8 @@ pub async fn restore<E: Env>(
     });
     let owner = Owner::new(locked.cluster.clone(), Some(locked.founder), generation + 1);
     target.commit_owner(&owner).await?;
+    let binding =
+        Binding { store: target.ensure_id().await?, generation: owner.generation, founder: locked.founder };
     let logs = loop {
         let published = match &copy {
             Some(copy) => Some(publish::copy(env, &source, copy, &plan, owner.generation).await?),
@@ -160,36 +164,39 @@ pub async fn restore<E: Env>(
         progress(&format!(
             "The original cluster was still uploading, and is now fenced. The new plan:\n{report}"
         ));
+        check_losses(&plan, options)?;
     };
     publish::write_point(env, target, &plan, owner.generation).await?;
-    locked.finish(env, config, &plan, &logs).await?;
+    if store::is_tracked(&plan.image) {
+        plan.image.replay(&binding.record());
+    }
+    locked.finish(env, config, &plan, &logs, &source).await?;
     report.cluster = Some(owner.cluster.to_string());
     Ok(report)
 }
 
-/// Waits until a running cluster would have written another restore point, and refuses if it has.
+fn check_losses(plan: &Plan, options: &Options) -> Result<(), StartError> {
+    match plan.losses.first().filter(|_| !options.accepts_loss) {
+        Some(first) => {
+            refused(format!("{first}. To restore with the losses that the plan names, add --accept-loss"))
+        }
+        None => Ok(()),
+    }
+}
+
 async fn check_stopped<E: Env>(
     env: &E,
     bucket: &Bucket<E>,
-    points: &Points,
-    interval_ms: i64,
     progress: &mut (dyn FnMut(&str) + Send),
 ) -> Result<(), StartError> {
-    let age_ms = env.wall().0.saturating_sub(points.newest().time_ms).max(0);
-    let mut left = Duration::from_millis(interval_ms.saturating_add(POINT_DELAY_MS - age_ms).max(0) as u64);
-    if !left.is_zero() {
+    let mut on_wait = |wait: Duration| {
         progress(&format!(
             "Waiting {} s to see whether the original cluster is still running (--take-over skips this).",
-            left.as_secs() + 1
-        ));
-    }
-    while Points::list(bucket).await?.newest() == points.newest() {
-        if left.is_zero() {
-            return Ok(());
-        }
-        let pause = left.min(Duration::from_secs(2));
-        env.sleep(pause).await;
-        left -= pause;
+            wait.as_secs()
+        ))
+    };
+    if !heartbeat::is_running(env, bucket, &mut on_wait).await? {
+        return Ok(());
     }
     refused(format!(
         "the original cluster is still writing to {}: stop it, restore beside it with --to, or cut it off from the \

@@ -1,20 +1,17 @@
 //! Decides what is restored: from which restore point, and where each partition starts and ends.
 
+use std::collections::BTreeSet;
 use std::{collections::BTreeMap, ops::Range};
 
 use futures_util::future::try_join_all;
 use ottla_core::{
-    config::is_tiered,
     controller::Image,
     env::Env,
     planted,
-    remote::{
-        envelope::{self, Kind},
-        keys,
-    },
-    types::{LeaderEpoch, Offset, PartitionId, PartitionIndex, Timestamp, Uuid},
+    types::{LeaderEpoch, Offset, PartitionId, Timestamp, Uuid},
 };
 
+use super::losses;
 use super::{
     Options, PARTITIONS_AT_ONCE,
     groups::Groups,
@@ -25,11 +22,11 @@ use super::{
 use crate::{
     backup::point::{Catalog, Name, PartitionPosition, RestorePoint},
     common::StartError,
-    node::restore::{NAMED_MAX, refused},
+    node::restore::NAMED_MAX,
     remote::bucket::{Bucket, BucketErrorKind},
 };
 
-/// What is restored of a tiered partition.
+/// What is restored of a tiered or backed-up partition.
 pub(super) struct PartitionPlan {
     pub(super) uploads: Uploads,
     /// From the new log start to the end of the restored records.
@@ -40,6 +37,13 @@ pub(super) struct PartitionPlan {
     pub(super) is_at_commit: bool,
     /// Whether its uploads were paused at the chosen point, with records left.
     pub(super) is_paused: bool,
+    /// The log start that it would have if the bucket had all of its records.
+    pub(super) wanted_start: Offset,
+    /// The end of its uploaded records.
+    pub(super) uploaded_end: Offset,
+    pub(super) is_compacted: bool,
+    /// Whether it ends at the chosen point, because it may hold the state of an application.
+    pub(super) is_state: bool,
 }
 
 pub(super) struct Plan {
@@ -54,6 +58,13 @@ pub(super) struct Plan {
     /// The same, placed on `nodes`. A partition's leader epoch is one that the original has not used.
     pub(super) image: Image,
     pub(super) nodes: Vec<i32>,
+    /// Those of them that are only controllers.
+    pub(super) controllers: Vec<i32>,
+    /// The original's settings that `image` has, and those that the new nodes' files need.
+    pub(super) settings: [Vec<String>; 2],
+    pub(super) has_all_topics: bool,
+    /// What is lost, each with its cause.
+    pub(super) losses: Vec<String>,
     pub(super) partitions: BTreeMap<PartitionId, PartitionPlan>,
     pub(super) groups: Groups,
     /// The names and ids of the topics in the bucket that the metadata does not have as tiered.
@@ -88,6 +99,12 @@ struct Bounds {
     /// The point beyond which nothing is restored, if any.
     last: Option<Positions>,
     until: Option<Timestamp>,
+    /// Whether the chosen point has all topics.
+    has_all_topics: bool,
+    /// Whether a partition that `last` lacks may have records with unknown schemas.
+    has_schemas: bool,
+    /// The lowest offset from which a restored group reads each partition.
+    consumed: BTreeMap<PartitionId, Offset>,
 }
 
 impl Plan {
@@ -101,13 +118,24 @@ impl Plan {
         let (name, newest) = next_point(bucket, &mut names, &mut notes)
             .await?
             .ok_or_else(|| StartError::Refused(format!("no restore point can be read: {}", named(&notes))))?;
-        let (catalog, original) = read_catalog(bucket, &newest).await?;
+        let (catalog, mut original) = read_catalog(bucket, &newest).await?;
         let positions = Positions::of(&newest);
-        let uploads = load_uploads(bucket, &original, name, &positions, until.is_some()).await?;
-        let lost = check_uploads(&original, &uploads, &positions, options, &mut notes)?;
+        let topics = BTreeSet::from_iter(positions.known.keys().map(|id| id.topic));
+        for topic in topics.iter().filter(|_| until.is_none()) {
+            add_later_partitions(bucket, &mut original, *topic, name).await?;
+        }
+        let ids = Vec::from_iter(
+            original.topics().filter(|topic| topics.contains(&topic.id)).flat_map(partitions_of),
+        );
+        let uploads = load_uploads(bucket, &ids, name, &positions, until.is_some()).await?;
+        let mut losses = Vec::new();
+        let lost = check_uploads(&original, &uploads, &positions, options, &mut losses);
+        let mut blocker = None;
 
         let mut chosen = Some(newest.clone());
-        while chosen.as_ref().is_some_and(|point| !is_uploaded(point, &uploads, &lost, until)) {
+        while let Some(behind) = chosen.as_ref().and_then(|point| first_behind(point, &uploads, &lost, until))
+        {
+            blocker = Some(behind);
             chosen = next_point(bucket, &mut names, &mut notes).await?.map(|(_, point)| point);
         }
         // A later record may use a schema id that the catalog lacks, and that the new registry would assign again.
@@ -123,44 +151,35 @@ impl Plan {
             newest: positions,
             last,
             until,
+            has_all_topics: chosen.as_ref().is_some_and(|point| point.has_all_topics),
+            has_schemas: !catalog.schemas.is_empty(),
+            consumed: consumed(chosen.as_ref(), &newest),
         };
         let partitions = plan_partitions(bucket, uploads, &bounds).await?;
-        if chosen.is_none() && partitions.values().any(|plan| plan.is_at_commit) && !options.accepts_loss {
-            return refused(
-                "no restore point has all its transactions uploaded, so none can be shown to be whole: use \
-                 --accept-loss to end each partition before its first committed transaction"
-                    .to_owned(),
-            );
-        }
-        let torn =
-            partitions.iter().filter(|(id, plan)| plan.is_paused && bounds.chosen.get(**id).has_transactions);
-        let torn: Vec<String> = torn
-            .filter_map(|(id, _)| Some(format!("{}-{}", original.topic_by_id(id.topic)?.name, id.index)))
-            .collect();
-        if !torn.is_empty() && !options.accepts_loss {
-            return refused(format!(
-                "remote.log.copy.disable=true has kept records of transactions out of the bucket: {}. The other topics \
-                 may have the rest of those transactions: use --accept-loss to restore them nevertheless",
-                named(&torn)
-            ));
-        }
-
         let nodes = match &options.nodes[..] {
-            [] => metadata::default_nodes(&original, options.dirs.len()),
+            [] => metadata::default_nodes(&original, &catalog, options.dirs.len()),
             given => given.to_vec(),
         };
         let used_epoch = |(id, plan): (&PartitionId, &PartitionPlan)| {
             (*id, plan.uploads.last_epoch.max(LeaderEpoch(bounds.newest.get(*id).leader_epoch)))
         };
-        let image = metadata::place(&original, &nodes, &partitions.iter().map(used_epoch).collect());
+        let controllers = metadata::controllers(&catalog, &nodes, !options.nodes.is_empty());
+        let brokers = Vec::from_iter(nodes.iter().copied().filter(|node| !controllers.contains(node)));
+        let mut image = metadata::place(&original, &brokers, &partitions.iter().map(used_epoch).collect());
+        let settings = metadata::apply_settings(&mut image, &catalog);
         let groups = Groups::new(
             chosen.as_ref().map_or(&[][..], |point| &point.positions.groups),
             &newest.positions.groups,
             &image,
             |id| partitions.get(&id).map(|plan| plan.offsets.clone()),
         );
-        let unknown_topics = unknown_topics(bucket, &original).await?;
-        Ok(Plan {
+        let unknown = losses::unknown_topics(bucket, &topics, name).await?;
+        let unknown_topics = unknown.iter().map(|topic| topic.name.clone()).collect();
+        let mut plan = Plan {
+            controllers,
+            settings,
+            losses,
+            has_all_topics: newest.has_all_topics,
             newest: Timestamp(newest.time_ms),
             chosen: chosen.map(|point| Timestamp(point.time_ms)),
             interval_ms: newest.interval_ms,
@@ -172,7 +191,9 @@ impl Plan {
             groups,
             unknown_topics,
             notes,
-        })
+        };
+        plan.losses.extend(losses::find(&plan, &newest, blocker, &unknown, until.is_some()));
+        Ok(plan)
     }
 
     /// The topic's name and the new leader epoch of a partition of the plan.
@@ -205,8 +226,7 @@ async fn read_catalog<E: Env>(
     bucket: &Bucket<E>,
     point: &RestorePoint,
 ) -> Result<(Catalog, Image), StartError> {
-    let read =
-        bucket.get_verified(&point.catalog, |object| envelope::open::<Catalog>(Kind::Catalog, object)).await;
+    let read = Catalog::read(bucket, &point.catalog).await;
     let catalog = read.map_err(|error| match error.kind() {
         BucketErrorKind::Damaged | BucketErrorKind::Missing => StartError::Refused(format!(
             "the metadata cannot be read: {}; put the object back, or use older metadata with --until",
@@ -214,25 +234,21 @@ async fn read_catalog<E: Env>(
         )),
         _ => error.into(),
     })?;
-    let records = catalog.records().map_err(|why| {
+    let image = catalog.image().map_err(|why| {
         StartError::Refused(format!(
             "the metadata cannot be read: {why}; use the release that wrote it, or a later one"
         ))
     })?;
-    let mut image = Image::default();
-    records.iter().for_each(|record| image.replay(record));
     Ok((catalog, image))
 }
 
 async fn load_uploads<E: Env>(
     bucket: &Bucket<E>,
-    image: &Image,
+    ids: &[PartitionId],
     point: Name,
     positions: &Positions,
     goes_back: bool,
 ) -> Result<BTreeMap<PartitionId, Uploads>, StartError> {
-    let ids: Vec<_> =
-        image.topics().filter(|topic| is_tiered(&topic.configs)).flat_map(partitions_of).collect();
     let mut uploads = BTreeMap::new();
     for ids in ids.chunks(PARTITIONS_AT_ONCE) {
         let mut loads = Vec::new();
@@ -258,8 +274,8 @@ fn check_uploads(
     uploads: &BTreeMap<PartitionId, Uploads>,
     newest: &Positions,
     options: &Options,
-    notes: &mut Vec<String>,
-) -> Result<Vec<PartitionId>, StartError> {
+    losses: &mut Vec<String>,
+) -> Vec<PartitionId> {
     let (mut lost, mut short, mut holes) = (Vec::new(), Vec::new(), Vec::new());
     for (id, uploads) in uploads {
         let name =
@@ -282,45 +298,59 @@ fn check_uploads(
             short.push(format!("{name} (its end, up to offset {})", expected + -1));
         }
     }
-    if !short.is_empty() {
-        notes.push(format!(
-            "uploaded records are missing, so transactions may be incomplete: {}",
-            named(&short)
-        ));
+    for (names, effect) in [
+        (short, "so transactions may be incomplete"),
+        (holes, "and only those on one side of them are restored"),
+    ] {
+        if !names.is_empty() {
+            losses.push(format!("the bucket lacks records that were uploaded to it, {effect}: {}. Put their objects back if you can", names.join(", ")));
+        }
     }
-    if !holes.is_empty() {
-        notes.push(format!(
-            "objects are missing, and only the records on one side of them are restored: {}",
-            named(&holes)
-        ));
-    }
-    if (!short.is_empty() || !holes.is_empty()) && !options.accepts_loss {
-        short.extend(holes);
-        return refused(format!(
-            "the bucket lacks records that were uploaded to it: {}. Put their objects back, or restore without them with \
-             --accept-loss",
-            named(&short)
-        ));
-    }
-    Ok(lost)
+    lost
 }
 
-/// Whether all transactions of a point are in the bucket, apart from what is `lost` whichever point is chosen.
-fn is_uploaded(
+/// Returns a partition whose records a point needs and the bucket lacks, apart from what is `lost` whichever point is chosen.
+///
+/// A backup of all topics needs all records. An application may have derived any of them from input that its group has passed.
+fn first_behind(
     point: &RestorePoint,
     uploads: &BTreeMap<PartitionId, Uploads>,
     lost: &[PartitionId],
     until: Option<Timestamp>,
-) -> bool {
-    planted!("remote/restore-takes-the-newest-point", return true;);
-    point.positions.partitions.iter().filter(|position| position.has_transactions && !position.is_paused).all(
-        |position| {
-            let Some(uploads) = uploads.get(&position.id()) else { return true };
-            let deleted_to = if until.is_some() { Offset(0) } else { uploads.log_start() };
-            let is_covered = position.end <= uploads.reach(position).max(deleted_to).0.max(position.start);
-            is_covered || lost.binary_search(&position.id()).is_ok()
-        },
-    )
+) -> Option<PartitionId> {
+    planted!("remote/restore-takes-the-newest-point", return None;);
+    let is_behind = |position: &&PartitionPosition| {
+        let Some(uploads) = uploads.get(&position.id()) else { return false };
+        let deleted_to = if until.is_some() { Offset(0) } else { uploads.log_start() };
+        let is_needed = (position.has_transactions || point.has_all_topics)
+            && !position.is_paused
+            && position.end > deleted_to.0.max(position.start);
+        is_needed && !uploads.covers(position) && lost.binary_search(&position.id()).is_err()
+    };
+    point.positions.partitions.iter().find(is_behind).map(PartitionPosition::id)
+}
+
+/// The lowest offset from which a restored group reads each partition. Records from there on come back even if they have been
+/// deleted since, as Streams deletes those that it has processed.
+fn consumed(chosen: Option<&RestorePoint>, newest: &RestorePoint) -> BTreeMap<PartitionId, Offset> {
+    let Some(chosen) = chosen else { return BTreeMap::new() };
+    let mut by_group = BTreeMap::new();
+    for (point, is_chosen) in [(newest, false), (chosen, true)] {
+        for group in &point.positions.groups {
+            by_group.extend(
+                group
+                    .offsets
+                    .iter()
+                    .map(|at| ((at.id(), &group.group), if is_chosen { at.offset } else { 0 })),
+            );
+        }
+    }
+    let mut lowest = BTreeMap::new();
+    for ((id, _), offset) in by_group {
+        let known = lowest.entry(id).or_insert(Offset(offset));
+        *known = Offset(offset).min(*known);
+    }
+    lowest
 }
 
 async fn plan_partitions<E: Env>(
@@ -349,9 +379,25 @@ async fn plan_partition<E: Env>(
 ) -> Result<(PartitionId, PartitionPlan), StartError> {
     let newest = bounds.newest.get(id);
     let original = Offset(newest.start)..Offset(newest.end);
-    let wanted =
+    let chosen = bounds.chosen.get(id);
+    let uploaded_end = uploads.end();
+    let latest_start =
         if bounds.until.is_some() { original.start } else { original.start.max(uploads.log_start()) };
-    let last = bounds.last.as_ref().and_then(|last| last.known.get(&id));
+    let uploads = if chosen.is_compacted { uploads.select(chosen) } else { uploads };
+    // A group may have read and deleted records without being in any point yet.
+    let unread = bounds
+        .consumed
+        .get(&id)
+        .copied()
+        .or((bounds.has_all_topics && chosen.has_transactions).then_some(Offset(0)));
+    let wanted = unread.map_or(latest_start, |unread| unread.max(Offset(chosen.start)).min(latest_start));
+    // A later record could be a connector's offset, or a task's state, that is ahead of the other topics.
+    let is_state = newest.is_compacted && bounds.has_all_topics;
+    let last = if is_state {
+        Some(chosen)
+    } else {
+        bounds.last.as_ref().and_then(|last| last.known.get(&id)).or(bounds.has_schemas.then_some(newest))
+    };
     let limits = Limits {
         end: Offset(last.map_or(i64::MAX, |position| position.end)),
         until: bounds.until.map(|until| (original.end, until)),
@@ -374,23 +420,38 @@ async fn plan_partition<E: Env>(
         })?;
     let offsets = uploads.contiguous_from(end).max(wanted)..end;
     let is_paused = bounds.chosen.get(id).is_paused && end < original.end;
-    Ok((id, PartitionPlan { uploads, offsets, original, is_at_commit, is_paused }))
+    Ok((
+        id,
+        PartitionPlan {
+            uploads,
+            offsets,
+            original,
+            is_at_commit,
+            is_paused,
+            wanted_start: wanted,
+            uploaded_end,
+            is_compacted: newest.is_compacted,
+            is_state,
+        },
+    ))
 }
 
-async fn unknown_topics<E: Env>(bucket: &Bucket<E>, image: &Image) -> Result<Vec<String>, StartError> {
-    let mut names = Vec::new();
-    for folder in bucket.list_folders(keys::TOPICS).await? {
-        let Ok(topic) = folder.parse::<Uuid>() else { continue };
-        if image.topic_by_id(topic).is_some_and(|topic| is_tiered(&topic.configs)) {
-            continue;
-        }
-        match bucket.manifest(PartitionId { topic, index: PartitionIndex(0) }).await {
-            Ok(Some(manifest)) if image.topic_by_id(topic).is_some() && manifest.segments() == 0 => {}
-            Ok(Some(manifest)) => names.push(format!("{} (id {topic})", manifest.topic())),
-            Ok(None) if bucket.list(&keys::topic_folder(topic)).await?.is_empty() => {}
-            Err(error) if error.kind() != BucketErrorKind::Damaged => return Err(error.into()),
-            _ => names.push(folder),
+/// Adds the partitions that a topic has got since `point`, as far as they have uploaded records.
+async fn add_later_partitions<E: Env>(
+    bucket: &Bucket<E>,
+    image: &mut Image,
+    topic: Uuid,
+    point: Name,
+) -> Result<(), StartError> {
+    for id in bucket.partitions(topic).await? {
+        if image.partition(topic, id.index).is_none()
+            && bucket
+                .manifest(id)
+                .await?
+                .is_some_and(|manifest| manifest.fence().generation >= point.generation)
+        {
+            metadata::add_partitions(image, id);
         }
     }
-    Ok(names)
+    Ok(())
 }

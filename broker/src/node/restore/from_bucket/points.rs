@@ -1,11 +1,8 @@
 //! Finds and reads the restore points of a bucket.
 
-use ottla_core::{
-    env::Env,
-    remote::envelope::{self, Kind},
-    types::Timestamp,
-};
+use ottla_core::{env::Env, types::Timestamp};
 
+use crate::backup::point;
 use crate::{
     backup::point::{Name, POINTS, RestorePoint},
     common::StartError,
@@ -17,10 +14,7 @@ pub(super) struct Points(Vec<Name>);
 
 impl Points {
     pub(super) async fn list<E: Env>(bucket: &Bucket<E>) -> Result<Points, StartError> {
-        let objects = bucket.list(POINTS).await?;
-        let mut names: Vec<Name> =
-            objects.iter().filter_map(|object| Name::parse(POINTS, &object.key)).collect();
-        names.sort_unstable();
+        let names = point::names(bucket, POINTS).await?;
         if names.is_empty() {
             return Err(StartError::Refused(format!(
                 "{} has no restore point: specify the original cluster's ottla.remote.storage.url. A cluster writes its \
@@ -63,8 +57,7 @@ pub(super) async fn read<E: Env>(
     name: Name,
     notes: &mut Vec<String>,
 ) -> Result<Option<RestorePoint>, StartError> {
-    let key = name.key(POINTS);
-    match bucket.get_verified(&key, |object| envelope::open(Kind::RestorePoint, object)).await {
+    match point::read(bucket, name).await {
         Ok(point) => Ok(Some(point)),
         Err(error) if matches!(error.kind(), BucketErrorKind::Damaged | BucketErrorKind::Missing) => {
             notes.push(format!(

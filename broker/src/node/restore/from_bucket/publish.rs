@@ -98,6 +98,9 @@ impl<E: Env> Job<'_, E> {
         if let Some(newest) = &uploads.newest {
             bucket.supersede(newest, &mut next).await?;
         }
+        // The new logs begin as this manifest says.
+        next.annotations.attached_below = 0;
+        next.annotations.is_adopted = false;
         let now = self.env.wall();
         let next = bucket.resolve(self.id, |pages| next.with_log_start(offsets.start, now, pages)).await?;
         match bucket.commit(self.cut(&next).await?).await {
@@ -128,6 +131,7 @@ impl<E: Env> Job<'_, E> {
         let version = self.target.manifest(self.id).await?.map_or(0, |manifest| manifest.version());
         let mut manifest =
             Manifest::new(self.id, self.topic, self.fence, offsets.start).with_version(version);
+        manifest.annotations.compacted_to = self.plan.uploads.compacted_to().0;
         for entry in &self.plan.uploads.entries {
             if offsets.is_empty() || entry.end <= offsets.start || offsets.end <= entry.start {
                 continue;
@@ -185,7 +189,12 @@ pub(super) async fn write_point<E: Env>(
 ) -> Result<(), StartError> {
     let name = Name { generation, time_ms: env.wall().0, random: env.random_u64() };
     let metadata = plan.image.snapshot().iter().map(Record::encode).collect();
-    let catalog = Catalog { metadata, ..plan.catalog.clone() };
+    let catalog = Catalog {
+        metadata,
+        controllers: plan.controllers.clone(),
+        brokers: plan.nodes.iter().copied().filter(|node| !plan.controllers.contains(node)).collect(),
+        ..plan.catalog.clone()
+    };
     bucket.create(&name.key(CATALOGS), vec![seal(Kind::Catalog, &catalog)]).await?;
     let position = |(id, partition): (&PartitionId, &PartitionPlan)| PartitionPosition {
         topic_id: id.topic.0.to_vec(),
@@ -195,6 +204,8 @@ pub(super) async fn write_point<E: Env>(
         leader_epoch: plan.name_and_epoch(*id).1.0,
         has_transactions: false,
         is_paused: false,
+        is_compacted: partition.is_compacted,
+        compacted_to: 0,
         uploaded_end: partition.offsets.end.0,
     };
     let partitions = plan.partitions.iter().map(position).collect();
@@ -202,7 +213,8 @@ pub(super) async fn write_point<E: Env>(
         time_ms: name.time_ms,
         interval_ms: plan.interval_ms,
         catalog: name.key(CATALOGS),
-        positions: Positions { partitions, groups: plan.groups.positions() },
+        positions: Positions { partitions, groups: plan.groups.positions(), ..Positions::default() },
+        has_all_topics: plan.has_all_topics,
     };
     Ok(bucket.create(&name.key(POINTS), vec![seal(Kind::RestorePoint, &point)]).await?)
 }

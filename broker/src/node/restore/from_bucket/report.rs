@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use ottla_core::{config::is_tiered, controller::TopicImage, types::is_internal};
+use ottla_core::{controller::TopicImage, types::is_internal};
 use serde::Serialize;
 
 use super::{
@@ -25,9 +25,9 @@ pub struct Report {
     pub offsets_time: Option<String>,
     /// The id and the directory of each node.
     pub nodes: Vec<(i32, String)>,
-    /// The tiered topics.
+    /// The tiered and backed-up topics.
     pub topics: Vec<TopicReport>,
-    /// The topics that are not tiered, and get only their settings.
+    /// The topics that are neither, and get only their settings.
     pub empty_topics: Vec<String>,
     /// The consumer groups and share groups.
     pub groups: Vec<String>,
@@ -37,7 +37,11 @@ pub struct Report {
     pub users: usize,
     /// The number of the schema registry's records.
     pub schema_records: usize,
-    /// What else is lost or changed.
+    /// The nodes that are only controllers, and get no replicas.
+    pub controllers: Vec<i32>,
+    /// What is lost, each with its cause. Any of these needs [`Options::accepts_loss`].
+    pub losses: Vec<String>,
+    /// What else changes.
     pub notes: Vec<String>,
 }
 
@@ -64,7 +68,7 @@ impl TopicReport {
         let mut report = TopicReport { name: topic.name.to_string(), ..TopicReport::default() };
         for partition in partitions_of(topic).filter_map(|id| plan.partitions.get(&id)) {
             let (offsets, original) = (&partition.offsets, &partition.original);
-            let uploaded_end = partition.uploads.end().max(offsets.end);
+            let uploaded_end = partition.uploaded_end.max(offsets.end);
             report.partitions.push((offsets.start.0, offsets.end.0));
             report.restored += offsets.end - offsets.start;
             report.not_uploaded += (original.end - uploaded_end).max(0);
@@ -77,8 +81,10 @@ impl TopicReport {
 
 impl Report {
     pub(super) fn of(plan: &Plan, options: &Options) -> Report {
-        let (tiered, others): (Vec<&TopicImage>, Vec<&TopicImage>) =
-            plan.image.topics().partition(|topic| is_tiered(&topic.configs));
+        let (tiered, others): (Vec<&TopicImage>, Vec<&TopicImage>) = plan
+            .image
+            .topics()
+            .partition(|topic| partitions_of(topic).any(|id| plan.partitions.contains_key(&id)));
         let others = others.into_iter().map(|topic| topic.name.to_string());
         Report {
             cluster: None,
@@ -95,12 +101,15 @@ impl Report {
             users: plan.image.access().users().len(),
             schema_records: plan.catalog.schemas.len(),
             notes: notes(plan, options),
+            controllers: plan.controllers.clone(),
+            losses: plan.losses.clone(),
         }
     }
 }
 
 fn notes(plan: &Plan, options: &Options) -> Vec<String> {
-    let (mut notes, groups, nodes) = (plan.notes.clone(), &plan.groups, plan.nodes.len());
+    let (mut notes, groups, nodes) =
+        (plan.notes.clone(), &plan.groups, plan.nodes.len() - plan.controllers.len());
     let mut note = |names: &[String], what: &str| {
         notes.extend((!names.is_empty()).then(|| format!("{what}: {}", named(names))));
     };
@@ -114,15 +123,6 @@ fn notes(plan: &Plan, options: &Options) -> Vec<String> {
             "these topics were deleted, or not yet tiered, at that time. Their records are not restored{fate}"
         ),
     );
-    let is_paused = |topic: &&TopicImage| {
-        partitions_of(topic).any(|id| plan.partitions.get(&id).is_some_and(|p| p.is_paused))
-    };
-    let paused: Vec<String> =
-        plan.image.topics().filter(is_paused).map(|topic| topic.name.to_string()).collect();
-    note(
-        &paused,
-        "these topics had remote.log.copy.disable=true, and lack their later records, also those of transactions",
-    );
     note(&plan.catalog.links, "links are not restored; create them again");
     note(&plan.catalog.passwords, "passwords in broker settings are not restored; set them again");
     note(
@@ -134,6 +134,23 @@ fn notes(plan: &Plan, options: &Options) -> Vec<String> {
     let reduced: Vec<String> =
         plan.original.topics().filter(has_more).map(|topic| topic.name.to_string()).collect();
     note(&reduced, "these topics get fewer replicas than they had, one on each node");
+    let [applied, others] = &plan.settings;
+    if !applied.is_empty() {
+        notes.push(format!(
+            "these settings of the original become dynamic settings, which override the nodes' files: {}",
+            applied.join(", ")
+        ));
+    }
+    if !others.is_empty() {
+        notes.push(format!(
+            "the original also had these settings, which belong in the new nodes' files: {}",
+            others.join(", ")
+        ));
+    }
+    if plan.controllers.is_empty() && !plan.catalog.controllers.is_empty() {
+        notes.push(format!("the original had the brokers {:?} and the dedicated controllers {:?}. Give a --dir for each to keep those roles; \
+             otherwise the restored nodes must be the controllers too", plan.catalog.brokers, plan.catalog.controllers));
+    }
     if 0 < groups.capped {
         notes.push(format!(
             "{} group offsets are beyond the restored records, and move back to their end",
@@ -176,7 +193,12 @@ impl fmt::Display for Report {
         for note in &self.notes {
             writeln!(f, "note: {note}")?;
         }
-        let nodes: Vec<String> = self.nodes.iter().map(|(node, dir)| format!("{node} in {dir}")).collect();
+        for loss in &self.losses {
+            writeln!(f, "loss: {loss}")?;
+        }
+        let role = |node: &i32| if self.controllers.contains(node) { " (controller only)" } else { "" };
+        let nodes: Vec<String> =
+            self.nodes.iter().map(|(node, dir)| format!("{node} in {dir}{}", role(node))).collect();
         write!(f, "Nodes: {}", nodes.join(", "))
     }
 }

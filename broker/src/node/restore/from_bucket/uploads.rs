@@ -1,15 +1,12 @@
 //! What a bucket has of one partition, and how much of that belongs to a restore point.
 
-use std::{collections::BTreeSet, ops::ControlFlow};
+use std::ops::ControlFlow;
 
 use ottla_core::{
     env::Env,
     planted,
     record::{BatchView, marker::Marker},
-    remote::{
-        Entry, Fence, Manifest, ObjectId,
-        keys::{self, DataKind},
-    },
+    remote::{Entry, Fence, Manifest, ObjectId},
     types::{LeaderEpoch, Offset, PartitionId, Timestamp},
 };
 
@@ -31,6 +28,8 @@ pub(super) struct Uploads {
     pub(super) entries: Vec<Entry>,
     /// Its other entries.
     pub(super) missing: Vec<Entry>,
+    /// What the other manifests have, if the partition is compacted.
+    alternatives: Vec<Uploads>,
 }
 
 /// How far a partition may continue beyond a restore point.
@@ -52,24 +51,25 @@ impl Uploads {
         goes_back: bool,
     ) -> Result<Uploads, BucketError> {
         let Some(newest) = bucket.manifest(partition).await? else { return Ok(Uploads::default()) };
-        let listed = bucket.list(&keys::data_folder(partition)).await?;
-        let present: BTreeSet<String> = listed.into_iter().map(|object| object.key).collect();
+        let listing = bucket.listing(partition).await?;
         // What the point's leader or an earlier one has truncated is no part of the point.
         let generation = point.generation;
         let leader = Fence { generation, epoch: LeaderEpoch(position.leader_epoch) };
         let since: Vec<ObjectId> = newest.superseded_after(Timestamp(point.time_ms)).collect();
-        let copies: Vec<ObjectId> =
-            newest.superseded().filter(|id| leader < id.fence || since.contains(id)).collect();
+        let copies: Vec<ObjectId> = newest
+            .superseded()
+            .filter(|id| leader < id.fence || since.contains(id) || position.is_compacted)
+            .collect();
         let mut candidates = vec![newest.clone()];
         for id in copies {
-            let copy = match load_copy(bucket, &newest, id).await {
+            let copy = match bucket.superseded(&newest, id).await {
                 Err(error) if error.kind() == BucketErrorKind::Missing => continue,
                 copy => copy?,
             };
             // A node that was put back from a file backup uses leader epochs again, so then only the time tells.
             if goes_back && leader <= copy.fence() && since.contains(&id) {
                 candidates.insert(0, copy);
-            } else if leader < id.fence {
+            } else if leader < id.fence || position.is_compacted {
                 candidates.push(copy);
             }
         }
@@ -78,23 +78,48 @@ impl Uploads {
         candidates.retain(|manifest| generation <= manifest.fence().generation);
         candidates.sort_by_key(|manifest| manifest.fence().generation);
         let mut best = Uploads::default();
+        let mut alternatives = Vec::new();
         for manifest in candidates {
             let all =
                 bucket.resolve(partition, |pages| manifest.entries(Offset(0)..manifest.end(), pages)).await?;
-            let (entries, missing) = all.into_iter().partition(|entry| {
-                present.contains(&keys::data(partition, DataKind::Log, entry.log))
-                    && present.contains(&keys::data(partition, DataKind::Index, entry.index))
-            });
-            let found = Uploads { manifest: Some(manifest), entries, missing, ..Uploads::default() };
+            let (entries, missing) = all.into_iter().partition(|entry| listing.missing(entry).is_none());
+            let mut found = Uploads { manifest: Some(manifest), entries, missing, ..Uploads::default() };
             if best.manifest.is_none() || best.reach(position) < found.reach(position) {
-                best = found;
+                std::mem::swap(&mut best, &mut found);
             }
+            alternatives.extend(position.is_compacted.then_some(found));
         }
-        Ok(Uploads { newest: Some(newest), last_epoch, ..best })
+        Ok(Uploads { newest: Some(newest), last_epoch, alternatives, ..best })
     }
 
     pub(super) fn log_start(&self) -> Offset {
         self.manifest.as_ref().map_or(Offset(0), Manifest::log_start)
+    }
+
+    /// The lowest end at which no key is missing because compaction has kept only a later record of it.
+    pub(super) fn compacted_to(&self) -> Offset {
+        Offset(self.manifest.as_ref().map_or(0, |manifest| manifest.annotations.compacted_to))
+    }
+
+    fn has(&self, position: &PartitionPosition) -> bool {
+        self.compacted_to().0 <= position.end && position.end <= self.reach(position).0
+    }
+
+    /// Whether some manifest has the partition as it was at `position`.
+    pub(super) fn covers(&self, position: &PartitionPosition) -> bool {
+        self.has(position)
+            || self.alternatives.iter().any(|other| other.has(position) && other.missing.is_empty())
+    }
+
+    /// Switches to a manifest from before a compaction, if `position` needs that.
+    pub(super) fn select(mut self, position: &PartitionPosition) -> Uploads {
+        let other = std::mem::take(&mut self.alternatives)
+            .into_iter()
+            .find(|other| other.manifest.is_some() && other.has(position) && other.missing.is_empty());
+        match other.filter(|_| !self.has(position)) {
+            Some(other) => Uploads { newest: self.newest, last_epoch: self.last_epoch, ..other },
+            None => self,
+        }
     }
 
     /// The end of the last entry whose objects exist.
@@ -161,13 +186,4 @@ impl Uploads {
         }
         Ok((end, is_at_commit))
     }
-}
-
-async fn load_copy<E: Env>(
-    bucket: &Bucket<E>,
-    newest: &Manifest,
-    id: ObjectId,
-) -> Result<Manifest, BucketError> {
-    let copy = bucket.superseded(newest.partition(), id).await?;
-    bucket.resolve(newest.partition(), |pages| copy.succeeding(newest, pages)).await
 }

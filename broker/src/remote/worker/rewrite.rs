@@ -1,0 +1,88 @@
+//! Replaces a partition's uploaded segments with its whole local log. This is how the backup of a compacted topic shrinks.
+//!
+//! The old manifest stays as a copy, because restore points from before the compaction need its records.
+
+use ottla_core::{
+    env::Env,
+    remote::Manifest,
+    types::{Offset, Timestamp},
+};
+
+use super::{Failure, Round, uploads::may_upload};
+use crate::remote::Problem;
+
+/// The most rewrites for size within `ottla.remote.backup.retention.ms`. Each keeps a further copy of the log for that long.
+const REWRITES_PER_RETENTION: u32 = 4;
+/// Each uploaded segment counts as this much more than its size, because a restore spends two requests on it.
+const SEGMENT_OVERHEAD_BYTES: u64 = 32 << 10;
+
+impl<E: Env> Round<'_, E> {
+    pub(super) fn is_compacted(&self) -> bool {
+        self.partition.config().is_some_and(|config| config.compact)
+    }
+
+    /// Asks for a rewrite once the bucket has over twice as much of a compacted log as the disk.
+    pub(super) fn rewrite_if_bloated(&mut self) -> Result<(), Failure> {
+        let (log, manifest) = self.leading()?;
+        let context = self.context;
+        let pause_ms = (context.config.backup_retention / REWRITES_PER_RETENTION).as_millis() as i64;
+        let is_recent =
+            manifest.superseded_after(Timestamp(context.common.env.wall().0 - pause_ms)).next().is_some();
+        let cost = manifest.bytes() + manifest.segments() * SEGMENT_OVERHEAD_BYTES;
+        let is_bloated = cost > 2 * log.local_bytes + context.access.bucket.part_bytes() as u64;
+        let has_shrunk = self.partition.checkpoint_state().compacted_to.0 > manifest.annotations.compacted_to;
+        self.writer()?.needs_rewrite |= self.is_compacted() && is_bloated && has_shrunk && !is_recent;
+        Ok(())
+    }
+
+    pub(super) async fn rewrite(&mut self) -> Result<(), Failure> {
+        let (log, old) = self.leading()?;
+        if log.local_start > log.log_start || !may_upload(self.partition) {
+            self.writer()?.needs_rewrite = false;
+            return Ok(());
+        }
+        // A compaction meanwhile could remove the tombstone of a key that is uploaded already.
+        self.partition.hold_for_upload(Some((log.epoch, log.log_start)));
+        self.context.common.replicas.roll_for_upload(self.partition, log.epoch, old.end() + -1).await;
+        let uploaded = self.upload_whole(&old, log.log_start).await;
+        let now = self.context.common.env.now();
+        self.writer()?.sweeps.note_failure(now);
+        let mut next = uploaded?;
+        self.context.access.bucket.supersede(&old, &mut next).await?;
+        self.commit(next).await?;
+        self.writer()?.needs_rewrite = false;
+        self.worker.loss = None;
+        Ok(())
+    }
+
+    async fn upload_whole(&mut self, old: &Manifest, start: Offset) -> Result<Manifest, Failure> {
+        let empty = self
+            .context
+            .access
+            .bucket
+            .resolve(old.partition(), |pages| old.truncated(Offset(0), pages))
+            .await?;
+        let mut next = self.with_log_start(&empty, start).await?;
+        let end = self.log()?.active_base;
+        let incomplete = || {
+            Failure::Transient(Problem::new(
+                "its log cannot be uploaded again as a whole",
+                "this passes once its closed segments are committed",
+            ))
+        };
+        while next.end() < end
+            && let Some(copied) = self.upload_from(next.end()..end, false).await?
+        {
+            next = next.with_segment(&copied.segment).ok_or_else(incomplete)?;
+            next.annotations.last_batch_crc = Some(copied.last_batch_crc);
+        }
+        if next.end() < old.end() {
+            return Err(incomplete());
+        }
+        if self.is_compacted() {
+            // An earlier leader may have compacted further than this replica.
+            next.annotations.compacted_to = self.log()?.log_end.0;
+        }
+        Ok(next)
+    }
+}

@@ -1,0 +1,188 @@
+//! What the metadata knows of the object store, and the changes that brokers ask for after comparing the two.
+
+use std::collections::BTreeMap;
+
+use super::{
+    Image, NewTopic, Refusal, TopicDefaults, create_topics_with, raise_leader_epoch,
+    records::uuid,
+    records::{Config, Feature, Record},
+    refuse,
+    restore::skip_producer_ids,
+};
+use crate::{
+    config::BrokerConfig,
+    errors::ErrorCode,
+    types::{LeaderEpoch, PartitionId, PartitionIndex, Uuid},
+};
+
+/// The resource type of the configuration record that holds the [`Binding`].
+pub const RESOURCE: i32 = 4_000;
+const BINDING: &str = "binding";
+
+/// The store that a cluster uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Binding {
+    /// A random id, which the store has too.
+    pub store: Uuid,
+    /// The generation in which the cluster owns it.
+    pub generation: u32,
+    /// That cluster's founder. Metadata from a file backup still has the original's binding.
+    pub founder: Uuid,
+}
+
+impl Binding {
+    pub fn of(image: &Image) -> Option<Binding> {
+        let mut words = image.store_fields().get(BINDING)?.split(' ');
+        Some(Binding {
+            store: words.next()?.parse().ok()?,
+            generation: words.next()?.parse().ok()?,
+            founder: words.next()?.parse().ok()?,
+        })
+    }
+
+    /// The binding, unless it is inherited from another cluster.
+    pub fn own(image: &Image) -> Option<Binding> {
+        Binding::of(image).filter(|binding| binding.founder == image.founder().unwrap_or_default())
+    }
+
+    pub fn record(&self) -> Record {
+        let value = Some(format!("{} {} {}", self.store, self.generation, self.founder));
+        Record::Config(Config {
+            resource_type: RESOURCE,
+            resource: String::new(),
+            name: BINDING.into(),
+            value,
+        })
+    }
+}
+
+/// Whether all nodes know bindings and changes.
+pub fn is_tracked(image: &Image) -> bool {
+    image.feature(Feature::VERSION) >= Feature::VERSION_HEALTH
+}
+
+/// A broker's request. It has one of the fields.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Change {
+    #[prost(message, optional, tag = "1")]
+    pub bind: Option<Bind>,
+    #[prost(message, optional, tag = "2")]
+    pub raise_epoch: Option<RaiseEpoch>,
+    #[prost(message, optional, tag = "3")]
+    pub undelete: Option<Undelete>,
+}
+
+/// Binds the cluster to a store, unless it is bound in this generation or a later one.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Bind {
+    #[prost(bytes = "vec", tag = "1")]
+    pub store: Vec<u8>,
+    #[prost(uint32, tag = "2")]
+    pub generation: u32,
+}
+
+/// Raises a leader epoch above the one that a manifest has `used`, provided that it is still `current`.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct RaiseEpoch {
+    #[prost(bytes = "vec", tag = "1")]
+    pub topic_id: Vec<u8>,
+    #[prost(int32, tag = "2")]
+    pub index: i32,
+    #[prost(int32, tag = "3")]
+    pub current: i32,
+    #[prost(int32, tag = "4")]
+    pub used: i32,
+}
+
+/// Creates a deleted topic again under its id, so that its leaders find their manifests.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Undelete {
+    #[prost(bytes = "vec", tag = "1")]
+    pub topic_id: Vec<u8>,
+    #[prost(string, tag = "2")]
+    pub name: String,
+    #[prost(int32, tag = "3")]
+    pub partitions: i32,
+    #[prost(int32, tag = "4")]
+    pub replicas: i32,
+    #[prost(btree_map = "string, string", tag = "5")]
+    pub configs: BTreeMap<String, String>,
+    #[prost(int32, tag = "6")]
+    pub leader_epoch: i32,
+}
+
+impl Change {
+    /// # Errors
+    /// The metadata has changed since the broker looked at it, or the topic cannot be created.
+    pub fn decide(
+        &self,
+        image: &Image,
+        defaults: TopicDefaults,
+        node: &BrokerConfig,
+        random: u64,
+    ) -> Result<Vec<Record>, Refusal> {
+        match self {
+            Change { bind: Some(bind), .. } if bind.store.len() == 16 => {
+                let binding = Binding {
+                    store: uuid(&bind.store),
+                    generation: bind.generation,
+                    founder: image.founder().unwrap_or_default(),
+                };
+                let is_later = Binding::own(image).is_none_or(|own| own.generation < bind.generation);
+                Ok(Vec::from_iter(is_later.then(|| binding.record())))
+            }
+            Change { raise_epoch: Some(raise), .. } if raise.topic_id.len() == 16 => {
+                let id = PartitionId { topic: uuid(&raise.topic_id), index: PartitionIndex(raise.index) };
+                if image
+                    .partition(id.topic, id.index)
+                    .is_none_or(|partition| partition.leader_epoch.0 != raise.current)
+                {
+                    return refuse(ErrorCode::FencedLeaderEpoch, "The partition has a later leader epoch.");
+                }
+                let mut records = raise_leader_epoch(image, id, LeaderEpoch(raise.used));
+                // The uploaded records may have producer ids that this metadata would assign again.
+                records.push(skip_producer_ids(image, random));
+                Ok(records)
+            }
+            Change { undelete: Some(topic), .. } if topic.topic_id.len() == 16 => {
+                topic.decide(image, defaults, node)
+            }
+            _ => refuse(ErrorCode::InvalidRequest, "The controller does not know this change."),
+        }
+    }
+}
+
+impl Undelete {
+    fn decide(
+        &self,
+        image: &Image,
+        defaults: TopicDefaults,
+        node: &BrokerConfig,
+    ) -> Result<Vec<Record>, Refusal> {
+        let id = uuid(&self.topic_id);
+        if let Some(topic) = image.topic_by_id(id) {
+            return refuse(
+                ErrorCode::TopicAlreadyExists,
+                format!("The topic exists already, as {}.", topic.name),
+            );
+        }
+        let new = NewTopic {
+            name: self.name.clone(),
+            partitions: self.partitions,
+            replication_factor: self.replicas as i16,
+            assignments: Vec::new(),
+            configs: self.configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
+        };
+        let (mut records, outcomes) = create_topics_with(image, &[(new, id)], defaults, node);
+        outcomes.into_iter().collect::<Result<(), Refusal>>()?;
+        for record in &mut records {
+            if let Record::Partition(partition) = record {
+                // The followers lack the history until they have fetched it.
+                partition.in_sync = vec![partition.leader];
+                partition.leader_epoch = self.leader_epoch;
+                partition.partition_epoch = self.leader_epoch;
+            }
+        }
+        Ok(records)
+    }
+}
