@@ -8,6 +8,7 @@ use ottla_client::{Bytes, assignor::Partitions, consumer::ConsumerRecord, produc
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 
+use crate::tasks::probe::Prober;
 use crate::{Command, Config, Outcome, Result, Setting, command::Handler, data::Record};
 
 /// A task that reads from another system.
@@ -84,6 +85,12 @@ pub trait Sink: Send {
         Ok(())
     }
 
+    /// Whether the sink writes a JSON value as its original text if that has numbers which Connect's types cannot hold.
+    #[doc(hidden)]
+    fn keeps_exact_json(&self) -> bool {
+        false
+    }
+
     /// The offset of a partition's first record that is only in memory.
     fn first_buffered(&self, _partition: &Partition) -> Option<i64> {
         None
@@ -153,6 +160,8 @@ pub struct Context {
     pub(crate) offsets: BTreeMap<String, Json>,
     pub(crate) topics: Topics,
     pub(crate) warn: Warn,
+    /// Only a sink has one.
+    pub(crate) prober: Option<Prober>,
 }
 
 impl Context {
@@ -198,6 +207,8 @@ pub struct Connector {
     pub(crate) offsets_setting: Option<&'static str>,
     /// A setting that nothing defines is an error instead of a warning.
     pub(crate) refuses_unknown_settings: bool,
+    /// The exceptions to that, which change no data.
+    pub(crate) harmless_settings: &'static [&'static str],
     pub(crate) commands: BTreeMap<&'static str, Handler>,
 }
 
@@ -235,6 +246,7 @@ impl Connector {
             defines_transactions: false,
             offsets_setting: None,
             refuses_unknown_settings: false,
+            harmless_settings: &[],
             commands: BTreeMap::new(),
         }
     }

@@ -121,7 +121,9 @@ impl<'a> Unknown<'a> {
                 .max_by_key(|part| part.prefix.len());
             match owner {
                 Some(part) => unknown.check(name, part),
-                None if connector.refuses_unknown_settings => {
+                None if connector.refuses_unknown_settings
+                    && !connector.harmless_settings.contains(&name) =>
+                {
                     let why = format!(
                         "{name} is not supported: remove it. `ottla connect plugins {}` lists the settings",
                         connector.class

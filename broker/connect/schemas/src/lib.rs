@@ -6,6 +6,7 @@
 
 mod avro;
 mod converter;
+mod files;
 mod json_schema;
 mod names;
 mod protobuf;
@@ -14,7 +15,7 @@ mod protobuf;
 pub mod real;
 
 use ottla_client::Env;
-use ottla_connect::Plugins;
+use ottla_connect::{Plugins, WorkerConfig, connectors::s3_sink_with};
 use ottla_schema::SchemaType;
 
 /// The deepest schema that is translated. What is below, or recursive, is read as JSON text.
@@ -36,6 +37,11 @@ pub fn register<E: Env>(plugins: &mut Plugins, env: &E) {
             move |config| converter::RegistryConverter::new(&env, format, config),
         );
     }
+}
+
+/// Adds `S3SinkConnector` with `AvroFormat` and `ParquetFormat`, in place of the one without them.
+pub fn register_s3_sink<E: Env>(plugins: &mut Plugins, env: &E, config: &WorkerConfig) {
+    plugins.add_connector(s3_sink_with(env, &config.file_roots(), Some(files::new_file)));
 }
 
 /// The schema of a value that Connect's types cannot describe.

@@ -10,3 +10,8 @@ use ottla_connect::Plugins;
 pub fn register(plugins: &mut Plugins, env: &TokioEnv) {
     crate::register(plugins, env);
 }
+
+/// Calls [`crate::register_s3_sink`].
+pub fn register_s3_sink(plugins: &mut Plugins, env: &TokioEnv, config: &ottla_connect::WorkerConfig) {
+    crate::register_s3_sink(plugins, env, config);
+}

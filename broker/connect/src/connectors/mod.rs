@@ -4,6 +4,8 @@ mod file;
 mod http;
 mod s3;
 
+#[doc(hidden)]
+pub use self::s3::{Codec, Container, FileWriter, s3_sink_with};
 pub use self::{
     file::{file_sink, file_source},
     http::http_sink,

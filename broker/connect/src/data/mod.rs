@@ -98,6 +98,8 @@ pub struct Record {
     pub value: Data,
     /// The headers.
     pub headers: Vec<(Str, Data)>,
+    /// The text of a JSON value with numbers that `value` can hold only as strings.
+    pub(crate) exact_json: Option<Bytes>,
 }
 
 impl Record {

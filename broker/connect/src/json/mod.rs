@@ -6,7 +6,7 @@ mod schema;
 mod write;
 
 pub(crate) use self::{
-    read::members,
+    read::{members, read_with_long_numbers},
     schema::{read_schema, write_schema},
 };
 

@@ -43,6 +43,32 @@ pub(crate) fn members(text: &str) -> serde_json::Result<Vec<(Cow<'_, str>, &str)
     input.end().map(|()| all)
 }
 
+/// Reads JSON without a schema. A number that an int64 or a double cannot hold becomes a string of its digits.
+pub(crate) fn read_with_long_numbers(json: &[u8]) -> Option<Value> {
+    const DEPTH_MAX: usize = 64;
+    fn read(text: &str, depth: usize) -> Option<Value> {
+        match text.as_bytes().first().filter(|_| depth < DEPTH_MAX)? {
+            b'{' => members(text)
+                .ok()?
+                .iter()
+                .map(|(name, value)| Some((Value::text(&**name), read(value, depth + 1)?)))
+                .collect::<Option<_>>()
+                .map(Value::Map),
+            b'[' => serde_json::from_str::<Vec<&RawValue>>(text)
+                .ok()?
+                .iter()
+                .map(|item| read(item.get(), depth + 1))
+                .collect::<Option<_>>()
+                .map(Value::Array),
+            b'-' | b'0'..=b'9' => {
+                Some(Dialect::default().read(None, text).unwrap_or_else(|_| Value::text(text)))
+            }
+            _ => Dialect::default().read(None, text).ok(),
+        }
+    }
+    read(serde_json::from_slice::<&RawValue>(json).ok()?.get(), 0)
+}
+
 impl Dialect {
     /// Reads a value. Where the schema has a string, other JSON is taken as its text.
     ///

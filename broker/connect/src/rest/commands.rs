@@ -32,6 +32,7 @@ impl<E: Env> Api<E> {
         };
         let transforms = Chain::new(&self.worker.plugins, &config)?;
         let context = Context {
+            prober: None,
             name: name.into(),
             config,
             task: 0,

@@ -2,6 +2,7 @@
 
 mod continuity;
 mod pipeline;
+pub(crate) mod probe;
 mod report;
 mod sink;
 mod source;
@@ -64,6 +65,7 @@ impl<E: Env> Attempt<'_, E> {
             has_published,
             offsets,
             topics,
+            prober: None,
             warn: Arc::new(move |subject, warning| report.warn(subject, warning)),
         }
     }

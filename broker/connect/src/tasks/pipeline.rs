@@ -29,6 +29,8 @@ pub(super) struct Pipeline {
     classes: [String; 3],
     chain: Chain,
     report: Arc<Report>,
+    /// Values are JSON without schemas. For a sink, it also means that their text can be passed through.
+    is_plain_json: bool,
 }
 
 const KEY: usize = 0;
@@ -57,10 +59,22 @@ impl Pipeline {
             key: plugins.converters.make(&key.0, &key.1)?,
             value: plugins.converters.make(&value.0, &value.1)?,
             header: plugins.converter(&header.0, &header.1)?,
+            is_plain_json: plugins
+                .converters
+                .find(&value.0)
+                .is_some_and(|(class, _)| class.ends_with(".JsonConverter"))
+                && value.1.is("schemas.enable", "false"),
             classes: [key.0, value.0, header.0],
             chain: Chain::new(plugins, &attempt.config)?,
             report: attempt.report.clone(),
         })
+    }
+
+    pub(super) fn for_sink(self, sink: &dyn crate::Sink) -> Pipeline {
+        Pipeline {
+            is_plain_json: self.is_plain_json && self.chain.is_empty() && sink.keeps_exact_json(),
+            ..self
+        }
     }
 
     pub(super) fn transform(&mut self, record: Record) -> Result<Option<Record>, Fault> {
@@ -113,9 +127,22 @@ impl Pipeline {
             let name = name.clone().try_into().unwrap_or_else(|_| Str::from(&*String::from_utf8_lossy(name)));
             headers.push((name, value.unwrap_or_default()));
         }
+        let key = self.key.decode(record, Part::Key).await.map_err(fault(&self.classes, KEY))?;
+        let (value, exact_json) = match self.value.decode(record, Part::Value).await {
+            Ok(value) => (value, None),
+            Err(_)
+                if self.is_plain_json
+                    && let Some(value) =
+                        record.value.as_deref().and_then(crate::json::read_with_long_numbers) =>
+            {
+                (Data::schemaless(value), record.value.clone())
+            }
+            Err(error) => return Err(fault(&self.classes, VALUE)(error)),
+        };
         Ok(Record {
-            key: self.key.decode(record, Part::Key).await.map_err(fault(&self.classes, KEY))?,
-            value: self.value.decode(record, Part::Value).await.map_err(fault(&self.classes, VALUE))?,
+            key,
+            value,
+            exact_json,
             topic: record.topic.clone(),
             partition: Some(record.partition),
             offset: Some(record.offset),

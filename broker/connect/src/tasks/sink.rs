@@ -91,7 +91,8 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
     let continuity = Continuity::new(&client, &group, attempt.report, topics.clone());
     let prepare = async {
         attempt.create_dead_letter_topic(&letters).await?;
-        start(attempt.context(BTreeMap::new(), topics)).await
+        let prober = Some(super::probe::prober(client.clone(), group.clone()));
+        start(crate::Context { prober, ..attempt.context(BTreeMap::new(), topics) }).await
     };
     let Some(sink) = attempt.stop.run_until_cancelled(Box::pin(prepare)).await.transpose()? else {
         return Ok(());
@@ -121,8 +122,8 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
         client,
         consumer,
         assigned,
+        pipeline: Pipeline::new(attempt)?.for_sink(&*sink),
         sink,
-        pipeline: Pipeline::new(attempt)?,
         letters: Producer::create(
             letters,
             ProducerConfig { delivery_timeout: Duration::from_secs(30), ..Default::default() },

@@ -1,15 +1,18 @@
-//! Records as lines of JSON or CSV.
+//! Records as lines of JSON or CSV, or as values of a container.
 
+use super::container::{Container, FileWriter, NewFile};
 use crate::{
     Error, Result,
     data::{Data, Record, Value},
     json::{Decimals, Dialect},
 };
+use crate::{data::SchemaCache, json::write_schema};
 
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy)]
 pub(super) enum Syntax {
     Json,
     Csv,
+    Container(Container, NewFile),
 }
 
 pub(super) struct Format {
@@ -22,17 +25,31 @@ pub(super) struct Format {
 /// The lines of one record, each with its line break. Those that the format lacks are empty.
 #[derive(Default)]
 pub(super) struct Lines {
-    /// The names of the columns.
+    /// The names of the columns, or a container's schema.
     pub(super) header: Vec<u8>,
     pub(super) value: Vec<u8>,
     pub(super) key: Vec<u8>,
+    schemas: SchemaCache<Vec<u8>>,
 }
 
 impl Format {
     /// The extensions of the objects with values and with keys.
     pub(super) fn extensions(&self) -> [String; 2] {
-        let values = if self.syntax == Syntax::Json { ".json" } else { ".csv" };
-        [values, ".keys.json"].map(|plain| format!("{plain}{}", if self.is_compressed { ".gz" } else { "" }))
+        let text = |plain: &str| format!("{plain}{}", if self.is_compressed { ".gz" } else { "" });
+        let values = match self.syntax {
+            Syntax::Json => text(".json"),
+            Syntax::Csv => text(".csv"),
+            Syntax::Container(container, _) => container.extension().to_owned(),
+        };
+        [values, text(".keys.json")]
+    }
+
+    /// Starts an object for values like this one, unless the format has lines.
+    pub(super) fn new_file(&self, data: &Data) -> Result<Option<Box<dyn FileWriter>>> {
+        match (self.syntax, &data.schema) {
+            (Syntax::Container(container, new_file), Some(schema)) => new_file(container, schema).map(Some),
+            _ => Ok(None),
+        }
     }
 
     /// Replaces `lines` with those of a record.
@@ -43,6 +60,18 @@ impl Format {
             lines.key.push(b'\n');
         }
         match self.syntax {
+            Syntax::Container(..) => {
+                let schema = record.value.schema.as_ref().ok_or_else(|| Error::record("Avro and Parquet need values with a schema: use a converter that has one, or JsonFormat"))?;
+                let describe = || {
+                    let mut text = Vec::new();
+                    write_schema(schema, None, self.json, &mut text).map(|()| text)
+                };
+                lines.header.extend_from_slice(lines.schemas.get_or(schema, describe)?);
+            }
+            // In valid JSON, a line break can only be white space.
+            Syntax::Json if let Some(text) = &record.exact_json => {
+                lines.value.extend(text.iter().filter(|byte| !b"\r\n".contains(byte)))
+            }
             Syntax::Json => write_json(self.json, &record.value, &mut lines.value)?,
             Syntax::Csv => write_row(&record.value, lines)?,
         }

@@ -1,7 +1,7 @@
 //! Notices when a partition's offsets name other records than those that were written, as after a restore or an unclean
-//! election. A task reads the last written record again, and compares it with what the checkpoint says.
+//! election, or in another cluster. A task reads the last written record again, and compares it with what the checkpoint says.
 
-use std::cmp::Ordering;
+use crate::tasks::probe::Probe;
 
 use ottla_client::consumer::ConsumerRecord;
 use serde::{Deserialize, Serialize};
@@ -24,45 +24,26 @@ impl Fingerprint {
     }
 }
 
-/// The last written record, while a task has not seen it again.
-#[derive(Clone, Copy)]
-pub(super) struct Expected {
-    pub(super) record: Fingerprint,
-    /// The checkpoint was written in a cluster with another id.
-    pub(super) is_from_other_cluster: bool,
-}
-
-/// How a record relates to those that were written.
-#[derive(Debug, PartialEq)]
-pub(super) enum Continuation {
-    New,
-    /// It is the last written record.
-    Written,
-    /// Says how the partition differs.
-    Diverged(&'static str),
-}
-
-/// Judges a record of a partition that has been written up to `next_offset`. Only a task's first record has an `expected`.
-pub(super) fn judge(
+/// Says how a partition differs from the one that was written up to `next_offset`, if it does. `probe` is of the `last` written
+/// record. A restore keeps a topic's id and leader epochs, and a link keeps neither.
+pub(super) fn difference(
     next_offset: i64,
-    expected: Option<Expected>,
-    offset: i64,
-    found: Fingerprint,
-) -> Continuation {
-    match (offset.cmp(&(next_offset - 1)), expected) {
-        (Ordering::Equal, Some(expected)) if expected.record.crc == found.crc => Continuation::Written,
-        (Ordering::Equal, Some(_)) => Continuation::Diverged("has another record at the last of them"),
-        (Ordering::Less | Ordering::Equal, _) => Continuation::Diverged("has gone back to an earlier one"),
-        // Retention or compaction may have removed the record, so only these signs are left.
-        (Ordering::Greater, Some(expected)) if expected.is_from_other_cluster => {
-            Continuation::Diverged("is in another cluster now, which lacks the last of them")
-        }
-        (Ordering::Greater, Some(expected))
-            if (0..expected.record.leader_epoch).contains(&found.leader_epoch) =>
-        {
-            Continuation::Diverged("continues in an earlier leader epoch")
-        }
-        (Ordering::Greater, _) => Continuation::New,
+    last: Fingerprint,
+    is_same_topic: bool,
+    probe: &Probe,
+) -> Option<&'static str> {
+    if let Some(record) = &probe.record {
+        return (Fingerprint::of(record).crc != last.crc).then_some("has another record at the last of them");
+    }
+    // Retention or compaction may have removed the record, or a transaction marker may have taken its offset.
+    if probe.offsets.end < next_offset {
+        Some("ends before the last of them")
+    } else if is_same_topic {
+        (last.leader_epoch >= 0 && probe.epoch_end < Some(next_offset)).then_some("has lost the last of them")
+    } else {
+        // A link copies the group's offset together with the records.
+        let is_copy = probe.committed >= Some(next_offset) || probe.offsets.start == next_offset;
+        (!is_copy).then_some("is in another cluster now, which lacks the last of them")
     }
 }
 
@@ -71,24 +52,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_history_that_was_written_is_continued() {
-        let print = |crc, leader_epoch| Fingerprint { crc, leader_epoch };
-        let [same, restored] = [false, true]
-            .map(|is_from_other_cluster| Some(Expected { record: print(7, 3), is_from_other_cluster }));
-        assert_eq!(judge(0, None, 0, print(1, 0)), Continuation::New);
-        assert_eq!(judge(300, restored, 299, print(7, 3)), Continuation::Written);
-        assert_eq!(judge(300, same, 305, print(1, 3)), Continuation::New);
-        for (expected, offset, found) in [
-            (same, 299, print(8, 3)),
-            (same, 0, print(7, 3)),
-            (None, 299, print(7, 3)),
-            (restored, 300, print(1, 4)),
-            (same, 300, print(1, 2)),
-        ] {
-            assert!(
-                matches!(judge(300, expected, offset, found), Continuation::Diverged(_)),
-                "{offset} {found:?}"
-            );
-        }
+    fn without_the_last_record_only_evidence_continues_a_partition() {
+        let continues = |is_same_topic, offsets, epoch_end, committed| {
+            let probe = Probe { offsets, record: None, epoch_end, committed };
+            difference(200, Fingerprint { crc: 7, leader_epoch: 3 }, is_same_topic, &probe).is_none()
+        };
+        assert!(continues(true, 200..200, Some(200), None), "it has expired");
+        assert!(continues(true, 0..300, Some(250), None), "it was compacted");
+        assert!(!continues(true, 0..300, Some(100), Some(200)), "a restore has used its offset again");
+        assert!(!continues(true, 0..300, None, None), "old metadata lacks its epoch");
+        assert!(!continues(false, 0..150, Some(150), Some(200)), "the link was behind");
+        assert!(continues(false, 0..300, None, Some(200)), "the link has copied the group");
+        assert!(!continues(false, 0..300, Some(300), None), "it is another topic");
     }
 }

@@ -66,7 +66,11 @@ impl Layout {
         let time = match &data.value {
             Value::Int(days) if data.name() == DATE => days.checked_mul(DAY_MS),
             Value::Int(millis) => Some(*millis),
-            Value::String(text) => text.parse::<Timestamp>().ok().map(Timestamp::as_millisecond),
+            Value::Float(millis) if millis.abs() < i64::MAX as f64 => Some(*millis as i64),
+            Value::String(text) => {
+                let in_zone = |_| self.zone.to_timestamp(text.parse()?);
+                text.parse::<Timestamp>().or_else(in_zone).ok().map(Timestamp::as_millisecond)
+            }
             _ => None,
         };
         time.ok_or_else(|| {
@@ -135,7 +139,7 @@ impl Layout {
     ) -> Result<String> {
         let suffix = if incarnation == 0 { String::new() } else { format!("+{}", incarnation + 1) };
         let stem = format!("{folder}{topic}+{index}+{offset:010}{suffix}");
-        let longest = format!("{stem}.keys.json.gz");
+        let longest = format!("{stem}.snappy.parquet");
         if check_key(&longest).is_err()
             || self.is_directory && longest.split('/').any(|name| FILE_NAME_BYTES < name.len())
         {

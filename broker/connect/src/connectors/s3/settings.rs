@@ -5,6 +5,7 @@ use std::time::Duration;
 use jiff::tz::TimeZone;
 use ottla_base::env::objects::{StoreConfig, StoreLocation, folder_prefix};
 
+use super::container::{Codec, Container, NewFile};
 use super::{
     format::{Format, Syntax},
     layout::{Clock, Layout, Partitioner},
@@ -28,6 +29,27 @@ const PATH_FORMAT: &str = "path.format";
 const DURATION: &str = "partition.duration.ms";
 const HOUR_MS: i64 = 3_600_000;
 
+/// Confluent's settings that only tune its own client, or that its S3 sink does not read either.
+pub(super) const HARMLESS: &[&str] = &[
+    "confluent.license",
+    "confluent.topic.bootstrap.servers",
+    "confluent.topic.replication.factor",
+    "format.bytearray.extension",
+    "format.bytearray.separator",
+    "retry.backoff.ms",
+    "s3.compression.level",
+    "s3.elastic.buffer.enable",
+    "s3.elastic.buffer.init.capacity",
+    "s3.http.send.expect.continue",
+    "s3.part.size",
+    "s3.path.style.access.enabled",
+    "s3.wan.mode",
+    "schema.cache.size",
+    "schema.generator.class",
+    "schemas.cache.config",
+    "shutdown.timeout.ms",
+];
+
 pub(super) fn definitions() -> Vec<Setting> {
     let new = Setting::new;
     vec![
@@ -37,11 +59,13 @@ pub(super) fn definitions() -> Vec<Setting> {
         new(KEY_ID, Type::String, "The access key. Without it, the worker's AWS credentials are used."),
         new(SECRET_KEY, Type::Password, "Its secret."),
         new("topics.dir", Type::String, "The folder of the objects and of the checkpoints.").default("topics"),
-        new("format.class", Type::Class, "`JsonFormat` for JSON Lines, or `CsvFormat`.")
+        new("format.class", Type::Class, "`JsonFormat` for JSON Lines, `CsvFormat`, `AvroFormat` or `ParquetFormat`.")
             .default("JsonFormat")
             .importance("HIGH"),
         Setting::choice("json.decimal.format", &["BASE64", "NUMERIC"], "How JSON Lines hold decimals."),
-        Setting::choice("s3.compression.type", &["none", "gzip"], "The compression of objects."),
+        Setting::choice("s3.compression.type", &["none", "gzip"], "The compression of JSON Lines and CSV."),
+        Setting::choice("avro.codec", &["null", "deflate", "snappy"], "The compression of Avro."),
+        Setting::choice("parquet.codec", &["snappy", "none", "uncompressed", "gzip", "zstd"], "The compression of Parquet."),
         Setting::choice(
             "behavior.on.null.values",
             &["fail", "ignore"],
@@ -124,7 +148,7 @@ pub(super) struct Options {
 
 impl Options {
     /// Parses a configuration that has its defaults, and whose settings are each valid.
-    pub(super) fn new(config: &Config, roots: &Roots) -> Result<Options, Problem> {
+    pub(super) fn new(config: &Config, roots: &Roots, new_file: Option<NewFile>) -> Result<Options, Problem> {
         if let Some((name, _)) = config.iter().find(|(name, _)| name.starts_with("ssl.")) {
             let why =
                 format!("{name} is not supported: start the worker with SSL_CERT_FILE to trust an authority");
@@ -134,11 +158,7 @@ impl Options {
         class(config, "keys.format.class", &[("JsonFormat", ())])?;
         let is_numeric = config.is("json.decimal.format", "NUMERIC");
         let format = Format {
-            syntax: class(
-                config,
-                "format.class",
-                &[("JsonFormat", Syntax::Json), ("CsvFormat", Syntax::Csv)],
-            )?,
+            syntax: syntax(config, new_file)?,
             json: Dialect {
                 decimals: if is_numeric { Decimals::Number } else { Decimals::Base64 },
                 ..Dialect::default()
@@ -161,6 +181,40 @@ impl Options {
             buffer_bytes: number(config, "buffer.max.bytes")?,
         })
     }
+}
+
+fn syntax(config: &Config, new_file: Option<NewFile>) -> Result<Syntax, Problem> {
+    let codec = |name| match &*config.text(name).to_lowercase() {
+        "deflate" | "gzip" => Codec::Deflate,
+        "snappy" => Codec::Snappy,
+        "zstd" => Codec::Zstd,
+        _ => Codec::None,
+    };
+    let mut known = vec![("JsonFormat", Syntax::Json), ("CsvFormat", Syntax::Csv)];
+    if let Some(new_file) = new_file {
+        known.push(("AvroFormat", Syntax::Container(Container::Avro(codec("avro.codec")), new_file)));
+        known
+            .push(("ParquetFormat", Syntax::Container(Container::Parquet(codec("parquet.codec")), new_file)));
+    }
+    class(config, "format.class", &known)
+}
+
+/// The given settings that the chosen partitioner or format does not read, here as in Confluent's sink.
+pub(super) fn unused(config: &Config) -> Vec<&'static str> {
+    let is = |name: &str, class: &str| config.text(name).ends_with(class);
+    let owners = [
+        (FIELDS, "FieldPartitioner"),
+        (PATH_FORMAT, "TimeBasedPartitioner"),
+        (DURATION, "TimeBasedPartitioner"),
+    ];
+    let unused = owners
+        .into_iter()
+        .filter(|(name, owner)| config.get(name).is_some() && !is("partitioner.class", owner));
+    let is_container = is("format.class", "AvroFormat") || is("format.class", "ParquetFormat");
+    unused
+        .map(|(name, _)| name)
+        .chain((is_container && config.is("s3.compression.type", "gzip")).then_some("s3.compression.type"))
+        .collect()
 }
 
 fn number<T: std::str::FromStr>(config: &Config, name: &'static str) -> Result<T, Problem> {
@@ -255,12 +309,8 @@ fn partitioner(config: &Config) -> Result<Partitioner, Problem> {
     ];
     let class = class(config, "partitioner.class", &classes)?;
     for (name, (owner, of)) in [(FIELDS, classes[1]), (PATH_FORMAT, classes[2]), (DURATION, classes[2])] {
-        match (class == of, !config.list(name).is_empty()) {
-            (true, false) => return Err((name, format!("{owner} needs this setting"))),
-            (false, true) => {
-                return Err((name, format!("only {owner} uses it: set partitioner.class, or remove it")));
-            }
-            _ => {}
+        if class == of && config.list(name).is_empty() {
+            return Err((name, format!("{owner} needs this setting")));
         }
     }
     let (format, duration_ms) = match class {
@@ -293,7 +343,7 @@ pub(super) mod tests {
         let base = "s3.bucket.name=b store.url=http://127.0.0.1:1 aws.access.key.id=a aws.secret.access.key=s flush.size=9";
         let config: Config =
             base.split(' ').chain(words.split(' ')).filter_map(|word| word.split_once('=')).collect();
-        Options::new(&config.checked(&definitions()).unwrap(), &Roots([].into()))
+        Options::new(&config.checked(&definitions()).unwrap(), &Roots([].into()), None)
     }
 
     #[test]
@@ -307,7 +357,6 @@ pub(super) mod tests {
             ),
             ("partitioner.class=com.example.FieldPartitioner", "partitioner.class", "not supported"),
             ("partitioner.class=FieldPartitioner", FIELDS, "needs this setting"),
-            ("path.format=YYYY", PATH_FORMAT, "only TimeBasedPartitioner"),
             (&format!("{time} path.format=YYYY/ww"), PATH_FORMAT, "'ww'"),
             (&format!("{time} path.format=YYYY/../MM"), PATH_FORMAT, "'..'"),
             (&format!("{time} path.format=MMM locale=fr-FR"), "locale", "English"),

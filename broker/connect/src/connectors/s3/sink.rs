@@ -12,10 +12,11 @@ use super::{
     buffer::Buffer,
     checkpoint::{Checkpoints, Progress},
     format::Lines,
-    history::{Continuation, Expected, Fingerprint, judge},
+    history::{Fingerprint, difference},
     layout::Clock,
     settings::Options,
 };
+use super::{container::NewFile, format::Syntax, settings::unused};
 use crate::{
     Context, Error, Partition, Result, Sink, SinkBatch, TopicInfo, connectors::file::Roots, data::Record,
 };
@@ -41,7 +42,7 @@ struct Writer {
     checkpoints: Checkpoints,
     /// Includes the records in the buffer.
     progress: Progress,
-    expected: Option<Expected>,
+
     buffer: Option<Buffer>,
 }
 
@@ -61,7 +62,7 @@ struct Scratch {
 impl<E: Env> Target<E> {
     async fn commit(&self, writer: &mut Writer) -> Result<()> {
         let Some(buffer) = writer.buffer.take() else { return Ok(()) };
-        let objects = buffer.finish(&self.env, &self.options.format).await;
+        let objects = buffer.finish(&self.env, &self.options.format).await?;
         writer.checkpoints.commit(&self.bucket, &writer.progress, &objects).await
     }
 
@@ -105,7 +106,7 @@ impl<E: Env> Target<E> {
         let incarnation = writer.progress.former_topic_ids.len();
         let buffer = writer.buffer.get_or_insert_with(|| Buffer::new(offset, time_ms, self.period(now_ms)));
         let stem = || layout.stem(&scratch.folder, partition, offset, incarnation);
-        if let Err(error) = buffer.add(&scratch.folder, &scratch.lines, stem) {
+        if let Err(error) = buffer.add(&scratch.folder, &scratch.lines, &record.value, format, stem) {
             writer.buffer.take_if(|buffer| buffer.records == 0);
             return Err(error);
         }
@@ -119,20 +120,32 @@ impl<E: Env> Target<E> {
 }
 
 impl<E: Env> S3Sink<E> {
-    pub(super) async fn start(env: E, roots: Roots, context: Context) -> Result<S3Sink<E>> {
-        let options =
-            Options::new(&context.config, &roots).map_err(|(name, why)| format!("{name}: {why}"))?;
+    pub(super) async fn start(
+        env: E,
+        roots: Roots,
+        new_file: Option<NewFile>,
+        context: Context,
+    ) -> Result<S3Sink<E>> {
+        let options = Options::new(&context.config, &roots, new_file)
+            .map_err(|(name, why)| format!("{name}: {why}"))?;
+        let unused = unused(&context.config).join(", ");
+        context.warn(
+            "unused",
+            (!unused.is_empty())
+                .then(|| format!("these settings have no effect with this partitioner and format: {unused}")),
+        );
         let bucket = Bucket::open(&env, &options, roots).await?;
         let target = Target { env, options, bucket };
         Ok(S3Sink { target, context, writers: BTreeMap::new() })
     }
 
     /// Returns the progress from which the topic with the id `topic_id` continues after a checkpoint.
-    fn continue_from(
+    async fn continue_from(
         &self,
-        stored: Progress,
+        mut stored: Progress,
         partition: &Partition,
         topic_id: Option<String>,
+        is_same_cluster: bool,
     ) -> Result<Progress> {
         let topic = &partition.0;
         if stored.connector != self.context.name {
@@ -146,12 +159,12 @@ impl<E: Env> S3Sink<E> {
             (_, Some(id)) if stored.former_topic_ids.contains(id) => Err(Error::task(format_args!(
                 "a broker still describes a deleted topic {topic}, or another cluster writes to this topics.dir"
             ))),
-            (Some(former), Some(id)) if former != *id => {
+            (Some(former), Some(id)) if former != *id && is_same_cluster => {
                 let mut former_topic_ids = stored.former_topic_ids;
                 former_topic_ids.push(former);
                 let warning = format!(
-                    "{topic} is not the topic that the checkpoints describe: it was deleted and created again, or is in \
-                     another cluster. It is written from its start, to objects whose names end with +{}",
+                    "{topic} is not the topic that the checkpoints describe: it was deleted and created again. \
+                     It is written from its start, to objects whose names end with +{}",
                     former_topic_ids.len() + 1
                 );
                 self.context.warn(&format!("incarnation {topic}"), Some(warning));
@@ -162,9 +175,27 @@ impl<E: Env> S3Sink<E> {
                     ..Progress::default()
                 })
             }
-            (known, _) => Ok(Progress { topic_id: topic_id.or(known), ..stored }),
+            (known, _) => {
+                if let (Some(last), Some(prober)) = (stored.last_record, &self.context.prober) {
+                    let probe = prober(partition.clone(), stored.next_offset - 1, last.leader_epoch).await?;
+                    let is_same_topic = is_same_cluster || known.is_some() && known == topic_id;
+                    if let Some(how) = difference(stored.next_offset, last, is_same_topic, &probe) {
+                        return Err(diverged(partition, stored.next_offset, how));
+                    }
+                    stored.last_record = probe.record.as_ref().map(Fingerprint::of);
+                }
+                Ok(Progress { topic_id: topic_id.or(known), ..stored })
+            }
         }
     }
+}
+
+fn diverged((topic, index): &Partition, next_offset: i64, how: &str) -> Error {
+    Error::task(format_args!(
+        "the sink has taken the offsets of {topic}-{index} below {next_offset}, but the partition {how}, as after a restore or an \
+         unclean election. Going on would leave new records out: create a connector with another name and another topics.dir, \
+         which writes the whole topic"
+    ))
 }
 
 #[async_trait]
@@ -183,17 +214,17 @@ impl<E: Env> Sink for S3Sink<E> {
                 )));
             };
             let found = Fingerprint::of(origin);
-            match judge(writer.progress.next_offset, writer.expected.take(), origin.offset, found) {
-                Continuation::New => {}
-                Continuation::Written => continue,
-                Continuation::Diverged(how) => {
-                    return Err(Error::task(format_args!(
-                        "the sink has taken the offsets of {}-{} below {}, but the partition {how}, as after a restore or \
-                         an unclean election. Going on would leave new records out: create a connector with another name \
-                         and another topics.dir, which writes the whole topic",
-                        partition.0, partition.1, writer.progress.next_offset
-                    )));
-                }
+            if origin.offset + 1 == writer.progress.next_offset
+                && writer.progress.last_record.is_some_and(|last| last.crc == found.crc)
+            {
+                continue;
+            }
+            if origin.offset < writer.progress.next_offset {
+                return Err(diverged(
+                    &partition,
+                    writer.progress.next_offset,
+                    "has gone back to an earlier one",
+                ));
             }
             match self
                 .target
@@ -230,8 +261,9 @@ impl<E: Env> Sink for S3Sink<E> {
         let (checkpoints, stored) = Checkpoints::load(&self.target.bucket, folder).await?;
         let (offset, mut progress) = match stored {
             Some(stored) => {
-                let progress = self.continue_from(stored, partition, topic_id)?;
-                // The last written record is read again, to see that the partition still has it.
+                let is_same_cluster = stored.cluster_id == cluster_id;
+                let progress = self.continue_from(stored, partition, topic_id, is_same_cluster).await?;
+                // The last written record is read again. That gives the consumer the leader epoch by which it notices a truncation.
                 (Some(progress.next_offset - i64::from(progress.last_record.is_some())), progress)
             }
             None => (
@@ -239,11 +271,13 @@ impl<E: Env> Sink for S3Sink<E> {
                 Progress { connector: self.context.name.clone(), topic_id, ..Progress::default() },
             ),
         };
-        let is_from_other_cluster = progress.cluster_id != cluster_id;
-        let expected = progress.last_record.map(|record| Expected { record, is_from_other_cluster });
         progress.cluster_id = cluster_id;
-        self.writers.insert(partition.clone(), Writer { checkpoints, progress, expected, buffer: None });
+        self.writers.insert(partition.clone(), Writer { checkpoints, progress, buffer: None });
         Ok(offset)
+    }
+
+    fn keeps_exact_json(&self) -> bool {
+        matches!(self.target.options.format.syntax, Syntax::Json)
     }
 
     fn is_buffering(&self) -> bool {

@@ -59,6 +59,7 @@ async fn run(
     let mut plugins = standard_plugins(env, &config);
     ottla_connect_postgres::real::register(&mut plugins, env);
     ottla_connect_schemas::real::register(&mut plugins, env);
+    ottla_connect_schemas::real::register_s3_sink(&mut plugins, env, &config);
     let worker = RealWorker::new(env, config, plugins);
     let stopping = CancellationToken::new();
     worker.check()?;

@@ -1,0 +1,88 @@
+//! Lets a sink that stores its own offsets look at what a partition has there now.
+
+use std::{ops::Range, sync::Arc, time::Duration};
+
+use futures_util::future::BoxFuture;
+use ottla_base::env::{Env, until};
+use ottla_client::{
+    Client, ClientError, ErrorCode,
+    consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
+    offsets::{EARLIEST, LATEST},
+};
+
+use super::topic_info::ASK_WITHIN;
+use crate::{Partition, Result};
+
+/// The record may have to come from an object store.
+const READ_WITHIN: Duration = Duration::from_secs(30);
+
+/// A partition around one offset.
+#[derive(Default)]
+pub(crate) struct Probe {
+    /// The log start and the high watermark.
+    pub(crate) offsets: Range<i64>,
+    pub(crate) record: Option<ConsumerRecord>,
+    /// Without a record: where the given leader epoch ends, if the partition has reached it.
+    pub(crate) epoch_end: Option<i64>,
+    /// Without a record: the offset of the sink's group.
+    pub(crate) committed: Option<i64>,
+}
+
+/// Takes a partition, an offset, and the leader epoch that its record had.
+pub(crate) type Prober = Arc<dyn Fn(Partition, i64, i32) -> BoxFuture<'static, Result<Probe>> + Send + Sync>;
+
+pub(super) fn prober<E: Env>(client: Client<E>, group: String) -> Prober {
+    Arc::new(move |partition, offset, epoch| {
+        let client = client.clone();
+        let group = group.clone();
+        Box::pin(async move {
+            Ok(client.retry_for(ASK_WITHIN, || probe(&client, &group, &partition, offset, epoch)).await?)
+        })
+    })
+}
+
+async fn probe<E: Env>(
+    client: &Client<E>,
+    group: &str,
+    partition: &Partition,
+    offset: i64,
+    epoch: i32,
+) -> Result<Probe, ClientError> {
+    let (topic, index) = partition;
+    let offsets =
+        client.list_offset(topic, *index, EARLIEST).await?..client.list_offset(topic, *index, LATEST).await?;
+    if offsets.contains(&offset) {
+        let record = until(client.env().sleep(READ_WITHIN), read(client, partition, offset))
+            .await
+            .ok_or(ClientError::Timeout)??;
+        if record.is_some() {
+            return Ok(Probe { offsets, record, ..Probe::default() });
+        }
+    }
+    let epoch_end = match client.end_of_epoch(&(topic.as_str().into(), *index), epoch).await {
+        Err(ClientError::Broker(ErrorCode::UnknownLeaderEpoch, _)) => None,
+        end => Some(end?),
+    };
+    Ok(Probe {
+        offsets,
+        record: None,
+        epoch_end,
+        committed: client.committed(group).await?.get(partition).copied(),
+    })
+}
+
+async fn read<E: Env>(
+    client: &Client<E>,
+    (topic, index): &Partition,
+    offset: i64,
+) -> Result<Option<ConsumerRecord>, ClientError> {
+    let mut consumer =
+        Consumer::new(client.clone(), ConsumerConfig { partition_max_bytes: 1, ..ConsumerConfig::default() });
+    consumer.assign(topic, *index, Position::Offset(offset)).await?;
+    while consumer.position(topic, *index) == Some(offset) {
+        if let Some(record) = consumer.poll_up_to(1).await?.pop() {
+            return Ok((record.offset == offset).then_some(record));
+        }
+    }
+    Ok(None)
+}
