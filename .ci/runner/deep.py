@@ -77,7 +77,7 @@ SUITES = [
     on_release("security", "TLS, SASL, ACLs and quotas with real clients"),
     on_release("registry", "The schema registry with Python, JavaScript and Go clients"),
     on_release("queues", "Share groups with workers in four languages under kills", SEEDED, BOTH),
-    on_release("tiered", "Tiered storage, restores and the S3 sink with SeaweedFS", SEEDED),
+    on_release("tiered", "Tiered storage, restores and the S3 sink with SeaweedFS and Azurite", SEEDED, BOTH),
     on_release("avro-pairs", "Verdicts on Avro compatibility beside Confluent's checker", SEEDED),
     on_release("release", "The release is stripped and has no injected bug"),
     Step(

@@ -162,12 +162,14 @@ external:
 
 tieredStorage:
   enabled: false
-  # s3://BUCKET/PREFIX
+  # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX
   url: ""
   region: ""
   endpoint: ""
   # A secret with the keys accessKeyId and secretAccessKey. Without it, the usual AWS sources apply.
   existingSecret: ""
+  # In its place: a secret whose key credentials holds the store's credentials file. Changes need no restart.
+  credentialsSecret: ""
 
 # The sections of the file for `ottla apply`, which runs after each installation, upgrade and rollback.
 topics: []

@@ -83,6 +83,7 @@ def seaweedfs(processes: Processes, scale: float) -> None:
     others = store.sizes("benchmark/topics/")
     topic = Topic(server, "history")
     topic.write(2 * scale)
+    from_disk = statistics.median(topic.read() for _ in range(ROUNDS))
 
     def requests_of(work: Callable[[], object]) -> list[str]:
         before = server.counters("ottla_remote_requests_total")
@@ -108,6 +109,8 @@ def seaweedfs(processes: Processes, scale: float) -> None:
     *plain, own = (sum(sizes.values()) / 1e6 / statistics.median(seconds) for seconds in zip(*rounds))
     header("Reading from SeaweedFS", "MB/s", "The consumer's share")
     row("A consumer, through Ottla", f"{own:.0f}", "")
+    local = sum(sizes.values()) / 1e6 / from_disk
+    row("The same consumer, before the upload", f"{local:.0f}", f"{own / local:.0%}")
     for label, rate in zip(("curl, one object at a time", "curl, four at a time"), plain):
         row(label, f"{rate:.0f}", f"{own / rate:.0%}")
 

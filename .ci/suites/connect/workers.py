@@ -88,7 +88,7 @@ class Worker:
             "value.converter": JSON,
             "session.timeout.ms": 6000,
             **{f"{topic}.storage.topic": f"connect-{topic}" for topic in topics},
-            **{f"{topic}.storage.replication.factor": len(self.server.nodes) for topic in topics},
+            **{f"{topic}.storage.replication.factor": len(self.server.brokers) for topic in topics},
             **{f"{topic}.storage.partitions": 2 for topic in topics[1:]},
         }
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import time
 from pathlib import Path
 from typing import Any
 
@@ -70,5 +71,17 @@ def wait_for_problem(server: Ottla, cause: str, fix: str) -> None:
     def look() -> None:
         is_well, report = health(server)
         assert not is_well and re.search(cause, report) and re.search(fix, report), f"no '{cause}' with '{fix}' in: {report}"
+
+    server.processes.eventually(look)
+
+
+def wait_until_restorable(server: Ottla) -> None:
+    """Waits until health says that a state from a second after this call can be restored."""
+    began = time.monotonic() + 1
+
+    def look() -> None:
+        passed_ms = 1000 * (time.monotonic() - began)
+        done = server.processes.attempt(server.processes.programs.ottla, "health", "-o", "json", env=server.environment())
+        assert json.loads(done.stdout or "{}").get("restorable_age_ms", passed_ms) < passed_ms, done.stdout + done.stderr
 
     server.processes.eventually(look)

@@ -15,3 +15,4 @@ class Inputs:
     times: int
     kills: int
     seed: int
+    examples: Path

@@ -9,6 +9,8 @@ from suites.connect.install import PSYCOPG
 
 HERE = Path(__file__).resolve().parent
 BOTO3 = "boto3==1.45.10"
+READERS = ("pyarrow==27.0.0", "fastavro[snappy]==1.16.0")
+AZURITE = "azurite@3.37.0"
 # LocalTieredStorage is only in this artifact.
 KAFKA_PLUG_IN = f"org.apache.kafka:kafka-storage:{versions.KAFKA}:test"
 
@@ -21,4 +23,4 @@ def programs(ottla: Path, has_kafka: bool = False) -> Programs:
     else:
         classes = install.java_classes([HERE / "Reader.java"], install.kafka_tools())
     # The module that starts workers of Connect imports psycopg.
-    return Programs(ottla, install.importable(install.CONFLUENT_KAFKA, BOTO3, PSYCOPG), classes)
+    return Programs(ottla, install.importable(install.CONFLUENT_KAFKA, BOTO3, PSYCOPG, *READERS), classes)

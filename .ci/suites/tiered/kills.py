@@ -130,18 +130,18 @@ class Run:
         return ends
 
     def leave_work_unfinished(self) -> None:
-        """Stops some uploads, so that the bucket has half of a transaction, and a group that is beyond its records."""
+        """Stops some uploads, so that the bucket has an open transaction, and a group that is beyond its records."""
         self.server.ottla("topic", "alter", TOPIC, "-c", "remote.log.copy.disable=true", "-c", "local.retention.bytes=-2")
         self.wait_for_restore_point()
         writer = Writer(self.server, self.flights, self.ends)
         writer.write(TAIL_RECORDS)
         self.server.admin.commit(EAGER_GROUP, TOPIC, dict(enumerate(writer.ends)))
         self.wait_for_restore_point()
-        # Nothing is uploaded beyond an open transaction.
+        # It must not hold back the one that commits after it.
         Shop(self.server, "slow").begin("open", transactions.TOPICS[1:])
-        Shop(self.server).commit("torn")
-        cluster.wait_until_only_remote(self.server, transactions.TOPICS[0])
-        self.wait_for_restore_point()
+        Shop(self.server).commit("later")
+        self.committed.append("later")
+        cluster.wait_until_restorable(self.server)
 
     def lose_and_restore(self) -> None:
         folders = [self.processes.folder / node.name for node in self.server.nodes]
@@ -149,7 +149,8 @@ class Run:
             node.kill()
             shutil.rmtree(folder)
         command = ["restore", "--from", self.server.shared_settings["ottla.remote.storage.url"], "--dir", *folders]
-        self.server.ottla(*command, "--config", self.processes.folder / f"{self.server.node(1).name}.properties")
+        config = self.processes.folder / f"{self.server.node(1).name}.properties"
+        self.server.ottla(*command, "--accept-loss", "--config", config)
         self.server.start_restored()
 
     def verify_restored(self) -> None:
@@ -158,8 +159,8 @@ class Run:
         eager = eventually(lambda: self.server.admin.committed(EAGER_GROUP, TOPIC))
         assert eager == dict(enumerate(ends)), f"the partitions end at {ends}, but a group that was further is at {eager}"
         transactions.wait_for_markers(self.server)
-        torn = self.server.admin.read(transactions.TOPICS[0], "read_uncommitted")
-        assert any(record.value == "torn" for record in torn), "the torn transaction has not reached the bucket"
+        bills = self.server.admin.read(transactions.TOPICS[1], "read_uncommitted")
+        assert any(record.value == "open" for record in bills), "the open transaction has not reached the bucket"
 
     def resume_uploads(self) -> None:
         self.server.ottla("topic", "alter", TOPIC, "-c", "remote.log.copy.disable=false", "-c", "local.retention.bytes=0")

@@ -125,6 +125,8 @@ ottla.remote.storage.{{ $key }}: {{ toJson $value }}
 {{- if .existingSecret }}
 ottla.remote.storage.access.key.id: ${secret:/etc/ottla/object-store:accessKeyId}
 ottla.remote.storage.secret.access.key: ${secret:/etc/ottla/object-store:secretAccessKey}
+{{- else if .credentialsSecret }}
+ottla.remote.storage.credentials.file: /etc/ottla/object-store/credentials
 {{- end }}
 {{- end }}
 {{- end }}

@@ -95,7 +95,8 @@
 
 {{- with $values.tieredStorage }}
   {{- if and .enabled (not .url) }}{{ fail "tieredStorage.url is required, as in s3://BUCKET/PREFIX" }}{{ end }}
-  {{- if and (not .enabled) (or .url .region .endpoint .existingSecret) }}
+  {{- if and .existingSecret .credentialsSecret }}{{ fail "tieredStorage: set either existingSecret or credentialsSecret" }}{{ end }}
+  {{- if and (not .enabled) (or .url .region .endpoint .existingSecret .credentialsSecret) }}
     {{- fail "tieredStorage: its values have no effect without tieredStorage.enabled=true" }}
   {{- end }}
 {{- end }}

@@ -5,7 +5,7 @@
 {{- $isBroker := eq $role "broker" }}
 {{- $values := ternary $.Values.brokers $.Values.controllers $isBroker }}
 {{- $disks := until (int ($values.storage.disks | default 1)) }}
-{{- $objectStore := and $isBroker $.Values.tieredStorage.existingSecret }}
+{{- $objectStore := and $isBroker (or $.Values.tieredStorage.existingSecret $.Values.tieredStorage.credentialsSecret) }}
 
 {{- $checksums := dict "checksum/config" (include "ottla.nodeProperties" (list $ $role) | sha256sum) }}
 {{- if and $isBroker $.Values.external.enabled }}
@@ -130,7 +130,9 @@ spec:
         {{- include "ottla.storesVolume" (list $ "nodes") | nindent 8 }}
         {{- include "ottla.storesVolume" (list $ "clients") | nindent 8 }}
         {{- include "ottla.secretVolume" (list "admin" (include "ottla.logins" $ | fromJson).admin.secret "password") | nindent 8 }}
-        {{- if $objectStore }}
+        {{- if and $objectStore $.Values.tieredStorage.credentialsSecret }}
+        {{- include "ottla.secretVolume" (list "object-store" $objectStore "credentials") | nindent 8 }}
+        {{- else if $objectStore }}
         {{- include "ottla.secretVolume" (list "object-store" $objectStore "accessKeyId" "secretAccessKey") | nindent 8 }}
         {{- end }}
         {{- with $.Values.secretConfig }}

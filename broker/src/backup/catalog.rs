@@ -173,9 +173,9 @@ mod tests {
             let (resource, name, value) = (String::new(), name.to_owned(), Some("12345".to_owned()));
             image.replay(&Record::Config(Config { resource_type: 4, resource, name, value }));
         }
-        let catalog = build(&image, &Schemas::default());
+        let catalog = build(&image, &Schemas::default(), &BrokerConfig::default(), &[]);
         assert_eq!(catalog.passwords, [password]);
-        let names: Vec<_> = (catalog.records().unwrap().into_iter())
+        let names: Vec<_> = (catalog.image().unwrap().snapshot().into_iter())
             .filter_map(|record| if let Record::Config(config) = record { Some(config.name) } else { None })
             .collect();
         assert_eq!(names, ["log.retention.ms"]);

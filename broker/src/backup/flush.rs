@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join_all;
 use ottla_core::errors::ErrorCode;
 use ottla_core::{
     controller::store,
@@ -25,7 +25,8 @@ use crate::common::peers::ConnectionPurpose;
 /// The time for the last restore point and for the last uploads. Supervisors end a process after 10 s and more.
 const POINT_MAX: Duration = Duration::from_secs(1);
 const STOP_MAX: Duration = Duration::from_secs(2);
-const DELETION_MAX: Duration = Duration::from_secs(10);
+const DELETION_MAX: Duration = Duration::from_secs(8);
+const CATALOG_MAX: Duration = Duration::from_secs(2);
 
 impl<E: Env> Backup<E> {
     pub(crate) async fn before_stop(&self) {
@@ -53,6 +54,22 @@ impl<E: Env> Backup<E> {
         let leaders = BTreeSet::from_iter(partitions.filter_map(|partition| partition.leader));
         let request = FlushUploadsRequest { topic_ids };
         let flushes = Vec::from_iter(leaders.into_iter().map(|leader| self.flush_on(leader, &request)));
+        let is_flushed = until(common.env.sleep(DELETION_MAX), join_all(flushes))
+            .await
+            .is_some_and(|done| !done.contains(&false));
+        let mut flushed = Vec::new();
+        for topic in request.topic_ids.iter().filter_map(|id| image.topic_by_id(*id)) {
+            let is_paused = common.settings.latest().config.topic_tiering(&topic.configs).is_copy_disabled;
+            if is_flushed && !is_paused && topic.partitions.iter().all(|partition| partition.leader.is_some())
+            {
+                flushed.push(topic.id);
+            } else {
+                tracing::warn!(
+                    "{} is deleted, and its newest records may not be in the object store",
+                    topic.name
+                );
+            }
+        }
         let catalog = async {
             let remote = &self.member.remote;
             let name = Name {
@@ -60,12 +77,11 @@ impl<E: Env> Backup<E> {
                 time_ms: common.clock.wall(&common.env).0,
                 random: common.env.random_u64(),
             };
-            let object = seal_catalog(common, &image, &Schemas::default());
+            let object = seal_catalog(common, &image, &Schemas::default(), &flushed);
             Ok::<(), String>(remote.writable().await?.create(&name.key(CATALOGS), vec![object]).await?)
         };
-        let saved = until(common.env.sleep(DELETION_MAX), join(join_all(flushes), catalog)).await;
-        if saved.is_none_or(|(flushed, catalog)| flushed.contains(&false) || catalog.is_err()) {
-            tracing::warn!("a topic is deleted before its newest records are in the object store");
+        if until(common.env.sleep(CATALOG_MAX), catalog).await != Some(Ok(())) {
+            tracing::warn!("a topic is deleted before its newest settings are in the object store");
         }
     }
 

@@ -90,9 +90,9 @@ async fn beat<E: Env>(
             old.iter().find(|beat| beat.generation == next.generation && beat.metadata_offset > offset)
     {
         let cause = format!(
-            "broker {} had later metadata at {} than the cluster has now, as after a start from an old copy of a disk. Topics \
-             that were created since are deleted from the object store after ottla.remote.backup.retention.ms, unless `ottla topic \
-             attach` brings them back",
+            "broker {} had later metadata at {} than the cluster has now, as after a start from an old copy of a disk. Later \
+             topics, partitions and settings are gone, so an old retention may be deleting records. Set the settings and partition \
+             counts again, and get topics and records back with `ottla topic attach`, within ottla.remote.backup.retention.ms",
             next.node,
             Timestamp(later.time_ms)
         );

@@ -8,7 +8,6 @@ use ottla_core::{
     errors::ErrorCode,
     types::{Offset, PartitionId, PartitionIndex, Uuid},
 };
-use ottla_core::{controller::PartitionImage, types::is_internal};
 use ottla_net::{
     messages::generated::collect_restore_point::{
         CollectRestorePointRequest, CollectRestorePointResponse, response::LedCoordinator,
@@ -18,7 +17,7 @@ use ottla_net::{
 use prost::Message as _;
 
 use super::point::{GroupOffset, GroupPositions, PartitionPosition, Positions};
-use crate::common::settings::TRANSACTIONS_TOPIC;
+use super::producers;
 use crate::{
     controller::Common,
     coordinators::{
@@ -92,7 +91,8 @@ impl<E: Env> Member<E> {
                 let positions = Positions {
                     partitions: self.partitions(&image).await?,
                     groups,
-                    unsaved_transactional: self.unsaved_transactional(&image).await,
+                    unsaved_transactional: Vec::new(),
+                    producers: producers::report(self, &image).await,
                 };
                 response.positions = positions.encode_to_vec().into();
             }
@@ -140,7 +140,7 @@ impl<E: Env> Member<E> {
             return Err(ErrorCode::OffsetNotAvailable);
         }
         let status = status.ok_or(ErrorCode::OffsetNotAvailable)?;
-        let has_transactional_producer = has_transactional_producer(partition)?;
+        let has_transactional_producer = !producers::transactional(partition)?.is_empty();
         // The partition forgets a producer that has been idle for this long.
         let forgotten_before =
             self.common.env.wall().0 - self.common.settings.latest().producer_expiration_ms;
@@ -158,39 +158,9 @@ impl<E: Env> Member<E> {
                 .remote
                 .view(partition)
                 .map_or(0, |view| view.manifest.annotations.compacted_to),
+            is_linked: partition.follows_link(),
             is_paused: partition.tiering().is_copy_disabled,
         })
-    }
-
-    /// The topics that are not uploaded, and in which a replica here knows a transactional producer or cannot tell.
-    async fn unsaved_transactional(&self, image: &Image) -> Vec<String> {
-        let mut names = Vec::new();
-        if image.topic(TRANSACTIONS_TOPIC).is_none() {
-            return names;
-        }
-        let settings = self.common.settings.latest();
-        for (count, topic) in (1usize..).zip(image.topics()) {
-            let name = topic.name.as_str();
-            let is_saved = is_internal(name)
-                || self.remote.uploads(topic)
-                || settings.config.get("schema.registry.topic") == Some(name);
-            let may_have_some = |(index, partition): (PartitionIndex, &PartitionImage)| match partition.leader
-            {
-                Some(leader) if leader != self.common.channel.node => false,
-                _ => self
-                    .common
-                    .replicas
-                    .find_by_id(topic.id, index)
-                    .is_none_or(|replica| has_transactional_producer(&replica) != Ok(false)),
-            };
-            if !is_saved && topic.indexed().any(may_have_some) {
-                names.push(name.to_owned());
-            }
-            if count.is_multiple_of(PARTITIONS_AT_ONCE) {
-                self.common.env.yield_now().await;
-            }
-        }
-        names
     }
 
     /// The partition that an offset was committed for, unless its topic is not uploaded or has been replaced.
@@ -265,11 +235,4 @@ impl<E: Env> Member<E> {
         self.common.env.yield_now().await;
         Ok(())
     }
-}
-
-fn has_transactional_producer<E: Env>(partition: &Partition<E>) -> Result<bool, ErrorCode> {
-    Ok(partition
-        .producers()?
-        .iter()
-        .any(|producer| producer.coordinator_epoch >= 0 || producer.open_since.is_some()))
 }

@@ -9,6 +9,7 @@ mod flush;
 pub(crate) mod heartbeat;
 mod member;
 pub(crate) mod point;
+mod producers;
 mod progress;
 mod round;
 mod writer;

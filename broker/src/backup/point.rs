@@ -1,5 +1,6 @@
 //! What a restore point stores, and its keys in the bucket.
 
+use super::producers::Producers;
 use crate::remote::bucket::{Bucket, BucketError};
 use ottla_core::{
     controller::Image,
@@ -82,9 +83,12 @@ pub(crate) struct Positions {
     pub(crate) partitions: Vec<PartitionPosition>,
     #[prost(message, repeated, tag = "2")]
     pub(crate) groups: Vec<GroupPositions>,
-    /// The topics that are not uploaded, and may have records of transactions. A name can repeat.
+    /// The topics that are not uploaded, and share a transactional producer with one that is, or with a group.
     #[prost(string, repeated, tag = "3")]
     pub(crate) unsaved_transactional: Vec<String>,
+    /// What brokers report in order to find those. It is not stored.
+    #[prost(message, repeated, tag = "4")]
+    pub(crate) producers: Vec<Producers>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -116,6 +120,8 @@ pub(crate) struct PartitionPosition {
     /// The manifest cannot restore an end below this offset, because of compaction.
     #[prost(int64, tag = "10")]
     pub(crate) compacted_to: i64,
+    #[prost(bool, tag = "11")]
+    pub(crate) is_linked: bool,
 }
 
 impl PartitionPosition {
@@ -180,6 +186,9 @@ pub(crate) struct Catalog {
     /// The writer's settings that decide about data and access.
     #[prost(btree_map = "string, string", tag = "8")]
     pub(crate) settings: BTreeMap<String, String>,
+    /// The ids of the topics that are about to be deleted, and whose records have all been uploaded.
+    #[prost(bytes = "vec", repeated, tag = "9")]
+    pub(crate) flushed_topics: Vec<Vec<u8>>,
 }
 
 impl Catalog {

@@ -63,7 +63,7 @@ mod tests {
                 uploaded_end,
                 ..Default::default()
             });
-            let positions = Positions { partitions: partitions.collect(), groups: Vec::new() };
+            let positions = Positions { partitions: partitions.collect(), ..Positions::default() };
             progress.note(Name { generation: 0, time_ms, random: 0 }, &positions, |_| true);
             progress.uploaded().map(|name| name.time_ms)
         };

@@ -74,6 +74,8 @@ pub(super) async fn collect<E: Env>(member: &Member<E>) -> Result<(Positions, Ar
         positions.partitions.iter().map(|position| (position.id(), position.leader_epoch)).collect(),
     )
     .map_err(|why| format!("{why}, or the brokers differ in ottla.remote.backup.all.topics"))?;
+    positions.unsaved_transactional =
+        super::producers::unsaved_topics(std::mem::take(&mut positions.producers));
     Ok((positions, image))
 }
 

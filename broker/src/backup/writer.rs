@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ottla_core::types::Uuid;
 use ottla_core::{
     config::RemoteConfig,
     controller::Image,
@@ -131,7 +132,7 @@ impl Writer {
         {
             return Ok(stored.name);
         }
-        let object = seal_catalog(common, image, &self.schemas);
+        let object = seal_catalog(common, image, &self.schemas, &[]);
         let name = match self.catalog.as_ref().filter(|stored| stored.object == object) {
             Some(stored) => stored.name,
             None => {
@@ -144,12 +145,19 @@ impl Writer {
     }
 }
 
-pub(super) fn seal_catalog<E: Env>(common: &Common<E>, image: &Image, schemas: &Schemas) -> Bytes {
+pub(super) fn seal_catalog<E: Env>(
+    common: &Common<E>,
+    image: &Image,
+    schemas: &Schemas,
+    flushed: &[Uuid],
+) -> Bytes {
     let voters = Vec::from_iter(common.channel.quorum.members().voters.nodes());
     let (config, _) = common
         .settings
         .latest()
         .given
         .changed([None, Some(common.channel.node)].map(|node| image.broker_configs(node)));
-    seal(Kind::Catalog, &catalog::build(image, schemas, &config, &voters))
+    let mut catalog = catalog::build(image, schemas, &config, &voters);
+    catalog.flushed_topics = flushed.iter().map(|id| id.0.to_vec()).collect();
+    seal(Kind::Catalog, &catalog)
 }

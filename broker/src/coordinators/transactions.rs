@@ -17,6 +17,7 @@ use std::{
     time::Duration,
 };
 
+use ottla_core::controller::store;
 use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
@@ -162,6 +163,22 @@ impl<E: Env> Transactions<E> {
             producers.insert(id, self.producer_ids.next().await.map_err(|_| Unanswered::Loading)?);
         }
         driver.ask(Request::Renew(producers)).await.map(drop)
+    }
+
+    /// Gives a starting producer a new id, if a log may have later epochs of its old one and would fence it for ever.
+    pub(crate) async fn renew_if_stale(&self, id: &str) -> Result<(), Unanswered> {
+        let Some(limit) = store::stale_producers_below(&self.common.channel.quorum.image()) else {
+            return Ok(());
+        };
+        if let Answer::Described(Some(known)) = self.ask(id, Request::Describe(id.to_owned())).await?
+            && known.producer.0 < limit
+            && known.prepared(id).is_none()
+        {
+            let fresh = self.producer_ids.next().await.map_err(|_| Unanswered::Loading)?;
+            self.ask(id, Request::Renew([(id.to_owned(), fresh)].into())).await?;
+            self.loaded.notify_one();
+        }
+        Ok(())
     }
 
     /// Begins the coordinators of partitions that this broker leads now, and ends those of others.

@@ -32,6 +32,8 @@ use crate::{
 };
 
 const PARTITIONS_AT_ONCE: usize = 32;
+/// For this long after the catalog of a topic's deletion, a restore point may write another that still has the topic.
+const DELETION_MS: i64 = 2_000;
 
 fn invalid(message: String) -> Error {
     Refusal { code: ErrorCode::InvalidRequest, message }.into()
@@ -64,10 +66,15 @@ pub(super) async fn attach<E: Env>(
         }
         match &request.create_as {
             Some(name) => {
-                broker
-                    .remote
-                    .undelete(&find_deleted(broker, request).await?, name, request.validate_only)
-                    .await
+                let (topic, is_flushed) = find_deleted(broker, request).await?;
+                let mut attached = broker.remote.undelete(&topic, name, request.validate_only).await?;
+                for (_, partition) in attached.iter_mut().filter(|_| !is_flushed) {
+                    partition.problem = Some(format!(
+                        "any records from offset {} on are lost: nothing shows that all were uploaded before the deletion",
+                        partition.offsets.end
+                    ));
+                }
+                Ok(attached)
             }
             None => extend(broker, request).await,
         }
@@ -89,25 +96,34 @@ pub(super) async fn attach<E: Env>(
 }
 
 /// Finds the deleted topic that had the name at the request's time, or else last, as the newest catalog with it describes it.
+/// Also returns whether all its records were uploaded.
 async fn find_deleted<E: Env>(
     broker: &Broker<E>,
     request: &AttachHistoryRequest,
-) -> Result<TopicImage, String> {
+) -> Result<(TopicImage, bool), String> {
     let bucket = broker.remote.bucket()?;
-    let mut found: Option<TopicImage> = None;
+    let mut found: Option<(TopicImage, bool)> = None;
+    let (mut is_chosen, mut newest_ms) = (false, 0);
     for name in point::names(bucket, CATALOGS).await?.into_iter().rev() {
-        let is_earlier = request.timestamp < 0 || name.time_ms <= request.timestamp;
-        let image = match Catalog::read(bucket, &name.key(CATALOGS)).await {
+        if is_chosen && name.time_ms < newest_ms - DELETION_MS {
+            break;
+        }
+        let catalog = match Catalog::read(bucket, &name.key(CATALOGS)).await {
             Err(error) if error.is_loss() => continue,
-            catalog => catalog?.image()?,
+            catalog => catalog?,
         };
+        let image = catalog.image()?;
         let deleted =
             image.topic(&request.topic).filter(|topic| broker.quorum.image().topic_by_id(topic.id).is_none());
-        if let Some(topic) = deleted.filter(|topic| found.as_ref().is_none_or(|later| later.id != topic.id)) {
-            found = Some(topic.clone());
+        if let Some(topic) =
+            deleted.filter(|topic| !is_chosen && found.as_ref().is_none_or(|(later, _)| later.id != topic.id))
+        {
+            (found, newest_ms) = (Some((topic.clone(), false)), name.time_ms);
         }
-        if is_earlier && found.is_some() {
-            break;
+        if let Some((topic, is_flushed)) = &mut found {
+            *is_flushed |= name.time_ms >= newest_ms - DELETION_MS
+                && catalog.flushed_topics.contains(&topic.id.0.to_vec());
+            is_chosen |= request.timestamp < 0 || name.time_ms <= request.timestamp;
         }
     }
     found.ok_or_else(|| {

@@ -138,8 +138,13 @@ impl<E: Env> TransactionApis<'_, E> {
             Some(id) => {
                 let timeout_ms = request.transaction_timeout_ms;
                 let make = |fresh| Request::Begin { id: id.to_owned(), timeout_ms, known, fresh };
-                let identified = self.transactions.identify(id, make).await;
-                identified.unwrap_or_else(|why| Err(of_coordinator(ApiKey::InitProducerId, why)))
+                let identified = async {
+                    if known.is_none() {
+                        self.transactions.renew_if_stale(id).await?;
+                    }
+                    self.transactions.identify(id, make).await
+                };
+                identified.await.unwrap_or_else(|why| Err(of_coordinator(ApiKey::InitProducerId, why)))
             }
         };
         (response.producer_id, response.producer_epoch) = (-1, -1);

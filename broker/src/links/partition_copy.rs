@@ -128,6 +128,8 @@ pub(super) struct PartitionCopy<E: Env> {
     short_since: Option<Mono>,
     pub(super) problem: Option<Problem>,
     source_start: Offset,
+    /// The source has taken back a deletion that this partition had followed.
+    is_source_extended: bool,
     /// -1 until the source has responded.
     source_end: Offset,
     /// An end offset of the source that is not committed here yet, and the times between which it was reported.
@@ -174,6 +176,7 @@ impl<E: Env> PartitionCopy<E> {
             short_since: None,
             problem: None,
             source_start: Offset(0),
+            is_source_extended: false,
             source_end: Offset(-1),
             goal: None,
             asked_after: now,
@@ -327,6 +330,33 @@ impl<E: Env> PartitionCopy<E> {
         Ok(())
     }
 
+    /// Notices records that the source has attached again. A crash can lower its start too, but ends the attempt.
+    fn note_source_start(&mut self, start: Offset) {
+        if self.is_verified
+            && start < self.source_start
+            && let Ok(own) = self.offsets()
+            && start < own.start
+        {
+            self.is_source_extended = true;
+            let cause = format!(
+                "{}-{}: {}",
+                self.partition.topic,
+                self.partition.index,
+                self.lacks_attached(start, own.start)
+            );
+            self.partition.report_loss("link-incomplete", &cause);
+        }
+    }
+
+    fn lacks_attached(&self, first: Offset, end: Offset) -> String {
+        format!(
+            "this cluster has deleted offsets {first} to {}, which the source has got back. Run `ottla link resync {}` to copy \
+             the partition again",
+            end + -1,
+            self.link
+        )
+    }
+
     /// This partition's start, if the source has earlier records.
     fn lacks_from(&self) -> Option<Offset> {
         self.offsets()
@@ -338,6 +368,12 @@ impl<E: Env> PartitionCopy<E> {
     /// The problem of a partition that has deleted records before it followed, if a group of the source still needs them.
     fn incomplete(&self) -> Option<Problem> {
         let (start, link) = (self.lacks_from()?, &self.link);
+        if self.is_source_extended {
+            return Some(Problem {
+                state: State::Incomplete,
+                why: self.lacks_attached(self.source_start, start),
+            });
+        }
         let Some(consumed) = self.consumed else {
             return Some(Problem { state: State::Starting, why: String::new() });
         };
@@ -502,12 +538,13 @@ impl<E: Env> PartitionCopy<E> {
         {
             return Err(self.lacks_marker(first));
         }
+        self.note_source_start(Offset(fetched.start));
         (self.is_verified, self.suspicion, self.short_since, self.problem) = (true, None, None, None);
         (self.source_start, self.adoption) = (Offset(fetched.start), None);
         if self.lacks_from().is_some() {
             self.ask_consumed();
         } else {
-            self.consumed = None;
+            (self.consumed, self.is_source_extended) = (None, false);
         }
         Ok(next)
     }

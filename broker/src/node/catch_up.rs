@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use ottla_core::{
-    controller::{Image, PartitionImage, store::Binding},
+    controller::{Image, PartitionImage},
     env::until,
     remote::Manifest,
     types::Mono,
@@ -29,6 +29,14 @@ impl<E: Env> Broker<E> {
     pub(super) async fn catch_up_with_store(&self) -> bool {
         while !self.stopping.is_cancelled() {
             let Err(why) = self.try_to_catch_up(None).await else { return true };
+            if self.remote.needs_adoption() {
+                // `ottla cluster adopt-store` needs a broker that serves.
+                self.replicas
+                    .all()
+                    .iter()
+                    .for_each(|partition| partition.set_behind_manifest(partition.is_uploaded()));
+                return true;
+            }
             tracing::warn!(
                 "log.dirs is a copy, and is not served until it has been compared with the object store: {why}"
             );
@@ -66,13 +74,10 @@ impl<E: Env> Broker<E> {
 
     async fn try_to_catch_up(&self, deadline: Option<Mono>) -> Result<(), String> {
         let image = self.quorum.image();
-        // Only a restored cluster has had no leader for its replicated partitions since the backup.
+        // A replica with a leader gets its records from there.
         let is_candidate = |partition: &Arc<Partition<E>>| {
             let listed = image.partition(partition.topic_id, partition.index);
-            partition.is_uploaded()
-                && listed.is_some_and(|p| {
-                    p.replicas.len() == 1 || p.leader.is_none() && Binding::of(&image) != Binding::own(&image)
-                })
+            partition.is_uploaded() && listed.is_some_and(|p| p.replicas.len() == 1 || p.leader.is_none())
         };
         for some in self
             .replicas
@@ -101,18 +106,22 @@ impl<E: Env> Broker<E> {
 
     async fn catch_up(&self, partition: &Arc<Partition<E>>, manifest: &Manifest) -> Result<(), String> {
         let listed = || self.quorum.image().partition(partition.topic_id, partition.index).cloned();
-        let is_first_leader = |p: &PartitionImage| p.replicas.len() == 1 || manifest.annotations.is_adopted;
+        // An eligible replica should have all that was committed. It lacks some if every disk has been put back.
+        let is_first_leader = |p: &PartitionImage| {
+            p.replicas.len() == 1
+                || manifest.annotations.is_adopted
+                || p.leader.is_none() && p.eligible.contains(&self.node.0)
+        };
         let (Some(mut image), Some(log)) = (listed().filter(is_first_leader), partition.tier_state()) else {
             return Ok(());
         };
         let history = self.remote.history(partition, manifest)?;
         let end = history.continuation(&log).await?;
         // This comes first: a start refuses metadata that is older than a log.
-        if image.leader_epoch <= manifest.fence().epoch
-            && (end.is_some() || image.leader_epoch < manifest.fence().epoch)
-        {
+        let used = image.leader_epoch.max(manifest.fence().epoch);
+        if end.is_some() || image.leader_epoch < used {
             history.raise_epoch(image.leader_epoch).await?;
-            while image.leader_epoch <= manifest.fence().epoch {
+            while image.leader_epoch <= used {
                 self.stopping
                     .run_until_cancelled(self.env.sleep(APPLY_PAUSE))
                     .await

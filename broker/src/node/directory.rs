@@ -409,7 +409,8 @@ fn sign_of_kafka<D: Disk>(
         let node = values.get("node.id")?.parse().ok()?;
         Some(meta_properties(cluster.as_ref(), founder_of(values), NodeId(node), id))
     };
-    let is_ottlas = has_voted || printed().as_deref() == Some(text);
+    let is_unfinished = values.get("version").is_some_and(|version| version == super::restore::UNFINISHED);
+    let is_ottlas = has_voted || is_unfinished || printed().as_deref() == Some(text);
     Ok((!is_ottlas).then_some("its meta.properties is Kafka's, and it has no Ottla metadata"))
 }
 

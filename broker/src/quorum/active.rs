@@ -87,7 +87,7 @@ impl<E: Env> Quorum<E> {
         let is_tracked = HealthView::of(&image).is_tracked();
         ottla_core::planted!("health/hides-unclean-elections": is_tracked = false);
         let losses = records.iter().filter(|_| is_tracked).filter_map(|record| {
-            decisions::Decision { record, first: record, before: &active.image, after: &image }.loss()
+            decisions::Decision { record, first: &records[0], before: &active.image, after: &image }.loss()
         });
         let losses = Vec::from_iter(losses.map(|loss| health::raise(&loss)));
         losses.iter().for_each(|record| image.replay(record));

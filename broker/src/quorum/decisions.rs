@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use ottla_core::types::BrokerEpoch;
 use ottla_core::{
     controller::{
         Image, PartitionImage, access, health, links,
@@ -70,9 +71,14 @@ impl Decision<'_> {
         let (id, then, now) = self.states(change)?;
         let leader = now.leader.filter(|_| change.leader.is_some() && then.leader != now.leader)?;
         let has_returned = self.after.broker(leader).is_some_and(|broker| then.returned(broker).is_some());
+        // A broker that is alone is elected together with its registration, whose epoch `then` does not know yet.
+        let returns_now = matches!(self.first, Record::RegisterBroker(r) if r.node == leader.0
+            && then.absent.iter().any(|absent| absent.node == r.node
+                && r.previous_epoch.is_some_and(|epoch| absent.was_served_in(BrokerEpoch(epoch)))));
         let is_clean = then.in_sync.contains(&leader.0)
             || then.eligible.contains(&leader.0)
             || has_returned
+            || returns_now
             || self.is_handed_over(then, now);
         let name = format!("{}-{}", self.after.topic_by_id(id).filter(|_| !is_clean)?.name, change.index);
         let cause = format!("{name}: unclean election of broker {leader}: records that it lacks are lost");

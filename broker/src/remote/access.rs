@@ -85,6 +85,14 @@ impl<E: Env> Access<E> {
         self.state.lock().failure.is_some()
     }
 
+    /// Whether the store is, or has become, one that only an operator can give to this cluster.
+    pub(super) fn needs_adoption(&self) -> bool {
+        matches!(
+            self.state.lock().failure.as_ref().map(BucketError::kind),
+            Some(BucketErrorKind::OtherOwner | BucketErrorKind::OtherStore)
+        )
+    }
+
     /// Whether the metadata has a later generation, because an operator has adopted the store.
     pub(super) fn is_outdated(&self, generation: u32) -> bool {
         self.state.lock().generation.is_some_and(|known| generation < known)
@@ -127,8 +135,7 @@ impl<E: Env> Access<E> {
             Ok(generation) => return Ok(generation),
             Err(problem) => problem,
         };
-        let kind = self.state.lock().failure.as_ref().map(BucketError::kind);
-        if matches!(kind, Some(BucketErrorKind::OtherOwner | BucketErrorKind::OtherStore)) {
+        if self.needs_adoption() {
             return Err(problem);
         }
         let (cluster, founder) = self.identity()?;

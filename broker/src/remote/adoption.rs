@@ -76,9 +76,20 @@ impl<E: Env> Adoption<'_, E> {
             return Ok(owner.generation);
         }
         let (ids, _) = self.bucket.identity().await?;
+        let folders = self.bucket.list_folders(keys::TOPICS).await?;
+        let has_own_topic =
+            folders.iter().any(|name| name.parse().is_ok_and(|id| self.image.topic_by_id(id).is_some()));
         let own = match Binding::of(self.image) {
             _ if self.original.is_some() && owner.founder == self.original => owner.generation,
             Some(binding) if ids.contains(&binding.store) => binding.generation,
+            // Metadata of format version 5 does not say which generation it is from.
+            None if has_own_topic => {
+                if self.takes_over {
+                    owner.generation
+                } else {
+                    1
+                }
+            }
             _ => {
                 return Err(format!(
                     "{url} belongs to the cluster {}, and this one has never used it: correct ottla.remote.storage.url",
@@ -135,6 +146,10 @@ impl<E: Env> Adoption<'_, E> {
 }
 
 impl<E: Env> Remote<E> {
+    pub(crate) fn needs_adoption(&self) -> bool {
+        self.store().is_ok_and(|store| store.access.needs_adoption())
+    }
+
     /// Adopts the configured store, and binds the cluster to it. Returns notes for the operator.
     pub(crate) async fn adopt(&self, takes_over: bool) -> Result<Vec<String>, String> {
         let access = &self.store()?.access;

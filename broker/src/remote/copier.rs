@@ -8,6 +8,7 @@ use std::{
 };
 
 use futures_util::{StreamExt, stream};
+use ottla_core::remote::Manifest;
 use ottla_core::{
     env::Env,
     log::upload::UploadRange,
@@ -34,7 +35,18 @@ pub(super) struct Copied {
     pub(super) segment: Segment,
     /// Some of its offsets have no record, as after compaction.
     pub(super) is_sparse: bool,
+    pub(super) has_transactions: bool,
     pub(super) last_batch_crc: u32,
+}
+
+impl Copied {
+    /// Returns `manifest` with this segment, if it continues that.
+    pub(super) fn added_to(&self, manifest: &Manifest, is_linked: bool) -> Option<Manifest> {
+        let mut next = manifest.with_segment(&self.segment)?;
+        next.annotations.last_batch_crc = Some(self.last_batch_crc);
+        next.annotations.has_linked_transactions |= is_linked && self.has_transactions;
+        Some(next)
+    }
 }
 
 /// Why a segment was not copied.
@@ -134,6 +146,7 @@ impl<E: Env> Copier<E> {
         let read_bytes = bucket.part_bytes().min(READ_BYTES) as u64;
         let mut upload = bucket.begin_segment(partition.id(), fence);
         let mut is_sparse = false;
+        let mut has_transactions = false;
         let mut last_batch_crc = 0;
         let producers = loop {
             let read = dir.unless_offline(range.next_batches(read_bytes)).await;
@@ -165,6 +178,7 @@ impl<E: Env> Copier<E> {
             for (_, batch) in ottla_core::record::batch::batches(&batches) {
                 is_sparse |= batch.record_count() <= batch.last_offset_delta();
                 last_batch_crc = batch.crc();
+                has_transactions |= batch.is_transactional();
             }
             while !self.admits(batches.len() as u64) {
                 self.common.env.sleep(THROTTLE_PAUSE).await;
@@ -176,7 +190,7 @@ impl<E: Env> Copier<E> {
         match producers {
             Ok(producers) => {
                 let segment = upload.finish(range.aborted, producers).await.map_err(CopyError::Bucket)?;
-                Ok(Copied { segment, is_sparse, last_batch_crc })
+                Ok(Copied { segment, is_sparse, has_transactions, last_batch_crc })
             }
             Err(error) => {
                 upload.abort().await;

@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+use ottla_core::record::{BatchView, retain::is_filler};
 use ottla_core::{
     controller::store::{Change, RaiseEpoch},
     env::Env,
@@ -68,11 +70,54 @@ impl<E: Env> History<'_, E> {
         {
             return Ok(None);
         }
-        let needed_end = if self.partition.is_tiered() { log.log_end } else { end };
-        match self.bucket.verify(manifest, log.local_start.max(manifest.log_start())..needed_end).await {
-            Err(error) if error.is_loss() => Ok(None),
-            verified => verified.map(|()| Some(end)),
+        if log.local_start == log.log_end {
+            return Ok(Some(end));
         }
+        let needed_end = if self.partition.is_tiered() { log.log_end } else { end };
+        let verified = async {
+            self.bucket.verify(manifest, log.local_start.max(manifest.log_start())..needed_end).await?;
+            self.has_last_batch_of(log).await
+        };
+        match verified.await {
+            Err(error) if error.is_loss() => Ok(None),
+            is_same => Ok(is_same?.then_some(end)),
+        }
+    }
+
+    /// Whether the log's last batch is the uploaded one. Old metadata may have used its leader epoch for other records.
+    async fn has_last_batch_of(&self, log: &TierState) -> Result<bool, BucketError> {
+        let id = self.partition.id();
+        let last = log.log_end + -1;
+        let entry =
+            self.bucket.entries(self.manifest, last.max(self.manifest.log_start())..log.log_end).await?.pop();
+        let Some(entry) = entry else { return Ok(true) };
+        let index = self.bucket.index(id, &entry).await?;
+        let block = index.block_at(last).unwrap_or(0);
+        let uploaded = self.bucket.blocks(id, &entry, &index.blocks[block..=block]).await?;
+        let local = self.local_batch(last, log).await;
+        let theirs = batches(&uploaded).map(|(_, batch)| batch).find(|batch| batch.last_offset() >= last);
+        let Some((ours, theirs)) = BatchView::new(&local).zip(theirs) else { return Ok(false) };
+        // Compaction changes a batch's records, but not where it comes from.
+        let origin = |batch: &BatchView<'_>| {
+            (batch.base_offset(), batch.last_offset(), batch.producer_id(), batch.base_sequence())
+        };
+        Ok(ours.crc() == theirs.crc()
+            || self.is_compacted()
+                && (is_filler(&ours) || is_filler(&theirs) || origin(&ours) == origin(&theirs)))
+    }
+
+    fn is_compacted(&self) -> bool {
+        self.partition.config().is_some_and(|config| config.compact)
+    }
+
+    /// The batch that has `offset`, or nothing. A failed read reports itself.
+    async fn local_batch(&self, offset: Offset, log: &TierState) -> Bytes {
+        self.partition.load(offset, 1).await;
+        let mut found = None;
+        self.partition
+            .read_some(offset, log.log_end, 1, |batch| _ = found.get_or_insert_with(|| batch.clone()))
+            .ok();
+        found.unwrap_or_default()
     }
 
     /// Asks the controller for a leader epoch after both `current` and the manifest's.
@@ -139,7 +184,24 @@ impl<E: Env> History<'_, E> {
     /// Copies the records of a topic without tiering back to the disk.
     async fn download(&self, log: &TierState, end: Offset) -> Result<(), Problem> {
         let History { common, bucket, partition, manifest } = *self;
-        let start = log.log_start.max(manifest.log_start());
+        let mut start = log.log_start.max(manifest.log_start());
+        let listing = bucket.listing(partition.id()).await?;
+        if let Some((after, key)) = bucket
+            .entries(manifest, start..end)
+            .await?
+            .iter()
+            .rev()
+            .find_map(|entry| Some((entry.end, listing.missing(entry)?)))
+        {
+            start = after;
+            partition.report_loss("uploads-discarded", &format!("{}-{} comes back from the object store only from offset {start} on, because {key} is missing", partition.topic, partition.index));
+        }
+        if !manifest.annotations.is_adopted {
+            // After a crash, the next leader must not take a part of the records for all of them.
+            let mut marked = manifest.clone();
+            marked.annotations.is_adopted = true;
+            bucket.commit(marked).await?;
+        }
         // A log that ends within the compacted part could keep a key whose tombstone is gone.
         let mut must_reset = log.log_end <= start || log.log_end.0 < manifest.annotations.compacted_to;
         let from = if must_reset { start } else { log.log_end };
@@ -207,22 +269,12 @@ impl<E: Env> History<'_, E> {
         let end = self.manifest.end();
         let is_comparable = log.local_start < end
             && self.manifest.agreed_end(&replica_log(log)) == Some(end)
-            && self.partition.config().is_some_and(|config| !config.compact);
+            && !self.is_compacted();
         let Some(uploaded) = self.manifest.annotations.last_batch_crc.filter(|_| is_comparable) else {
             return false;
         };
-        self.partition.load(end + -1, 1).await;
-        let mut differs = false;
-        // A failed read reports itself.
-        self.partition
-            .read_some(end + -1, log.log_end, 1, |bytes| {
-                differs |= batches(bytes).any(|(_, batch)| {
-                    batch.base_offset() < end
-                        && batch.record_count() > batch.last_offset_delta()
-                        && batch.crc() != uploaded
-                });
-            })
-            .ok();
-        differs
+        let local = self.local_batch(end + -1, log).await;
+        BatchView::new(&local)
+            .is_some_and(|batch| batch.record_count() > batch.last_offset_delta() && batch.crc() != uploaded)
     }
 }

@@ -3,6 +3,11 @@
 
 use std::{future::Future, pin::Pin};
 
+use ottla_broker::restore::{
+    Restored,
+    from_bucket::{Options, Report, restore},
+    restore_all,
+};
 use ottla_broker::{Broker, Running, StartError};
 use ottla_core::config::BrokerConfig;
 use ottla_sim::SimEnv;
@@ -28,4 +33,22 @@ pub fn start_broker(env: SimEnv, config: BrokerConfig) -> Boxed<Result<Running<S
 /// Works like [`Running::stop`].
 pub fn stop_broker(running: Running<SimEnv>) -> Boxed<()> {
     Box::pin(running.stop())
+}
+
+/// Works like `ottla restore --from`.
+pub fn restore_from_bucket(
+    env: SimEnv,
+    config: BrokerConfig,
+    options: Options,
+) -> Boxed<Result<Report, StartError>> {
+    Box::pin(async move { restore(&env, &config, &options, &mut |_: &str| ()).await })
+}
+
+/// Works like `ottla restore --dir --accept-loss`.
+pub fn restore_directory(
+    env: SimEnv,
+    config: BrokerConfig,
+    dir: String,
+) -> Boxed<Result<Restored, StartError>> {
+    Box::pin(async move { restore_all(&env, &config, &[dir], None, true).await })
 }

@@ -3,6 +3,7 @@
 //!
 //! They live apart from `ottla-chaos-run`, which would otherwise depend on every subsystem.
 
+mod backup;
 mod cluster;
 mod connect;
 mod copying;
@@ -103,6 +104,7 @@ pub static ALL: &[Scenario] = &[
     streams::SCENARIO,
     disks::SCENARIO,
     health::SCENARIO,
+    backup::SCENARIO,
 ];
 
 /// The result of one seed.

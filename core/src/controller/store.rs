@@ -18,6 +18,7 @@ use crate::{
 /// The resource type of the configuration record that holds the [`Binding`].
 pub const RESOURCE: i32 = 4_000;
 const BINDING: &str = "binding";
+const STALE_PRODUCERS: &str = "stale.producers.below";
 
 /// The store that a cluster uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,14 +47,23 @@ impl Binding {
     }
 
     pub fn record(&self) -> Record {
-        let value = Some(format!("{} {} {}", self.store, self.generation, self.founder));
-        Record::Config(Config {
-            resource_type: RESOURCE,
-            resource: String::new(),
-            name: BINDING.into(),
-            value,
-        })
+        field(BINDING, format!("{} {} {}", self.store, self.generation, self.founder))
     }
+}
+
+fn field(name: &str, value: String) -> Record {
+    Record::Config(Config {
+        resource_type: RESOURCE,
+        resource: String::new(),
+        name: name.into(),
+        value: Some(value),
+    })
+}
+
+/// Lower producer ids were assigned before a log last continued from the store. That log may know later epochs of them than
+/// their coordinator, if the coordinator's disk is as old as the log's was.
+pub fn stale_producers_below(image: &Image) -> Option<i64> {
+    image.store_fields().get(STALE_PRODUCERS)?.parse().ok()
 }
 
 /// Whether all nodes know bindings and changes.
@@ -142,6 +152,7 @@ impl Change {
                 let mut records = raise_leader_epoch(image, id, LeaderEpoch(raise.used));
                 // The uploaded records may have producer ids that this metadata would assign again.
                 records.push(skip_producer_ids(image, random));
+                records.push(field(STALE_PRODUCERS, image.next_producer_id().to_string()));
                 Ok(records)
             }
             Change { undelete: Some(topic), .. } if topic.topic_id.len() == 16 => {

@@ -96,6 +96,9 @@ pub struct Annotations {
     /// The checksum of the last uploaded batch. It shows when old metadata has used a leader epoch for other records.
     #[prost(fixed32, optional, tag = "4")]
     pub last_batch_crc: Option<u32>,
+    /// A link has copied transactions. Restore points cannot hold their commits back.
+    #[prost(bool, tag = "5")]
+    pub has_linked_transactions: bool,
 }
 
 /// The uploaded segments of one partition.

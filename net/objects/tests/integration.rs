@@ -90,8 +90,15 @@ fn a_listing_of_a_directory_continues_after_its_token() {
 
 /// Starts a server that gives these responses in order, each on a new connection. Returns a client and the requests' heads.
 fn scripted(responses: Vec<String>) -> (Arc<dyn ObjectStore>, mpsc::Receiver<String>) {
+    scripted_with(responses, |endpoint| s3("s3://bucket/prefix", endpoint, "id", SECRET))
+}
+
+fn scripted_with(
+    responses: Vec<String>,
+    open: impl FnOnce(&str) -> Arc<dyn ObjectStore>,
+) -> (Arc<dyn ObjectStore>, mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let store = s3("s3://bucket/prefix", &format!("http://{}", listener.local_addr().unwrap()), "id", SECRET);
+    let store = open(&format!("http://{}", listener.local_addr().unwrap()));
     let (report, heads) = mpsc::channel();
     thread::spawn(move || {
         for response in responses {
@@ -147,6 +154,18 @@ fn failures_of_s3_name_their_cause_after_one_attempt() {
         (response(404, "<html>"), Invalid, "check the endpoint"),
         (error_response(403, "SignatureDoesNotMatch"), Denied, "secret access key is wrong"),
         (error_response(403, "AccessDenied"), Denied, "s3:PutObject"),
+        (
+            response(400, "<Code>KMS.DisabledException</Code><Message>the key is off</Message>"),
+            Denied,
+            "the key is off",
+        ),
+        (
+            response(403, "<Code>AccessDenied</Code><Message>no kms:Decrypt</Message>"),
+            Denied,
+            "no kms:Decrypt",
+        ),
+        (error_response(403, "InvalidObjectState"), Denied, "archived"),
+        (error_response(409, "BlobAlreadyExists"), AlreadyExists, "exists already"),
         (error_response(301, "PermanentRedirect"), Invalid, "set the region to eu-north-1"),
         (error_response(503, "SlowDown"), Throttled, "fewer requests"),
         (error_response(500, "InternalError"), Unavailable, "HTTP 500 InternalError"),
@@ -178,4 +197,45 @@ fn a_cut_body_and_an_error_in_a_successful_response_are_failures() {
         upload.put_part("x".into()).await.unwrap();
         assert_eq!(upload.complete().await.unwrap_err().kind(), Unavailable);
     });
+}
+
+fn with_file(url: &str, endpoint: &str, file: &std::path::Path) -> Arc<dyn ObjectStore> {
+    let config = StoreConfig::new(url).unwrap().with_endpoint(endpoint).unwrap();
+    ottla_objects::open(&config.with_credentials_file(file.to_str().unwrap()).unwrap()).unwrap()
+}
+
+#[test]
+fn a_write_to_google_has_its_own_condition() {
+    let key = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&key, r#"{"private_key":"","private_key_id":"","client_email":"","disable_oauth":true}"#)
+        .unwrap();
+    let responses = vec![response(200, ""), error_response(412, "PreconditionFailed")];
+    let (store, heads) =
+        scripted_with(responses, |endpoint| with_file("gs://bucket/prefix", endpoint, key.path()));
+    block_on(store.create("k", vec!["x".into()])).unwrap();
+    let head = heads.recv().unwrap();
+    assert!(
+        head.starts_with("PUT /bucket/prefix") && head.contains("x-goog-if-generation-match: 0"),
+        "{head}"
+    );
+    assert_eq!(block_on(store.create("k", Vec::new())).unwrap_err().kind(), AlreadyExists);
+}
+
+#[test]
+fn a_rotated_key_is_picked_up() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let rotate = |id: &str| {
+        fs::write(&file, format!("[default]\naws_access_key_id={id}\naws_secret_access_key={SECRET}\n"))
+            .unwrap()
+    };
+    rotate("first");
+    let (store, heads) =
+        scripted_with(vec![response(200, ""); 2], |endpoint| with_file("s3://bucket", endpoint, file.path()));
+    for id in ["first", "second"] {
+        rotate(id);
+        // The file is read at most once a second.
+        thread::sleep(std::time::Duration::from_secs(1));
+        block_on(store.create("k", Vec::new())).unwrap();
+        assert!(heads.recv().unwrap().contains(&format!("Credential={id}/")));
+    }
 }

@@ -18,6 +18,8 @@ use crate::{
 };
 
 const LOGICAL: [(&str, &str); 3] = [(DATE, "date"), (TIME, "time-millis"), (TIMESTAMP, "timestamp-millis")];
+const MICROS: [(&str, &str); 2] =
+    [("io.debezium.time.MicroTime", "time-micros"), ("io.debezium.time.MicroTimestamp", "timestamp-micros")];
 /// Avro needs a precision, and Connect's decimals need not have one.
 const PRECISION: i64 = 64;
 
@@ -25,9 +27,17 @@ pub(crate) fn write(schema: &Schema) -> Result<String> {
     Ok(Writer::default().union(schema)?.to_string())
 }
 
-/// The records that have been defined, each with its fields.
+/// The same encoding, with the logical types that a reader without Connect needs.
+pub(crate) fn write_for_file(schema: &Schema) -> Result<String> {
+    Ok(Writer { has_micros: true, ..Writer::default() }.union(schema)?.to_string())
+}
+
 #[derive(Default)]
-struct Writer(Vec<(String, Kind)>);
+struct Writer {
+    /// The records that have been defined, each with its fields.
+    records: Vec<(String, Kind)>,
+    has_micros: bool,
+}
 
 impl Writer {
     /// An Avro default has the type of a union's first branch.
@@ -62,13 +72,13 @@ impl Writer {
                     .map(identifier)
                     .collect::<Vec<_>>()
                     .join(".");
-                while let Some((_, kind)) = self.0.iter().find(|(known, _)| *known == name) {
+                while let Some((_, kind)) = self.records.iter().find(|(known, _)| *known == name) {
                     if *kind == schema.kind {
                         return Ok((&*name).into());
                     }
                     name.push('_');
                 }
-                self.0.push((name.clone(), schema.kind.clone()));
+                self.records.push((name.clone(), schema.kind.clone()));
                 let fields = fields.iter().map(|field| self.field(field)).collect::<Result<_>>()?;
                 object([
                     ("type", "record".into()),
@@ -82,6 +92,7 @@ impl Writer {
         out.extend(
             LOGICAL
                 .iter()
+                .chain(MICROS.iter().filter(|_| self.has_micros))
                 .filter(|(name, _)| schema.name.as_deref() == Some(name))
                 .map(|(_, logical)| ("logicalType".into(), (*logical).into())),
         );
@@ -184,13 +195,9 @@ impl Reader<'_> {
                 fields.iter().map(|field| Field::new(&*field.name, Arc::new(self.read(field.of)))).collect(),
             ),
         };
-        let micros = [
-            ("io.debezium.time.MicroTime", "time-micros"),
-            ("io.debezium.time.MicroTimestamp", "timestamp-micros"),
-        ];
         let schema = match LOGICAL
             .iter()
-            .chain(&micros)
+            .chain(&MICROS)
             .find(|(_, name)| *name == logical.trim_start_matches("local-"))
         {
             Some((name, _)) => Schema::logical(kind, name),

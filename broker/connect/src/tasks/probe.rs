@@ -22,6 +22,8 @@ pub(crate) struct Probe {
     /// The log start and the high watermark.
     pub(crate) offsets: Range<i64>,
     pub(crate) record: Option<ConsumerRecord>,
+    /// The record's transaction is aborted, and the sink reads only committed ones.
+    pub(crate) is_aborted: bool,
     /// Without a record: where the given leader epoch ends, if the partition has reached it.
     pub(crate) epoch_end: Option<i64>,
     /// Without a record: the offset of the sink's group.
@@ -31,12 +33,14 @@ pub(crate) struct Probe {
 /// Takes a partition, an offset, and the leader epoch that its record had.
 pub(crate) type Prober = Arc<dyn Fn(Partition, i64, i32) -> BoxFuture<'static, Result<Probe>> + Send + Sync>;
 
-pub(super) fn prober<E: Env>(client: Client<E>, group: String) -> Prober {
+pub(super) fn prober<E: Env>(client: Client<E>, group: String, reads_committed: bool) -> Prober {
     Arc::new(move |partition, offset, epoch| {
         let client = client.clone();
         let group = group.clone();
         Box::pin(async move {
-            Ok(client.retry_for(ASK_WITHIN, || probe(&client, &group, &partition, offset, epoch)).await?)
+            Ok(client
+                .retry_for(ASK_WITHIN, || probe(&client, &group, &partition, offset, epoch, reads_committed))
+                .await?)
         })
     })
 }
@@ -47,16 +51,21 @@ async fn probe<E: Env>(
     partition: &Partition,
     offset: i64,
     epoch: i32,
+    reads_committed: bool,
 ) -> Result<Probe, ClientError> {
     let (topic, index) = partition;
     let offsets =
         client.list_offset(topic, *index, EARLIEST).await?..client.list_offset(topic, *index, LATEST).await?;
     if offsets.contains(&offset) {
-        let record = until(client.env().sleep(READ_WITHIN), read(client, partition, offset))
-            .await
-            .ok_or(ClientError::Timeout)??;
-        if record.is_some() {
-            return Ok(Probe { offsets, record, ..Probe::default() });
+        let find = |is_committed| async move {
+            until(client.env().sleep(READ_WITHIN), read(client, partition, offset, is_committed))
+                .await
+                .ok_or(ClientError::Timeout)?
+        };
+        let visible = find(reads_committed).await?;
+        let is_aborted = visible.is_none() && reads_committed && find(false).await?.is_some();
+        if visible.is_some() || is_aborted {
+            return Ok(Probe { offsets, record: visible, is_aborted, ..Probe::default() });
         }
     }
     let epoch_end = match client.end_of_epoch(&(topic.as_str().into(), *index), epoch).await {
@@ -66,6 +75,7 @@ async fn probe<E: Env>(
     Ok(Probe {
         offsets,
         record: None,
+        is_aborted: false,
         epoch_end,
         committed: client.committed(group).await?.get(partition).copied(),
     })
@@ -75,9 +85,13 @@ async fn read<E: Env>(
     client: &Client<E>,
     (topic, index): &Partition,
     offset: i64,
+    is_committed: bool,
 ) -> Result<Option<ConsumerRecord>, ClientError> {
     let mut consumer =
         Consumer::new(client.clone(), ConsumerConfig { partition_max_bytes: 1, ..ConsumerConfig::default() });
+    if is_committed {
+        consumer.read_committed();
+    }
     consumer.assign(topic, *index, Position::Offset(offset)).await?;
     while consumer.position(topic, *index) == Some(offset) {
         if let Some(record) = consumer.poll_up_to(1).await?.pop() {

@@ -91,7 +91,11 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
     let continuity = Continuity::new(&client, &group, attempt.report, topics.clone());
     let prepare = async {
         attempt.create_dead_letter_topic(&letters).await?;
-        let prober = Some(super::probe::prober(client.clone(), group.clone()));
+        let prober = Some(super::probe::prober(
+            client.clone(),
+            group.clone(),
+            !settings.is("isolation.level", "read_uncommitted"),
+        ));
         start(crate::Context { prober, ..attempt.context(BTreeMap::new(), topics) }).await
     };
     let Some(sink) = attempt.stop.run_until_cancelled(Box::pin(prepare)).await.transpose()? else {

@@ -74,6 +74,12 @@ pub(super) async fn attach(
             writeln!(stdout(), "{topic}-{}: {verb} {what}{problem}", p.index)?;
         }
     }
+    if !dry_run && partitions.iter().any(|p| p.start_offset < p.end_offset) {
+        writeln!(
+            std::io::stderr(),
+            "note: a link or a mirror does not go back for these records: check any copy of the topic"
+        )?;
+    }
     match partitions.iter().filter(|p| p.problem.is_some()).count() {
         0 if partitions.iter().all(|p| p.start_offset == p.end_offset) && output == Output::Text => {
             Ok(writeln!(stdout(), "If an earlier topic had this name, attach that one with --as.")?)

@@ -65,7 +65,7 @@ use crate::{
 };
 
 /// Stands in `meta.properties` for the version while a directory is being restored.
-const UNFINISHED: &str = "1, unfinished: run ottla restore again";
+pub(super) const UNFINISHED: &str = "1, unfinished: run ottla restore again";
 /// Most partitions that a message names.
 const NAMED_MAX: usize = 5;
 /// Names the new cluster there meanwhile.

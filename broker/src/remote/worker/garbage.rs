@@ -89,7 +89,13 @@ impl<E: Env> Round<'_, E> {
         let _permit = acquire(&context.cleanups).await;
         self.check_owner().await?;
         let began = context.common.env.now();
-        if context.access.bucket.manifest(manifest.partition()).await?.is_none() {
+        if context
+            .access
+            .bucket
+            .manifest(manifest.partition())
+            .await?
+            .is_none_or(|stored| stored.version() < manifest.version())
+        {
             // The copy in memory may be the last one.
             self.commit(Manifest::clone(&manifest)).await?;
             return Ok(());

@@ -166,10 +166,11 @@ impl Worker {
         self.retry_at <= now
     }
 
-    /// A new partition needs no manifest until it has a record.
+    /// A new partition needs no manifest until it has a record. It looks for one once, because later metadata may have had it.
     fn needs_takeover(&self, log: &TierState) -> bool {
-        let is_new = log.epoch == LeaderEpoch(0) && log.log_end == Offset(0);
-        log.leads && !is_new && self.unused_in != Some(log.epoch)
+        log.leads
+            && !(takeover::is_new(log) && self.comparison == takeover::Comparison::Done)
+            && self.unused_in != Some(log.epoch)
     }
 
     /// A leader whose log starts earlier than this follower's may have attached records.

@@ -91,6 +91,16 @@ impl<E: Env> Round<'_, E> {
                         .await;
                 }
             }
+            // The backup of a topic that used to be compacted would serve its erased values again.
+            let log = self.log()?;
+            if self.has_shrunk(own)
+                && own.segments() > 0
+                && log.local_start <= log.log_start
+                && may_upload(partition)
+            {
+                self.writer()?.needs_rewrite = true;
+                return Ok(());
+            }
             let uploaded_end = own.end();
             planted!("remote/deletes-before-upload": uploaded_end = wanted);
             if point_below(uploaded_end).await.is_none() {
@@ -118,6 +128,10 @@ impl<E: Env> Round<'_, E> {
         if let Err(error) = verified {
             if !error.is_loss() {
                 return Err(error.into());
+            }
+            // The scrub has reported it, and looks again by itself.
+            if self.worker.loss.is_some() {
+                return Ok(());
             }
             if let Some(writer) = &mut self.worker.writer {
                 writer.sweeps.note_bad_object();

@@ -21,6 +21,11 @@ impl<E: Env> Round<'_, E> {
         self.partition.config().is_some_and(|config| config.compact)
     }
 
+    /// Whether the uploads may have records that compaction has removed here.
+    pub(super) fn has_shrunk(&self, manifest: &Manifest) -> bool {
+        self.partition.checkpoint_state().compacted_to.0 > manifest.annotations.compacted_to
+    }
+
     /// Asks for a rewrite once the bucket has over twice as much of a compacted log as the disk.
     pub(super) fn rewrite_if_bloated(&mut self) -> Result<(), Failure> {
         let (log, manifest) = self.leading()?;
@@ -29,8 +34,8 @@ impl<E: Env> Round<'_, E> {
         let is_recent =
             manifest.superseded_after(Timestamp(context.common.env.wall().0 - pause_ms)).next().is_some();
         let cost = manifest.bytes() + manifest.segments() * SEGMENT_OVERHEAD_BYTES;
-        let is_bloated = cost > 2 * log.local_bytes + context.access.bucket.part_bytes() as u64;
-        let has_shrunk = self.partition.checkpoint_state().compacted_to.0 > manifest.annotations.compacted_to;
+        let is_bloated = cost > 2 * log.local_bytes;
+        let has_shrunk = self.has_shrunk(&manifest);
         self.writer()?.needs_rewrite |= self.is_compacted() && is_bloated && has_shrunk && !is_recent;
         Ok(())
     }
@@ -39,6 +44,18 @@ impl<E: Env> Round<'_, E> {
         let (log, old) = self.leading()?;
         if log.local_start > log.log_start || !may_upload(self.partition) {
             self.writer()?.needs_rewrite = false;
+            return Ok(());
+        }
+        // A link's first copy brings compacted segments all the time.
+        let recently = Timestamp(
+            self.context
+                .common
+                .env
+                .wall()
+                .0
+                .saturating_sub(self.context.config.upload_max_delay.as_millis() as i64),
+        );
+        if self.partition.follows_link() && old.superseded_after(recently).next().is_some() {
             return Ok(());
         }
         // A compaction meanwhile could remove the tombstone of a key that is uploaded already.
@@ -73,13 +90,12 @@ impl<E: Env> Round<'_, E> {
         while next.end() < end
             && let Some(copied) = self.upload_from(next.end()..end, false).await?
         {
-            next = next.with_segment(&copied.segment).ok_or_else(incomplete)?;
-            next.annotations.last_batch_crc = Some(copied.last_batch_crc);
+            next = copied.added_to(&next, self.partition.follows_link()).ok_or_else(incomplete)?;
         }
         if next.end() < old.end() {
             return Err(incomplete());
         }
-        if self.is_compacted() {
+        if self.is_compacted() || self.has_shrunk(&next) {
             // An earlier leader may have compacted further than this replica.
             next.annotations.compacted_to = self.log()?.log_end.0;
         }

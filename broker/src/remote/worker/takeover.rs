@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use ottla_core::controller::health_view::HealthView;
 use ottla_core::{
     env::Env,
     remote::{Fence, Manifest, Pages},
@@ -17,6 +18,7 @@ use crate::remote::{
     history::History,
     manifests::{self, replica_log},
 };
+use crate::storage::partition::tiering::TierState;
 
 /// How often a takeover starts again because the previous leader has committed meanwhile.
 const RESTARTS: u32 = 3;
@@ -28,8 +30,12 @@ pub(super) enum Comparison {
     Pending,
     /// The manifest has a leader epoch that the controller had not reached.
     Outdated,
-    /// A takeover has succeeded.
+    /// A takeover has succeeded, or has found no manifest.
     Done,
+}
+
+pub(super) fn is_new(log: &TierState) -> bool {
+    log.epoch.0 == 0 && log.log_end.0 == 0
 }
 
 impl<'a, E: Env> Round<'a, E> {
@@ -80,6 +86,10 @@ impl<'a, E: Env> Round<'a, E> {
             self.worker.unused_in = Some(epoch);
             return Ok(());
         }
+        if found.is_none() && is_new(&self.log()?) {
+            self.worker.comparison = Comparison::Done;
+            return Ok(());
+        }
         let has_diverged =
             match found.as_ref().filter(|found| is_enabled && found.fence().generation == generation) {
                 Some(found) => self.compare(found).await?,
@@ -90,6 +100,15 @@ impl<'a, E: Env> Round<'a, E> {
             return Err(Failure::Postponed);
         }
         let mut trusted = replica_log(&log);
+        let agreed_end = |found: &Manifest| found.agreed_end(&trusted).unwrap_or_default();
+        let lacks_keys = |found: &Manifest| {
+            found.annotations.compacted_to
+                > if agreed_end(found) < found.end() { agreed_end(found).0 } else { log.log_end.0 }
+        };
+        if found.as_ref().is_some_and(lacks_keys) {
+            // The uploaded records were compacted in favour of later ones, which this log lacks.
+            trusted.log_end = log.local_start;
+        }
         if has_diverged {
             // Equal epochs prove nothing then, so all that the disk has is uploaded again.
             trusted.log_end = log.local_start;
@@ -142,7 +161,13 @@ impl<'a, E: Env> Round<'a, E> {
         let is_sole = image
             .partition(self.partition.topic_id, self.partition.index)
             .is_some_and(|p| p.replicas.len() == 1);
+        // Uploaded records are committed, so only an unclean election explains a leader without them.
+        let health = HealthView::of(&image);
+        let subject = format!("partition {}-{}", self.partition.topic, self.partition.index);
+        let is_clean = health.is_tracked()
+            && !health.stored().any(|loss| loss.id == "unclean-election" && loss.subject == subject);
         let may_be_old = is_sole
+            || is_clean
             || found.annotations.is_adopted
             || found.fence().epoch == log.epoch
             || self.worker.comparison == Comparison::Outdated;

@@ -101,9 +101,9 @@ impl<E: Env> Round<'_, E> {
                     self.writer()?.needs_rewrite = true;
                     break;
                 }
-                Ok(Some(Copied { segment, last_batch_crc, .. })) => {
-                    let Some(longer) = next.with_segment(&segment) else {
-                        let (start, end) = (segment.entry().start, next.end());
+                Ok(Some(copied)) => {
+                    let Some(longer) = copied.added_to(&next, self.partition.follows_link()) else {
+                        let (start, end) = (copied.segment.entry().start, next.end());
                         let cause = format!(
                             "the batch at offset {start} does not continue the uploaded records, which end at {end}"
                         );
@@ -111,7 +111,7 @@ impl<E: Env> Round<'_, E> {
                         break;
                     };
                     (next, count) = (longer, count + 1);
-                    next.annotations.last_batch_crc = Some(last_batch_crc);
+
                     is_full = count == COMMIT_SEGMENTS_MAX
                         || COMMIT_INTERVAL <= context.common.env.now().since(began);
                 }

@@ -96,9 +96,12 @@ fn write_requests<E: Env>(broker: &Broker<E>, out: &mut String) {
 /// Only the broker that takes the restore points reports them.
 fn write_restore_points<E: Env>(broker: &Broker<E>, now_ms: i64, out: &mut String) {
     let Some(status) = broker.backup.status() else { return };
-    Family::gauge("ottla_restore_point_failing", "1 while restore points cannot be taken")
-        .with("", u8::from(status.problem.is_some()))
-        .write(out);
+    Family::gauge(
+        "ottla_restore_point_failing",
+        "1 while restore points cannot be taken, or the uploads that they need are late",
+    )
+    .with("", u8::from(status.problem.is_some()))
+    .write(out);
     for (name, help, taken_ms) in [
         ("ottla_restore_point_age_seconds", "Age of the newest restore point", status.newest_ms),
         (

@@ -152,12 +152,13 @@ impl<E: Env> Partition<E> {
         }
         let aborted = log.abort_open(epoch, self.env.wall());
         if let Ok(count @ 1..) = inner.disk_result("making a segment", aborted) {
-            tracing::error!(
-                name: "records-lost",
-                "{}-{}: aborting {count} transactions whose markers were lost before their upload",
-                self.topic,
-                self.index
+            let cause = format!(
+                "{}-{}: aborting {count} transactions that are open at the end of its uploads. Other partitions may show them \
+                 as committed",
+                self.topic, self.index
             );
+            tracing::error!(name: "records-lost", "{cause}");
+            self.report_loss("transactions-aborted", &cause);
         }
         self.submit(inner);
     }

@@ -29,7 +29,7 @@ fn names(sentence: &str) -> impl Iterator<Item = &str> {
 
 /// Whether a check of the scenario has found a violation, and not one of the cluster.
 fn is_of_scenario(violation: &str) -> bool {
-    const IDS: [&str; 11] = [
+    const IDS: [&str; 12] = [
         "HEALTH-",
         "SEC-",
         "REG-",
@@ -38,6 +38,7 @@ fn is_of_scenario(violation: &str) -> bool {
         "MIRROR-",
         "CONNECT-",
         "S3-",
+        "BACKUP-",
         "STREAMS-",
         "SCENARIO:",
         "PROCESS FAILED:",

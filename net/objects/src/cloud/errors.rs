@@ -68,7 +68,14 @@ impl ErrorResponse {
                 return (Denied, format!("the bucket's encryption key cannot be used: {}", self.message));
             }
             (401 | 403, _) => {
-                return (Denied, format!("access is denied: {}", self.message));
+                return (
+                    Denied,
+                    format!(
+                        "access is denied ({}); on S3, the key needs s3:ListBucket, s3:GetObject, s3:PutObject, \
+                         s3:DeleteObject and s3:AbortMultipartUpload",
+                        self.message
+                    ),
+                );
             }
             (301 | 307, _) | (_, "AuthorizationHeaderMalformed") if !self.region.is_empty() => {
                 return (

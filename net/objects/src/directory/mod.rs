@@ -93,14 +93,27 @@ struct UploadFile {
 
 impl Upload for DirectoryUpload {
     fn put_part(&mut self, part: Bytes) -> Pending<'_, ()> {
+        self.put_pieces(vec![part])
+    }
+
+    fn put_pieces(&mut self, pieces: Vec<Bytes>) -> Pending<'_, ()> {
         self.calls += 1;
-        let (file, call, at, len) =
-            (self.file.clone(), self.calls, self.size.unwrap_or(0), part.len() as u64);
+        let (file, call, at, len) = (
+            self.file.clone(),
+            self.calls,
+            self.size.unwrap_or(0),
+            pieces.iter().map(|piece| piece.len() as u64).sum::<u64>(),
+        );
         let write = self.store.run(&self.key, move |root, key| {
             let mut file = file.lock();
             file.last_call = file.last_call.max(call);
             match &file.staged {
-                Some(staged) if file.last_call == call => root.write_at(key, staged, &part, at),
+                Some(staged) if file.last_call == call => pieces
+                    .iter()
+                    .try_fold(at, |at, piece| {
+                        root.write_at(key, staged, piece, at).map(|()| at + piece.len() as u64)
+                    })
+                    .map(drop),
                 _ => Ok(()),
             }
         });

@@ -35,6 +35,7 @@ impl<E: Env> Worker<E> {
     }
 
     pub(super) async fn follow_assignment(&mut self) -> Result<(), Setback> {
+        self.check_cluster().await?;
         let (generation, assigned) = {
             let mut standing = self.shared.standing.lock();
             standing.failure.clone().map_or(Ok(()), Err)?;

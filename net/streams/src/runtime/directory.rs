@@ -17,6 +17,7 @@ use crate::{
 
 const LOCK: &str = "lock";
 const IDENTITY: &str = "instance";
+const CLUSTER: &str = "cluster";
 const FORMAT: &str = "1";
 /// How many instances can find a directory of their own in one working directory.
 const INSTANCES_MAX: usize = 64;
@@ -32,6 +33,12 @@ pub(super) struct Directory<E: Env> {
 
 fn file_of(task: TaskId) -> String {
     format!("{task}.redb")
+}
+
+fn is_of_task(name: &str) -> bool {
+    name.strip_suffix(".redb")
+        .and_then(|id| id.split_once('_'))
+        .is_some_and(|(a, b)| a.parse::<u32>().and(b.parse::<u32>()).is_ok())
 }
 
 impl<E: Env> Directory<E> {
@@ -94,6 +101,34 @@ impl<E: Env> Directory<E> {
         Ok(fresh.to_string())
     }
 
+    /// Deletes the state that belongs to another cluster. A restored cluster has the original's topic ids, but not its last records.
+    pub(super) async fn bind(&self, cluster: &str) -> Result<()> {
+        let bound = async {
+            match read_file(&self.disk, CLUSTER)? {
+                Some(stored) if stored == cluster.as_bytes() => return Ok(()),
+                Some(_) => {
+                    tracing::warn!(
+                        "{} has the state of another cluster, so the stores are restored from the changelogs",
+                        self.path
+                    );
+                    for name in self
+                        .disk
+                        .list("")?
+                        .iter()
+                        .filter(|name| is_of_task(name) || **name == file_of(TaskId::Global))
+                    {
+                        self.disk.remove(name)?;
+                    }
+                    // Writing it empty first makes the deletions durable before the new id is.
+                    replace_file(&self.disk, CLUSTER, Vec::new().into()).await?;
+                }
+                None => {}
+            }
+            replace_file(&self.disk, CLUSTER, cluster.to_owned().into()).await
+        };
+        bound.await.map_err(|error: io::Error| failure(&self.path, error))
+    }
+
     pub(super) fn open(&self, task: TaskId) -> Result<Database> {
         Database::open(&self.disk, &self.path, &file_of(task))
     }
@@ -102,11 +137,6 @@ impl<E: Env> Directory<E> {
     pub(super) fn tidy(&mut self, tasks: impl Iterator<Item = TaskId>, now: Mono) {
         let (used, before): (Vec<String>, _) =
             (tasks.map(file_of).collect(), std::mem::take(&mut self.unused));
-        let is_of_task = |name: &str| {
-            name.strip_suffix(".redb")
-                .and_then(|id| id.split_once('_'))
-                .is_some_and(|(a, b)| a.parse::<u32>().and(b.parse::<u32>()).is_ok())
-        };
         for name in self
             .disk
             .list("")

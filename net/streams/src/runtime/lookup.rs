@@ -10,12 +10,47 @@ use super::{
     topics::{Topics, matching},
     worker::{Setback, Worker},
 };
-use crate::{Error, OnBadRecord, engine::TopicName};
+use crate::{Error, ErrorKind, OnBadRecord, engine::TopicName};
 
 /// How long a topic may be unknown to the brokers that are asked, whose metadata may be behind.
 const MISSING_PATIENCE: Duration = Duration::from_secs(10);
 
 impl<E: Env> Worker<E> {
+    /// Checks after each join that the cluster has not been replaced.
+    pub(super) async fn check_cluster(&mut self) -> Result<(), Setback> {
+        let joined = {
+            let standing = self.shared.standing.lock();
+            standing.assigned.as_ref().map(|_| standing.generation)
+        };
+        if let Some(generation) = joined
+            && self.cluster.as_ref().is_some_and(|(_, checked)| *checked != generation)
+        {
+            let response = self
+                .client
+                .describe_topics(Some(&[]))
+                .await
+                .map_err(|error| self.judge(error, "the cluster's id cannot be looked up"))?;
+            self.note_cluster(response.cluster_id.as_deref(), generation).await?;
+        }
+        Ok(())
+    }
+
+    async fn note_cluster(&mut self, id: Option<&str>, generation: u64) -> Result<(), Error> {
+        let Some(id) = id else { return Ok(()) };
+        match (&self.cluster, &self.directory) {
+            (Some((known, _)), _) if known != id => {
+                let why = format!(
+                    "the cluster {known} has been replaced by {id}: start the instance again, which rebuilds its state"
+                );
+                return Err(Error::new(ErrorKind::Unavailable, why));
+            }
+            (None, Some(directory)) => directory.bind(id).await?,
+            _ => {}
+        }
+        self.cluster = Some((id.to_owned(), generation));
+        Ok(())
+    }
+
     /// Learns the partition counts of all topics. No output may be waiting.
     pub(super) async fn look_up_topics(&mut self) -> Result<(), Setback> {
         let shared = self.shared.clone();
@@ -42,6 +77,7 @@ impl<E: Env> Worker<E> {
             .describe_topics(Some(&names))
             .await
             .map_err(|error| self.judge(error, "the topics cannot be looked up"))?;
+        self.note_cluster(response.cluster_id.as_deref(), self.generation).await?;
         let mut found = BTreeMap::new();
         for topic in response.topics {
             let name = topic.name.unwrap_or_default().to_string();

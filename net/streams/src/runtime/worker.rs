@@ -63,6 +63,8 @@ pub(super) struct Worker<E: Env> {
     pub(super) client: Client<E>,
     pub(super) id: Str,
     pub(super) directory: Option<Directory<E>>,
+    /// The cluster that the state belongs to, and the membership in which the brokers last had its id.
+    pub(super) cluster: Option<(String, u64)>,
     pub(super) tasks: BTreeMap<TaskId, Task>,
     /// Tasks that were just given up, each with the time when it is closed.
     pub(super) parked: BTreeMap<TaskId, (Task, Mono)>,
@@ -159,6 +161,7 @@ impl<E: Env> Worker<E> {
             client,
             id,
             directory,
+            cluster: None,
         }
     }
 

@@ -32,6 +32,7 @@ impl AvroFile {
         let (text, schema) = define(SchemaType::Avro, schema)?;
         let parsed = ottla_schema::Schema::parse(SchemaType::Avro, &text, &[]).map_err(Error::record)?;
         let serializer = Serializer::new(1, &parsed).map_err(Error::record)?;
+        let text = crate::avro::write_for_file(&schema)?;
         Ok(AvroFile { text, schema, serializer, codec, blocks: Vec::new(), json: Vec::new() })
     }
 

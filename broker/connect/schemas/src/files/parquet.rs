@@ -116,6 +116,9 @@ fn translate(name: &str, schema: &Schema) -> Built<TypePtr> {
         (Kind::Int64, "io.debezium.time.MicroTimestamp") => {
             (Physical::INT64, Some(LogicalType::timestamp(true, TimeUnit::MICROS)))
         }
+        (Kind::Int64, "io.debezium.time.MicroTime") => {
+            (Physical::INT64, Some(LogicalType::time(true, TimeUnit::MICROS)))
+        }
         (Kind::Int64, _) => (Physical::INT64, None),
     };
     primitive(physical).with_logical_type(logical).build().map(Arc::new)

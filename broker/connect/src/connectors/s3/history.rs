@@ -36,7 +36,9 @@ pub(super) fn difference(
         return (Fingerprint::of(record).crc != last.crc).then_some("has another record at the last of them");
     }
     // Retention or compaction may have removed the record, or a transaction marker may have taken its offset.
-    if probe.offsets.end < next_offset {
+    if probe.is_aborted {
+        Some("has aborted the transaction of the last of them")
+    } else if probe.offsets.end < next_offset {
         Some("ends before the last of them")
     } else if is_same_topic {
         (last.leader_epoch >= 0 && probe.epoch_end < Some(next_offset)).then_some("has lost the last of them")
@@ -54,7 +56,7 @@ mod tests {
     #[test]
     fn without_the_last_record_only_evidence_continues_a_partition() {
         let continues = |is_same_topic, offsets, epoch_end, committed| {
-            let probe = Probe { offsets, record: None, epoch_end, committed };
+            let probe = Probe { offsets, epoch_end, committed, ..Probe::default() };
             difference(200, Fingerprint { crc: 7, leader_epoch: 3 }, is_same_topic, &probe).is_none()
         };
         assert!(continues(true, 200..200, Some(200), None), "it has expired");

@@ -42,6 +42,7 @@ pub(super) const HARMLESS: &[&str] = &[
     "s3.elastic.buffer.init.capacity",
     "s3.http.send.expect.continue",
     "s3.part.size",
+    "s3.path.style.access",
     "s3.path.style.access.enabled",
     "s3.wan.mode",
     "schema.cache.size",
@@ -52,6 +53,9 @@ pub(super) const HARMLESS: &[&str] = &[
 
 pub(super) fn definitions() -> Vec<Setting> {
     let new = Setting::new;
+    let fixed = |name, value| {
+        Setting::choice(name, value, "Accepted for compatibility, with this value only.").importance("LOW")
+    };
     vec![
         new(BUCKET, Type::String, "The bucket. It is required unless store.url is a directory.").importance("HIGH"),
         new("s3.region", Type::String, "The bucket's region. Without it, the worker's AWS_REGION or us-east-1."),
@@ -129,6 +133,14 @@ pub(super) fn definitions() -> Vec<Setting> {
         new("storage.class", Type::Class, "Only `S3Storage` is supported.").default("S3Storage").importance("LOW"),
         Setting::choice("schema.compatibility", &["NONE"], "Each record is written with its own schema.")
             .importance("LOW"),
+        fixed("connect.meta.data", &["true"]),
+        fixed("directory.delim", &["/"]),
+        fixed("enhanced.avro.schema.support", &["false"]),
+        fixed("file.delim", &["+"]),
+        fixed("filename.offset.zero.pad.width", &["10"]),
+        fixed("s3.credentials.provider.class", &["com.amazonaws.auth.DefaultAWSCredentialsProviderChain"]),
+        fixed("s3.object.tagging", &["false"]),
+        fixed("store.kafka.headers", &["false"]),
     ]
 }
 

@@ -157,7 +157,8 @@ impl<E: Env> S3Sink<E> {
         }
         match (stored.topic_id.clone(), &topic_id) {
             (_, Some(id)) if stored.former_topic_ids.contains(id) => Err(Error::task(format_args!(
-                "a broker still describes a deleted topic {topic}, or another cluster writes to this topics.dir"
+                "a broker still describes a deleted topic {topic}, or another cluster writes to this topics.dir. If that topic was \
+                 attached again, write it to another topics.dir"
             ))),
             (Some(former), Some(id)) if former != *id && is_same_cluster => {
                 let mut former_topic_ids = stored.former_topic_ids;

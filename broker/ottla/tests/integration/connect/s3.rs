@@ -92,3 +92,20 @@ fn csv_is_cut_by_field_and_schedule_and_bad_input_is_named() {
     site.expect("/connectors/linked/status", &["FAILED", "ottla.connect.file.roots"]);
     assert_eq!(count_files(outside.path()), 0);
 }
+
+#[test]
+fn times_without_a_zone_and_long_numbers_are_written() {
+    let site = Site::start();
+    let lines = [
+        r#""2026-01-31T09:00:00.123456","id":18446744073709551615"#,
+        r#""2026-01-31","pi":[3.141592653589793238]"#,
+        "1769850000000.0",
+    ]
+    .map(|rest| format!("{{\"timestamp\":{rest}}}\n"))
+    .concat();
+    produce(&site, &lines, "");
+    let settings = "flush.size=3 partitioner.class=DailyPartitioner timestamp.extractor=RecordField s3.part.size=5242880 partition.duration.ms=1";
+    site.create("lake", &sink(&site, settings));
+    assert_eq!(object(&site, "t/year=2026/month=01/day=31/t+0+0000000000.json"), lines);
+    site.expect("/connectors/lake/status", &["RUNNING", "partition.duration.ms"]);
+}

@@ -31,6 +31,7 @@ use ottla_core::{
 
 use super::plan::PartitionPlan;
 use super::{Options, metadata::partitions_of, plan::Plan, publish::LocalStarts};
+use crate::remote::bucket::BucketError;
 use crate::remote::bucket::{Bucket, SCANNED_BLOCKS};
 use crate::{
     common::{
@@ -162,12 +163,13 @@ impl<D: Disk> Locked<D> {
         image.replay(&skip_producer_ids(&image, env.random_u64()));
         let config = config.changed([image.broker_configs(None)]).0;
         let mut copies = Copies::new();
-        for (id, content) in contents(plan, starts, env.wall())? {
+        let now = env.wall();
+        for (id, content) in contents(plan, starts, now)? {
             let topic = image.topic_by_id(id.topic).expect("the plan has only partitions of its metadata");
             let replicas = &topic.partitions[id.index.0 as usize].replicas;
             for node in &mut self.nodes {
                 if replicas.contains(&node.node.0) {
-                    let end = write_log(env, &config, node, topic, id.index, &content, bucket).await?;
+                    let end = write_log(env, &config, node, (topic, id.index), &content, bucket, now).await?;
                     copies.entry(id).or_default().insert(node.node.0, end);
                 }
             }
@@ -284,12 +286,12 @@ async fn write_log<E: Env>(
     env: &E,
     config: &BrokerConfig,
     node: &mut Source<E::Disk>,
-    topic: &TopicImage,
-    index: PartitionIndex,
+    (topic, index): (&TopicImage, PartitionIndex),
     content: &Content<'_>,
     bucket: &Bucket<E>,
+    now: Timestamp,
 ) -> Result<LogEnd, StartError> {
-    let (name, path, now) = (topic.name.as_str(), node.path.clone(), env.wall());
+    let (name, path) = (topic.name.as_str(), node.path.clone());
     let (dir, key) = (directory(name, index), (name.to_owned(), index));
     let doing = format!("writing {dir}");
     let (log_start, offset) =
@@ -314,7 +316,11 @@ async fn write_log<E: Env>(
         let id = PartitionId { topic: topic.id, index };
         download(bucket, id, plan, &mut log, now)
             .await
-            .map_err(|why| StartError::Refused(format!("{doing} in {path} failed: {why}")))?;
+            .map_err(|why| StartError::Refused(match why.downcast_ref::<BucketError>().filter(|error| error.is_loss()) {
+Some(error) => format!("{doing} failed: {}. Put an intact copy there, or delete that object to give its records up. Then run this \
+                     command again", error.cause()),
+None => format!("{doing} in {path} failed: {why}"),
+}))?;
     }
     // The coordinators of the transactions that are open at the end are gone, and so are their other partitions' records.
     step(&doing, &path, log.abort_open(epoch, now))?;

@@ -104,9 +104,26 @@ pub(super) fn find(
         &|p| (p.offsets.end < p.uploads.compacted_to()).then(|| p.offsets.clone()),
     );
 
-    let unsaved = Vec::from_iter(BTreeSet::from_iter(
-        newest.positions.unsaved_transactional.iter().map(String::as_str),
-    ));
+    let is_torn = |id: &PartitionId| {
+        plan.partitions
+            .get(id)
+            .and_then(|p| p.uploads.manifest.as_ref())
+            .is_some_and(|manifest| manifest.annotations.has_linked_transactions)
+    };
+    let linked = Vec::from_iter(
+        newest
+            .positions
+            .partitions
+            .iter()
+            .filter(|at| at.is_linked)
+            .map(|at| at.id())
+            .filter(is_torn)
+            .map(name),
+    );
+    if !linked.is_empty() {
+        losses.push(format!("a link copied these partitions, each at its own pace, so their last transactions may be incomplete: {}", linked.join(", ")));
+    }
+    let unsaved = &newest.positions.unsaved_transactional;
     if !unsaved.is_empty() {
         losses.push(format!("these topics were not backed up (ottla.remote.backup.all.topics), and the restored topics and groups may show the rest \
              of their transactions: {}", unsaved.join(", ")));

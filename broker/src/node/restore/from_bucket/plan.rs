@@ -321,7 +321,8 @@ fn first_behind(
     planted!("remote/restore-takes-the-newest-point", return None;);
     let is_behind = |position: &&PartitionPosition| {
         let Some(uploads) = uploads.get(&position.id()) else { return false };
-        let deleted_to = if until.is_some() { Offset(0) } else { uploads.log_start() };
+        let deleted_to =
+            if until.is_some() || point.has_all_topics { Offset(0) } else { uploads.log_start() };
         let is_needed = (position.has_transactions || point.has_all_topics)
             && !position.is_paused
             && position.end > deleted_to.0.max(position.start);
@@ -381,8 +382,12 @@ async fn plan_partition<E: Env>(
     let original = Offset(newest.start)..Offset(newest.end);
     let chosen = bounds.chosen.get(id);
     let uploaded_end = uploads.end();
-    let latest_start =
-        if bounds.until.is_some() { original.start } else { original.start.max(uploads.log_start()) };
+    // A broker that lacks ottla.remote.backup.all.topics raises the manifest's start too, without deleting a record.
+    let latest_start = if bounds.until.is_some() || bounds.has_all_topics {
+        original.start
+    } else {
+        original.start.max(uploads.log_start())
+    };
     let uploads = if chosen.is_compacted { uploads.select(chosen) } else { uploads };
     // A group may have read and deleted records without being in any point yet.
     let unread = bounds

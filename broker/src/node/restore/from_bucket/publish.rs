@@ -191,7 +191,14 @@ pub(super) async fn write_point<E: Env>(
     let metadata = plan.image.snapshot().iter().map(Record::encode).collect();
     let catalog = Catalog {
         metadata,
-        controllers: plan.controllers.clone(),
+        // Until the new cluster has run, another attempt may still give them directories.
+        controllers: plan
+            .catalog
+            .controllers
+            .iter()
+            .copied()
+            .filter(|node| plan.controllers.contains(node) || !plan.nodes.contains(node))
+            .collect(),
         brokers: plan.nodes.iter().copied().filter(|node| !plan.controllers.contains(node)).collect(),
         ..plan.catalog.clone()
     };
@@ -206,6 +213,7 @@ pub(super) async fn write_point<E: Env>(
         is_paused: false,
         is_compacted: partition.is_compacted,
         compacted_to: 0,
+        is_linked: false,
         uploaded_end: partition.offsets.end.0,
     };
     let partitions = plan.partitions.iter().map(position).collect();

@@ -163,6 +163,9 @@ fn notes(plan: &Plan, options: &Options) -> Vec<String> {
             groups.rewound
         ));
     }
+    if options.cluster.is_some() {
+        notes.push("with the original's cluster id, streams applications trust their local state: stop them, and delete their state directories".into());
+    }
     notes
 }
 

@@ -81,7 +81,7 @@ impl Checker<'_> {
         let may_lack = watch.excuses.elections.was_any_unclean()
             || backup.ends.keys().any(|partition| watch.excuses.clocks.has_led(partition))
             || 0 < plan.restore_back_ms + plan.off_at_ms;
-        refusal.contains("no restore point has all its transactions uploaded")
+        refusal.contains("no restore point that has all its transactions uploaded")
             && (may_lack || backup.lacks_transactions(&watch.writes))
             || plan.restore_back_ms > 0 && refusal.contains("the oldest restore point is from")
             || !backup.objects.iter().any(|(key, _)| key.starts_with(POINTS))

@@ -24,6 +24,15 @@ use crate::{
 pub(crate) const NODE: &str = "restored";
 const PATIENCE: Duration = Duration::from_secs(30);
 
+const USUAL_LOSSES: [&str; 6] = [
+    "these records are not in the bucket",
+    "as they follow the",
+    "the bucket no longer has these earlier records",
+    "these topics were not backed up",
+    "these topics were created or tiered after",
+    "these uploaded records follow a missing object",
+];
+
 /// A partition of the restored cluster.
 pub(crate) struct RestoredLog {
     /// The offsets that the restore has reported.
@@ -46,7 +55,7 @@ pub(crate) struct Restored {
 }
 
 /// Restores the node's directory. A refusal that names `--accept-loss` is followed by a second attempt with it.
-/// Returns the report, if any, and the last refusal.
+/// Returns the report, if any, and the last refusal or an unusual loss.
 pub(crate) async fn restore_node(
     env: SimEnv,
     config: BrokerConfig,
@@ -57,6 +66,9 @@ pub(crate) async fn restore_node(
         match restore(&env, &config, &options, &mut |_: &str| ()).await {
             Ok(report) => {
                 env.world().remark(NODE, format_args!("restore: {report:?}"));
+                // Any restore can lack the newest records, which the comparison judges.
+                let is_usual = |loss: &&String| USUAL_LOSSES.iter().any(|usual| loss.contains(usual));
+                let refusal = refusal.and(report.losses.iter().find(|loss| !is_usual(loss)).cloned());
                 return (Some(report), refusal);
             }
             Err(e) if options.accepts_loss || !e.to_string().contains("--accept-loss") => {

@@ -1,4 +1,8 @@
-//! `ottla restore --from`, with a directory as the store.
+//! Restoring from the bucket and repairing it, with a directory as the store.
+
+mod attach;
+mod losses;
+mod repairs;
 
 use std::{
     fs,
@@ -36,9 +40,13 @@ impl Site {
     }
 
     fn start(&self, dir: &str, store: &str) -> (Node, u16) {
+        self.start_with(dir, store, &[])
+    }
+
+    fn start_with(&self, dir: &str, store: &str, more: &[&str]) -> (Node, u16) {
         fs::create_dir_all(self.path(store)).expect("the store's directory");
         let at = port();
-        let mut node = Node::start(&[
+        let mut settings = vec![
             format!("log.dirs={}", self.path(dir).display()),
             format!("listeners=PLAINTEXT://127.0.0.1:{at}"),
             format!("ottla.remote.storage.url={}", self.url(store)),
@@ -49,7 +57,11 @@ impl Site {
             "transaction.state.log.num.partitions=1".to_owned(),
             "share.coordinator.state.topic.num.partitions=1".to_owned(),
             "group.initial.rebalance.delay.ms=0".to_owned(),
-        ]);
+            "log.retention.check.interval.ms=200".to_owned(),
+        ];
+        settings.retain(|usual| !more.iter().any(|own| own.split('=').next() == usual.split('=').next()));
+        settings.extend(more.iter().map(|own| own.to_string()));
+        let mut node = Node::start(&settings);
         node.serves();
         (node, at)
     }
@@ -95,6 +107,54 @@ fn files(dir: &Path) -> Vec<PathBuf> {
 
 fn lines(numbers: Range<u32>) -> String {
     numbers.map(|number| format!("{number}\n")).collect()
+}
+
+/// Runs a command whose words have no spaces.
+fn command(at: u16, line: &str) -> String {
+    ottla(at, &Vec::from_iter(line.split(' ')), "")
+}
+
+/// Waits until `ottla health` says this.
+fn await_health(at: u16, text: &str) {
+    wait_for(text, || {
+        let said = Command::new(program())
+            .args(["health", "-b", &format!("127.0.0.1:{at}")])
+            .output()
+            .expect("it runs");
+        String::from_utf8_lossy(&said.stdout).contains(text).then_some(())
+    });
+}
+
+/// Has the topic's records leave the disk.
+fn evict(at: u16, topic: &str) {
+    command(at, &format!("topic alter {topic} -c local.retention.bytes=0"));
+    await_eviction(at, topic);
+}
+
+fn await_eviction(at: u16, topic: &str) {
+    wait_for("an empty disk", || {
+        command(at, &format!("topic describe {topic}")).contains("tiers: 0 B local").then_some(())
+    });
+}
+
+/// Commits one transaction in the topics `orders` and `bills`.
+fn commit(at: u16, value: &'static str) {
+    TokioEnv::run(1, async |env| {
+        let client = Client::new(env, ClientConfig::new(&format!("127.0.0.1:{at}")));
+        let producer = TransactionalProducer::create(client, "shop", ProducerConfig::default());
+        let mut producer = producer.await.expect("it begins");
+        producer.begin().expect("nothing is open");
+        for topic in ["orders", "bills"] {
+            producer.post(ProducerRecord::new(topic, value)).await.await.expect("it is stored");
+        }
+        producer.commit().await.expect("it commits");
+    });
+    // The markers are written after the commit's response.
+    for topic in ["orders", "bills"] {
+        wait_for("the marker", || {
+            ottla(at, &["consume", topic, "--read-committed"], "").contains(value).then_some(())
+        });
+    }
 }
 
 fn create(at: u16, topic: &str) {
@@ -181,24 +241,6 @@ fn an_earlier_time_brings_a_deleted_topic_back() {
 fn a_transaction_that_one_topic_has_not_uploaded_is_hidden_in_both() {
     let site = Site::new();
     let (node, at) = site.start("old", "bucket");
-    let commit = |value: &'static str| {
-        TokioEnv::run(1, async |env| {
-            let client = Client::new(env, ClientConfig::new(&format!("127.0.0.1:{at}")));
-            let producer = TransactionalProducer::create(client, "shop", ProducerConfig::default());
-            let mut producer = producer.await.expect("it begins");
-            producer.begin().expect("nothing is open");
-            for topic in ["orders", "bills"] {
-                producer.post(ProducerRecord::new(topic, value)).await.await.expect("it is stored");
-            }
-            producer.commit().await.expect("it commits");
-        });
-        // The markers are written after the commit's response.
-        for topic in ["orders", "bills"] {
-            wait_for("the marker", || {
-                ottla(at, &["consume", topic, "--read-committed"], "").contains(value).then_some(())
-            });
-        }
-    };
     create(at, "orders");
     create(at, "bills");
     // A topic whose uploads are paused must not hold the others' transactions back.
@@ -206,14 +248,14 @@ fn a_transaction_that_one_topic_has_not_uploaded_is_hidden_in_both() {
     ottla(at, &["topic", "alter", "paused", "--config", "remote.log.copy.disable=true"], "");
     site.await_point();
     ottla(at, &["produce", "paused", "--transaction"], "never uploaded\n");
-    commit("whole");
+    commit(at, "whole");
     site.await_upload(&["orders", "bills"]);
     // A file in the place of its folder stops the uploads of one topic.
     let described = ottla(at, &["topic", "describe", "bills"], "");
     let id = described.split_whitespace().skip_while(|word| *word != "id").nth(1).expect("the topic's id");
     let data = site.path(&format!("bucket/topics/{id}/0/data"));
     fs::rename(&data, site.path("away")).and_then(|()| fs::write(&data, "")).expect("the folder is replaced");
-    commit("torn");
+    commit(at, "torn");
     let is_uploaded = || ottla(at, &["topic", "describe", "orders"], "").contains("all records are uploaded");
     wait_for("the upload", || is_uploaded().then_some(()));
     site.await_point();
@@ -221,9 +263,12 @@ fn a_transaction_that_one_topic_has_not_uploaded_is_hidden_in_both() {
     fs::remove_file(&data).and_then(|()| fs::rename(site.path("away"), &data)).expect("the folder is back");
 
     let (_, refusal) = refused(&mut site.restore("new", &["--take-over"]));
-    assert!(refusal.contains("out of the bucket: paused-0"), "{refusal}");
+    assert!(refusal.contains("bills-0") && refusal.contains("--accept-loss"), "{refusal}");
     let plan = run(&mut site.restore("new", &["--take-over", "--accept-loss"]), "");
-    assert!(plan.contains("also those of transactions: paused"), "{plan}");
+    assert!(
+        plan.contains("rest of their transactions: paused-0") && plan.contains("lack records of bills-0"),
+        "{plan}"
+    );
     let (_node, at) = site.start("new", "bucket");
     assert_eq!(ottla(at, &["consume", "orders"], ""), "whole\ntorn\n");
     for topic in ["orders", "bills"] {

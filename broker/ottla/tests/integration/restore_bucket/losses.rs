@@ -1,0 +1,63 @@
+//! A restore brings back, or names, everything that the original had.
+
+use super::*;
+
+#[test]
+fn settings_compacted_topics_and_a_later_partition_come_back() {
+    let site = Site::new();
+    let settings = [
+        "ottla.remote.backup.all.topics=true",
+        "log.retention.hours=9999",
+        "ottla.remote.backup.interval.ms=3600000",
+    ];
+    let (node, at) = site.start_with("old", "bucket", &settings[..2]);
+    create(at, "orders");
+    command(at, "topic create table -c cleanup.policy=compact");
+    ottla(at, &["produce", "table", "--key-separator", "="], "key=row\n");
+    site.await_upload(&["table"]);
+    drop(node);
+    let (node, at) = site.start_with("old", "bucket", &settings);
+    command(at, "topic alter orders -p 2");
+    ottla(at, &["produce", "orders", "--partition", "1"], "later\n");
+    evict(at, "orders");
+    drop(node);
+    let plan = run(&mut site.restore("new", &["--take-over"]), "");
+    assert!(plan.contains("log.retention.ms=35996400000") && !plan.contains("loss:"), "{plan}");
+    let (_node, at) = site.start("new", "bucket");
+    assert_eq!([command(at, "consume table"), command(at, "consume orders")], ["row\n", "later\n"]);
+    assert!(command(at, "topic config orders").contains("35996400000"));
+}
+
+#[test]
+fn transactions_of_a_topic_without_a_backup_are_named() {
+    let site = Site::new();
+    let (node, at) = site.start("old", "bucket");
+    create(at, "orders");
+    ottla(at, &["produce", "state", "--transaction"], "lost\n");
+    command(at, "topic create bills");
+    commit(at, "torn");
+    site.await_upload(&["orders"]);
+    drop(node);
+    let (_, said) = refused(&mut site.restore("new", &["--take-over"]));
+    assert!(said.contains("transactions: bills.") && said.contains("--accept-loss"), "{said}");
+}
+
+#[test]
+fn a_topic_that_is_trimmed_before_its_upload_holds_no_transaction_back() {
+    let site = Site::new();
+    let (node, at) = site.start_with("old", "bucket", &["ottla.remote.upload.max.delay.ms=600000"]);
+    for topic in ["work", "orders"] {
+        create(at, topic);
+        ottla(at, &["produce", topic, "--transaction"], "first\n");
+    }
+    await_health(at, "all is well");
+    site.await_point();
+    let until = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis().to_string();
+    command(at, "topic trim work --before 2");
+    // Deleting a topic uploads its rest.
+    command(at, "topic delete work orders");
+    drop(node);
+    run(&mut site.restore("new", &["--take-over", "--until", &until]), "");
+    let (_node, at) = site.start("new", "bucket");
+    assert_eq!(command(at, "consume orders --read-committed"), "first\n");
+}

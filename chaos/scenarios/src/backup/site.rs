@@ -1,0 +1,205 @@
+//! The brokers of the cluster that is backed up, and their bucket.
+
+use std::{sync::Arc, time::Duration};
+
+use ottla_admin::{nodes::Nodes, status::Status, store, tiers};
+use ottla_broker::restore::from_bucket::{Options, Report};
+use ottla_chaos_run::{restore_directory, restore_from_bucket, run::scenario::Control, start_broker};
+use ottla_client::Client;
+use ottla_core::{config::BrokerConfig, env::objects::StoreConfig};
+use ottla_sim::{Crash, SimEnv, objects::SimBucket};
+use parking_lot::Mutex;
+
+use crate::cluster::{client_at, eventually};
+
+const URL: &str = "file:///site";
+/// The host on which a restore writes all directories.
+const WORKBENCH: &str = "workbench";
+pub(super) const BACKUP_RETENTION: Duration = Duration::from_secs(20);
+pub(super) const SCRUB_INTERVAL: Duration = Duration::from_secs(8);
+
+const SETTINGS: [(&str, &str); 20] = [
+    ("remote.log.storage.system.enable", "true"),
+    ("ottla.remote.storage.url", URL),
+    ("ottla.remote.backup.all.topics", "true"),
+    ("ottla.remote.upload.max.delay.ms", "1000"),
+    ("ottla.remote.backup.interval.ms", "1000"),
+    ("log.retention.ms", "-1"),
+    ("log.retention.check.interval.ms", "1000"),
+    ("log.segment.delete.delay.ms", "100"),
+    ("log.cleaner.backoff.ms", "500"),
+    ("auto.create.topics.enable", "false"),
+    ("offsets.topic.num.partitions", "1"),
+    ("transaction.state.log.num.partitions", "1"),
+    ("transaction.state.log.min.isr", "1"),
+    ("broker.session.timeout.ms", "2000"),
+    ("broker.heartbeat.interval.ms", "500"),
+    ("replica.lag.time.max.ms", "3000"),
+    ("leader.imbalance.check.interval.seconds", "2"),
+    ("ottla.journal.bytes", "262144"),
+    ("ottla.journal.buffer.bytes", "262144"),
+    ("ottla.http.listener", ""),
+];
+
+pub(super) struct Site {
+    run: Control,
+    pub(super) bucket: SimBucket,
+    /// The first is also the only controller.
+    pub(super) nodes: Vec<usize>,
+}
+
+pub(super) fn host(node: usize) -> String {
+    format!("site{node}")
+}
+
+fn dir(node: usize) -> String {
+    format!("data{node}")
+}
+
+impl Site {
+    pub(super) fn new(run: &Control, brokers: usize) -> Site {
+        Site { run: run.clone(), bucket: run.world().bucket(URL), nodes: (1..=brokers).collect() }
+    }
+
+    pub(super) fn bootstrap(&self) -> String {
+        Vec::from_iter(self.nodes.iter().map(|node| format!("{}:9092", host(*node)))).join(",")
+    }
+
+    /// A new client, since the cluster may have another id or older metadata than before.
+    pub(super) fn client(&self) -> Client<SimEnv> {
+        client_at(self.run.env(), &self.bootstrap(), Default::default())
+    }
+
+    fn config(&self, node: usize) -> BrokerConfig {
+        let controller = format!("{}:9093", host(self.nodes[0]));
+        let clients = format!("PLAINTEXT://{}:9092", host(node));
+        let (roles, listeners) = if node == self.nodes[0] {
+            ("broker,controller", format!("{clients},CONTROLLER://{controller}"))
+        } else {
+            ("broker", clients)
+        };
+        let own = [
+            ("node.id", node.to_string()),
+            ("log.dirs", dir(node)),
+            ("process.roles", roles.into()),
+            ("listeners", listeners),
+            ("controller.quorum.bootstrap.servers", controller),
+            ("transaction.state.log.replication.factor", self.nodes.len().to_string()),
+            ("offsets.topic.replication.factor", self.nodes.len().to_string()),
+            ("ottla.remote.backup.retention.ms", BACKUP_RETENTION.as_millis().to_string()),
+            ("ottla.remote.scrub.interval.ms", SCRUB_INTERVAL.as_millis().to_string()),
+        ];
+        let mut config = BrokerConfig::default();
+        for (name, value) in
+            SETTINGS.into_iter().chain(own.iter().map(|(name, value)| (*name, value.as_str())))
+        {
+            config.set(name, value).expect("the settings are valid");
+        }
+        config
+    }
+
+    pub(super) fn boot(&self, node: usize) {
+        let starting = start_broker(self.run.world().boot(&host(node)), self.config(node));
+        let run = self.run.clone();
+        self.run.world().spawn(&host(node), async move {
+            match starting.await {
+                Ok(_running) => std::future::pending().await,
+                Err(e) => run.fail(format!("BACKUP-4: broker {node} does not start: {e}")),
+            }
+        });
+    }
+
+    pub(super) fn boot_all(&self) {
+        self.nodes.iter().for_each(|node| self.boot(*node));
+    }
+
+    pub(super) async fn crash(&self, node: usize) {
+        self.run.world().crash(&host(node), Crash::Power).await;
+    }
+
+    pub(super) async fn crash_all(&self) {
+        for node in &self.nodes {
+            self.crash(*node).await;
+        }
+    }
+
+    /// Waits until all replicas are in sync.
+    pub(super) async fn replicated(&self) -> Result<Status, String> {
+        eventually(self.run.env(), async || {
+            let (status, _) = Status::ask(&self.client()).await.map_err(|e| e.to_string())?;
+            let is_whole = status.responding().len() == self.nodes.len()
+                && status.under_replicated + status.offline + status.without_leader.len() == 0;
+            if is_whole {
+                Ok(status)
+            } else {
+                Err(format!("the cluster is not whole: {:?}", status.gravest()))
+            }
+        })
+        .await
+    }
+
+    /// Waits until health has no complaint about the store, and says that the present state can be restored.
+    pub(super) async fn backed_up(&self) -> Result<(), String> {
+        let brokers = self.replicated().await?.responding();
+        // A point has the time at which it was complete, so its offsets are a little older.
+        let now_ms = self.run.world().true_wall_ms() + 200;
+        eventually(self.run.env(), async || {
+            let nodes = Nodes::new(&self.client());
+            match tiers::check(&nodes, &brokers).await {
+                Some(problem) => Err(problem),
+                None if store::restorable_ms(&nodes, &brokers).await > Some(now_ms) => Ok(()),
+                None => Err("no new state can be restored".into()),
+            }
+        })
+        .await
+    }
+
+    /// Replaces all disks of the stopped cluster with a restore from the bucket.
+    pub(super) async fn restore(&self) -> Result<Report, String> {
+        let world = self.run.world();
+        let mut options = Options::new(StoreConfig::new(URL)?, self.nodes.iter().copied().map(dir).collect());
+        options.accepts_loss = true;
+        let restored = self
+            .run_on(WORKBENCH, restore_from_bucket(world.boot(WORKBENCH), BrokerConfig::default(), options))
+            .await?;
+        for node in &self.nodes {
+            world.replace_disk(
+                &host(*node),
+                &dir(*node),
+                Some(world.replace_disk(WORKBENCH, &dir(*node), None)),
+            );
+        }
+        restored.map_err(|e| format!("BACKUP-4: the restore is refused: {e}"))
+    }
+
+    /// Makes a cluster of the stopped cluster's last broker alone.
+    pub(super) async fn restore_last_broker(&mut self) -> Result<(), String> {
+        let node = self.nodes[self.nodes.len() - 1];
+        self.nodes = vec![node];
+        let restoring = restore_directory(self.run.world().boot(&host(node)), self.config(node), dir(node));
+        self.run_on(&host(node), restoring)
+            .await?
+            .map(drop)
+            .map_err(|e| format!("BACKUP-4: the restore is refused: {e}"))
+    }
+
+    /// Runs a command on a host, which then loses power.
+    async fn run_on<T: Send + 'static>(
+        &self,
+        host: &str,
+        command: impl Future<Output = T> + Send + 'static,
+    ) -> Result<T, String> {
+        let result = Arc::new(Mutex::new(None));
+        let slot = result.clone();
+        self.run.world().spawn(host, async move {
+            let done = command.await;
+            *slot.lock() = Some(done);
+        });
+        let done = eventually(self.run.env(), async || {
+            result.lock().take().ok_or("the restore does not end".into())
+        })
+        .await;
+        self.run.world().crash(host, Crash::Power).await;
+        done
+    }
+}
