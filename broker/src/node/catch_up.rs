@@ -24,6 +24,20 @@ const COMPARISON_MAX: Duration = Duration::from_secs(2);
 const MANIFESTS_AT_ONCE: usize = 32;
 const APPLY_PAUSE: Duration = Duration::from_millis(10);
 
+fn has_keys<E: Env>(partition: &Partition<E>) -> bool {
+    partition.size_bytes() > 0 && partition.config().is_some_and(|config| config.compact)
+}
+
+/// Has a follower rebuilt if it ends within the compacted part of the uploads. Its leader may have continued from those, and then
+/// lacks the tombstones that it would have kept for this replica.
+fn discard_if_overtaken<E: Env>(partition: &Partition<E>, manifest: &Manifest) {
+    ottla_core::planted!("replica/keeps-old-compacted", return;);
+    let compacted_to = manifest.annotations.compacted_to.min(manifest.end().0);
+    if has_keys(partition) && partition.tier_state().is_some_and(|log| log.log_end.0 < compacted_to) {
+        partition.discard("it ends before records that were compacted in the backup, and may have keys that were deleted since");
+    }
+}
+
 impl<E: Env> Broker<E> {
     /// Returns whether every sole replica of a tiered topic has what its manifest has. Only a stop ends the attempts.
     pub(super) async fn catch_up_with_store(&self) -> bool {
@@ -64,9 +78,7 @@ impl<E: Env> Broker<E> {
         for partition in self.replicas.all() {
             let leader =
                 image.partition(partition.topic_id, partition.index).and_then(|listed| listed.leader);
-            let has_keys =
-                partition.size_bytes() > 0 && partition.config().is_some_and(|config| config.compact);
-            if has_keys && leader.is_some_and(|leader| leader != self.node) {
+            if has_keys(&partition) && leader.is_some_and(|leader| leader != self.node) {
                 partition.discard("it comes from an old copy of the log directory, and may have keys that were deleted since");
             }
         }
@@ -77,7 +89,8 @@ impl<E: Env> Broker<E> {
         // A replica with a leader gets its records from there.
         let is_candidate = |partition: &Arc<Partition<E>>| {
             let listed = image.partition(partition.topic_id, partition.index);
-            partition.is_uploaded() && listed.is_some_and(|p| p.replicas.len() == 1 || p.leader.is_none())
+            partition.is_uploaded()
+                && listed.is_some_and(|p| p.replicas.len() == 1 || p.leader.is_none() || has_keys(partition))
         };
         for some in self
             .replicas
@@ -109,9 +122,18 @@ impl<E: Env> Broker<E> {
         // An eligible replica should have all that was committed. It lacks some if every disk has been put back.
         let is_first_leader = |p: &PartitionImage| {
             p.replicas.len() == 1
-                || manifest.annotations.is_adopted
-                || p.leader.is_none() && p.eligible.contains(&self.node.0)
+                || p.leader.is_none()
+                    && (manifest.annotations.is_adopted || p.eligible.contains(&self.node.0))
         };
+        let follows =
+            |p: &PartitionImage| p.leader.map_or(!p.eligible.is_empty(), |leader| leader != self.node);
+        if listed().is_some_and(|p| follows(&p) && !is_first_leader(&p)) {
+            discard_if_overtaken(partition, manifest);
+            if partition.is_damaged() {
+                // The registration is over, so the controller needs a report of its own.
+                self.replicas.node_wide().alerts.troubled.notify_one();
+            }
+        }
         let (Some(mut image), Some(log)) = (listed().filter(is_first_leader), partition.tier_state()) else {
             return Ok(());
         };

@@ -624,7 +624,7 @@ impl<E: Env> Broker<E> {
         for dir in &self.replicas.dirs {
             let settled = dir.unless_offline(async {
                 if dir.flusher.checkpoint().await && is_whole {
-                    original::mark(&dir.disk).await
+                    original::mark_durably(&dir.disk).await
                 } else {
                     Ok(())
                 }

@@ -196,6 +196,13 @@ impl<E: Env> History<'_, E> {
             start = after;
             partition.report_loss("uploads-discarded", &format!("{}-{} comes back from the object store only from offset {start} on, because {key} is missing", partition.topic, partition.index));
         }
+        if end.0 < manifest.annotations.compacted_to && self.is_compacted() && !partition.follows_link() {
+            let cause = format!(
+                "{}-{} may lack keys: its uploads were compacted in favour of records from offset {end} on",
+                partition.topic, partition.index
+            );
+            partition.report_loss("uploads-discarded", &cause);
+        }
         if !manifest.annotations.is_adopted {
             // After a crash, the next leader must not take a part of the records for all of them.
             let mut marked = manifest.clone();

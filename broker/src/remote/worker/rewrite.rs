@@ -60,7 +60,8 @@ impl<E: Env> Round<'_, E> {
         }
         // A compaction meanwhile could remove the tombstone of a key that is uploaded already.
         self.partition.hold_for_upload(Some((log.epoch, log.log_start)));
-        self.context.common.replicas.roll_for_upload(self.partition, log.epoch, old.end() + -1).await;
+        // The active segment may have the marker of a transaction whose records have replaced others.
+        self.context.common.replicas.roll_for_upload(self.partition, log.epoch, log.log_end + -1).await;
         let uploaded = self.upload_whole(&old, log.log_start).await;
         let now = self.context.common.env.now();
         self.writer()?.sweeps.note_failure(now);

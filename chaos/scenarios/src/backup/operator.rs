@@ -100,17 +100,24 @@ impl Operator {
             return Err(format!("BACKUP-1: a broker has deleted {key}"));
         }
         self.run.count("steps", 1);
-        self.acknowledge(may_lose, action == "old-image").await
+        // A crash during the download leaves a replica that looks like an old one.
+        let may_look_old = action == "undo-deletion" && self.run.plan().is_on("crashes");
+        self.acknowledge(|id| may_lose || may_look_old && id == "replica-outdated", action == "old-image")
+            .await
     }
 
     /// BACKUP-3: health reports a start from old disks, and reports no loss where there was none.
-    async fn acknowledge(&self, may_lose: bool, must_report: bool) -> Result<(), String> {
+    async fn acknowledge(
+        &self,
+        is_explained: impl Fn(&str) -> bool,
+        must_report: bool,
+    ) -> Result<(), String> {
         self.site.backed_up().await?;
         let conditions = self.site.replicated().await?.conditions();
         let losses = BTreeSet::from_iter(
             conditions.iter().filter(|found| found.severity() == Severity::Loss).map(|loss| &loss.id),
         );
-        if if losses.is_empty() { must_report } else { !may_lose } {
+        if losses.is_empty() && must_report || !losses.iter().all(|id| is_explained(id)) {
             return Err(format!("BACKUP-3: health reports the losses {losses:?}"));
         }
         let client = self.site.client();

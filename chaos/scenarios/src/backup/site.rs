@@ -141,8 +141,10 @@ impl Site {
     /// Waits until health has no complaint about the store, and says that the present state can be restored.
     pub(super) async fn backed_up(&self) -> Result<(), String> {
         let brokers = self.replicated().await?.responding();
-        // A point has the time at which it was complete, so its offsets are a little older.
-        let now_ms = self.run.world().true_wall_ms() + 200;
+        // The next point may have begun already. Its time is by a broker's clock, which may be ahead.
+        let points = self.bucket.objects("backup/points/");
+        let newest_ms = points.iter().filter_map(|(key, _)| key.split('-').nth(1)?.parse::<i64>().ok()).max();
+        let now_ms = (self.run.world().true_wall_ms() + 200).max(newest_ms.unwrap_or(0) + 1_500);
         eventually(self.run.env(), async || {
             let nodes = Nodes::new(&self.client());
             match tiers::check(&nodes, &brokers).await {
