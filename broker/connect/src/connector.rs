@@ -8,7 +8,7 @@ use ottla_client::{Bytes, assignor::Partitions, consumer::ConsumerRecord, produc
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 
-use crate::tasks::probe::Prober;
+use crate::probe::Prober;
 use crate::{Command, Config, Outcome, Result, Setting, command::Handler, data::Record};
 
 /// A task that reads from another system.

@@ -20,6 +20,7 @@ pub mod data;
 mod error;
 pub mod json;
 mod plugins;
+mod probe;
 #[cfg(feature = "real")]
 #[doc(hidden)]
 pub mod real;

@@ -26,7 +26,10 @@ use super::{
     rules::{Error, Refusable},
 };
 use crate::{
-    backup::point::{self, CATALOGS, Catalog, POINTS},
+    backup::{
+        heartbeat,
+        point::{self, CATALOGS, Catalog, POINTS},
+    },
     broker::Broker,
     remote::Attachment,
 };
@@ -48,7 +51,12 @@ pub(super) async fn change<E: Env>(broker: &Broker<E>, request: &ChangeStoreRequ
 }
 
 pub(super) async fn adopt<E: Env>(broker: &Broker<E>, request: &AdoptStoreRequest) -> AdoptStoreResponse {
-    match broker.remote.adopt(request.take_over).await {
+    let adopted = async {
+        let bucket = broker.remote.bucket()?;
+        let is_running = Box::pin(async { heartbeat::is_running(&broker.env, bucket, &mut |_| ()).await });
+        broker.remote.adopt(request.take_over, is_running).await
+    };
+    match adopted.await {
         Ok(notes) => {
             AdoptStoreResponse { notes: notes.into_iter().map(Into::into).collect(), ..Default::default() }
         }

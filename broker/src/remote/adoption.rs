@@ -4,7 +4,7 @@
 //! The manifests move into the new generation before the owner does, so no leader finds one of an earlier generation. An
 //! interrupted adoption can be repeated.
 
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use ottla_core::{
     controller::{
         Image,
@@ -17,14 +17,15 @@ use ottla_core::{
 
 use super::{
     Remote,
-    bucket::{Bucket, BucketErrorKind},
+    bucket::{Bucket, BucketError, BucketErrorKind},
 };
-use crate::backup::heartbeat;
 
 const PARTITIONS_AT_ONCE: usize = 16;
 
+/// Finds out whether the store's owner is running. That takes a while, so it is awaited only if needed.
+type IsRunning<'a> = BoxFuture<'a, Result<bool, BucketError>>;
+
 pub(crate) struct Adoption<'a, E: Env> {
-    pub(crate) env: &'a E,
     pub(crate) bucket: &'a Bucket<E>,
     /// The metadata of the cluster that adopts the store.
     pub(crate) image: &'a Image,
@@ -35,13 +36,13 @@ pub(crate) struct Adoption<'a, E: Env> {
 
 impl<E: Env> Adoption<'_, E> {
     /// Returns the new generation, and notes for the operator.
-    pub(crate) async fn run(&self) -> Result<(u32, Vec<String>), String> {
+    pub(crate) async fn run(&self, is_running: IsRunning<'_>) -> Result<(u32, Vec<String>), String> {
         let Adoption { bucket, image, .. } = *self;
         bucket.probe().await?;
         let owner = bucket.owner().await?;
         let bound = Binding::of(image).map(|binding| binding.generation);
         let own = match &owner {
-            Some(owner) => self.check_owner(owner).await?,
+            Some(owner) => self.check_owner(owner, is_running).await?,
             None => bound.unwrap_or(1),
         };
         let generation = owner.map_or(own, |owner| owner.generation).max(bound.unwrap_or(0)) + 1;
@@ -70,7 +71,7 @@ impl<E: Env> Adoption<'_, E> {
     }
 
     /// Checks that the store may be taken from `owner`. Returns the generation whose manifests describe this cluster's logs.
-    async fn check_owner(&self, owner: &Owner) -> Result<u32, String> {
+    async fn check_owner(&self, owner: &Owner, is_running: IsRunning<'_>) -> Result<u32, String> {
         let url = self.bucket.url();
         if owner.founder == self.image.founder() && Some(&owner.cluster) == self.image.cluster_id().as_ref() {
             return Ok(owner.generation);
@@ -106,7 +107,7 @@ impl<E: Env> Adoption<'_, E> {
                 owner.cluster
             ));
         }
-        if heartbeat::is_running(self.env, self.bucket, &mut |_| ()).await? {
+        if is_running.await? {
             return Err(format!(
                 "the cluster {} is still writing to {url}: stop it, and run `ottla cluster adopt-store`",
                 owner.cluster
@@ -151,7 +152,11 @@ impl<E: Env> Remote<E> {
     }
 
     /// Adopts the configured store, and binds the cluster to it. Returns notes for the operator.
-    pub(crate) async fn adopt(&self, takes_over: bool) -> Result<Vec<String>, String> {
+    pub(crate) async fn adopt(
+        &self,
+        takes_over: bool,
+        is_running: IsRunning<'_>,
+    ) -> Result<Vec<String>, String> {
         let access = &self.store()?.access;
         let env = &self.common.env;
         let image = self.common.channel.quorum.image();
@@ -162,7 +167,9 @@ impl<E: Env> Remote<E> {
             return Ok(vec!["the store already belonged to this cluster, so nothing was changed".into()]);
         }
         let (generation, notes) =
-            Adoption { env, bucket: &access.bucket, image: &image, original: None, takes_over }.run().await?;
+            Adoption { bucket: &access.bucket, image: &image, original: None, takes_over }
+                .run(is_running)
+                .await?;
         access.bind(generation).await?;
         Ok(notes)
     }

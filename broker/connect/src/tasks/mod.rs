@@ -2,7 +2,7 @@
 
 mod continuity;
 mod pipeline;
-pub(crate) mod probe;
+mod probe;
 mod report;
 mod sink;
 mod source;

@@ -1,8 +1,7 @@
 //! Lets a sink that stores its own offsets look at what a partition has there now.
 
-use std::{ops::Range, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use futures_util::future::BoxFuture;
 use ottla_base::env::{Env, until};
 use ottla_client::{
     Client, ClientError, ErrorCode,
@@ -11,27 +10,13 @@ use ottla_client::{
 };
 
 use super::topic_info::ASK_WITHIN;
-use crate::{Partition, Result};
+use crate::{
+    Partition, Result,
+    probe::{Probe, Prober},
+};
 
 /// The record may have to come from an object store.
 const READ_WITHIN: Duration = Duration::from_secs(30);
-
-/// A partition around one offset.
-#[derive(Default)]
-pub(crate) struct Probe {
-    /// The log start and the high watermark.
-    pub(crate) offsets: Range<i64>,
-    pub(crate) record: Option<ConsumerRecord>,
-    /// The record's transaction is aborted, and the sink reads only committed ones.
-    pub(crate) is_aborted: bool,
-    /// Without a record: where the given leader epoch ends, if the partition has reached it.
-    pub(crate) epoch_end: Option<i64>,
-    /// Without a record: the offset of the sink's group.
-    pub(crate) committed: Option<i64>,
-}
-
-/// Takes a partition, an offset, and the leader epoch that its record had.
-pub(crate) type Prober = Arc<dyn Fn(Partition, i64, i32) -> BoxFuture<'static, Result<Probe>> + Send + Sync>;
 
 pub(super) fn prober<E: Env>(client: Client<E>, group: String, reads_committed: bool) -> Prober {
     Arc::new(move |partition, offset, epoch| {

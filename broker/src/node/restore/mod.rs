@@ -47,6 +47,7 @@ use ottla_core::{
 };
 
 use self::{logs::Logs, outdated::Seen};
+use crate::backup::heartbeat;
 use crate::remote::{adoption::Adoption, bucket::Bucket};
 use crate::{
     common::{
@@ -284,8 +285,9 @@ async fn adopt_store<E: Env>(
             .ok_or("run this command again with --config")?;
         let bucket = Bucket::open(env, &remote.store)?;
         bucket.owner().await?.ok_or_else(|| format!("{} is empty", bucket.url()))?;
+        let is_running = Box::pin(async { heartbeat::is_running(env, &bucket, &mut |_| ()).await });
         let (_, mut notes) =
-            Adoption { env, bucket: &bucket, image, original, takes_over: false }.run().await?;
+            Adoption { bucket: &bucket, image, original, takes_over: false }.run(is_running).await?;
         notes.push(format!(
             "{} now belongs to the new cluster, which continues with its records",
             bucket.url()

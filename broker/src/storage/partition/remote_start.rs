@@ -14,7 +14,6 @@ use ottla_core::{
     types::{LeaderEpoch, NodeId, Offset, PartitionEpoch},
 };
 
-use super::tiering::TierState;
 use super::{Inner, Partition, replication::Role};
 
 /// What decides whether a replica without records may lead.
@@ -86,34 +85,6 @@ impl<E: Env> Partition<E> {
     pub(crate) fn note_downloaded(&self) {
         let mut inner = self.lock();
         inner.tiering.empty.lacks_markers = matches!(inner.role, Role::Follower(None));
-    }
-
-    /// Whether the log start may be lowered to that of `start`. The log must be as it was in `seen`.
-    pub(crate) fn may_lower_start(&self, start: &LocalStart, seen: &TierState) -> bool {
-        let is_same = |now: TierState| {
-            (now.generation, now.epoch, now.log_start, now.leader_start)
-                == (seen.generation, seen.epoch, seen.log_start, seen.leader_start)
-                && (now.local_start..=now.high_watermark).contains(&start.offset)
-        };
-        self.tier_state().is_some_and(is_same) && {
-            let inner = self.lock();
-            !inner.is_moving && !inner.is_finished
-        }
-    }
-
-    /// Adopts a durable local start, and also its lower log start unless records have been deleted since `seen`.
-    pub(crate) fn lower_log_start(&self, start: &LocalStart, seen: &TierState) -> bool {
-        let mut inner = self.lock();
-        let Ok(log) = &mut inner.log else { return false };
-        let is_same = log.log_start() == seen.log_start;
-        if is_same {
-            log.lower_log_start(start)
-        } else {
-            log.advance_local_start(start)
-        }
-        inner.waiters.sessions.changed();
-        self.drop_remote_unless_tiered(&mut inner);
-        is_same
     }
 
     /// Returns the epoch in which this broker is to lead once the manifest has been read.

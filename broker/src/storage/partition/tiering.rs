@@ -3,6 +3,7 @@
 
 use std::{io, sync::Arc};
 
+use ottla_core::log::local_start::LocalStart;
 use ottla_core::{
     config::TopicTiering,
     env::Env,
@@ -230,6 +231,34 @@ impl<E: Env> Partition<E> {
         let since = sampled.map(|sampled| known.unwrap_or(sampled));
         inner.tiering.waiting = since.map(|since| (offset, since));
         since
+    }
+
+    /// Whether the log start may be lowered to that of `start`. The log must be as it was in `seen`.
+    pub(crate) fn may_lower_start(&self, start: &LocalStart, seen: &TierState) -> bool {
+        let is_same = |now: TierState| {
+            (now.generation, now.epoch, now.log_start, now.leader_start)
+                == (seen.generation, seen.epoch, seen.log_start, seen.leader_start)
+                && (now.local_start..=now.high_watermark).contains(&start.offset)
+        };
+        self.tier_state().is_some_and(is_same) && {
+            let inner = self.lock();
+            !inner.is_moving && !inner.is_finished
+        }
+    }
+
+    /// Adopts a durable local start, and also its lower log start unless records have been deleted since `seen`.
+    pub(crate) fn lower_log_start(&self, start: &LocalStart, seen: &TierState) -> bool {
+        let mut inner = self.lock();
+        let Ok(log) = &mut inner.log else { return false };
+        let is_same = log.log_start() == seen.log_start;
+        if is_same {
+            log.lower_log_start(start)
+        } else {
+            log.advance_local_start(start)
+        }
+        inner.waiters.sessions.changed();
+        self.drop_remote_unless_tiered(&mut inner);
+        is_same
     }
 
     /// Closes the active segment if it has the record at `from`, as the leader of `epoch`.

@@ -178,7 +178,7 @@ impl Tiered {
 }
 
 #[test]
-fn idle_records_are_uploaded_and_leave_every_disk_and_then_no_request_is_made() {
+fn idle_records_are_uploaded_and_leave_every_disk_and_then_only_heartbeats_make_requests() {
     simulate(1, 0, |world| async move {
         let t = Tiered::start(&world, &[], &[("local.retention.ms", "20000")]).await;
         t.sleep(5).await;
@@ -196,7 +196,9 @@ fn idle_records_are_uploaded_and_leave_every_disk_and_then_no_request_is_made() 
         t.sleep(5).await;
         let before = t.bucket.counts().requests;
         t.sleep(180).await;
-        assert_eq!(t.bucket.counts().requests, before);
+        // Each of three brokers writes, deletes and checks the owner once a minute.
+        let requests = t.bucket.counts().requests - before;
+        assert!(requests <= 3 * 3 * 3, "{requests} requests");
         assert!(t.is_tidy());
     });
 }
@@ -372,7 +374,7 @@ fn a_cluster_that_has_lost_its_prefix_writes_and_deletes_nothing() {
     simulate(9, 0, |world| async move {
         let t = Tiered::start(&world, &[], &[]).await;
         t.upload(0..10).await;
-        let (_, object) = t.bucket.objects(keys::OWNER).pop().unwrap();
+        let object = t.bucket.object(&keys::version(keys::OWNER, 1)).unwrap();
         let restored = Owner::new(Owner::decode(1, &object).unwrap().cluster, Some(Uuid([7; 16])), 2);
         t.bucket.overwrite(&keys::version(keys::OWNER, 2), restored.encode());
         // This topic of the restored cluster is unknown here.

@@ -3,7 +3,7 @@
 use object_store::azure::{AzureConfigKey as Key, MicrosoftAzureBuilder};
 use ottla_base::env::objects::StoreConfig;
 
-use super::session::Variables;
+use super::Variables;
 
 const VARIABLES: [(&str, Key); 8] = [
     ("AZURE_STORAGE_ACCOUNT_NAME", Key::AccountName),

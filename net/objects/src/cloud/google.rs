@@ -3,7 +3,7 @@
 use object_store::gcp::GoogleCloudStorageBuilder;
 use ottla_base::env::objects::StoreConfig;
 
-use super::session::Variables;
+use super::Variables;
 
 pub(super) const FILE_VARIABLE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
 

@@ -24,6 +24,9 @@ use ottla_base::env::objects::{
 use self::session::{Service, Session};
 use crate::{PART_BYTES, worker::Worker};
 
+/// Looks up an environment variable.
+type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
+
 #[derive(Clone)]
 pub(crate) struct CloudStore {
     worker: Worker,

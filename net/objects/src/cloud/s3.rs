@@ -8,7 +8,7 @@ use object_store::{
 };
 use ottla_base::env::objects::StoreConfig;
 
-use super::session::Variables;
+use super::Variables;
 
 /// The variables that `object_store` interprets. It knows more, but those would need features that our HTTP client lacks.
 const PASSED_ON: [(&str, Key); 8] = [

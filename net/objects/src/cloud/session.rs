@@ -18,9 +18,6 @@ use super::{azure, errors::no_credentials, google, http::Connector, s3};
 /// The least time between two reads of the credentials file.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Looks up an environment variable.
-pub(super) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
-
 /// What all providers offer.
 #[async_trait]
 pub(super) trait Service: ObjectStore + MultipartStore + PaginatedListStore {

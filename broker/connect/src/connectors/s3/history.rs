@@ -1,7 +1,7 @@
 //! Notices when a partition's offsets name other records than those that were written, as after a restore or an unclean
 //! election, or in another cluster. A task reads the last written record again, and compares it with what the checkpoint says.
 
-use crate::tasks::probe::Probe;
+use crate::probe::Probe;
 
 use ottla_client::consumer::ConsumerRecord;
 use serde::{Deserialize, Serialize};

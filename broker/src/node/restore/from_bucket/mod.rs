@@ -11,7 +11,6 @@
 
 mod directories;
 mod groups;
-mod losses;
 mod metadata;
 mod plan;
 mod points;

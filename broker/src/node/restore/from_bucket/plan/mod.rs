@@ -1,5 +1,7 @@
 //! Decides what is restored: from which restore point, and where each partition starts and ends.
 
+mod losses;
+
 use std::collections::BTreeSet;
 use std::{collections::BTreeMap, ops::Range};
 
@@ -11,7 +13,6 @@ use ottla_core::{
     types::{LeaderEpoch, Offset, PartitionId, Timestamp, Uuid},
 };
 
-use super::losses;
 use super::{
     Options, PARTITIONS_AT_ONCE,
     groups::Groups,

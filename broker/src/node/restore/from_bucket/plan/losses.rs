@@ -8,7 +8,7 @@ use ottla_core::{
     types::{Offset, PartitionId, Uuid},
 };
 
-use super::plan::{PartitionPlan, Plan};
+use super::{PartitionPlan, Plan};
 use crate::{
     backup::point::{Name, RestorePoint},
     remote::bucket::{Bucket, BucketError},
