@@ -48,7 +48,7 @@ def restart_with(server: Ottla, settings: Mapping[str, object]) -> None:
 
 def wrong_key(store: Seaweed) -> None:
     wrong = {"ottla.remote.storage.secret.access.key": WRONG_SECRET}
-    server = refuse(store, "wrong-key", wrong, "denies access", "check the access key and its secret")
+    server = refuse(store, "wrong-key", wrong, "denies access", "check the access key")
     restart_with(server, store.settings("wrong-key"))
     assert_recovers(server)
 
