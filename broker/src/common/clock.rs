@@ -49,8 +49,14 @@ impl ComparedClock {
     /// The wall clock; where it is far behind the other brokers', theirs. What is stamped by a clock that is set right later
     /// would look old at once. Without peers, a step back counts from the next heartbeat on: one may have come by then.
     pub(crate) fn wall<E: Env>(&self, env: &E) -> Timestamp {
-        let (wall, compared) = (env.wall(), *self.compared.lock().expect(NO_PANIC));
-        let skew_ms = compared.map_or(0, |compared| compared.at(wall, env.now()));
+        self.wall_at(env, env.now())
+    }
+
+    /// The same for a caller that has just read the monotonic clock.
+    pub(crate) fn wall_at<E: Env>(&self, env: &E, now: Mono) -> Timestamp {
+        let wall = env.wall();
+        let compared = *self.compared.lock().expect(NO_PANIC);
+        let skew_ms = compared.map_or(0, |compared| compared.at(wall, now));
         if skew_ms < -DIFFERENCE_MAX_MS { Timestamp(wall.0.saturating_sub(skew_ms)) } else { wall }
     }
 

@@ -59,7 +59,8 @@ impl<E: Env> Context<E> {
 
     pub(super) fn now(&self) -> Time {
         let Common { env, clock, .. } = &self.common;
-        Time { mono: env.now(), wall: clock.wall(env) }
+        let mono = env.now();
+        Time { mono, wall: clock.wall_at(env, mono) }
     }
 
     /// Logs a warning, unless the same one was logged within the last minute.

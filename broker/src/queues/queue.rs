@@ -504,9 +504,13 @@ impl<E: Env> Queue<E> {
 
     /// One write is under way at a time, and the changes that are made meanwhile share the next.
     async fn write_all(&self) -> Result<(), Refusal> {
+        let mut stored = None;
         loop {
             let (check, _) = self.next_check();
             let next = self.with(|active, _| {
+                if let Some((id, _)) = stored {
+                    active.machine.write_stored(id);
+                }
                 active.is_writing = active.machine.has_write();
                 active.take_counters();
                 active
@@ -514,11 +518,13 @@ impl<E: Env> Queue<E> {
                     .take_write()
                     .map(|(id, write)| (id, write, std::mem::take(&mut active.history), active.totals))
             })?;
+            if let Some((_, check)) = stored {
+                self.pass(check);
+            }
             let Some((id, write, history, totals)) = next else { return Ok(()) };
             let written = self.context.states.write(&self.key, write, history, totals).await;
             written.map_err(|code| refusals::of_coordinator(code, RESET))?;
-            self.with(|active, _| active.machine.write_stored(id))?;
-            self.pass(check);
+            stored = Some((id, check));
         }
     }
 }

@@ -80,9 +80,15 @@ impl<E: Env> StateClient<E> {
         history: EpochHistory,
         totals: Totals,
     ) -> Result<(), ErrorCode> {
-        let written = self.ask_one(key, Call::Write(write, history, totals)).await.map(drop);
+        let call = Call::Write(write, history, totals);
+        let deadline = self.deadline();
+        let outcome = match self.shards.write(key, &call).await.map(unless_retriable) {
+            Some(outcome) if outcome != Err(UNAVAILABLE) || self.common.env.now() >= deadline => outcome,
+            _ => Box::pin(self.ask_until(vec![(key.clone(), call)], deadline)).await.remove(0),
+        };
+        let written = outcome.map(drop).map_err(|refusal| refusal.code);
         // Kafka has one code for a missing state and for a malformed write.
-        if written == Err(ErrorCode::InvalidRequest) && self.state_epoch(key).await?.is_none() {
+        if written == Err(ErrorCode::InvalidRequest) && Box::pin(self.state_epoch(key)).await?.is_none() {
             return Err(ErrorCode::GroupIdNotFound);
         }
         written
@@ -109,8 +115,16 @@ impl<E: Env> StateClient<E> {
     /// While a coordinator moves or loads, its calls are tried again for `share.coordinator.write.timeout.ms`. Then they fail
     /// with `CoordinatorNotAvailable`, although they may have been carried out, or may still be.
     pub(crate) async fn ask(&self, calls: Calls) -> Vec<Outcome> {
-        let Common { env, settings, stopping, .. } = &self.common;
-        let (deadline, mut pause) = (env.now() + settings.latest().share.write_timeout, PAUSES[0]);
+        self.ask_until(calls, self.deadline()).await
+    }
+
+    fn deadline(&self) -> Mono {
+        self.common.env.now() + self.common.settings.latest().share.write_timeout
+    }
+
+    async fn ask_until(&self, calls: Calls, deadline: Mono) -> Vec<Outcome> {
+        let Common { env, stopping, .. } = &self.common;
+        let mut pause = PAUSES[0];
         let mut outcomes = vec![Err(UNAVAILABLE); calls.len()];
         loop {
             self.try_once(&calls, &mut outcomes, deadline).await;

@@ -128,6 +128,13 @@ impl<E: Env> StateShards<E> {
         join_all(asked).await
     }
 
+    /// Handles a write, or returns `None` unless this broker is its coordinator. Every acknowledgement takes this path, which
+    /// needs none of the bookkeeping of [`StateShards::ask`].
+    pub(super) async fn write(&self, key: &ShareKey, write: &Call) -> Option<Outcome> {
+        let driver = self.driver(key).ok()?;
+        Some(self.ask_one(Ok(driver), key.clone(), write.clone()).await)
+    }
+
     fn driver(&self, key: &ShareKey) -> Result<Driver<E>, Unanswered> {
         match self.is_settling.load(Ordering::Relaxed) {
             true => Err(Unanswered::Loading),
