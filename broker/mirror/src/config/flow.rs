@@ -214,8 +214,8 @@ impl FlowConfig {
     /// The name of a topic of the source on the target, if the flow copies it.
     pub(crate) fn copy_of(&self, topic: &str) -> Option<String> {
         let [included, excluded] = &self.topics;
-        let is_selected = included.matches(topic) && !excluded.matches(topic)
-            || self.copies_heartbeats && self.policy.is_heartbeats(topic);
+        let is_selected = !excluded.matches(topic)
+            && (included.matches(topic) || self.copies_heartbeats && self.policy.is_heartbeats(topic));
         (is_selected && !self.policy.is_internal(topic) && !self.policy.came_from(&self.target.alias, topic))
             .then(|| self.policy.target_name(&self.source.alias, topic))
     }

@@ -146,6 +146,12 @@ mod tests {
     }
 
     #[test]
+    fn an_excluded_topic_is_not_copied_as_heartbeats() {
+        let config = read("A->B.enabled=true\ntopics.exclude=patients.*").unwrap();
+        assert_eq!(config.flows[0].copy_of("patients.heartbeats"), None);
+    }
+
+    #[test]
     fn a_direction_overrides_the_common_settings() {
         let config = read("A->B.enabled=true\nB->A.enabled=true\ntopics=(?!secret).*\nA->B.topics=orders.*\ntasks.max=4\ntopcs=x").unwrap();
         let [there, back] = &config.flows[..] else { panic!("{config:?}") };
