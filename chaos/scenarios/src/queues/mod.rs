@@ -1,7 +1,7 @@
 //! A queue as `ottla queue create` makes it, judged by what the workers' application gets.
 
 mod journal;
-mod operator;
+mod operator; mod outages;
 mod worker;
 
 use std::{
@@ -16,7 +16,7 @@ use ottla_client::messages::ApiKey;
 use ottla_core::env::Env;
 use parking_lot::Mutex;
 
-use self::{journal::Journal, operator::Operator};
+use self::{journal::Journal, operator::Operator, outages::Outages};
 use crate::{
     Feature, Scenario,
     cluster::{PATIENCE, client_of, eventually, wait_for_brokers},
@@ -69,9 +69,8 @@ pub(crate) const SCENARIO: Scenario = Scenario {
 };
 
 async fn main(run: Control) -> Result<(), String> {
-    let (operator, journal, faults) =
-        (Operator { run: &run }, Arc::<Mutex<Journal>>::default(), run.plan().events.len());
-    wait_for_brokers(&run, &client_of(&run, run.env(), run.brokers())).await?;
+    let operator = Operator { run: &run }; let journal = Arc::<Mutex<Journal>>::default(); let outages = Outages::of(run.plan());
+wait_for_brokers(&run, &client_of(&run, run.env(), run.brokers())).await?;
     Box::pin(operator.create()).await?;
     for process in run.processes() {
         let (control, journal) = (run.clone(), journal.clone());
@@ -81,18 +80,18 @@ async fn main(run: Control) -> Result<(), String> {
         run.env().sleep(Duration::from_secs(5)).await;
         operator.interrupt_redrives().await
     };
-    let (written, mut has_warned) = join(operator.write(&journal), too_early).await;
+    let (written, mut warnings) = join(operator.write(&journal), too_early).await;
     written?;
     run.calm().await;
     run.heal().await;
     // This ends the transaction that a killed one may have left open.
-    has_warned |= redrive(&operator).await?;
+    warnings += redrive(&operator).await?;
     operator.await_empty().await?;
     let letters = operator.letters().await?;
-    journal.lock().check_fates(&letters, faults)?;
+    journal.lock().check_fates(&letters, &outages)?;
 
     journal.lock().is_fixed = true;
-    has_warned |= operator.interrupt_redrives().await | redrive(&operator).await?;
+    warnings += operator.interrupt_redrives().await + redrive(&operator).await?;
     operator.await_empty().await?;
     run.restart().await;
     let (counted, letters) = (operator.await_empty().await?, operator.letters().await?);
@@ -102,18 +101,19 @@ async fn main(run: Control) -> Result<(), String> {
         return Err(format!("JOB-3: {lettered} records have dead letters, and the group counts {counted}"));
     }
     let journal = journal.lock();
-    journal.check_fates(&BTreeMap::new(), faults)?;
-    if has_warned { Ok(()) } else { journal.check_redrives(&letters) }
+    journal.check_fates(&BTreeMap::new(), &outages)?;
+    // Only where records are removed does a redrive have reason to warn.
+journal.check_redrives(&letters, if run.plan().word("cleanup") == "none" { 0 } else { warnings })
 }
 
-/// Repeats a redrive until one completes. Returns whether any has warned of duplicates.
-async fn redrive(operator: &Operator<'_>) -> Result<bool, String> {
-    let mut has_warned = false;
+/// Repeats a redrive until one completes. Returns how many have warned of duplicates.
+async fn redrive(operator: &Operator<'_>) -> Result<usize, String> {
+    let mut warnings = 0;
     eventually(operator.run.env(), async || {
         let (result, warns) = operator.redrive(PATIENCE).await;
-        has_warned |= warns;
+        warnings += usize::from(warns);
         result
     })
     .await?;
-    Ok(has_warned)
+    Ok(warnings)
 }

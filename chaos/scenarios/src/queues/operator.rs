@@ -23,8 +23,8 @@ use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 
 use super::{
-    journal::{DELIVERIES, Journal, Place, job_of},
-    worker::{GROUP, LOCK, TOPICS},
+    journal::{DELIVERIES, Journal, LOCK, Place, job_of},
+    worker::{GROUP, TOPICS},
 };
 use crate::{
     cluster::{client_of, eventually, insist},
@@ -89,7 +89,8 @@ impl Operator<'_> {
                     .headers
                     .push(("due".into(), Some((env.wall().0 + self.below(5_000) as i64).to_string().into())));
             }
-            receipts.push((job, producer.post(record).await));
+            journal.lock().posted.insert(job, self.run.world().elapsed());
+receipts.push((job, producer.post(record).await));
             if self.below(10) == 0 {
                 env.sleep(Duration::from_millis(self.below(1_200))).await;
             }
@@ -117,18 +118,18 @@ impl Operator<'_> {
     }
 
     /// Kills redrives a little later each time, so that one ends between its records and its commit.
-    pub(super) async fn interrupt_redrives(&self) -> bool {
+    pub(super) async fn interrupt_redrives(&self) -> usize {
         let mut within = Duration::from_millis(30 * self.run.plan().latency_ms + self.below(30));
-        let mut has_warned = false;
+        let mut warnings = 0;
         for _ in 0..12 {
             let (result, warns) = self.redrive(within).await;
-            has_warned |= warns;
+            warnings += usize::from(warns);
             if result.is_ok() {
                 break;
             }
             within += within / 4;
         }
-        has_warned
+        warnings
     }
 
     /// JOB-3: once the queue is empty, its counts cover every offset, and none was dropped. Returns the count of letters.
