@@ -283,7 +283,7 @@ pub async fn topic_deletion_risk<E: Env>(
     client: &Client<E>,
     topic: &str,
 ) -> Result<Option<String>, ClientError> {
-    if topic == crate::redrive::PROGRESS_TOPIC {
+    if topic.starts_with(crate::redrive::PROGRESS_TOPIC) {
         return Ok(Some("the next redrives would send all dead letters back again".into()));
     }
     for group in client.list_groups().await?.into_iter().filter(is_share).map(|group| group.group_id) {

@@ -67,7 +67,8 @@ pub(super) fn authorize<'a>(
         }
     }
     let mut author = None;
-    if !after(LETTER_TOPIC).is_empty() && !requester.is_unrestricted {
+    let is_controlled = !requester.is_unrestricted || image.access().acls().count() > 0;
+    if !after(LETTER_TOPIC).is_empty() && is_controlled {
         require(Operation::Write, after(LETTER_TOPIC), LETTER_TOPIC)?;
         author = Some(format!("{} {}", requester.host, requester.principal));
     }

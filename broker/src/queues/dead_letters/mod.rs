@@ -164,7 +164,7 @@ async fn write<E: Env>(
 
 /// Says why the user who has configured the letters could not have moved this queue's records to `topic`.
 fn denial<E: Env>(queue: &Queue<E>, topic: &str, config: &ShareGroupConfig) -> Option<String> {
-    let (principal, host) = config.dead_letter_author.as_ref()?;
+    let Some((principal, host)) = &config.dead_letter_author else { return possible_leak(queue, topic) };
     let author = queue.context.policy.requester(principal, host);
     let image = queue.context.common.channel.quorum.image();
     let (operation, denied) = [(Operation::Read, queue.log.topic.as_str()), (Operation::Write, topic)]
@@ -176,6 +176,26 @@ fn denial<E: Env>(queue: &Queue<E>, topic: &str, config: &ShareGroupConfig) -> O
     Some(format!(
         "{principal}, who has chosen '{topic}' for them, lacks {operation} on '{denied}': check who can \
          read '{topic}', and then allow that or set errors.deadletterqueue.topic.name yourself."
+    ))
+}
+
+/// For settings without an author: names a user who may have made them, and who may read the letters but not their records.
+fn possible_leak<E: Env>(queue: &Queue<E>, topic: &str) -> Option<String> {
+    let image = queue.context.common.channel.quorum.image();
+    let acls = image.access().acls();
+    let source = queue.log.topic.as_str();
+    let suspect = acls.iter().find(|acl| {
+        let user = queue.context.policy.requester(&acl.principal, &acl.host);
+        let may = |operation, kind, name| acls.decide(&user, operation, kind, name).is_allowed();
+        !user.is_unrestricted
+            && may(Operation::AlterConfigs, ResourceType::Group, &*queue.key.group)
+            && may(Operation::Read, ResourceType::Topic, topic)
+            && !may(Operation::Read, ResourceType::Topic, source)
+    })?;
+    Some(format!(
+        "{} may have chosen '{topic}' for them and can read it, but lacks Read on '{source}': set \
+         errors.deadletterqueue.topic.name again to confirm it.",
+        suspect.principal
     ))
 }
 

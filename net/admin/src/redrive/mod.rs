@@ -98,9 +98,28 @@ pub async fn run<E: Env>(
     options: Options<'_>,
     report: &mut Report,
 ) -> Result<(), Failure> {
+    run_with_progress_in(client, options, PROGRESS_TOPIC, report).await
+}
+
+/// As [`run`], with the progress in a topic that other groups' operators need no rights on.
+///
+/// # Errors
+/// As [`run`], or the progress was moved to another topic.
+pub async fn run_with_progress_in<E: Env>(
+    client: &Client<E>,
+    options: Options<'_>,
+    progress_topic: &str,
+    report: &mut Report,
+) -> Result<(), Failure> {
     let Options { group, from, .. } = options;
-    if options.to == Some(progress::TOPIC) {
-        return Err(format!("--to cannot be {}, which has the progress", progress::TOPIC).into());
+    if let Some(to) = options.to.filter(|to| [PROGRESS_TOPIC, progress_topic].contains(to)) {
+        return Err(format!("--to cannot be {to}, which has the progress").into());
+    }
+    if !progress_topic.starts_with(PROGRESS_TOPIC) {
+        return Err(format!(
+            "--progress-topic must begin with {PROGRESS_TOPIC}, as in {PROGRESS_TOPIC}-billing"
+        )
+        .into());
     }
     let mut ends = Vec::new();
     let partitions = client.partitions(from).await?;
@@ -109,10 +128,7 @@ pub async fn run<E: Env>(
     let is_committed = client.group_configs(group).await?.iter().any(|entry| {
         entry.name == "share.isolation.level" && entry.value.as_deref() == Some("read_committed")
     });
-    let progress = match options.executes {
-        true => Progress::take_over(client, group, letters_id).await?,
-        false => Progress::preview(client, group, letters_id).await?,
-    };
+    let progress = Progress::open(client, progress_topic, group, letters_id, options.executes).await?;
     for partition in 0..partitions {
         ends.push(offset_at(client, from, partition, LATEST).await?);
     }

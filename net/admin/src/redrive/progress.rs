@@ -18,8 +18,11 @@ use super::range::{Failure, LEADER_WITHIN, RangeReader, offset_at};
 /// The topic with the progress of all groups.
 pub const TOPIC: &str = "ottla-redrives";
 const BARRIER_KEY: &str = "barrier";
+/// In the shared topic, this says that the group's progress has moved. In the topic that it has moved to, it says that it is complete.
+const MOVED: &str = "moved";
 
 pub(super) struct Progress<E: Env> {
+    topic: String,
     /// Each key is this, a space and a name. The values are offsets.
     key_prefix: String,
     stored: BTreeMap<Bytes, Bytes>,
@@ -31,47 +34,102 @@ pub(super) struct Progress<E: Env> {
 pub(super) type Change = (String, Option<i64>);
 
 impl<E: Env> Progress<E> {
-    /// Reads the progress, and changes nothing.
-    pub(super) async fn preview(client: &Client<E>, group: &str, letters_id: Uuid) -> Result<Self, Failure> {
-        let stored = match client.partitions(TOPIC).await {
-            Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => BTreeMap::new(),
-            found => {
-                found?;
-                read(client, offset_at(client, TOPIC, 0, LATEST).await?).await?
-            }
+    /// Opens the progress in `topic`. The first run with a topic of its own moves the group's progress there from the shared one.
+    pub(super) async fn open(
+        client: &Client<E>,
+        topic: &str,
+        group: &str,
+        letters_id: Uuid,
+        executes: bool,
+    ) -> Result<Self, Failure> {
+        let read = async |topic| match executes {
+            true => Box::pin(Self::take_over(client, topic, group, letters_id)).await,
+            false => Box::pin(Self::preview(client, topic, group, letters_id)).await,
         };
-        Ok(Progress { key_prefix: key_prefix(group, letters_id), stored, producer: None })
+        if topic != TOPIC {
+            let own = read(topic).await?;
+            if own.get(MOVED)?.is_some() {
+                return Ok(own);
+            }
+        }
+        let mut progress = read(TOPIC).await?;
+        if progress.get(MOVED)?.is_some() {
+            return Err(format!(
+                "the progress of {group} was moved out of {TOPIC}: name its topic with --progress-topic"
+            )
+            .into());
+        }
+        if topic != TOPIC {
+            let mut changes = vec![(MOVED.to_owned(), Some(0))];
+            for name in progress.names("") {
+                let offset = progress.get(&name)?;
+                changes.push((name, offset));
+            }
+            let pointer = entry(TOPIC, progress.key(MOVED).into(), Some("0".into()));
+            progress.topic = topic.to_owned();
+            if let Some(why) = progress.commit(vec![pointer], changes).await? {
+                return Err(why.into());
+            }
+        }
+        Ok(progress)
     }
 
-    /// Fences any other redrive of the group, and then reads the progress.
-    pub(super) async fn take_over(
+    /// Reads the progress, and changes nothing.
+    async fn preview(
         client: &Client<E>,
+        topic: &str,
         group: &str,
         letters_id: Uuid,
     ) -> Result<Self, Failure> {
-        let topic = NewTopic::new(1, None);
-        client.retry_for(LEADER_WITHIN, || client.ensure_compacted(TOPIC, &topic)).await?;
+        let stored = match client.partitions(topic).await {
+            Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => BTreeMap::new(),
+            found => {
+                found?;
+                read(client, topic, offset_at(client, topic, 0, LATEST).await?).await?
+            }
+        };
+        Ok(Progress {
+            topic: topic.to_owned(),
+            key_prefix: key_prefix(group, letters_id),
+            stored,
+            producer: None,
+        })
+    }
+
+    /// Fences any other redrive of the group, and then reads the progress.
+    async fn take_over(
+        client: &Client<E>,
+        topic: &str,
+        group: &str,
+        letters_id: Uuid,
+    ) -> Result<Self, Failure> {
+        let new = NewTopic::new(1, None);
+        client.retry_for(LEADER_WITHIN, || client.ensure_compacted(topic, &new)).await?;
         let id = format!("ottla-redrive-{group}");
         // A record may fit its topic only compressed, and every client reads gzip.
         let config = ProducerConfig { codec: Codec::Gzip, ..ProducerConfig::default() };
         let mut producer = TransactionalProducer::create(client.clone(), &id, config).await?;
         // The barrier's offset proves where the log ends. A deposed leader could report an earlier end.
         producer.begin()?;
-        let barrier = entry(BARRIER_KEY.into(), None);
+        let barrier = entry(topic, BARRIER_KEY.into(), None);
         let end = producer.post(barrier).await.await.map_err(|e| explain(TransactionError::Abort(e)))?.offset;
         producer.commit().await.map_err(explain)?;
-        let stored = read(client, end).await?;
-        Ok(Progress { key_prefix: key_prefix(group, letters_id), stored, producer: Some(producer) })
+        let stored = read(client, topic, end).await?;
+        Ok(Progress {
+            topic: topic.to_owned(),
+            key_prefix: key_prefix(group, letters_id),
+            stored,
+            producer: Some(producer),
+        })
     }
 
     pub(super) fn get(&self, name: &str) -> Result<Option<i64>, Failure> {
         let key = self.key(name);
         let Some(value) = self.stored.get(key.as_bytes()) else { return Ok(None) };
         let offset = std::str::from_utf8(value).ok().and_then(|text| text.parse().ok());
-        Ok(Some(
-            offset
-                .ok_or_else(|| format!("the value of the key '{key}' in the topic {TOPIC} is no offset"))?,
-        ))
+        Ok(Some(offset.ok_or_else(|| {
+            format!("the value of the key '{key}' in the topic {} is no offset", self.topic)
+        })?))
     }
 
     /// Returns the rest of each name that begins with `prefix`.
@@ -95,7 +153,7 @@ impl<E: Env> Progress<E> {
             (Bytes::from(self.key(&name)), offset.map(|offset| Bytes::from(offset.to_string())))
         }));
         let Some(producer) = self.producer.as_mut().filter(|_| !changes.is_empty()) else { return Ok(None) };
-        records.extend(changes.iter().cloned().map(|(key, value)| entry(key, value)));
+        records.extend(changes.iter().cloned().map(|(key, value)| entry(&self.topic, key, value)));
         let Err(e) = send(producer, records).await else {
             for (key, value) in changes {
                 match value {
@@ -111,7 +169,7 @@ impl<E: Env> Progress<E> {
             return Err(explain(aborted.err().filter(is_overtaken).unwrap_or(e)));
         };
         // The next transaction begins only after the markers of that one.
-        send(producer, vec![entry(BARRIER_KEY.into(), None)]).await.map_err(explain)?;
+        send(producer, vec![entry(&self.topic, BARRIER_KEY.into(), None)]).await.map_err(explain)?;
         Ok(Some(why))
     }
 
@@ -120,8 +178,8 @@ impl<E: Env> Progress<E> {
     }
 }
 
-fn entry(key: Bytes, value: Option<Bytes>) -> ProducerRecord {
-    ProducerRecord { partition: Some(0), value, ..ProducerRecord::tombstone(TOPIC, key) }
+fn entry(topic: &str, key: Bytes, value: Option<Bytes>) -> ProducerRecord {
+    ProducerRecord { partition: Some(0), value, ..ProducerRecord::tombstone(topic, key) }
 }
 
 /// Returns the cause if that lies in a record or its topic, so that other records may succeed.
@@ -175,8 +233,8 @@ async fn send<E: Env>(
     producer.commit().await
 }
 
-async fn read<E: Env>(client: &Client<E>, end: i64) -> Result<BTreeMap<Bytes, Bytes>, Failure> {
-    let mut reader = RangeReader::open(client, (TOPIC, 0), Position::Earliest, end).await?;
+async fn read<E: Env>(client: &Client<E>, topic: &str, end: i64) -> Result<BTreeMap<Bytes, Bytes>, Failure> {
+    let mut reader = RangeReader::open(client, (topic, 0), Position::Earliest, end).await?;
     reader.read_committed();
     let mut stored = BTreeMap::new();
     while let Some(records) = reader.read().await? {

@@ -25,6 +25,9 @@ pub(super) struct RedriveArguments {
     /// Passes over letters whose record or topic is gone, for good. Otherwise each run tries them again, and fails.
     #[arg(long)]
     skip_missing: bool,
+    /// Stores the progress in this topic, so that ACLs can keep other groups' operators from changing it. The first run moves it there.
+    #[arg(long, value_name = "TOPIC", default_value = redrive::PROGRESS_TOPIC)]
+    progress_topic: String,
     /// Sends the records.
     #[arg(long)]
     execute: bool,
@@ -57,7 +60,7 @@ pub(super) async fn main(
         executes: arguments.execute,
     };
     let mut report = Report::default();
-    let result = redrive::run(client, options, &mut report).await;
+    let result = redrive::run_with_progress_in(client, options, &arguments.progress_topic, &mut report).await;
     report.notes.iter().chain(&report.failed).for_each(|sentence| note(printable(sentence)));
     report.skipped.iter().for_each(|why| note(printable(&format!("skipping {why}"))));
     let sent = counted(if options.executes { report.sent.values().sum() } else { 0_usize }, "record");
