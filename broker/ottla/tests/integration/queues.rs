@@ -211,12 +211,12 @@ fn dead_letters_wait_for_their_topic_and_go_back_once() {
     queue.run(&format!("topic trim dlq.jobs --before {end}"));
     assert_eq!(queue.json("group redrive workers")["removed"], 1);
 
-// Only the trimmed letter is new to a topic that has taken the progress over.
-let moved = "group redrive workers --execute --progress-topic ottla-redrives-own";
-assert_eq!(queue.json(moved)["removed"], 1);
-assert!(queue.fails("group redrive workers").contains("--progress-topic"));
-queue.run("topic delete ottla-redrives --yes");
-assert_eq!(queue.json(moved)["removed"], 0);
+    // Only the trimmed letter is new to a topic that has taken the progress over.
+    let moved = "group redrive workers --execute --progress-topic ottla-redrives-own";
+    assert_eq!(queue.json(moved)["removed"], 1);
+    assert!(queue.fails("group redrive workers").contains("--progress-topic"));
+    queue.run("topic delete ottla-redrives --yes");
+    assert_eq!(queue.json(moved)["removed"], 0);
 }
 
 #[test]

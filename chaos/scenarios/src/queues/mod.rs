@@ -1,7 +1,8 @@
 //! A queue as `ottla queue create` makes it, judged by what the workers' application gets.
 
 mod journal;
-mod operator; mod outages;
+mod operator;
+mod outages;
 mod worker;
 
 use std::{
@@ -21,6 +22,7 @@ use crate::{
     Feature, Scenario,
     cluster::{PATIENCE, client_of, eventually, wait_for_brokers},
     faults::pick,
+    features::Features,
 };
 
 const SETTINGS: [(&str, &str); 10] = [
@@ -69,8 +71,10 @@ pub(crate) const SCENARIO: Scenario = Scenario {
 };
 
 async fn main(run: Control) -> Result<(), String> {
-    let operator = Operator { run: &run }; let journal = Arc::<Mutex<Journal>>::default(); let outages = Outages::of(run.plan());
-wait_for_brokers(&run, &client_of(&run, run.env(), run.brokers())).await?;
+    let operator = Operator { run: &run };
+    let journal = Arc::<Mutex<Journal>>::default();
+    let outages = Outages::of(run.plan());
+    wait_for_brokers(&run, &client_of(&run, run.env(), run.brokers())).await?;
     Box::pin(operator.create()).await?;
     for process in run.processes() {
         let (control, journal) = (run.clone(), journal.clone());
@@ -103,7 +107,7 @@ wait_for_brokers(&run, &client_of(&run, run.env(), run.brokers())).await?;
     let journal = journal.lock();
     journal.check_fates(&BTreeMap::new(), &outages)?;
     // Only where records are removed does a redrive have reason to warn.
-journal.check_redrives(&letters, if run.plan().word("cleanup") == "none" { 0 } else { warnings })
+    journal.check_redrives(&letters, if run.plan().word("cleanup") == "none" { 0 } else { warnings })
 }
 
 /// Repeats a redrive until one completes. Returns how many have warned of duplicates.

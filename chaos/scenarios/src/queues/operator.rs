@@ -90,7 +90,7 @@ impl Operator<'_> {
                     .push(("due".into(), Some((env.wall().0 + self.below(5_000) as i64).to_string().into())));
             }
             journal.lock().posted.insert(job, self.run.world().elapsed());
-receipts.push((job, producer.post(record).await));
+            receipts.push((job, producer.post(record).await));
             if self.below(10) == 0 {
                 env.sleep(Duration::from_millis(self.below(1_200))).await;
             }

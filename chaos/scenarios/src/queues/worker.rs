@@ -8,13 +8,12 @@ use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 
-use super::{journal::LOCK, outages::Outages};
 use super::journal::{Journal, is_poison, job_of};
+use super::{journal::LOCK, outages::Outages};
 use crate::{cluster::client_of, features::Features};
 
 pub(super) const GROUP: &str = "workers";
 pub(super) const TOPICS: [&str; 2] = ["mails", "thumbnails"];
-
 
 pub(super) async fn work(run: Control, env: SimEnv, journal: Arc<Mutex<Journal>>) -> Result<(), String> {
     let client = client_of(&run, &env, run.brokers());
@@ -41,7 +40,9 @@ async fn poll(
         env.sleep(Duration::from_millis(100)).await;
         return true;
     };
-    if let Err(violation) = journal.lock().note_poll(&records, run.world().elapsed(), &Outages::of(run.plan())) {
+    if let Err(violation) =
+        journal.lock().note_poll(&records, run.world().elapsed(), &Outages::of(run.plan()))
+    {
         run.fail(violation);
     }
     let is_fixed = journal.lock().is_fixed;

@@ -272,13 +272,15 @@ fn a_setting_moves_no_records_that_its_author_could_not_move() {
 
 #[test]
 fn dead_letters_without_an_author_wait_if_a_possible_one_would_gain_access() {
-let secured = Secured::start(&["share.coordinator.state.topic.num.partitions=1"]);
-secured.run("queue create secret -g g");
-secured.run("acl allow app --operation all --topic dlq.g --group g");
-ottla_harness::run(&mut super::node::command(secured.dir.path(), "produce secret"), "a salary\n");
-secured.run("consume secret --share g --reject -n 1");
-wait_for("the denial", || secured.run("group describe g").contains("User:app may have chosen").then_some(()));
-assert_eq!(secured.run("consume dlq.g"), "");
-secured.run("group alter g -c errors.deadletterqueue.topic.name=dlq.g");
-assert_eq!(secured.run("consume dlq.g --follow -n 1"), "a salary\n");
+    let secured = Secured::start(&["share.coordinator.state.topic.num.partitions=1"]);
+    secured.run("queue create secret -g g");
+    secured.run("acl allow app --operation all --topic dlq.g --group g");
+    ottla_harness::run(&mut super::node::command(secured.dir.path(), "produce secret"), "a salary\n");
+    secured.run("consume secret --share g --reject -n 1");
+    wait_for("the denial", || {
+        secured.run("group describe g").contains("User:app may have chosen").then_some(())
+    });
+    assert_eq!(secured.run("consume dlq.g"), "");
+    secured.run("group alter g -c errors.deadletterqueue.topic.name=dlq.g");
+    assert_eq!(secured.run("consume dlq.g --follow -n 1"), "a salary\n");
 }
