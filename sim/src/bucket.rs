@@ -1,4 +1,4 @@
-//! The state of a simulated bucket: its objects, the writes that are under way, and the fate of each request.
+//! The state of a simulated bucket: its objects, the writes in flight, and the outcome of each request.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +15,7 @@ use crate::{
 };
 
 const PAGE_OBJECTS: usize = 1000;
-/// A request without a response fails after this long, unless its caller gives up first.
+/// The timeout for a request that gets no response, unless its caller cancels it first.
 const SILENCE: Duration = Duration::from_secs(120);
 const SLOW_MAX: Duration = Duration::from_secs(5);
 
@@ -23,17 +23,18 @@ const SLOW_MAX: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StoreFaults {
-    /// The longest time that a request or its response normally travels. The default is 10 ms.
+    /// The normal maximum latency of a request or response. The default is 10 ms.
     pub latency_max: Duration,
-    /// The request or its response travels for up to 5 s.
+    /// The request or its response has a latency of up to 5 s.
     pub slow: u64,
     /// The request fails without effect.
     pub fails: u64,
     /// The request is throttled, without effect.
     pub throttles: u64,
-    /// The request takes effect, but its response is lost: the connection breaks, or stays silent for two minutes.
+    /// The request takes effect, but its response is lost: the connection breaks, or stays silent for two
+    /// minutes.
     pub loses_response: u64,
-    /// A write fails, and takes effect afterwards.
+    /// A write returns an error, but takes effect later.
     pub applies_late: u64,
     /// The longest delay of a late write. The default is 30 s.
     pub late_max: Duration,
@@ -41,7 +42,7 @@ pub struct StoreFaults {
     pub cuts_body: u64,
     /// A page of a listing has at most two objects, perhaps none.
     pub short_pages: u64,
-    /// Listings go folder by folder and show emptied folders, as those of SeaweedFS do.
+    /// Listings are ordered folder by folder and include emptied folders, as in SeaweedFS.
     pub lists_like_a_file_system: bool,
     /// `create` replaces an existing object.
     pub ignores_conditions: bool,
@@ -54,7 +55,8 @@ impl Default for StoreFaults {
 }
 
 impl StoreFaults {
-    /// Gives each fault that S3 may show this probability, and makes half of all pages short unless it is 0.
+    /// Sets the probability of every fault that S3 can exhibit to `per_million`. Unless that is 0, half of
+    /// all listing pages are also short.
     pub fn each(per_million: u64) -> StoreFaults {
         StoreFaults {
             latency_max: Duration::from_millis(10),
@@ -80,7 +82,7 @@ pub enum Outage {
     Refused,
     /// Requests get no response, and fail after two minutes.
     Silent,
-    /// The store asks for fewer requests.
+    /// Requests are throttled.
     Throttled,
     /// The access key is rejected.
     Denied,
@@ -94,17 +96,17 @@ pub enum Outage {
 pub struct StoreCounts {
     /// Requests that were sent.
     pub requests: u64,
-    /// Those that read an object.
+    /// Requests that read an object.
     pub gets: u64,
-    /// Those that failed without effect.
+    /// Requests that failed without effect.
     pub failures: u64,
-    /// Those whose response was lost or cut.
+    /// Requests whose response was lost or truncated.
     pub lost_responses: u64,
-    /// Writes that failed before they reached the store.
+    /// Writes that returned an error before they reached the store.
     pub late_writes: u64,
 }
 
-/// What a write did to its key.
+/// The effect of a write on its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ChangeKind {
@@ -122,13 +124,13 @@ pub enum ChangeKind {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Change {
-    /// When it took effect, by a correct wall clock.
+    /// The time at which the write took effect, by a correct wall clock.
     pub at_ms: i64,
-    /// The node that sent it.
+    /// The node that sent the write.
     pub node: Arc<str>,
     /// The object's key.
     pub key: String,
-    /// What it did.
+    /// The effect of the write.
     pub kind: ChangeKind,
     /// The contents that were written or deleted.
     pub body: Bytes,
@@ -147,13 +149,13 @@ pub(crate) enum Class {
     Write,
 }
 
-/// What will happen to a request. Times count from its sending.
+/// The planned outcome of a request. Times are relative to when it is sent.
 pub(crate) struct Fate {
-    /// When it takes effect, if it does.
+    /// The time at which the request takes effect, or `None` if it has no effect.
     pub(crate) effect: Option<Duration>,
-    /// When its caller learns something.
+    /// The time at which the caller gets a result or an error.
     pub(crate) response: Duration,
-    /// What the caller learns instead of the result.
+    /// The error that the caller gets instead of the result.
     pub(crate) error: Option<StoreError>,
 }
 
@@ -181,7 +183,7 @@ pub(crate) struct Bucket {
     pub(crate) objects: BTreeMap<String, Object>,
     /// The key and the starting time of each open upload.
     pub(crate) uploads: BTreeMap<u64, (String, i64)>,
-    /// By the time of taking effect, then by the order of sending.
+    /// The writes in flight, ordered by due time and then by send order.
     pub(crate) under_way: BTreeMap<(u64, u64), UnderWay>,
     pub(crate) history: Vec<Change>,
     pub(crate) faults: StoreFaults,
@@ -255,7 +257,7 @@ impl Bucket {
         }
         if class == Class::Write && self.random.chance(faults.applies_late) {
             self.counts.late_writes += 1;
-            // Half of them are soon enough to race with the first retry.
+            // Half of the late writes take effect soon enough to race with the first retry.
             let most = if self.random.chance(500_000) { faults.late_max / 100 } else { faults.late_max };
             return failure(
                 Some(response + self.up_to(most)),
@@ -276,7 +278,7 @@ impl Bucket {
         Fate { effect: Some(arrival), response, error: None }
     }
 
-    /// Lets a write take effect at `due_ns`.
+    /// Schedules a write to take effect at `due_ns`.
     pub(crate) fn send(&mut self, due_ns: u64, node: Arc<str>, key: &str, write: Write) -> Outcome {
         let (number, outcome) = (self.next_number(), Outcome::default());
         let under_way = UnderWay { node, key: key.to_owned(), write, outcome: outcome.clone() };
@@ -284,7 +286,8 @@ impl Bucket {
         outcome
     }
 
-    /// Applies the writes that are due. No task does this, because nobody can tell until somebody looks.
+    /// Applies the writes that are due. This needs no background task, because a write cannot be observed
+    /// until the bucket is next accessed.
     pub(crate) fn advance(&mut self, now_ns: u64, now_ms: i64) {
         while let Some(entry) = self.under_way.first_entry().filter(|entry| entry.key().0 <= now_ns) {
             let ((due_ns, _), UnderWay { node, key, write, outcome }) = entry.remove_entry();

@@ -1,23 +1,24 @@
-//! Which parts of a file the page cache has, and which tasks must not wait for the others.
+//! Tracks which parts of a file are in the page cache, and which tasks must not block on a cache miss.
 
 use std::{cell::Cell, future::poll_fn, ops::Range};
 
-/// A boxed task: the executor is compiled once for all of them.
+/// A task, boxed so that the executor is compiled only once for all task types.
 pub(crate) type Task = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// The kernel reads ahead and evicts in runs. These are of one size here.
+/// The unit of caching. The kernel reads ahead and evicts runs of pages, which have a fixed size in this
+/// model.
 const RUN_BYTES: u64 = 256 * 1024;
-/// A run of a clean file is evicted once it has not been used for so long.
+/// The idle time after which a run of a clean file is evicted.
 const EVICTED_AFTER_NS: u64 = 3_000_000_000;
 
-/// Where the running code would run in production.
+/// The kind of thread on which the current code would run in production.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Thread {
-    /// It is a checker's, and leaves the cache as it is.
+    /// Code that bypasses the cache model, such as a checker. Its reads do not affect the cache.
     Outside,
-    /// In the task of this name, on a thread that serves connections.
+    /// A thread that serves connections, running the named task.
     Serving(&'static str),
-    /// On a thread that may wait for a disk.
+    /// A thread that may block on disk I/O.
     Background,
 }
 
@@ -25,7 +26,7 @@ thread_local! {
     static THREAD: Cell<Thread> = const { Cell::new(Thread::Outside) };
 }
 
-/// Restores the thread of the caller, after a panic too.
+/// A guard that restores the caller's `Thread`, even after a panic.
 struct Restore(Thread);
 
 impl Drop for Restore {
@@ -49,7 +50,7 @@ impl Thread {
     }
 }
 
-/// Until when each run of a file stays cached.
+/// The eviction time of each run of a file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Residency(Vec<u64>);
 

@@ -1,11 +1,11 @@
-//! How a node goes down, and the counts of what faults have done.
+//! The kinds of node crash, and counters for injected faults and their effects.
 
 /// How a node goes down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Crash {
     /// The process ends: the kernel keeps the page cache and resets connections.
     Process,
-    /// The power goes: what was not synced may be lost or torn, and peers hear nothing.
+    /// The node loses power: unsynced data may be lost or torn, and peers are not notified.
     Power,
 }
 
@@ -16,7 +16,7 @@ pub struct Counts {
     pub process_crashes: u64,
     /// Nodes that lost power.
     pub power_losses: u64,
-    /// Files whose unsynced part survived in part.
+    /// Files in which only some of the unsynced data survived.
     pub torn_files: u64,
     /// Directory entries that were lost.
     pub lost_entries: u64,

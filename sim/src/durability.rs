@@ -1,4 +1,5 @@
-//! Says whether written data would survive a power loss, by the simulated device and not by what its node believes.
+//! Reports whether written data would survive a power loss, based on the simulated device and not on the
+//! node's own state.
 
 use ottla_base::env::disk::parent;
 
@@ -12,11 +13,11 @@ use crate::{
 pub enum Durability {
     /// The bytes and the file's name survive any power loss.
     Durable,
-    /// The device lacks some of the bytes.
+    /// Some of the bytes are not on the device.
     Unsynced,
-    /// The device has the bytes, but lacks the name of the file or of its directory.
+    /// The bytes are on the device, but the directory entry of the file or of its parent is not.
     Unnamed,
-    /// The name belongs to another file by now, or to none.
+    /// The path now refers to a different file, or no longer exists.
     Replaced,
 }
 
@@ -37,7 +38,8 @@ impl DiskState {
 }
 
 impl World {
-    /// Returns what the device has of a file under this name: the least that a power loss would leave.
+    /// Returns the durable contents of the file at `path`, which are the minimum that would survive a power
+    /// loss.
     pub fn durable_file(&self, node: &str, path: &str) -> Option<Vec<u8>> {
         let now = self.now_ns();
         let mut state = self.state();

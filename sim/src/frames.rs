@@ -11,12 +11,12 @@ const REQUEST_HEAD: usize = 12;
 /// A response begins with its length and correlation id.
 const RESPONSE_HEAD: usize = 8;
 
-/// The position within the frames of one direction.
+/// The parser's position in one direction of the connection.
 #[derive(Default)]
 struct Position {
-    /// The start of a frame, until its head is complete.
+    /// The first bytes of a frame, buffered until its head is complete.
     head: Vec<u8>,
-    /// The bytes of the current frame that are still to come.
+    /// The number of bytes remaining in the current frame.
     left: usize,
 }
 
@@ -27,23 +27,24 @@ pub(crate) struct Frames {
     responses: Position,
     /// The correlation id and API of each request without a response.
     pending: VecDeque<(i32, i16)>,
-    /// The current request so far, if it is to be repeated, and after how long.
+    /// If the current request is to be duplicated, the duplicate's delay and the bytes seen so far.
     copy: Option<(Duration, Vec<u8>)>,
 }
 
-/// What begins and ends in a segment.
+/// The result of scanning a segment for the messages that begin or end in it.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Scanned {
-    /// The API of each message that begins.
+    /// The API key of each message that begins in the segment.
     pub(crate) apis: Vec<i16>,
     pub(crate) delay: Duration,
     pub(crate) is_dropped: bool,
-    /// Complete requests that are to be repeated.
+    /// The complete requests to duplicate, each with its delay.
     pub(crate) repeats: Vec<(Duration, Bytes)>,
 }
 
 impl Frames {
-    /// Takes in the next segment of one direction. `decide` is called with the API of each message that begins in it.
+    /// Parses the next segment in one direction. Calls `decide` with the API key of each message that begins
+    /// in the segment.
     pub(crate) fn scan(
         &mut self,
         is_response: bool,
@@ -68,7 +69,7 @@ impl Frames {
                 let number = |at: usize| i32::from_be_bytes([0, 1, 2, 3].map(|byte| head[at + byte]));
                 position.left = (number(0) as u32 as usize + 4).saturating_sub(head_len);
                 let api = if is_response {
-                    // A request with acks=0 gets no response.
+                    // A request with `acks=0` gets no response.
                     let mut earlier = std::iter::from_fn(|| self.pending.pop_front());
                     earlier.find(|(id, _)| *id == number(4)).map(|(_, api)| api)
                 } else {

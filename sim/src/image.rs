@@ -1,4 +1,5 @@
-//! The two images of a simulated disk, and what each kind of crash leaves of them (see [`crate::disk`]).
+//! The cached and durable images of a simulated disk, and the effect of each kind of crash on them (see
+//! [`crate::disk`]).
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -16,7 +17,7 @@ use crate::{
 
 pub(crate) const SECTOR: usize = 512;
 
-/// How a disk fails; chances are in a million operations.
+/// The fault settings of a disk. Probabilities are per million operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskFaults {
     /// A sync fails.
@@ -25,12 +26,12 @@ pub struct DiskFaults {
     pub write_fails: u64,
     /// A read fails.
     pub read_fails: u64,
-    /// Of the operations from now on, syncs apart, the one of this number fails; 0: none does.
+    /// Fails the nth operation from now, not counting syncs. 0 disables this fault.
     pub fails_at: u64,
-    /// Only those that read are counted.
+    /// Whether `fails_at` counts only reads.
     pub fails_reading: bool,
-    /// A write to a log or a checkpoint finds no room, though there was some: another program has taken it, and the metadata's
-    /// reserve.
+    /// A write to a segment, the journal or a checkpoint finds the disk full although space was free, because
+    /// another program has used that space and the reserve for metadata.
     pub room_taken: u64,
     /// A write stays in flight for a while.
     pub write_delayed: u64,
@@ -38,9 +39,9 @@ pub struct DiskFaults {
     pub sync_max_us: u64,
     /// A sync takes a hundred times as long.
     pub sync_hangs: u64,
-    /// No sync is done before this moment of the run, in nanoseconds.
+    /// The simulated time before which no sync completes, in nanoseconds.
     pub syncs_from_ns: u64,
-    /// Bytes that it can hold.
+    /// The disk's capacity in bytes.
     pub capacity_bytes: u64,
 }
 
@@ -64,21 +65,21 @@ impl Default for DiskFaults {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inode {
-    /// Its name as the cache shows it; empty once it has none.
+    /// The file's path in the cached image, or empty once the file is unlinked.
     pub(crate) path: Arc<str>,
     pub(crate) cached: Vec<u8>,
     pub(crate) durable: Vec<u8>,
-    /// Sectors that the medium lacks and a sync would write.
+    /// The modified sectors that the next sync would write to the device.
     pub(crate) dirty: BTreeSet<usize>,
     pub(crate) len_dirty: bool,
-    /// Sectors that the medium cannot read, until they are written again.
+    /// The sectors that the device cannot read until they are rewritten.
     pub(crate) unreadable: BTreeSet<usize>,
     pub(crate) residency: crate::cache::Residency,
-    /// The end of the bytes that were reported as buffered, and the incarnation of the node that did so.
+    /// The end position of the bytes reported as buffered, and the node incarnation that reported them.
     pub(crate) buffered_end: (u64, u64),
-    /// When it was created, in nanoseconds of the run plus its number, so that no two files have the same.
+    /// The creation time in simulated nanoseconds, plus the inode number to make it unique.
     pub(crate) made_at: u64,
-    /// When it was last written, by its node's wall clock.
+    /// The time of the last write, by the node's wall clock.
     pub(crate) modified_ms: i64,
 }
 
@@ -88,7 +89,7 @@ pub(crate) enum Entry {
     File(usize),
 }
 
-/// A change of names that no sync has covered.
+/// An unsynced change to a directory entry.
 #[derive(Clone, Debug)]
 pub(crate) enum NameChange {
     Set(String, Option<Entry>),
@@ -106,21 +107,21 @@ pub(crate) struct PendingWrite {
 
 #[derive(Clone)]
 pub(crate) struct PendingSync {
-    /// When it is done.
+    /// The time at which the sync completes.
     due_ns: u64,
     fails: bool,
-    /// Sectors and lengths as they were when it was called.
+    /// The dirty sectors. They and `lengths` are captured when the sync starts.
     pub(crate) sectors: Vec<(usize, usize, Vec<u8>)>,
     pub(crate) lengths: Vec<(usize, usize)>,
     pub(crate) dirs: Vec<String>,
     pub(crate) names: Vec<NameChange>,
 }
 
-/// One disk with both images.
+/// A disk with its cached and durable images.
 #[derive(Clone)]
 pub(crate) struct DiskState {
     pub(crate) faults: DiskFaults,
-    /// By number. One that has lost its name with the power is empty.
+    /// The inodes, indexed by number. An inode that has no directory entry after a power loss is empty.
     pub(crate) inodes: Vec<Inode>,
     pub(crate) names: BTreeMap<String, Entry>,
     pub(crate) durable_names: BTreeMap<String, Entry>,
@@ -130,24 +131,25 @@ pub(crate) struct DiskState {
     pub(crate) next_number: u64,
     pub(crate) last_due_ns: u64,
     pub(crate) locked_by: Option<u64>,
-    /// How often it has lost its page cache.
+    /// The number of times that the disk has lost its page cache.
     pub(crate) mounts: u64,
-    /// When the last sync will be done: syncs are done in the order of their calls, as a journal commits.
+    /// The completion time of the latest sync. Syncs complete in call order, like commits of a file system
+    /// journal.
     pub(crate) last_sync_ns: u64,
-    /// The incarnation that had a failed sync: all its later ones fail too.
+    /// The incarnation in which a sync failed. All its later syncs fail too.
     pub(crate) failed_for: Option<u64>,
-    /// Space that other programs have taken.
+    /// The disk space used by other programs.
     pub(crate) foreign_bytes: u64,
     pub(crate) draws: Stream,
     pub(crate) crash_draws: Stream,
 }
 
-/// Whether the disk with this key is meant by `name`, which is that of a node or, as in `b1:data`, of one disk.
+/// Whether `name` selects the disk `key`. `name` is either a node or a single disk, such as `b1:data`.
 pub(crate) fn is_of(key: &str, name: &str) -> bool {
     key.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
 }
 
-/// A name, and all names below it.
+/// Returns `root` and all paths below it.
 fn tree(names: &BTreeMap<String, Entry>, root: &String) -> Vec<String> {
     let alike =
         names.range::<String, _>(root..).map(|(path, _)| path).take_while(|path| path.starts_with(root));
@@ -183,8 +185,8 @@ pub(crate) fn apply_change(names: &mut BTreeMap<String, Entry>, change: &NameCha
     }
 }
 
-/// Names that were made in a directory go where it goes, and are gone with it. Another directory may get its path before a
-/// sync covers them.
+/// Updates the `earlier` unsynced changes when `change` renames or removes their directory, so that its
+/// entries move or disappear with it. Another directory may reuse the path before those entries are synced.
 fn follow(earlier: Vec<NameChange>, change: &NameChange) -> Vec<NameChange> {
     let (from, to) = match change {
         NameChange::Rename(from, to) => (from, Some(to)),
@@ -219,7 +221,7 @@ impl Inode {
         self.len_dirty |= self.cached.len() < end;
         put(&mut self.cached, at, bytes);
         self.dirty.extend(at / SECTOR..end.div_ceil(SECTOR));
-        // A disk has spare sectors.
+        // A write remaps an unreadable sector to a spare one.
         self.unreadable.retain(|sector| !(at / SECTOR..end.div_ceil(SECTOR)).contains(sector));
     }
 
@@ -227,7 +229,7 @@ impl Inode {
         let old = self.cached.len();
         self.cached.resize(len, 0);
         self.len_dirty = true;
-        // A shorter file's last sector changes with its length; a longer one's new sectors are zeros.
+        // Shrinking a file changes its last sector, and growing it adds zeroed sectors.
         self.dirty.extend(len.min(old) / SECTOR..len.max(old).div_ceil(SECTOR));
     }
 
@@ -236,7 +238,8 @@ impl Inode {
         image[start..(start + SECTOR).min(image.len())].to_vec()
     }
 
-    /// Puts a sector into the medium's image; the length is a matter of its own.
+    /// Writes a sector to the durable image, extending it if necessary. The exact length is persisted
+    /// separately.
     pub(crate) fn put_durable(&mut self, sector: usize, bytes: &[u8]) {
         put(&mut self.durable, sector * SECTOR, bytes);
     }
@@ -264,13 +267,13 @@ impl DiskState {
         }
     }
 
-    /// Makes an empty file without a name, and returns its number.
+    /// Creates an empty, unlinked file and returns its inode number.
     pub(crate) fn new_inode(&mut self) -> usize {
         self.inodes.push(Inode::default());
         self.inodes.len() - 1
     }
 
-    /// The files and their sizes, as the cache shows them.
+    /// The files and their sizes in the cached image.
     pub(crate) fn files(&self) -> Vec<(String, u64)> {
         let size = |id: &usize| self.inodes[*id].cached.len() as u64;
         self.names
@@ -362,7 +365,7 @@ impl DiskState {
         self.changes.push(change);
     }
 
-    /// Gives the files at and below `root` their names, or takes those away.
+    /// Sets `path` in the inodes at and below `root`, or clears it if `is_named` is false.
     fn label(&mut self, root: &String, is_named: bool) {
         for path in tree(&self.names, root) {
             if let Entry::File(id) = self.names[&path] {
@@ -377,14 +380,14 @@ impl DiskState {
         self.syncs.iter_mut().for_each(|sync| sync.due_ns = u64::MAX);
     }
 
-    /// Ends the syncs that are due, in the order of their times, whether or not anybody waits.
+    /// Completes the syncs that are due, in time order, whether or not a task is waiting for them.
     pub(crate) fn settle_syncs(&mut self, now_ns: u64) {
         while let Some(sync) = self.syncs.pop_front_if(|sync| sync.due_ns <= now_ns) {
             self.end_sync(sync);
         }
     }
 
-    /// Lets writes that are due by `now`, or numbered up to `through`, reach the cache.
+    /// Applies pending writes to the cached image if they are due by `now_ns` or numbered up to `through`.
     pub(crate) fn settle(&mut self, now_ns: u64, through: u64) {
         while self.writes.front().is_some_and(|w| w.due_ns <= now_ns || w.number <= through) {
             let write = self.writes.pop_front().expect("it is there");
@@ -395,7 +398,7 @@ impl DiskState {
     pub(crate) fn crash(&mut self, how: Crash, now_ns: u64, counts: &mut Counts) {
         self.settle_syncs(now_ns);
         (self.locked_by, self.last_sync_ns) = (None, 0);
-        // The kernel finishes the first few of the writes in flight.
+        // The kernel completes a random prefix of the writes in flight.
         let kept = self.crash_draws.below(self.writes.len() as u64 + 1) as usize;
         let through = if kept == 0 { 0 } else { self.writes[kept - 1].number };
         self.settle(0, through);
@@ -407,7 +410,7 @@ impl DiskState {
         }
     }
 
-    /// Syncs that were under way prove nothing: what they would have written is dirty still.
+    /// Cancels the syncs in flight. An incomplete sync guarantees nothing, so its data becomes dirty again.
     pub(crate) fn abandon_syncs(&mut self) {
         for sync in std::mem::take(&mut self.syncs).into_iter().rev() {
             for (id, sector, _) in sync.sectors {
@@ -424,9 +427,9 @@ impl DiskState {
     }
 
     pub(crate) fn lose_power(&mut self, counts: &mut Counts) {
-        // The progress of syncs under way is a matter of chance, as for all dirty sectors.
+        // The sectors of syncs in flight survive at random, like all other dirty sectors.
         self.abandon_syncs();
-        // Some losses take everything that was not synced, some little, most a part.
+        // Vary the severity: a power loss may discard all unsynced data, little of it or, most often, a part.
         let keep_percent = [0, 0, 50, 50, 50, 90, 100][self.crash_draws.below(7) as usize];
         for inode in &mut self.inodes {
             let (mut kept, mut lost) = (0u64, 0u64);
@@ -454,7 +457,7 @@ impl DiskState {
                 counts.lost_entries += 1;
             }
         }
-        // A file whose directory is gone is gone.
+        // A file is lost if its directory is lost.
         let dirs: BTreeSet<String> =
             self.durable_names.iter().filter(|(_, e)| **e == Entry::Dir).map(|(p, _)| p.clone()).collect();
         self.durable_names.retain(|p, _| parent(p).is_empty() || dirs.contains(parent(p)));
@@ -474,7 +477,7 @@ impl DiskState {
         }
     }
 
-    /// Begins a sync that is done, or fails, at `due_ns`.
+    /// Starts a sync that completes or fails at `due_ns`.
     pub(crate) fn begin_sync(&mut self, inodes: &[usize], dirs: &[&str], due_ns: u64, fails: bool) {
         self.settle(0, self.next_number);
         let mut sync = PendingSync {
@@ -516,8 +519,9 @@ impl DiskState {
 
     fn end_sync(&mut self, sync: PendingSync) {
         if sync.fails {
-            // The pages count as clean, and are not on the medium. Names are no pages: they are the journal's,
-            // and wait for its next commit; where that cannot be written, the file system stops altogether.
+            // The pages are marked clean although they are not on the device. Directory entries belong to the
+            // file system's journal instead, and stay pending until its next commit. If that commit cannot be
+            // written, the file system shuts down.
             let later = std::mem::replace(&mut self.changes, sync.names);
             self.changes.extend(later);
             return;
@@ -537,7 +541,8 @@ impl DiskState {
         self.foreign_bytes + self.inodes.iter().map(|i| i.cached.len() as u64).sum::<u64>()
     }
 
-    /// Whether a file is a segment, the journal, or a checkpoint of the directory. Other small files find room all the same.
+    /// Whether a file is a segment, the journal or a checkpoint of the directory. Other files are small, so
+    /// the `room_taken` fault does not affect them.
     pub(crate) fn needs_room(&self, inode: usize) -> bool {
         let is_large = |path: &str| {
             path.ends_with(".log")

@@ -1,4 +1,4 @@
-//! Disks as things: they are copied, taken out of one machine and put into another.
+//! Operations on whole disks: copying them and moving them between nodes.
 
 use crate::{
     image::{DiskFaults, DiskState},
@@ -6,14 +6,14 @@ use crate::{
     world::{Counts, Crash, State, World},
 };
 
-/// Disks that are in no machine.
+/// Disks that are not attached to a node.
 #[derive(Clone)]
 pub struct Disks {
-    /// By what they are opened as.
+    /// The disks, each with the path by which a node opens it.
     disks: Vec<(String, DiskState)>,
 }
 
-/// The disks of a node, taken out of the world's.
+/// Detaches a node's disks from the world and returns them.
 fn take(state: &mut State, node: &str) -> Disks {
     let prefix = format!("{node}:");
     let (own, others): (Vec<_>, Vec<_>) =
@@ -28,8 +28,8 @@ fn put(state: &mut State, node: &str, disks: Disks) {
 }
 
 impl World {
-    /// Returns `count` images that a power loss at this moment could leave of a node's disks, each drawn
-    /// anew. The disks themselves stay as they are. [`crate::image`] says which images are legal.
+    /// Generates `count` independent random images of a node's disks, as a power loss at this moment could
+    /// leave them. The disks themselves are unchanged. [`crate::image`] defines which images are legal.
     pub fn crash_images(&self, name: &str, count: u64) -> Vec<Disks> {
         let now = self.now_ns();
         let mut state = self.state();
@@ -47,7 +47,7 @@ impl World {
             for (path, disk) in &mut disks {
                 let entity = fnv(format!("{name}:{path}").as_bytes()) ^ (number << 8 | n);
                 disk.crash_draws = draws.stream("crash image", entity);
-                // Images are looked at on disks without faults.
+                // Disable faults, so that they do not affect the inspection of the image.
                 (disk.faults, disk.failed_for) = (DiskFaults::default(), None);
                 disk.inodes.iter_mut().for_each(|inode| inode.unreadable.clear());
                 disk.crash(Crash::Power, now, &mut Counts::default());
@@ -57,7 +57,7 @@ impl World {
         (0..count).map(image).collect()
     }
 
-    /// Gives the crashes of a node's disks other draws from now on, one stream for each `variant`.
+    /// Reseeds the randomness of future crashes of a node's disks. Each `variant` selects a different stream.
     pub fn vary_disks(&self, name: &str, variant: u64) {
         let mut state = self.state();
         let (draws, prefix) = (state.draws, format!("{name}:"));
@@ -66,12 +66,13 @@ impl World {
         }
     }
 
-    /// A copy of a node's disks, as one that is made block by block while the node goes on.
+    /// Returns a block-level copy of a node's disks, as if taken while the node keeps running.
     pub fn copy_disks(&self, name: &str) -> Disks {
         self.crash_images(name, 1).swap_remove(0)
     }
 
-    /// A copy that is made file by file, as by `cp -a`. Unlike in an image, each file has a new time of creation.
+    /// Returns a file-level copy, like `cp -a`. Unlike in a block-level image, each file has a new creation
+    /// time.
     pub fn copy_files(&self, name: &str) -> Disks {
         let mut copy = self.copy_disks(name);
         let now = self.now_ns();
@@ -79,7 +80,7 @@ impl World {
         copy
     }
 
-    /// Puts these disks into a node, in the place of its own.
+    /// Replaces a node's disks with `disks`.
     ///
     /// # Panics
     /// The node is up.
@@ -92,7 +93,8 @@ impl World {
         state.trace.add(now, name, format_args!("other disks are put in"));
     }
 
-    /// Replaces one of a node's disks by that of the same name in `with`, or by an empty one. Returns the disk that was there.
+    /// Replaces a node's disk `dir` with the disk of the same name in `with`, or with an empty one. Returns
+    /// the old disk.
     ///
     /// # Panics
     /// The node is up.
@@ -107,10 +109,10 @@ impl World {
         Disks { disks: old.into_iter().collect() }
     }
 
-    /// Puts the disks of each of two nodes into the other one.
+    /// Swaps the disks of two nodes.
     ///
     /// # Panics
-    /// One of them is up.
+    /// Either node is up.
     pub fn swap_disks(&self, one: &str, other: &str) {
         for name in [one, other] {
             assert!(!self.is_up(name), "{name} is taken down before its disks are changed");

@@ -1,4 +1,4 @@
-//! The changes of logs, in words for the trace.
+//! Describes changes to logs for the trace.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ fn batches_of<'a>(path: &str, bytes: &'a [u8]) -> impl Iterator<Item = BatchView
     batches(if path.ends_with(".log") { bytes } else { &[] }).map(|(_, batch)| batch)
 }
 
-/// The file, with the offsets that are written if it is a log.
+/// Returns `path`, followed by the offset range in `bytes` if the file is a log segment.
 pub(crate) fn with_offsets(path: String, bytes: &[u8]) -> String {
     match (batches_of(&path, bytes).next(), batches_of(&path, bytes).last()) {
         (Some(first), Some(last)) => {
@@ -31,13 +31,13 @@ pub(crate) fn with_offsets(path: String, bytes: &[u8]) -> String {
     }
 }
 
-/// The remarks about a write.
+/// Returns the trace annotations for a write.
 pub(crate) fn remarks(path: &str, bytes: &[u8]) -> Vec<String> {
     path.strip_suffix(".cleaned")
         .map_or_else(|| of_transactions(path, bytes), |path| of_compaction(path, bytes))
 }
 
-/// A sentence for each range of offsets without records.
+/// Returns an annotation for each offset range that compaction has left without records.
 fn of_compaction(path: &str, bytes: &[u8]) -> Vec<String> {
     let mut told = Vec::new();
     for batch in batches_of(path, bytes) {
@@ -53,10 +53,10 @@ fn of_compaction(path: &str, bytes: &[u8]) -> Vec<String> {
     told
 }
 
-/// The data of a log segment that a crash has taken.
+/// The data that a log segment has lost in a crash.
 pub(crate) struct Loss {
     pub(crate) path: String,
-    /// The first byte that is changed or missing; `None` if the file's name is lost.
+    /// The position of the first changed or missing byte, or `None` if the directory entry was lost.
     pub(crate) from: Option<u64>,
 }
 
@@ -81,7 +81,8 @@ pub(crate) fn losses(before: &DiskState, after: &DiskState) -> Vec<Loss> {
     logs.filter_map(lost).collect()
 }
 
-/// A sentence for each record and marker of a transaction. Records whose values are no short texts are left out.
+/// Returns an annotation for each transactional record and marker. Omits records whose values are not short,
+/// printable text.
 fn of_transactions(path: &str, bytes: &[u8]) -> Vec<String> {
     let (partition, mut told) = (parent(path), Vec::new());
     for batch in batches_of(path, bytes).filter(BatchView::is_transactional) {

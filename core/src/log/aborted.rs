@@ -1,13 +1,14 @@
 //! The index of a log's aborted transactions (`.txnindex`), whose records `read_committed` consumers skip.
 //!
-//! A segment without abort markers has no such file. The entries of all segments are held in memory, 32 bytes each. The
-//! files have Kafka's format: 34-byte entries, ordered by marker offset.
+//! A segment without abort markers has no such file. The entries of all segments are held in memory, 32 bytes
+//! each. The files have Kafka's format: 34-byte entries, ordered by marker offset.
 //!
-//! Recovery trusts the entries below the last producer snapshot and rebuilds the rest from the log. That snapshot
-//! stores their count and checksum, so startup detects a file that is missing, truncated or corrupt.
+//! Recovery trusts the entries below the last producer snapshot and rebuilds the rest from the log. That
+//! snapshot stores their count and checksum, so startup detects a file that is missing, truncated or corrupt.
 //!
-//! Compaction drops entries from memory before their file is removed. Such a file is *stale*: recovery would still load
-//! it, so the markers that it names must stay, and it must not outlive a truncation of its segment.
+//! Compaction drops entries from memory before their file is removed. Such a file is *stale*. Recovery would
+//! still load it, so the markers that it refers to must be retained, and it must not outlive a truncation of
+//! its segment.
 
 use std::{collections::BTreeSet, io, ops::RangeBounds};
 
@@ -75,8 +76,8 @@ impl AbortedIndex {
         for base in bases {
             let bytes = read_file(disk, &segment::path(dir, *base, segment::TXNINDEX))?.unwrap_or_default();
             for entry in bytes.chunks_exact(ENTRY_BYTES).map(Aborted::read) {
-                // A marker always follows the transaction's first record. This check rejects the zeros that a power
-                // loss can leave, which would read as an aborted transaction of producer 0.
+                // A marker always follows the transaction's first record. This check rejects the zeros that a
+                // power loss can leave, which would read as an aborted transaction of producer 0.
                 let is_valid = entry.first < entry.last && *base <= entry.last;
                 if !is_valid || entries.last().is_some_and(|last| entry.last <= last.last) {
                     break;
@@ -93,16 +94,16 @@ impl AbortedIndex {
         self.entries.push(entry);
     }
 
-    /// The number of entries before a segment.
+    /// Returns the number of entries whose markers are below `base`.
     fn before(&self, base: Offset) -> usize {
         self.entries.partition_point(|entry| entry.last < base)
     }
 
     /// Summarizes the index for the producer snapshot, with two rows for each segment that has entries.
     ///
-    /// The first row holds the segment's base offset, end offset, size and entry count, 8 bytes each. The second holds
-    /// the entries' checksum in place of the count. Its base offset has all bits inverted, so earlier releases ignore
-    /// the row as one for a deleted segment.
+    /// The first row holds the segment's base offset, end offset, size and entry count, 8 bytes each. The
+    /// second holds the entries' checksum in place of the count. Its base offset has all bits inverted, so
+    /// earlier releases ignore the row as one for a deleted segment.
     pub(super) fn summary<D: Disk>(&self, segments: &[Segment<D>]) -> Vec<u8> {
         let rows = segments.iter().filter(|s| 0 < self.count(s.base, s.end)).flat_map(|s| {
             let (base, end, size) = (s.base, s.end, s.size as i64);
@@ -111,8 +112,8 @@ impl AbortedIndex {
         rows.flatten().flat_map(i64::to_be_bytes).collect()
     }
 
-    /// Whether entries are missing or have changed since `summary` was taken at offset `taken_at`. Segments that have
-    /// since been deleted or compacted are ignored.
+    /// Whether entries are missing or have changed since `summary` was taken at offset `taken_at`. Segments
+    /// that have since been deleted or compacted are ignored.
     pub(super) fn differs_from<D: Disk>(
         &self,
         summary: &[u8],
@@ -143,8 +144,8 @@ impl AbortedIndex {
         self.before(to) as i64 - self.before(from) as i64
     }
 
-    /// Writes the entries that are not yet in the files, and returns the files to sync. `base_of` maps an offset to the
-    /// base offset of its segment.
+    /// Writes the entries that are not yet in the files, and returns the files to sync. `base_of` maps an
+    /// offset to the base offset of its segment.
     ///
     /// # Errors
     /// A disk operation fails.
@@ -177,8 +178,8 @@ impl AbortedIndex {
         Ok(files)
     }
 
-    /// Removes the entries whose markers are at or after `end`, because the log was truncated there or is about to be
-    /// replayed from there.
+    /// Removes the entries whose markers are at or after `end`, because the log was truncated there or is
+    /// about to be replayed from there.
     ///
     /// # Errors
     /// A disk operation fails.
@@ -191,7 +192,8 @@ impl AbortedIndex {
     ) -> io::Result<()> {
         let kept = self.before(end);
         let gone = self.entries.split_off(kept);
-        // Truncate the files too. Otherwise recovery would trust the stale entries once the log grew past them again.
+        // Truncate the files too. Otherwise recovery would trust the stale entries once the log grew past
+        // them again.
         for entry in gone.iter().take(self.in_files.saturating_sub(kept)) {
             let base = base_of(entry.last);
             match disk.open(&segment::path(dir, base, segment::TXNINDEX), OpenMode::Existing) {
@@ -210,8 +212,8 @@ impl AbortedIndex {
         self.drop_entries(base);
     }
 
-    /// Drops the entries whose markers are below `end`, because compaction has removed the transactions' records. Their
-    /// files become stale.
+    /// Drops the entries whose markers are below `end`, because compaction has removed the transactions'
+    /// records. Their files become stale.
     pub(super) fn drop_compacted(&mut self, end: Offset, base_of: impl Fn(Offset) -> Offset) {
         let written = &self.entries[..self.before(end).min(self.in_files)];
         planted!("compaction/forgets-stale-indexes": written = &written[..0]);
@@ -285,7 +287,8 @@ mod tests {
         Aborted { producer: ProducerId(producer), first, last, last_stable }
     }
 
-    /// Regression test: one flipped bit made committed records look aborted, and compaction then removed them.
+    /// Regression test: one flipped bit made committed records look aborted, and compaction then removed
+    /// them.
     #[test]
     fn the_summary_detects_any_flipped_bit_of_an_entry() {
         let disk = MemDisk::default();

@@ -1,4 +1,4 @@
-//! Finds the part of a file for which a read would wait, so that another thread can load it first.
+//! Finds the file range on which a read would block, so that another thread can load it first.
 //!
 //! This is only a hint. The read that follows is correct without it, and is the one that reports errors.
 
@@ -14,13 +14,14 @@ use crate::{
     types::Offset,
 };
 
-/// The distance between the bytes that are probed. The kernel reads ahead and evicts in runs, so gaps between them are rare.
+/// The distance between page cache probes. The kernel reads ahead and evicts contiguous runs of pages, so an
+/// uncached gap between two probes is rare.
 const PROBE_EVERY_BYTES: usize = 256 * 1024;
-/// A read also checks the headers around its range.
+/// The margin added to a range, because a read also checks the adjacent batch headers.
 const MARGIN_BYTES: u64 = 32 * 1024;
-/// The longest walk from an index entry to a batch that is covered.
+/// The maximum number of bytes loaded for the scan from an index entry to the requested batch.
 const WALK_MAX_BYTES: u64 = 16 << 20;
-/// What a search by timestamp reads from the batch at which it begins.
+/// The number of bytes that a timestamp search reads, counted from its starting batch.
 const SEARCH_BYTES: u64 = 1 << 20;
 const LOAD_STEP_BYTES: u64 = 128 * 1024;
 
@@ -51,8 +52,8 @@ impl<D: Disk> ColdRange<D> {
 }
 
 impl<D: Disk> Log<D> {
-    /// Returns the first range for which a read of `max_bytes` at `from` would wait: its index, or else its records. Never waits
-    /// for the device itself.
+    /// Returns the first range on which a read of `max_bytes` at `from` would block, checking the index
+    /// before the records. This call never blocks on the device.
     pub fn cold_read(&self, from: Offset, max_bytes: u64) -> Option<ColdRange<D>> {
         let segments = self.segments[self.segment_of(from)..].iter().filter(|_| self.first_base() <= from);
         let mut starts =
@@ -60,7 +61,8 @@ impl<D: Disk> Log<D> {
         starts.try_for_each(|(segment, from)| self.cold_part(segment, from, max_bytes)).break_value()?
     }
 
-    /// Does that for one segment. Continues if a consumer would pass over the rest of it, and read the next one.
+    /// Implements `cold_read` for one segment. Returns `Continue` if a consumer would skip the rest of the
+    /// segment and read the next one.
     fn cold_part(
         &self,
         segment: &Segment<D>,
@@ -74,16 +76,16 @@ impl<D: Disk> Log<D> {
         let range = |at: u64, bytes: u64| {
             at..at.saturating_add(bytes).saturating_add(MARGIN_BYTES).min(segment.file_bytes())
         };
-        // Until the first batch is found, the range has to include the walk to it.
+        // Until the first batch is found, the range must include the scan from the index entry to that batch.
         let at = floor.map_or(0, |entry| u64::from(entry.position));
         let walk = after
             .map_or(self.config.index_interval_bytes, |entry| u64::from(entry.position).saturating_sub(at));
         let mut needed = range(at, walk.min(WALK_MAX_BYTES).saturating_add(max_bytes));
         let is_passed_over = segment.try_reader(&self.disk).and_then(|file| {
             let Some(first) = segment.find_between(&file, (floor, after), from)? else { return Ok(false) };
-            // The first batch is sent whole, whatever the limit is.
+            // The first batch is sent whole, even if it exceeds `max_bytes`.
             needed = range(first.position, max_bytes.max(first.size));
-            // The last byte comes first, because a sequential reader misses it first.
+            // Probe the last byte first, because that is where a sequential reader first misses the cache.
             let mut positions = needed
                 .clone()
                 .next_back()
@@ -115,12 +117,13 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// Does the same for [`Log::search_time`]. A `timestamp` beyond all records stands for [`Log::search_latest`].
+    /// Like `cold_read`, but for [`Log::search_time`]. A `timestamp` later than all records selects the range
+    /// for [`Log::search_latest`].
     pub fn cold_search(&self, timestamp: i64, from: Offset) -> Option<ColdRange<D>> {
         let from = if timestamp == i64::MAX { from } else { from.max(self.local_start()) };
         let later = self.segments[self.segment_of(from)..].iter();
         let mut maxima = later.filter_map(|segment| Some((segment.max_timestamp?, segment)));
-        // The first of several counts.
+        // If several segments share the largest timestamp, use the first.
         let latest = maxima.clone().rev().map(|(max, _)| max).max_by_key(|(timestamp, _)| *timestamp)?;
         let Some((_, segment)) = maxima.find(|((max, _), _)| timestamp <= *max) else {
             return self.cold_read(latest.1, SEARCH_BYTES);

@@ -1,13 +1,13 @@
-//! What the batch headers of a range say about its records.
+//! Summarizes the records in a range from its batch headers.
 
 use std::ops::Range;
 
 use crate::types::Offset;
 
-/// A consumer's range ends after this many runs of empty batches, because each costs a read of its own.
+/// A consumer's range ends after this many runs of empty batches, because each run costs a separate read.
 pub(super) const RUNS_MAX: usize = 256;
 
-/// What a batch's header says.
+/// A batch's position and the properties read from its header.
 #[derive(Clone, Copy)]
 pub(super) struct Found {
     pub(super) position: u64,
@@ -16,7 +16,7 @@ pub(super) struct Found {
     pub(super) last_offset: Offset,
     pub(super) is_empty: bool,
     pub(super) is_control: bool,
-    /// Some of its offsets have no record.
+    /// Whether some of the batch's offsets have no record.
     pub(super) is_sparse: bool,
 }
 
@@ -25,7 +25,7 @@ pub(super) struct Found {
 pub(super) struct Contents {
     pub(super) first: Option<Found>,
     pub(super) last: Option<Found>,
-    /// A batch after the first has a producer's records.
+    /// Whether any batch after the first has data records.
     pub(super) has_later_records: bool,
     /// The positions of runs of empty batches, each without its last batch.
     pub(super) runs: Vec<Range<u64>>,

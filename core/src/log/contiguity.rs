@@ -1,11 +1,11 @@
 //! Checks that the batches in a range of a segment are contiguous.
 //!
-//! A batch's checksum does not cover its length, or the base offset and leader epoch that the leader sets. A corrupt
-//! length or offset would make a consumer skip records silently. A leader epoch above the log's latest would make it
-//! wait forever for that leader.
+//! A batch's checksum does not cover its length, or the base offset and leader epoch that the leader sets. A
+//! corrupt length or offset would make a consumer skip records silently. A leader epoch above the log's
+//! latest would make it wait forever for that leader.
 //!
-//! The broker therefore checks the headers of a range before sending it. Neighbouring batches determine the correct
-//! length and offset, because a log has no offset gaps: compaction fills them with empty batches.
+//! The broker therefore checks the headers of a range before sending it. Neighbouring batches determine the
+//! correct length and offset, because a log has no offset gaps: compaction fills them with empty batches.
 
 use std::{io, ops::Range};
 
@@ -17,18 +17,19 @@ use crate::{
     types::{LeaderEpoch, Offset},
 };
 
-/// The read size while batches are small. The check takes a quarter as long as sending the range over loopback with 16
-/// KiB batches, and half as long with 1 KiB batches.
+/// The read size while batches are small. With 16 KiB batches the check takes a quarter as long as sending
+/// the range over loopback, and with 1 KiB batches half as long.
 const WINDOW_BYTES: usize = 16 * 1024;
-/// The window size for short ranges, which are usual at the tail of a log. Zeroing a full window for them would evict
-/// the CPU cache.
+/// The window size for short ranges, which are usual at the tail of a log. Zeroing a full window for them
+/// would evict the CPU cache.
 const SHORT_BYTES: usize = 2560;
 /// The batch size from which only headers are read.
 const LONG_BATCH_BYTES: usize = WINDOW_BYTES / 4;
-/// The range size from which the range is prefetched, so that headers are not read from the device one by one.
+/// The range size from which the range is prefetched, so that headers are not read from the device one by
+/// one.
 const PREFETCH_MIN_BYTES: u64 = 64 * 1024;
 
-/// Reads headers one after the other.
+/// Reads batch headers sequentially.
 struct Headers<'a, F> {
     file: &'a SegmentReader<F>,
     window: &'a mut [u8],
@@ -76,7 +77,7 @@ impl<F: File> Headers<'_, F> {
         let Some(size) = view.size() else { return Ok(None) };
         self.wanted = if size < LONG_BATCH_BYTES { WINDOW_BYTES } else { HEADER_BYTES };
         let (last_offset, is_empty) = (view.last_offset(), size == HEADER_BYTES);
-        // The bit alone could be corruption, which must not hide records.
+        // Check more than the control bit, so that one corrupt bit cannot hide records.
         let is_control = view.is_control()
             && view.last_offset_delta() == 0
             && view.base_sequence() < 0
@@ -97,8 +98,8 @@ impl<F: File> Headers<'_, F> {
 impl<D: Disk> Slice<D> {
     /// Checks that the first batch contains `from`, and ends the range before the first corrupt batch.
     ///
-    /// Only headers are checked, and no lock is needed. The caller must repeat the lookup if the log may have been
-    /// truncated in the meantime.
+    /// Only headers are checked, and no lock is needed. The caller must repeat the lookup if the log may have
+    /// been truncated in the meantime.
     ///
     /// # Errors
     /// A read fails, or the first batch is corrupt ([`io::ErrorKind::InvalidData`]).
@@ -124,8 +125,8 @@ impl<D: Disk> Slice<D> {
         })?;
         self.contents = Default::default();
         self.contents.add(last);
-        // A batch's length is confirmed by a valid header at its end, so read the header after each whole batch. Clients discard
-        // a partial one, whose end may be far away and not cached.
+        // A batch's length is confirmed by a valid header at its end, so read the header after each whole
+        // batch. Clients discard a partial one, whose end may be far away and not cached.
         while last.position + last.size < self.until && last.position + last.size <= self.at + self.len {
             let next =
                 headers.read(last.position + last.size, |b| b.base_offset() == last.last_offset + 1)?;
@@ -140,7 +141,8 @@ impl<D: Disk> Slice<D> {
         Ok(())
     }
 
-    /// Shows `visit` the header of each whole batch of a checked range, with the batch's place for [`Slice::bytes`].
+    /// Calls `visit` for each whole batch of a checked range, passing its byte range for [`Slice::bytes`] and
+    /// its header.
     ///
     /// # Errors
     /// A read fails.
@@ -170,7 +172,7 @@ impl<D: Disk> Slice<D> {
         Ok(())
     }
 
-    /// Returns some of the range's bytes, counted from its beginning.
+    /// Returns the subrange `place`, which is relative to the start of this range.
     pub fn bytes(&self, place: Range<u64>) -> Slice<D> {
         assert!(place.start <= place.end && place.end <= self.len, "the place is inside the range");
         self.part(self.at + place.start..self.at + place.end)
@@ -242,8 +244,8 @@ impl<D: Disk> Slice<D> {
         Ok(())
     }
 
-    /// Shortens the range when no valid header follows `last`. The checksum of `last` shows whether it or its successor
-    /// is corrupt, and the range ends before the corrupt batch.
+    /// Shortens the range when no valid header follows `last`. The checksum of `last` shows whether it or its
+    /// successor is corrupt, and the range ends before the corrupt batch.
     fn end_at_corruption(&mut self, last: Found) -> io::Result<()> {
         let mut bytes = vec![0; (last.size as usize).min(ANSWER_SIZE_MAX_BYTES)];
         let read = self.file.read_at(last.position, &mut bytes)?;

@@ -1,9 +1,10 @@
-//! A log's files at one moment, for copying it to another disk while it is in use.
+//! A point-in-time view of a log's files, for copying the log to another disk while it is in use.
 
 use super::{Log, recovery::is_leftover, segment};
 use crate::{env::Disk, types::Offset};
 
-/// What a copy needs of a file in a log's directory. This holds until the log is truncated or compacted.
+/// The part of a file in a log's directory that must be copied. Valid until the log is truncated or
+/// compacted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Needed {
@@ -18,7 +19,7 @@ pub enum Needed {
     Once,
     /// The whole file, as it is after the log's last checkpoint.
     Last,
-    /// The file is no part of the log.
+    /// The file is not part of the log.
     Nothing,
 }
 
@@ -36,7 +37,7 @@ pub struct Layout {
     pub recovery_point: Offset,
     /// The offset up to which the log is compacted.
     pub compacted_to: Offset,
-    /// Each segment's base offset, and the bytes and end offset of its file.
+    /// Each segment's base offset, and the size and end offset of the data in its file.
     segments: Vec<(Offset, u64, Offset)>,
     /// The base offset of the first segment whose indexes may still change.
     unsettled: Offset,

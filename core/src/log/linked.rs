@@ -1,7 +1,7 @@
 //! A log whose batches are, or were, copied from another cluster by a link.
 //!
-//! A copied batch keeps all its bytes except the leader epoch, which becomes this cluster's. Empty batches stand for the
-//! offsets that the source no longer has, because a log here has no gaps.
+//! A copied batch is unchanged except for its leader epoch, which is replaced with this cluster's. Empty
+//! batches fill the offsets that the source no longer has, because a local log must have no gaps.
 
 use std::io;
 
@@ -15,21 +15,24 @@ use crate::{
     types::{LeaderEpoch, Offset, ProducerId, Timestamp},
 };
 
-/// The most offsets of one empty batch. A segment's index has 31 bits for them.
+/// The maximum number of offsets that one empty batch covers. A segment's index stores relative offsets in 31
+/// bits.
 const FILLER_MAX: i64 = 1 << 30;
 
 impl<D: Disk> Log<D> {
-    /// The first leader epoch in which this cluster's producers may write. It is 0 unless the topic has followed a link.
+    /// The first leader epoch in which this cluster's producers may write. It is 0 unless the topic has
+    /// followed a link.
     pub fn writable_from(&self) -> LeaderEpoch {
         self.writable_from
     }
 
-    /// Changes [`writable_from`](Self::writable_from), before any batch of that epoch is appended.
+    /// Sets [`writable_from`](Self::writable_from). Call this before appending any batch of that epoch.
     pub fn set_writable_from(&mut self, epoch: LeaderEpoch) {
         self.writable_from = epoch;
     }
 
-    /// Stages a batch of the source, which has the leader epoch `epoch` already, and fills any gap before it.
+    /// Stages a batch from the source and fills any gap before it. The batch's leader epoch must already be
+    /// `epoch`.
     ///
     /// # Errors
     /// Fails like [`Log::stage_fetched`].
@@ -49,7 +52,8 @@ impl<D: Disk> Log<D> {
     /// Stages empty batches up to the offset `to`.
     ///
     /// # Errors
-    /// The outer error means that a segment cannot be opened or created. The inner one rejects a gap beyond the limit.
+    /// The outer error means that a segment cannot be opened or created. The inner one rejects a gap beyond
+    /// the limit.
     pub fn stage_gap(
         &mut self,
         to: Offset,
@@ -66,14 +70,15 @@ impl<D: Disk> Log<D> {
         Ok(Ok(()))
     }
 
-    /// Stages abort markers, at offsets below `before`, for the open transactions that this cluster's coordinators will not
-    /// end. Returns how many there were.
+    /// Stages abort markers, at offsets below `before`, for the open transactions that this cluster's
+    /// coordinators will not end. Returns the number of markers staged.
     ///
     /// # Errors
     /// A segment cannot be opened or created.
     pub fn abort_copied(&mut self, before: Offset, epoch: LeaderEpoch, now: Timestamp) -> io::Result<usize> {
         let is_copied = |(first, _, producer_epoch): &(Offset, ProducerId, i16)| {
-            // The first records may have been deleted, together with their epoch. A later epoch is never lower.
+            // The transaction's first records may have been deleted, together with their epoch. The epoch at
+            // the log start offset is then an upper bound.
             let began = self.epochs.epoch_at((*first).max(self.log_start));
             *producer_epoch < 0 || began.is_some_and(|began| began < self.writable_from)
         };

@@ -4,8 +4,9 @@
 //! log start ≤ local start ≤ log end
 //! ```
 //!
-//! A file in the log's directory holds that offset, and what the missing segments would have told: the leader epochs below it and
-//! the producers' state at it. The file is durable before a segment goes, so a log that lacks segments without it is damaged.
+//! A file in the log's directory stores that offset, and the state that would otherwise be derived from the
+//! deleted segments: the leader epochs below the offset and the producer state at it. The file is made
+//! durable before a segment is deleted, so a log that is missing segments and has no such file is corrupt.
 //!
 //! The file is replaced in four steps, and the caller waits for the disk between them:
 //!
@@ -40,9 +41,9 @@ pub struct LocalStart {
     pub log_start: Offset,
     /// The local start.
     pub offset: Offset,
-    /// The leader epochs between the two.
+    /// The leader epochs from `log_start` to `offset`.
     pub epochs: LeaderEpochs,
-    /// The producers' state at `offset`.
+    /// The producer state at `offset`.
     pub(super) producers: ProducerState,
 }
 
@@ -59,8 +60,9 @@ struct Stored {
 }
 
 impl LocalStart {
-    /// Describes a log whose records from `log_start` to `offset` are remote. `snapshot` is the producer snapshot at `offset`, or
-    /// empty if there are no producers. Returns `None` if it is corrupt, or the offsets are out of order.
+    /// Describes a log whose records from `log_start` to `offset` are remote. `snapshot` is the producer
+    /// snapshot at `offset`, or empty if there are no producers. Returns `None` if it is corrupt, or the
+    /// offsets are out of order.
     pub fn new(
         log_start: Offset,
         offset: Offset,
@@ -79,7 +81,7 @@ impl LocalStart {
         })
     }
 
-    /// The file's bytes.
+    /// Encodes the file's contents.
     pub fn to_file(&self) -> Vec<u8> {
         let (epochs, producers) = (self.epochs.print(), self.producers.snapshot(&[]));
         frame(
@@ -111,19 +113,20 @@ fn path(dir: &str) -> String {
 }
 
 impl<D: Disk> Log<D> {
-    /// The first offset that may be read from the segments. It is the log start offset unless earlier records are only in the
-    /// object store.
+    /// The first offset that may be read from the segments. It is the log start offset unless earlier records
+    /// are only in the object store.
     pub fn local_start(&self) -> Offset {
         self.stored_local_start.map_or(self.log_start, |stored| stored.max(self.log_start))
     }
 
-    /// The first offset in the segments. It is below the log start while deleted records wait for their removal.
+    /// The first offset in the segments. It is below the log start offset while deleted records are still on
+    /// disk.
     #[doc(hidden)]
     pub fn disk_start(&self) -> Offset {
         self.first_base().max(self.stored_local_start.unwrap_or_default())
     }
 
-    /// Adopts a durable local start together with its log start, which is lower than the present one.
+    /// Adopts a durable local start together with its log start offset, which is lower than the current one.
     ///
     /// # Panics
     /// The offset is above the durable end.
@@ -136,8 +139,9 @@ impl<D: Disk> Log<D> {
         self.epochs_dirty = true;
     }
 
-    /// Whether the log depends on a [`LOCAL_START_FILE`]. [`Log::restart_at`] ends that, and its caller must then call
-    /// [`Log::remove_local_start`] after the sync, and sync the directory again before appending.
+    /// Whether the log depends on a [`LOCAL_START_FILE`]. [`Log::restart_at`] ends that dependency. Its
+    /// caller must then call [`Log::remove_local_start`] after the sync, and sync the directory again before
+    /// appending.
     pub fn has_local_start(&self) -> bool {
         self.stored_local_start.is_some()
     }
@@ -150,7 +154,7 @@ impl<D: Disk> Log<D> {
         self.disk.open(&format!("{}.tmp", path(&self.dir)), OpenMode::Truncate)
     }
 
-    /// Puts the temporary file in place.
+    /// Renames the temporary file to its final name.
     ///
     /// # Errors
     /// A disk operation fails.
@@ -175,8 +179,8 @@ impl<D: Disk> Log<D> {
         self.stored_local_start = self.stored_local_start.max(Some(start.offset));
     }
 
-    /// Deletes all segments and continues at a durable local start beyond the log's end. The steps around it are those of
-    /// [truncation](super::truncate).
+    /// Deletes all segments and restarts the log at a durable local start beyond the log end offset. The
+    /// caller follows the same steps as for [truncation](super::truncate).
     ///
     /// # Errors
     /// A disk operation fails. The log is then unusable.
@@ -194,7 +198,8 @@ impl<D: Disk> Log<D> {
         Ok(set)
     }
 
-    /// Stages abort markers for all open transactions, whose real markers were lost. Returns how many there were.
+    /// Stages abort markers for all open transactions, because their real markers were lost. Returns the
+    /// number of markers staged.
     ///
     /// # Errors
     /// A segment cannot be opened or created.
@@ -212,7 +217,8 @@ impl<D: Disk> Log<D> {
         self.aborted.between(from, to)
     }
 
-    /// Returns the earliest offset from which the segments can be replayed, and the producers' state there.
+    /// Returns the earliest offset from which the segments can be replayed, and the producer state at that
+    /// offset.
     pub(super) fn first_producers(&self) -> Result<(Offset, ProducerState), OpenError> {
         let first = self.segments[0].base;
         let stored = if self.has_local_start() { LocalStart::read(&self.disk, &self.dir)? } else { None };

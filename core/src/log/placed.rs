@@ -1,4 +1,4 @@
-//! Where a batch is in its segment.
+//! The location of a batch in its segment.
 
 use crate::{
     record::BatchView,

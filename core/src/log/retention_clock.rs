@@ -1,33 +1,40 @@
 //! The clock for time-based retention: the wall clock, with protection against jumps.
 //!
-//! A broker cannot tell that its clock is wrong, but it can detect a jump: since the log directory was last used, the
-//! wall clock has advanced by more than the broker's uptime. Either the broker was down or the clock is wrong. One rule
-//! handles both cases. Data stored before the jump ages only while the broker runs, and data stored after it ages by
-//! the wall clock. A wrong clock therefore deletes nothing early, and a broker that was down deletes expired data after
-//! at most [`LogConfig::retention_ms`](super::LogConfig) of uptime.
+//! A broker cannot tell that its clock is wrong, but it can detect a jump: since the log directory was last
+//! used, the wall clock has advanced by more than the broker's uptime. Either the broker was down or the
+//! clock is wrong. One rule handles both cases. Data stored before the jump ages only while the broker runs,
+//! and data stored after it ages by the wall clock. A wrong clock therefore deletes nothing early, and a
+//! broker that was down deletes expired data after at most [`LogConfig::retention_ms`](super::LogConfig) of
+//! uptime.
 //!
-//! A jump becomes trusted once the broker has run for as long as the jump, summed across restarts. A machine that runs
-//! for a few hours each day therefore trails the wall clock by a few days.
+//! A jump becomes trusted once the broker has run for as long as the jump, summed across restarts. A machine
+//! that runs for a few hours each day therefore trails the wall clock by a few days.
 //!
-//! While the clock is behind, timestamps that the broker assigns look too old. Each such period is persisted as a
-//! [`Lag`], so that a later process with a correct clock can compute the true age of those records.
+//! While the clock is behind, timestamps that the broker assigns look too old. Each such period is persisted
+//! as a [`Lag`], so that a later process with a correct clock can compute the true age of those records.
 //!
-//! | clock of the leader | effect |
-//! |---|---|
-//! | more than an hour ahead of the other brokers, or before 2024 (never set) | time-based retention is suspended |
-//! | jumped ahead by more than an hour | the rule above applies, even if other brokers agree |
-//! | more than an hour behind the other brokers | their time is used to expire group offsets and validate producer timestamps |
-//! | set late, as on machines without a battery | records, offsets and transactional ids from before it was set age by elapsed time |
-//! | was right while most others stepped back | their timestamps are corrected if this broker saw the step (it checks every second) |
-//! | was ahead for a while | records beyond `message.timestamp.after.max.ms` age by elapsed time and do not block the deletion of later records |
+//! The effect depends on the state of the leader's clock:
+//!
+//! - More than an hour ahead of the other brokers, or before 2024 (never set): time-based retention is
+//!   suspended.
+//! - Jumped ahead by more than an hour: the rule above applies, even if other brokers agree.
+//! - More than an hour behind the other brokers: their time is used to expire group offsets and validate
+//!   producer timestamps.
+//! - Set late, as on machines without a battery: records, offsets and transactional ids from before it was
+//!   set age by elapsed time.
+//! - Was right while most others stepped back: their timestamps are corrected if this broker saw the step (it
+//!   checks every second).
+//! - Was ahead for a while: records beyond `message.timestamp.after.max.ms` age by elapsed time and do not
+//!   block the deletion of later records.
 
 use crate::types::{Mono, Timestamp};
 
-/// The largest difference from the expected time, or from other brokers' clocks, that is tolerated as normal skew.
+/// The largest difference from the expected time, or from other brokers' clocks, that is tolerated as normal
+/// skew.
 pub const DIFFERENCE_MAX_MS: i64 = 60 * 60 * 1000;
 
-/// 1 January 2024. A clock that shows an earlier time was never set: machines without a clock battery boot in 1970 or
-/// 2000.
+/// 1 January 2024. A clock that shows an earlier time was never set: machines without a clock battery boot in
+/// 1970 or 2000.
 const SET_FROM: Timestamp = Timestamp(1_704_067_200_000);
 
 /// Whether retention trusts the wall clock.
@@ -87,14 +94,15 @@ pub struct RetentionClock {
     /// The wall clock without the jumps.
     steady: Timestamp,
     jumps: Vec<Jump>,
-    /// The wall clock as if it had never gone back, so that a period of being behind does not age earlier records.
+    /// The wall clock as if it had never gone back, so that a period of being behind does not age earlier
+    /// records.
     furthest: Timestamp,
     lags: Lags,
     observed_at: Mono,
 }
 
-/// The time used to expire state that the broker has timestamped itself. It is one that all the tracked clocks have
-/// reached, so it may trail the real time.
+/// The time used to expire state that the broker has timestamped itself. It is one that all the tracked
+/// clocks have reached, so it may trail the real time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Expiry {
     /// Group offsets and transactional ids have expired if their deadline is at or before this time.
@@ -122,8 +130,8 @@ impl Expiry {
         age_ms(&[self.at, self.shown], timestamp)
     }
 
-    /// Whether `lasts_ms` have passed since `stamped`. A timestamp from a clock that was never set counts from the
-    /// start of this process, unless it is later than that.
+    /// Whether `lasts_ms` have passed since `stamped`. A timestamp from a clock that was never set counts
+    /// from the start of this process, unless it is later than that.
     pub fn is_over(&self, stamped: Timestamp, lasts_ms: i64) -> bool {
         let stored_ms = match stamped < SET_FROM {
             true => stamped.0.max(self.began.0),
@@ -176,20 +184,23 @@ impl RetentionClock {
         }
     }
 
-    /// Restores the state that an earlier process persisted: the latest trusted time, untrusted jumps and lag periods.
+    /// Restores the state that an earlier process persisted: the latest trusted time, untrusted jumps and lag
+    /// periods.
     pub fn after(self, furthest: Timestamp, jumps: Vec<Jump>, lags: Lags) -> RetentionClock {
         RetentionClock { furthest: furthest.max(self.furthest), jumps, lags, ..self }
     }
 
-    /// Records a lag if the wall clock is behind. Returns whether it is new and must be persisted immediately.
+    /// Records a lag if the wall clock is behind. Returns whether it is new and must be persisted
+    /// immediately.
     pub fn notice_lag(&mut self, now: Mono, wall: Timestamp) -> bool {
         let passed_ms = now.since(self.observed_at).as_millis() as i64;
         SET_FROM <= wall
             && self.note_lag(wall, self.furthest.0.saturating_add(passed_ms).saturating_sub(wall.0))
     }
 
-    /// Records that the other brokers' clocks are `behind_ms` behind, provided that this clock has not jumped. Their
-    /// timestamps would otherwise look old here. Returns whether the lag is new and must be persisted immediately.
+    /// Records that the other brokers' clocks are `behind_ms` behind, provided that this clock has not
+    /// jumped. Their timestamps would otherwise look old here. Returns whether the lag is new and must be
+    /// persisted immediately.
     pub fn notice_lag_of_peers(&mut self, now: Mono, wall: Timestamp, behind_ms: i64) -> bool {
         let passed_ms = now.since(self.observed_at).as_millis() as i64;
         let is_at =
@@ -213,7 +224,8 @@ impl RetentionClock {
         !goes_on
     }
 
-    /// Adopts a jump of `by_ms` that other brokers have observed, for a directory with no clock history of its own.
+    /// Adopts a jump of `by_ms` that other brokers have observed, for a directory with no clock history of
+    /// its own.
     pub fn doubt(&mut self, wall: Timestamp, by_ms: i64) {
         if DIFFERENCE_MAX_MS < by_ms {
             for clock in [&mut self.steady, &mut self.furthest] {
@@ -223,14 +235,15 @@ impl RetentionClock {
         }
     }
 
-    /// How far the wall clock is ahead of the trusted time, in milliseconds, or 0 if that is within the tolerance.
+    /// How far the wall clock is ahead of the trusted time, in milliseconds, or 0 if that is within the
+    /// tolerance.
     pub fn doubted_ms(&self, wall: Timestamp) -> i64 {
         let ahead_ms = wall.0.saturating_sub(self.steady.0);
         if DIFFERENCE_MAX_MS < ahead_ms { ahead_ms } else { 0 }
     }
 
-    /// Processes the current clock readings. `ahead_of_peers_ms` is how far the wall clock is ahead of the other
-    /// brokers' clocks, if there are other brokers.
+    /// Processes the current clock readings. `ahead_of_peers_ms` is how far the wall clock is ahead of the
+    /// other brokers' clocks, if there are other brokers.
     pub fn observe(&mut self, now: Mono, wall: Timestamp, ahead_of_peers_ms: Option<i64>) -> ClockStatus {
         let passed_ms = now.since(self.observed_at).as_millis() as i64;
         for clock in [&mut self.steady, &mut self.furthest] {
@@ -278,7 +291,8 @@ impl RetentionClock {
             let next = &mut self.jumps[0];
             next.by_ms = next.by_ms.saturating_add(oldest.by_ms);
         }
-        // Once the broker has run for the length of a jump, all earlier data is at least that old by either clock.
+        // Once the broker has run for the length of a jump, all earlier data is at least that old by either
+        // clock.
         let steady = &mut self.steady;
         self.jumps.retain(|jump| {
             let is_trusted = jump.by_ms <= jump.ran_ms;
@@ -299,7 +313,8 @@ impl RetentionClock {
         self.steady
     }
 
-    /// The latest time that was ever trusted, plus the uptime since. The caller persists it for the next process.
+    /// The latest time that was ever trusted, plus the uptime since. The caller persists it for the next
+    /// process.
     pub fn furthest(&self) -> Timestamp {
         self.furthest
     }
@@ -309,7 +324,7 @@ impl RetentionClock {
         &self.lags
     }
 
-    /// The time for retention, given what the wall clock shows.
+    /// Returns the clock readings for a retention check at wall-clock time `wall`.
     pub fn time(&self, wall: Timestamp) -> RetentionTime {
         let RetentionClock { steady, furthest, lags, observed_at: now, began_at, .. } = *self;
         RetentionTime { wall, steady, furthest, lags, now, began_at }
@@ -329,8 +344,8 @@ pub struct TimestampBounds {
 pub use TimestampBounds as Stamps;
 
 impl RetentionTime {
-    /// Returns the age of `timestamp` in milliseconds, which is negative for a future time. Uses the clock whose
-    /// reading is nearest, on the assumption that the timestamp came from that clock.
+    /// Returns the age of `timestamp` in milliseconds, which is negative for a future time. Uses the clock
+    /// whose reading is nearest, on the assumption that the timestamp came from that clock.
     pub fn age_ms(self, timestamp: i64) -> i64 {
         age_ms(&[self.wall, self.steady, self.furthest], timestamp)
     }
@@ -340,12 +355,12 @@ impl RetentionTime {
         self.now
     }
 
-    /// Corrects a timestamp that this broker assigned while its clock may have been wrong. Returns milliseconds since
-    /// 1970.
+    /// Corrects a timestamp that this broker assigned while its clock may have been wrong. Returns
+    /// milliseconds since 1970.
     ///
-    /// Data written by this process is no older than `after`, or than the process if `after` is `None`. A timestamp
-    /// from an earlier process is corrected by the recorded lag. If that process's clock was never set, the data ages
-    /// from the start of this process.
+    /// Data written by this process is no older than `after`, or than the process if `after` is `None`. A
+    /// timestamp from an earlier process is corrected by the recorded lag. If that process's clock was never
+    /// set, the data ages from the start of this process.
     pub fn stored_ms(self, stamped_ms: i64, in_this_process: bool, after: Option<Mono>) -> i64 {
         if !in_this_process && SET_FROM.0 <= stamped_ms {
             return stamped_ms.saturating_add(lag_ms(&self.lags, stamped_ms));
@@ -353,17 +368,19 @@ impl RetentionTime {
         stamped_ms.max(self.known_since_ms(after))
     }
 
-    /// Converts `after`, or else the start of the process, to wall-clock time. Nothing written since can be older.
+    /// Converts `after`, or else the start of the process, to wall-clock time. Nothing written since can be
+    /// older.
     fn known_since_ms(self, after: Option<Mono>) -> i64 {
         let elapsed = self.now.since(after.unwrap_or(self.began_at));
         self.wall.0.saturating_sub(elapsed.as_millis() as i64)
     }
 
-    /// Returns the time from which a segment ages, given its largest timestamp, set by a client or by the broker.
+    /// Returns the time from which a segment ages, given its largest timestamp, set by a client or by the
+    /// broker.
     ///
-    /// Two kinds of timestamp are ignored: one from before 2024 in a segment written while the clock was unset, and one
-    /// further in the future than the topic allows, which was accepted while the clock was ahead. Such a segment ages
-    /// from `stamps.after`, or else from the start of this process.
+    /// Two kinds of timestamp are ignored: one from before 2024 in a segment written while the clock was
+    /// unset, and one further in the future than the topic allows, which was accepted while the clock was
+    /// ahead. Such a segment ages from `stamps.after`, or else from the start of this process.
     pub fn plausible_timestamp_ms(
         self,
         newest_ms: i64,
@@ -387,8 +404,8 @@ impl RetentionTime {
         self.plausible_timestamp_ms(newest_ms, written, stamps)
     }
 
-    /// The time by which offsets and transactional ids expire: the earlier of the two clocks, so that what has expired by it
-    /// has expired by both.
+    /// Returns the time used to expire group offsets and transactional ids. It is the earlier of the wall
+    /// clock and the steady clock, so that state expires only when both have passed its deadline.
     pub fn expiry(self) -> Expiry {
         let at = self.wall.min(self.steady);
         let ran_ms = self.now.since(self.began_at).as_millis() as i64;
@@ -459,7 +476,7 @@ mod tests {
         let mut alone = RetentionClock::new(Mono(0), TODAY);
         let mut one_of_many = alone.clone();
         let (now, wall) = back(HOUR_MS);
-        // All may have started with the same wrong time.
+        // All brokers may have started with the same wrong time.
         assert_eq!(one_of_many.observe(now, wall, Some(-20)), ClockStatus::Jumped);
         assert_eq!(one_of_many.time(wall).age_ms(TODAY.0), HOUR_MS);
         for day in 1..21 {
@@ -494,7 +511,7 @@ mod tests {
         const ON_MS: i64 = 8 * HOUR_MS;
         let (mut steady, mut furthest, mut jumps) = (TODAY, TODAY, Vec::new());
         for day in 0..400 {
-            // Each day has a process of its own.
+            // The broker restarts every day.
             let mut clock = RetentionClock::new(Mono(0), steady).after(furthest, jumps, Lags::default());
             let morning = TODAY.0 + day * DAY_MS;
             for ran_ms in (0..=ON_MS).step_by(HOUR_MS as usize / 4) {

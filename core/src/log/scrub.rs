@@ -1,7 +1,8 @@
 //! Scrubbing reads a whole log to find corruption while other replicas are still intact.
 //!
-//! Otherwise an old segment is read only when a consumer fetches it. Like recovery, a scrub checks that batches are
-//! contiguous, that their checksums match and that each has the right leader epoch for its offset.
+//! Otherwise an old segment is read only when a consumer fetches it. Like recovery, a scrub checks that
+//! batches are contiguous, that their checksums match and that each has the right leader epoch for its
+//! offset.
 
 use std::{io, ops::Range};
 
@@ -16,8 +17,8 @@ use crate::{
 /// The size of a read, unless a single batch is larger.
 const READ_BYTES: u64 = 512 * 1024;
 
-/// A scrub of one segment, up to the size that it had when the scrub began. It holds no lock, so the log may be
-/// appended to or truncated in the meantime.
+/// A scrub of one segment, up to the size that it had when the scrub began. It holds no lock, so the log may
+/// be appended to or truncated in the meantime.
 #[derive(Clone)]
 pub struct Scrub<D: Disk> {
     file: D::File,
@@ -27,7 +28,8 @@ pub struct Scrub<D: Disk> {
     next: Offset,
     end: Offset,
     epochs: LeaderEpochs,
-    /// The log's generation when the scrub began. If the log has been truncated since, the findings must be ignored.
+    /// The log's generation when the scrub began. If the log has been truncated since, the findings must be
+    /// ignored.
     pub generation: u64,
 }
 
@@ -47,7 +49,7 @@ impl<D: Disk> Log<D> {
 }
 
 impl<D: Disk> Scrub<D> {
-    /// Opens the segment that has these offsets in its first `size` bytes.
+    /// Opens the segment whose first `size` bytes hold `offsets`.
     pub(super) fn open(
         disk: &D,
         dir: &str,
@@ -68,7 +70,8 @@ impl<D: Disk> Scrub<D> {
         (self.at, self.next) = (position, offset);
     }
 
-    /// Checks the next 512 KiB, which were prefetched. Returns the number of bytes checked, or 0 at the segment's end.
+    /// Checks the next 512 KiB, which were prefetched. Returns the number of bytes checked, or 0 at the
+    /// segment's end.
     ///
     /// # Errors
     /// A read fails, or the segment is corrupt at [`Scrub::next`] ([`io::ErrorKind::InvalidData`]).
@@ -76,13 +79,13 @@ impl<D: Disk> Scrub<D> {
         self.read_valid_batches(READ_BYTES).map(|bytes| bytes.len() as u64)
     }
 
-    /// Validates and returns the next batches that fit in `window_bytes`, or one larger batch. The result is empty at
-    /// the segment's end.
+    /// Validates and returns the next batches that fit in `window_bytes`, or one larger batch. The result is
+    /// empty at the segment's end.
     pub(super) fn read_valid_batches(&mut self, window_bytes: u64) -> io::Result<Vec<u8>> {
         self.read_valid_batches_into(Vec::new(), window_bytes)
     }
 
-    /// Does the same in a used buffer, whose contents are overwritten.
+    /// Like `read_valid_batches`, but reuses `buffer` and overwrites its contents.
     pub(super) fn read_valid_batches_into(
         &mut self,
         buffer: Vec<u8>,

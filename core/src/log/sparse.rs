@@ -1,7 +1,8 @@
-//! What a consumer gets from a range in which compaction has removed records.
+//! Selects the batches to send to a consumer from a range in which compaction has removed records.
 //!
-//! Clients need two things that a plain range does not give them. kafka-go skips one empty batch but misreads a second in a
-//! row, so runs of empty batches are left out. rskafka advances only past a record, so a range without one is passed over.
+//! Two clients cannot handle such a range unmodified. kafka-go skips one empty batch but misreads a second in
+//! a row, so runs of empty batches are omitted. rskafka advances only past a record, so a range without
+//! records is skipped.
 
 use std::{io, ops::Range};
 
@@ -43,7 +44,8 @@ impl<D: Disk> Slice<D> {
         Slice { file: self.file.clone(), at: start, len: end - start, contents: Contents::default(), ..*self }
     }
 
-    /// Splits the range into the part that is in its file, and the part that is buffered and so has no [region](Slice::region).
+    /// Splits the range into the part that is in its file, and the part that is buffered and so has no
+    /// [region](Slice::region).
     #[doc(hidden)]
     pub fn split_buffered(&self) -> (Slice<D>, Slice<D>) {
         let end = self.at + self.len;
@@ -61,7 +63,8 @@ impl<D: Disk> Slice<D> {
         self.ranges().map(|range| range.end - range.start).sum()
     }
 
-    /// Returns the offset at which to read again, if a checked range has no record at or after `from` and more follows it.
+    /// Returns the offset at which to read again, if a checked range has no record at or after `from` and
+    /// more follows it.
     ///
     /// # Errors
     /// A disk read fails.
@@ -71,7 +74,8 @@ impl<D: Disk> Slice<D> {
             return Ok(None);
         };
         let (next, end) = (last.last_offset + 1, self.at + self.len);
-        // Corruption shortens a range, and is never passed over. A marker that fills a small fetch is returned, as by Kafka.
+        // Never skip corruption, which shortens the range. Like Kafka, return a marker that fills a small
+        // fetch.
         let has_more = self.is_followed || last.position + last.size < self.until;
         let is_one_marker = first.is_control && self.len == first.size && end < self.until;
         if !has_more || end < last.position + last.size || is_one_marker {

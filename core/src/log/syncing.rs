@@ -14,10 +14,11 @@ use crate::{
 /// The maximum number of auxiliary files that one sync opens, since each uses a file descriptor.
 const AUX_FILES_MAX: usize = 16;
 
-/// The size up to which recovery reads a log as quickly as it would read its indexes, snapshot and epoch file.
+/// The size up to which recovery reads a log as quickly as it would read its indexes, snapshot and epoch
+/// file.
 const SMALL_BYTES: u64 = 4096;
 
-/// Whether a path is that of a segment's file.
+/// Whether `path` names one of a segment's files.
 fn is_of_segment(path: &str) -> bool {
     path.rsplit('/').next().is_some_and(|name| segment::parse_file_name(name).is_some())
 }
@@ -32,7 +33,8 @@ pub struct SyncSet<D: Disk> {
     pub end: Offset,
     /// The recovery point that may be checkpointed once this set is synced.
     pub recovery_point: Option<Offset>,
-    /// More sets must follow. The work is split because one set of all files could exhaust the file descriptors.
+    /// More sets must follow. The work is split because one set of all files could exhaust the file
+    /// descriptors.
     pub is_partial: bool,
     /// The number of appended bytes that no earlier sync has covered.
     pub bytes: u64,
@@ -108,8 +110,8 @@ impl<D: Disk> Log<D> {
 
     /// Returns a set of at most `count` of the oldest unsynced sealed segments, if there are any.
     ///
-    /// A newly opened log may have more such segments than the process has file descriptors. The caller must finish
-    /// with [`Log::sync_set`], which includes the directories.
+    /// A newly opened log may have more such segments than the process has file descriptors. The caller must
+    /// finish with [`Log::sync_set`], which includes the directories.
     ///
     /// # Errors
     /// A file cannot be opened.
@@ -121,16 +123,17 @@ impl<D: Disk> Log<D> {
         Ok(Some(SyncSet { end: last.end, is_partial: true, ..self.set_of(files, Vec::new()) }))
     }
 
-    /// Adds the final entry to the active segment's time index, when no more appends will follow. Returns whether an
-    /// entry was added, which the next checkpoint then writes.
+    /// Adds the final entry to the active segment's time index, when no more appends will follow. Returns
+    /// whether an entry was added, which the next checkpoint then writes.
     pub fn finish(&mut self) -> bool {
         let before = self.active().times.count();
         self.active().index_max_timestamp();
         before < self.active().times.count()
     }
 
-    /// Writes pending index entries, leader epochs and a producer snapshot, and returns them with the data files to
-    /// sync. After that sync, recovery can begin at the durable end. If the set is partial, sync it and call again.
+    /// Writes pending index entries, leader epochs and a producer snapshot, and returns them with the data
+    /// files to sync. After that sync, recovery can begin at the durable end. If the set is partial, sync it
+    /// and call again.
     ///
     /// # Errors
     /// A disk operation fails.
@@ -138,7 +141,8 @@ impl<D: Disk> Log<D> {
         self.has_derived_files = true;
         let recovery_point = self.recovery_point;
         let active = self.active().base;
-        // Record each file as soon as it is written, so that the next sync covers it even if a later step fails.
+        // Record each file as soon as it is written, so that the next sync covers it even if a later step
+        // fails.
         for segment in self.segments.iter_mut().filter(|s| recovery_point < s.end || s.base == active) {
             // Each segment adds up to two index files.
             if AUX_FILES_MAX < self.aux_paths.len() + 2 {
@@ -173,13 +177,15 @@ impl<D: Disk> Log<D> {
         Ok(set)
     }
 
-    /// Whether the log has only its segment, and is so small that recovery needs nothing else.
+    /// Whether the log consists of a single segment file, small enough that recovery needs no auxiliary
+    /// files.
     pub fn is_bare(&self) -> bool {
         let has_files = self.has_derived_files || !self.snapshots.is_empty();
         !has_files && matches!(&self.segments[..], [only] if only.size <= SMALL_BYTES)
     }
 
-    /// Like [`Log::checkpoint_set`], but a [bare](Log::is_bare) log stays so, and gives back the memory of its queues.
+    /// Like [`Log::checkpoint_set`], but a [bare](Log::is_bare) log stays bare and frees the unused memory of
+    /// its queues.
     ///
     /// # Errors
     /// A disk operation fails.
@@ -241,15 +247,17 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// Closes all segments, unless a write is under way or the journal waits for their sync. The next sync opens them again.
+    /// Closes all segments, unless a write is in flight or some records are durable only in the journal. The
+    /// next sync reopens them.
     pub fn close_all(&self) {
         if !self.is_writing() && self.synced_end == self.durable_end {
             self.segments.iter().for_each(Segment::close);
         }
     }
 
-    /// Removes obsolete producer snapshots at or below the recovery point, which must already be in the directory's
-    /// checkpoint. Keeps the latest one for recovery, and those at segment base offsets for truncation.
+    /// Removes obsolete producer snapshots at or below the recovery point, which must already be in the
+    /// directory's checkpoint. Keeps the latest one for recovery, and those at segment base offsets for
+    /// truncation.
     pub fn drop_snapshots(&mut self) {
         let covered = self.snapshots.iter().filter(|s| **s <= self.recovery_point).count();
         let Some(last) = covered.checked_sub(1) else { return };

@@ -1,10 +1,11 @@
-//! The follower's side of a log: appending fetched batches, and truncating records that the leader does not have.
+//! The follower's side of a log: appending fetched batches, and truncating records that the leader does not
+//! have.
 //!
-//! The [journal](super::journal) must have no entries of the log. Truncation then has three steps, and the caller waits
-//! for the disk in the first and the last:
+//! The [journal](super::journal) must have no entries of the log. Truncation then has three steps, and the
+//! caller waits for the disk in the first and the last:
 //!
-//! 1. Call [`Log::lower_recovery_point`] and make the directory's checkpoint durable. A crash during the truncation is
-//!    then recovered like any torn tail.
+//! 1. Call [`Log::lower_recovery_point`] and make the directory's checkpoint durable. A crash during the
+//!    truncation is then recovered like any torn tail.
 //! 2. Call [`Log::truncate`] or [`Log::restart_at`].
 //! 3. Sync the returned set before appending, so that truncated batches cannot reappear after new ones.
 
@@ -48,8 +49,9 @@ pub enum RejectedBatch {
 pub use RejectedBatch as Unfit;
 
 impl<D: Disk> Log<D> {
-    /// Stages a fetched batch for the next [`Log::submit`], keeping its offsets and leader epoch. An epoch above
-    /// `fetched_in` is rejected, because it shows that the leader's log changed while the response was being sent.
+    /// Stages a fetched batch for the next [`Log::submit`], keeping its offsets and leader epoch. An epoch
+    /// above `fetched_in` is rejected, because it shows that the leader's log changed while the response was
+    /// being sent.
     ///
     /// # Errors
     /// The outer error means that a segment cannot be opened or created. The inner error rejects the batch.
@@ -68,7 +70,8 @@ impl<D: Disk> Log<D> {
             return Ok(Err(RejectedBatch::Damaged));
         };
         if view.base_offset() < self.log_end {
-            // After compaction on the leader, a filler batch can span this log's end. Append only its new part.
+            // After compaction on the leader, a filler batch can span this log's end. Append only its new
+            // part.
             let goes_on = is_filler(&view) && self.log_end <= view.last_offset();
             if !goes_on || fetched_in < view.leader_epoch() {
                 return Ok(Err(RejectedBatch::Overlaps));
@@ -77,7 +80,7 @@ impl<D: Disk> Log<D> {
             return self.stage_fetched(rest, fetched_in, now);
         }
         let has_gap = self.log_end < view.base_offset();
-        // The original bug also accepted gaps, so the injected one disables this check too.
+        // The injected bug also accepts gaps, so it disables this check too.
         planted!("replica/appends-of-older-epochs": has_gap = false);
         if has_gap {
             return Ok(Err(RejectedBatch::Gap));
@@ -91,20 +94,20 @@ impl<D: Disk> Log<D> {
         self.place(batch, now).map(Ok)
     }
 
-    /// Records that the replica follows again after an interruption, during which the leader may have compacted markers
-    /// away.
+    /// Records that the replica follows again after an interruption, during which the leader may have
+    /// compacted markers away.
     pub fn resume_following(&mut self) {
         (self.resumed_end, self.marker_truncations) = (self.log_end, 0);
     }
 
-    /// Returns the offset to truncate to if `fetched` may be missing the marker of a transaction that was open when
-    /// this log was opened or resumed following. Without its marker, the transaction would stay open forever on this
-    /// replica, or end with the producer's next transaction.
+    /// Returns the offset to truncate to if `fetched` may be missing the marker of a transaction that was
+    /// open when this log was opened or resumed following. Without its marker, the transaction would stay
+    /// open forever on this replica, or end with the producer's next transaction.
     pub fn misses_markers(&mut self, fetched: &[u8]) -> Option<Offset> {
         let first = self.producers.first_open().filter(|first| *first < self.resumed_end)?;
         batches(fetched).find(|(_, batch)| hides_marker(batch))?;
-        // When transactions overlap, each truncation reopens an earlier one, possibly back to the log start. Limit the
-        // number of rounds.
+        // When transactions overlap, each truncation reopens an earlier one, possibly back to the log start.
+        // Limit the number of rounds.
         self.marker_truncations += 1;
         Some(if self.marker_truncations <= MARKER_TRUNCATIONS_MAX {
             first
@@ -118,9 +121,9 @@ impl<D: Disk> Log<D> {
         !self.staged.is_empty() || !self.writes.is_empty()
     }
 
-    /// Prepares for truncation at `to` by lowering the recovery point to the base of the segment that will be last.
-    /// Lowering it to `to` is not enough, because a batch that spans `to` is removed whole. Returns whether the
-    /// directory's checkpoint needs rewriting.
+    /// Prepares for truncation at `to` by lowering the recovery point to the base of the segment that will be
+    /// last. Lowering it to `to` is not enough, because a batch that spans `to` is removed whole. Returns
+    /// whether the directory's checkpoint needs rewriting.
     pub fn lower_recovery_point(&mut self, to: Offset) -> bool {
         let kept = self.segments.partition_point(|s| s.base < to).max(1);
         let begins = to.min(self.segments[kept - 1].base);
@@ -144,7 +147,7 @@ impl<D: Disk> Log<D> {
         assert!(!self.has_buffered_below(self.log_end), "BUFFER-2");
         if to < self.log_end {
             let kept = self.segments.partition_point(|s| s.base < to).max(1);
-            // A stale index would name offsets that other records are about to take.
+            // A stale `.txnindex` file would refer to offsets that new records are about to reuse.
             self.aborted.remove_stale(&self.disk, &self.dir, self.segments[kept - 1].base..)?;
             for gone in self.segments.drain(kept..).rev() {
                 // The file's space is freed only when its last handle is closed.
@@ -164,7 +167,8 @@ impl<D: Disk> Log<D> {
         self.truncation_sync_set()
     }
 
-    /// Deletes all segments and restarts the log, empty, at offset `start`. For a tiered log, see [`Log::has_local_start`].
+    /// Deletes all segments and restarts the log, empty, at offset `start`. For a tiered log, see
+    /// [`Log::has_local_start`].
     ///
     /// # Errors
     /// A disk operation fails. The log is then unusable.

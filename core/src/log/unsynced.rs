@@ -1,11 +1,11 @@
 //! Tracks the partitions that may have acknowledged records before syncing them.
 //!
-//! A topic that relies on the page cache acknowledges records as soon as they are written, so a power loss can lose
-//! them. The replica must not be considered complete afterwards. Each such partition is therefore recorded durably in a
-//! file in the log directory before its first unsynced acknowledgement.
+//! A topic that relies on the page cache acknowledges records as soon as they are written, so a power loss
+//! can lose them. The replica must not be considered complete afterwards. Each such partition is therefore
+//! recorded durably in a file in the log directory before its first unsynced acknowledgement.
 //!
-//! The file also records the boot and mount ids. If both are unchanged after a restart, the page cache still has all
-//! the records.
+//! The file also records the boot and mount ids. If both are unchanged after a restart, the page cache still
+//! has all the records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,13 +20,13 @@ use crate::{
 /// The file's name.
 pub const UNSYNCED_FILE: &str = ".ottla-unsynced";
 
-/// Identifies a disk's page cache by the boot id and mount id. The mount id is needed because a failed volume can be
-/// remounted without a reboot.
+/// Identifies a disk's page cache by the boot id and mount id. The mount id is needed because a failed volume
+/// can be remounted without a reboot.
 pub fn cache_id(env: &impl Env, disk: &impl Disk) -> Uuid {
     Uuid((u128::from_be_bytes(env.boot_id().0) ^ u128::from(disk.mount_id())).to_be_bytes())
 }
 
-/// The contents of the file: the partitions, and the [`cache_id`] under which each was noted.
+/// The contents of the file: the partitions, and the [`cache_id`] under which each was recorded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Unsynced(BTreeMap<PartitionId, Uuid>);
 
@@ -52,8 +52,8 @@ impl Unsynced {
         self.0.insert(partition, cache);
     }
 
-    /// Returns the partitions that may have lost records: those recorded under a different [`cache_id`], or all of them
-    /// if the page cache cannot be trusted.
+    /// Returns the partitions that may have lost records: those recorded under a different [`cache_id`], or
+    /// all of them if the page cache cannot be trusted.
     pub fn in_doubt(&self, cache: Uuid, cache_in_doubt: bool) -> BTreeSet<PartitionId> {
         self.0
             .iter()
@@ -62,7 +62,7 @@ impl Unsynced {
             .collect()
     }
 
-    /// The file's bytes, framed.
+    /// Encodes and frames the file's contents.
     pub fn to_file(&self) -> Vec<u8> {
         let stored = |(PartitionId { topic, index }, boot): (&PartitionId, &Uuid)| StoredPartition {
             topic_id: topic.0.to_vec(),

@@ -1,7 +1,7 @@
 //! Reads closed segments for an upload, without the log's lock and on another thread.
 //!
-//! The log may be truncated or shortened meanwhile. A read then fails or returns records that the log no longer has, so the caller
-//! compares the log's [generation](Log::generation) before it uses the result.
+//! The log may be truncated or shortened meanwhile. A read then fails or returns records that the log no
+//! longer has, so the caller compares the log's [generation](Log::generation) before it uses the result.
 
 use std::collections::VecDeque;
 use std::io;
@@ -22,7 +22,7 @@ use crate::{
     types::{LeaderEpoch, Offset, Timestamp},
 };
 
-/// Enough for the reads of one part of an upload.
+/// The number of read buffers retained for reuse, which is enough for one part of an upload.
 const REUSED_BUFFERS: usize = 32;
 
 /// The batches from one offset to the end of their closed segment.
@@ -42,13 +42,13 @@ pub struct UploadRange<D: Disk> {
     pub generation: u64,
     reader: Scrub<D>,
     producers: ProducersAt<D>,
-    /// The latest results, oldest first. Reusing their memory saves a page fault for every 4 KiB.
+    /// The most recently returned buffers, oldest first. Reusing them saves a page fault for every 4 KiB.
     returned: VecDeque<Bytes>,
 }
 
 impl<D: Disk> UploadRange<D> {
-    /// Returns the next whole batches that fit in `max_bytes`, or one larger batch, after verifying them as a scrub does. The result
-    /// is empty at the end of the range.
+    /// Returns the next whole batches that fit in `max_bytes`, or one larger batch, after verifying them as a
+    /// scrub does. The result is empty at the end of the range.
     ///
     /// # Errors
     /// A read fails, or the segment is corrupt ([`io::ErrorKind::InvalidData`]).
@@ -75,14 +75,15 @@ impl<D: Disk> UploadRange<D> {
         self.producers.snapshot().await
     }
 
-    /// The scrub that reads the range. It knows where a read has failed.
+    /// The scrub that reads the range. After a failed read, it holds the offset of the failure.
     pub fn reader(&self) -> &Scrub<D> {
         &self.reader
     }
 }
 
-/// The files from which the producers' state at one offset can be read. The snapshot at the end of a segment is not synced, and
-/// recovery removes it, so this falls back to an earlier state and the batches since.
+/// The files from which the producer state at an offset can be rebuilt. The snapshot at the end of a segment
+/// is not synced, and recovery removes it, so the fallback is to load an earlier state and replay the later
+/// batches.
 #[derive(Clone)]
 pub struct ProducersAt<D: Disk> {
     disk: D,
@@ -131,7 +132,8 @@ impl<D: Disk> ProducersAt<D> {
         Ok(state)
     }
 
-    /// Returns the latest intact state that is not after the offset, with its own offset.
+    /// Returns the latest intact producer state stored at or before `self.offset`, and the offset of that
+    /// state.
     fn latest_stored(&self) -> io::Result<(Offset, ProducerState)> {
         for offset in self.snapshots.iter().rev() {
             let bytes = read_file(&self.disk, &segment::path(&self.dir, *offset, "snapshot"))?;
@@ -169,8 +171,8 @@ impl<D: Disk> Log<D> {
         (offset < self.active_base()).then(|| self.segments[self.segment_of(offset)].end)
     }
 
-    /// Returns the range from the batch that contains `from` to the end of its segment, if that is closed and durable, and ends at
-    /// or below `limit`. `from` must not be below the local start.
+    /// Returns the range from the batch that contains `from` to the end of its segment, if that is closed and
+    /// durable, and ends at or below `limit`. `from` must not be below the local start.
     ///
     /// # Errors
     /// A disk read fails.
@@ -178,7 +180,7 @@ impl<D: Disk> Log<D> {
         self.upload_part(from..Offset(i64::MAX), limit)
     }
 
-    /// Does the same, but also stops at the end of `offsets`, which must be the end of a batch.
+    /// Like `upload_range`, but also stops at the end of `offsets`, which must be a batch boundary.
     ///
     /// # Errors
     /// A disk read fails.
@@ -219,7 +221,8 @@ impl<D: Disk> Log<D> {
         }))
     }
 
-    /// Returns the position and base offset of the batch that contains `offset`. The start of a segment needs no read.
+    /// Returns the position and base offset of the batch that contains `offset`. The start of a segment needs
+    /// no read.
     fn batch_at(&self, segment: &Segment<D>, offset: Offset) -> io::Result<Option<(u64, Offset)>> {
         if offset <= segment.base {
             return Ok(Some((0, segment.base)));
@@ -232,7 +235,7 @@ impl<D: Disk> Log<D> {
         Ok(found?.map(|batch| (batch.position, batch.base_offset)))
     }
 
-    /// Prepares reading the producers' state at `offset`, a batch boundary at or below the completed end.
+    /// Prepares to read the producer state at `offset`, a batch boundary at or below the completed end.
     pub fn producers_at(&self, offset: Offset) -> ProducersAt<D> {
         let first_base = self.first_base();
         let segments = self.segments.iter().take_while(|s| s.base < offset);
@@ -253,8 +256,8 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// Returns the size of the batches from `offset` on. If the batch cannot be found, its whole segment is left out, so that
-    /// retention never counts a byte twice.
+    /// Returns the size of the batches from `offset` on. If the batch cannot be found, its whole segment is
+    /// left out, so that retention never counts a byte twice.
     pub fn bytes_from(&self, offset: Offset) -> u64 {
         let bytes = |segment: &Segment<D>| {
             let found = self.batch_at(segment, offset).ok().flatten();

@@ -14,7 +14,7 @@ use crate::{
     world::{Life, timers::SimSleep},
 };
 
-/// Small, so that the segments of a simulation need several parts.
+/// The size of an upload part. It is small so that simulated segments need several parts.
 const PART_BYTES: usize = 2048;
 
 #[derive(Clone)]
@@ -24,7 +24,7 @@ pub(crate) struct SimStore {
 }
 
 impl SimStore {
-    /// Sends a request, and returns the time and its fate.
+    /// Starts a request, and returns the send time and the planned outcome.
     fn start(&self, class: Class) -> Result<(u64, Fate), StoreError> {
         self.life.check().map_err(|e| StoreError::new(StoreErrorKind::Unavailable, e.to_string()))?;
         let fate = self.bucket.with(|bucket| bucket.draw_fate(&self.life.node, class));
@@ -69,7 +69,7 @@ impl SimStore {
             let due_ns = sent_ns + effect.as_nanos() as u64;
             self.bucket.with(|bucket| bucket.send(due_ns, self.life.node.clone(), key, write))
         });
-        // An event of its own, so that a trap can crash the node while the write is under way.
+        // Trace the send as a separate event, so that a trap can crash the node while the write is in flight.
         self.bucket.world.trace(&self.life.node, format_args!("store {name} {key}: sent"));
         self.wait(sent_ns, fate.response).await;
         let result = match fate.error {

@@ -1,8 +1,9 @@
-//! A simulated object store that promises no more than S3 does.
+//! A simulated object store with no stronger guarantees than S3.
 //!
-//! A world has one bucket for each URL, which all nodes share and no crash affects. A request travels, takes effect at one
-//! moment, and its response travels back. A write that has been sent takes effect even if its node crashes or stops waiting.
-//! [`StoreFaults`] sets the random faults, and [`SimBucket`] has the other controls and what checkers look at.
+//! A world has one bucket for each URL, which all nodes share and no crash affects. Requests and responses
+//! both have latency, and a request takes effect atomically. A write that has been sent takes effect even if
+//! its node crashes or stops waiting. [`StoreFaults`] configures the random faults, and [`SimBucket`]
+//! provides the other controls and the state that checkers inspect.
 
 mod client;
 
@@ -16,7 +17,8 @@ use crate::{bucket::Bucket, world::World};
 /// The name of the store in the trace.
 const STORE: &str = "store";
 
-/// The controls of one bucket. Looking at it takes no time, draws nothing and leaves no trace.
+/// A handle to control and inspect one bucket. Inspection takes no simulated time, consumes no randomness and
+/// adds nothing to the trace.
 #[derive(Clone)]
 pub struct SimBucket {
     world: World,
@@ -24,7 +26,8 @@ pub struct SimBucket {
 }
 
 impl World {
-    /// Returns the bucket that nodes reach by opening `url`. It starts empty, with latency but without faults.
+    /// Returns the bucket that nodes reach by opening `url`. It starts empty, with latency but without
+    /// faults.
     pub fn bucket(&self, url: &str) -> SimBucket {
         SimBucket { world: self.clone(), url: url.trim_end_matches('/').to_owned() }
     }
@@ -47,13 +50,13 @@ impl SimBucket {
         self.world.trace(STORE, format_args!("{faults:?}"));
     }
 
-    /// Starts an outage for all nodes, or with `None` ends it. Writes that are under way still take effect.
+    /// Starts an outage for all nodes, or ends it if `outage` is `None`. Writes in flight still take effect.
     pub fn set_outage(&self, outage: Option<Outage>) {
         self.with(|bucket| bucket.outage = outage);
         self.world.trace(STORE, format_args!("outage: {outage:?}"));
     }
 
-    /// Starts or ends an outage for one node, which lasts through its restarts.
+    /// Starts or ends an outage for one node. The outage persists across the node's restarts.
     pub fn set_outage_of(&self, node: &str, outage: Option<Outage>) {
         self.with(|bucket| match outage {
             Some(outage) => bucket.node_outages.insert(node.to_owned(), outage),
@@ -62,7 +65,7 @@ impl SimBucket {
         self.world.trace(STORE, format_args!("outage for {node}: {outage:?}"));
     }
 
-    /// Ends all outages and random faults. Damaged objects stay damaged, and late writes still take effect.
+    /// Ends all outages and random faults. Corrupt objects stay corrupt, and late writes still take effect.
     pub fn heal(&self) {
         self.with(|bucket| {
             bucket.faults = StoreFaults::default();
@@ -72,7 +75,7 @@ impl SimBucket {
         self.world.trace(STORE, format_args!("healed"));
     }
 
-    /// Changes one byte of an object, and returns whether the object has that byte.
+    /// Corrupts the byte at position `at` of an object. Returns whether that byte exists.
     pub fn corrupt(&self, key: &str, at: u64) -> bool {
         let mut body = self.object(key).unwrap_or_default().to_vec();
         let Some(byte) = body.get_mut(at as usize) else { return false };
@@ -136,7 +139,7 @@ impl SimBucket {
         self.with(|bucket| bucket.uploads.values().map(|(key, _)| key.clone()).collect())
     }
 
-    /// Returns how many writes have been sent and are still to take effect.
+    /// Returns the number of writes that have been sent but have not yet taken effect.
     pub fn writes_under_way(&self) -> usize {
         self.with(|bucket| bucket.under_way.len())
     }

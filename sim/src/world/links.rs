@@ -1,4 +1,4 @@
-//! The state of the simulated network: its links, ports and the bytes on their way.
+//! The state of the simulated network: its links, ports and the bytes in flight.
 
 use std::{
     any::Any,
@@ -16,17 +16,17 @@ use crate::{
     trace::fnv,
 };
 
-/// Bytes that may be under way or unread in one direction.
+/// The maximum number of bytes in flight or unread in one direction.
 pub(crate) const WINDOW_BYTES: usize = 256 * 1024;
 
-/// How links behave; chances are in a million segments.
+/// The latency and packet loss of links. Probabilities are per million segments.
 #[derive(Clone, Copy, Debug)]
 pub struct LinkFaults {
     /// Shortest latency, in microseconds.
     pub latency_min_us: u64,
     /// Longest latency, in microseconds.
     pub latency_max_us: u64,
-    /// A segment is lost and sent again.
+    /// A segment is lost and retransmitted.
     pub loss: u64,
 }
 
@@ -40,7 +40,7 @@ impl Default for LinkFaults {
 pub(crate) struct Pipe {
     pub(crate) from: Arc<str>,
     pub(crate) to: Arc<str>,
-    /// The number of its link.
+    /// The index of the link that carries this pipe.
     pub(crate) link: usize,
     pub(crate) inner: Mutex<PipeState>,
     pub(crate) room: Notify,
@@ -48,25 +48,26 @@ pub(crate) struct Pipe {
 
 #[derive(Default)]
 pub(crate) struct PipeState {
-    /// Bytes and when they arrive; held back where the link is blocked.
+    /// The unread segments with their arrival times. Segments sent over a blocked link are held back.
     pub(crate) segments: VecDeque<(u64, Bytes)>,
     pub(crate) held: bool,
     pub(crate) bytes: usize,
     pub(crate) last_arrival_ns: u64,
-    /// The sender has ended the stream, as of then.
+    /// The time at which the reader sees the end of the stream, if the sender has closed it.
     pub(crate) finished_ns: Option<u64>,
-    /// The reader is told of a reset, as of then.
+    /// The time at which the reader sees a connection reset.
     pub(crate) reset_ns: Option<u64>,
-    /// The peer lost its power: what is sent goes nowhere, until its kernel is back and resets.
+    /// Whether the peer's socket is gone, as after a power loss. Sent data is discarded, and causes a reset
+    /// once the peer's kernel is up.
     pub(crate) silent: bool,
     pub(crate) reader: Awaited,
-    /// The bytes that the reader waits for.
+    /// The number of bytes that the reader is waiting for.
     pub(crate) awaited_bytes: usize,
 }
 
 impl PipeState {
-    /// When a reader is woken that waits for so many bytes: as many have arrived, or as many as may be under way, or no
-    /// more will come.
+    /// Returns the time at which to wake a reader waiting for `low_water` bytes: when that many bytes or a
+    /// full window have arrived, or when the stream ends.
     pub(crate) fn readable_ns(&self, low_water: usize) -> u64 {
         let mut bytes = 0;
         let mut so_far = self.segments.iter().map(|(at, segment)| {
@@ -79,8 +80,8 @@ impl PipeState {
         enough.or(self.finished_ns.map(|at| at.max(last_ns))).unwrap_or(u64::MAX)
     }
 
-    /// Moves what has arrived behind `buf`, segment by segment until it is `enough`, and no more than `room`; says how
-    /// much.
+    /// Appends the segments that have arrived to `buf` until it has added `enough` bytes, but never more than
+    /// `room`. Returns the number of bytes added.
     pub(crate) fn take(&mut self, now_ns: u64, enough: usize, room: usize, buf: &mut BytesMut) -> usize {
         let mut taken = 0;
         while taken < enough.min(room)
@@ -115,7 +116,8 @@ impl Pipe {
 #[derive(Default)]
 pub(crate) struct Port {
     pub(crate) incarnation: u64,
-    /// Each with its time of arrival. The world only keeps or drops a stream, and does not know its type.
+    /// The pending connections with their arrival times. Their type is erased, because the world only stores
+    /// or drops a stream.
     pub(crate) waiting: VecDeque<(u64, Box<dyn Any + Send>)>,
     pub(crate) arrived: Arc<Notify>,
 }
@@ -123,7 +125,7 @@ pub(crate) struct Port {
 /// One direction between two nodes.
 pub(crate) struct Link {
     pub(crate) blocked: bool,
-    /// The chance that a segment is lost, if it is higher than on other links.
+    /// This link's segment loss probability, which applies if it exceeds the network-wide one.
     loss: u64,
     draws: draw::Stream,
 }
@@ -132,13 +134,13 @@ pub(crate) struct Link {
 pub(crate) struct NetState {
     pub(crate) faults: LinkFaults,
     links: Vec<Link>,
-    /// The numbers of links, by `sender>receiver`.
+    /// The index of each link, keyed by `sender>receiver`.
     numbers: BTreeMap<String, usize>,
     pub(crate) ports: BTreeMap<(String, u16), Port>,
     pub(crate) pipes: Vec<Arc<Pipe>>,
     source: Draws,
     pub(crate) next_port: u16,
-    /// How many connections were made.
+    /// The number of connections opened so far.
     pub(crate) connections: u64,
 }
 
@@ -156,7 +158,7 @@ impl NetState {
         }
     }
 
-    /// The number of a link.
+    /// Returns the index of a link, creating the link if necessary.
     pub(crate) fn link(&mut self, from: &str, to: &str) -> usize {
         *self.numbers.entry(format!("{from}>{to}")).or_insert_with_key(|name| {
             self.links.push(Link {
@@ -192,7 +194,7 @@ impl NetState {
             return;
         }
         for pipe in self.pipes.iter().filter(|pipe| pipe.link == link) {
-            // Held segments are sent again some time after the link healed.
+            // Held segments are retransmitted a random delay after the link heals.
             let resent_ns = now_ns + self.links[link].draws.range(1_000_000, 400_000_000);
             let mut inner = pipe.lock();
             if std::mem::take(&mut inner.held) {
@@ -213,7 +215,7 @@ impl NetState {
             self.pipes.iter().filter(|p| *p.from == *node || *p.to == *node).cloned().collect();
         for pipe in pipes {
             match how {
-                // A reset travels as data does, and is lost across a block.
+                // A reset has the same latency as data, and is lost if the link is blocked.
                 Crash::Process if *pipe.from == *node && !self.is_blocked(pipe.link) => {
                     let latency = self.latency_ns(pipe.link);
                     pipe.reset(now_ns + latency);

@@ -1,4 +1,4 @@
-//! The steps of nodes as structured events, for checkers, aimed faults and reports.
+//! The steps of nodes as structured events, for checkers, targeted fault injection and reports.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,11 +9,11 @@ use super::{Crash, World};
 /// A Kafka request or response, at the moment when its first bytes are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Message<'a> {
-    /// The node that receives it.
+    /// The receiving node.
     pub to: &'a str,
-    /// The key of the request's API.
+    /// The request's API key.
     pub api: i16,
-    /// Whether it is the response.
+    /// Whether the message is a response.
     pub is_response: bool,
 }
 
@@ -21,7 +21,7 @@ pub struct Message<'a> {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Segment<'a> {
-    /// The node that receives them.
+    /// The receiving node.
     pub to: &'a str,
     /// The connection's number, which is the same in both directions.
     pub connection: u64,
@@ -34,11 +34,11 @@ pub struct Segment<'a> {
 /// What the network does with a [`Message`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
-    /// It arrives as usual.
+    /// The message arrives as usual.
     Normal,
-    /// It arrives this much later, and so does everything behind it on its connection.
+    /// The message is delayed by this duration, and so is all later data on its connection.
     Delayed(Duration),
-    /// It never arrives, and its connection is reset.
+    /// The message never arrives, and its connection is reset.
     Dropped,
     /// A request arrives as usual, and again this much later on another connection.
     Repeated(Duration),
@@ -50,18 +50,20 @@ pub enum Delivery {
 pub enum Step<'a> {
     /// The node has submitted a write, or has buffered the bytes for one.
     Write {
-        /// The file's present name.
+        /// The file's current path.
         path: &'a Arc<str>,
-        /// The file's number, which stays the same if it is renamed.
+        /// The file's inode number, which a rename does not change.
         inode: usize,
         /// The position in the file.
         at: u64,
         /// The data.
         bytes: &'a Bytes,
     },
-    /// The node has submitted bytes of this file that [`Step::Write`] has reported when they were buffered.
+    /// The node has submitted buffered bytes to this file. [`Step::Write`] already reported them when they
+    /// were buffered.
     WriteBuffered(&'a str),
-    /// A task on a thread that serves connections has created a file, or has read what the page cache lacks.
+    /// A task on a thread that serves connections has created a file, or has read data that is not in the
+    /// page cache.
     Blocked {
         /// The task's name.
         task: &'static str,
@@ -70,7 +72,7 @@ pub enum Step<'a> {
     },
     /// The node has started a sync of these files and directories.
     Sync(&'a [Arc<str>]),
-    /// The node learns the result of a sync.
+    /// The node has received the result of a sync.
     Synced {
         /// The files and directories.
         paths: &'a [Arc<str>],
@@ -99,9 +101,9 @@ pub enum Step<'a> {
         to: &'a str,
         /// The segment's size.
         bytes: usize,
-        /// How long it travels; `None` if its link is blocked or its receiver is gone.
+        /// The segment's latency, or `None` if its link is blocked or its receiver is gone.
         takes: Option<Duration>,
-        /// The messages that begin in it.
+        /// The messages that begin in the segment.
         messages: &'a [Message<'a>],
     },
     /// A task is at a race point.
@@ -112,11 +114,11 @@ pub enum Step<'a> {
     Boot,
     /// The node has gone down.
     Crash(Crash),
-    /// A crash has taken data of a log segment. Reported only in worlds that keep their trace.
+    /// A log segment has lost data in a crash. Reported only in worlds that retain their trace.
     Loss {
         /// The file.
         path: &'a str,
-        /// The first byte that is changed or missing; `None` if the file's name is lost.
+        /// The position of the first changed or missing byte, or `None` if the directory entry was lost.
         from: Option<u64>,
     },
 }
@@ -132,18 +134,20 @@ pub struct LogLine {
     pub text: String,
 }
 
-/// Sees every step of a world, before its node goes on. It must not keep the world that it is given.
+/// Observes every step in a world before the node continues. An observer must not retain the `World` passed
+/// to it.
 pub trait Observer: Send + Sync {
-    /// Takes in a step of `node`.
+    /// Observes a step of `node`.
     fn step(&self, world: &World, node: &str, step: Step<'_>);
 
-    /// Takes in a step of `node` on the disk of this name, such as `b1:data`.
+    /// Observes a step of `node` on the named disk, such as `b1:data`.
     fn disk_step(&self, world: &World, node: &str, disk: &Arc<str>, step: Step<'_>) {
         let _ = disk;
         self.step(world, node, step);
     }
 
-    /// Observes the bytes that `from` sends, whether or not they will arrive. The sending task holds none of its node's locks.
+    /// Observes the bytes that `from` sends, whether or not they will arrive. The sending task holds none of
+    /// its node's locks.
     fn segment(&self, world: &World, from: &str, segment: Segment<'_>) {
         let _ = (world, from, segment);
     }

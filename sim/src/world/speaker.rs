@@ -1,4 +1,4 @@
-//! Remarks and log lines by code that has no environment, such as a logger.
+//! Trace annotations and log lines from code that has no access to an environment, such as a logger.
 
 use std::{cell::RefCell, fmt, future::poll_fn, sync::Arc};
 
@@ -11,30 +11,31 @@ use crate::cache::Task;
 type Speaker = Arc<(World, Arc<Life>)>;
 
 thread_local! {
-    /// The process whose task runs.
+    /// The process that owns the running task.
     static SPEAKER: RefCell<Option<Speaker>> = const { RefCell::new(None) };
 }
 
-/// A process that has ended may still run until it is killed. Nobody hears it then.
+/// Returns the current process. A process that has ended may still run until it is killed, but its output is
+/// discarded.
 fn speaker() -> Option<Speaker> {
     SPEAKER.with_borrow(Clone::clone).filter(|speaker| speaker.0.is_free() && speaker.1.check().is_ok())
 }
 
-/// Adds a remark of the node whose task runs ([`World::remark`]). Outside a task it does nothing.
+/// Adds a trace annotation for the running task's node ([`World::remark`]). Does nothing outside a task.
 pub fn remark(remark: fmt::Arguments<'_>) {
     if let Some((world, life)) = speaker().as_deref() {
         world.remark(&life.node, remark);
     }
 }
 
-/// Reports a log line of the node whose task runs to the world's observer. Outside a task it does nothing.
+/// Reports a log line from the running task's node to the world's observer. Does nothing outside a task.
 pub fn log(line: &LogLine) {
     if let Some((world, life)) = speaker().as_deref() {
         world.observe(&life.node, Step::Log(line));
     }
 }
 
-/// Lets a task speak for its process.
+/// Wraps `task` so that its trace annotations and log lines are attributed to its process.
 pub(crate) fn speaking(world: World, life: Arc<Life>, mut task: Task) -> Task {
     let speaker = Arc::new((world, life));
     Box::pin(poll_fn(move |context| {
@@ -44,7 +45,7 @@ pub(crate) fn speaking(world: World, life: Arc<Life>, mut task: Task) -> Task {
     }))
 }
 
-/// Ends a node's turn, after a panic too.
+/// A guard that clears the current process after a poll, even if the task panics.
 struct Turn;
 
 impl Drop for Turn {

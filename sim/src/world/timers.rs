@@ -1,10 +1,12 @@
 //! Timers of a simulated world.
 //!
-//! madsim keeps a timer until it is due, even if nobody waits any more, and then wakes whoever did. A broker has an alarm
-//! for every request, and hardly one goes off: so they are kept here, where they can be taken out again, and madsim knows of
-//! the next one only. A task of its own, the timekeeper, wakes whose time has come.
+//! madsim cannot cancel a timer: it retains the timer until it is due, and then wakes the task even if that
+//! has stopped waiting. A broker sets a timeout for every request, and few of them fire. Timers are therefore
+//! stored here, where they can be cancelled, and only the earliest is registered with madsim. A dedicated
+//! task, the timekeeper, wakes the tasks whose timers have expired.
 //!
-//! Bytes that arrive and writes that end are nearly always awaited. An [`Awaited`] has madsim wake their task directly.
+//! Waits for incoming bytes and for write completions are rarely cancelled, so an [`Awaited`] registers its
+//! task directly with madsim.
 
 use std::{
     collections::VecDeque,
@@ -19,10 +21,10 @@ use madsim::time::{Sleep, TimeHandle};
 
 use super::World;
 
-/// When it is due in the upper half, and its number in the lower.
+/// A timer's deadline in the upper 64 bits, and its sequence number in the lower 64.
 type Key = u128;
 
-/// Longer than any run: no timer is made for it.
+/// A duration longer than any run. A sleep that exceeds it registers no timer.
 const NEVER_NS: u64 = 30 * 86_400 * 1_000_000_000;
 
 fn due_ns(key: Key) -> u64 {
@@ -32,19 +34,20 @@ fn due_ns(key: Key) -> u64 {
 pub(crate) struct Timers(Mutex<Inner>);
 
 struct Inner {
-    /// Sorted. Most timers are soon due or among the latest, and so lie near an end.
+    /// The pending timers, sorted by key. Most are due either soon or last, so they are near an end of the
+    /// queue.
     waiting: VecDeque<(Key, Waker)>,
     made: u64,
-    /// The timekeeper's waker; `next_ns` is when madsim calls it next.
+    /// The timekeeper's waker, which madsim next wakes at `next_ns`.
     keeper: Option<Waker>,
     next_ns: u64,
     alarms: Alarms,
 }
 
-/// The timers of madsim.
+/// Registers timers with madsim.
 struct Alarms {
     began: Instant,
-    /// Each poll leaves a timer with madsim.
+    /// A reusable sleep future. Each poll registers a new madsim timer.
     sleep: Sleep,
 }
 
@@ -67,7 +70,7 @@ impl Timers {
         self.0.lock().expect("a run ends with its first panic")
     }
 
-    /// Takes everything out; whoever waits is not woken.
+    /// Removes all timers without waking their tasks.
     pub(crate) fn clear(&self) {
         let mut inner = self.lock();
         let gone = (std::mem::take(&mut inner.waiting), inner.keeper.take());
@@ -77,7 +80,7 @@ impl Timers {
 }
 
 impl Inner {
-    /// Has madsim wake the timekeeper in time for the first timer.
+    /// Schedules the timekeeper to wake by the earliest deadline.
     fn arm(&mut self, now_ns: u64) {
         let (Some(keeper), Some((first, _))) = (&self.keeper, self.waiting.front()) else { return };
         if self.next_ns <= now_ns || due_ns(*first) < self.next_ns {
@@ -91,7 +94,7 @@ impl Inner {
     }
 }
 
-/// Wakes whose time has come, for as long as its node is up.
+/// Runs the timekeeper for as long as its node is up, waking the tasks whose timers have expired.
 pub(crate) async fn keep_time(world: World) {
     let mut due = Vec::new();
     poll_fn(|cx| {
@@ -109,14 +112,17 @@ pub(crate) async fn keep_time(world: World) {
     .await;
 }
 
-/// A task that waits for input or output, and when it will be woken. It is woken then even if it has stopped waiting.
+/// A task that is waiting for I/O, and its wake-up time. The task is woken at that time even if it has
+/// stopped waiting.
 #[derive(Default)]
 pub(crate) struct Awaited(Option<(Waker, u64)>);
 
 impl Awaited {
-    /// Lets a task wait until `at_ns` at the latest, which is still to come; `u64::MAX` is never.
+    /// Registers a task to be woken no later than `at_ns`, which must be in the future. `u64::MAX` means no
+    /// deadline.
     pub(crate) fn wait(&mut self, world: &World, waker: &Waker, at_ns: u64) {
-        // The answer of `Waker::will_wake` depends on the build, and a run must not.
+        // Avoid `Waker::will_wake`: its result depends on the build, and a run must be the same in every
+        // build.
         if self.0.as_ref().is_none_or(|(known, armed_ns)| known.data() != waker.data() || *armed_ns != at_ns)
         {
             self.0 = Some((waker.clone(), u64::MAX));

@@ -1,8 +1,10 @@
-//! The write buffer keeps recent small batches in memory, so that their segments can be written later and in larger pieces.
+//! The write buffer keeps recent small batches in memory, so that their segments can be written later and in
+//! larger pieces.
 //!
-//! A segment's buffered bytes are its [`Tail`], whose pages come from the node's [`Pool`]. They can be read like any completed
-//! write, and the [journal](super::journal) makes them durable. The end of the process loses them, so the caller must write a
-//! tail to its file before it syncs the segment (BUFFER-1), and before it truncates or reopens the log (BUFFER-2).
+//! A segment's buffered bytes are its [`Tail`], whose pages come from the node's [`Pool`]. They can be read
+//! like any completed write, and the [journal](super::journal) makes them durable. They are lost when the
+//! process exits, so the caller must write a tail to its file before syncing the segment (BUFFER-1), and
+//! before truncating or reopening the log (BUFFER-2).
 
 mod pool;
 mod reader;
@@ -22,28 +24,31 @@ use crate::{
     types::Offset,
 };
 
-/// A larger append is written at once, because one write call is then cheaper than a further copy.
+/// The largest append that is buffered. Above this size, an immediate write is cheaper than an extra copy.
 const APPEND_MAX_BYTES: usize = 16 * 1024;
-/// A tail of this size is worth a write of its own.
+/// The size at which a tail is large enough to justify a write.
 pub const DUE_BYTES: usize = 64 * 1024;
-/// An append to a tail of this size writes it, because the background writer has fallen behind.
+/// The tail size at which the next append writes the tail itself, because the background writer has fallen
+/// behind.
 const TAIL_MAX_BYTES: usize = 8 * DUE_BYTES;
 
-/// A tail that has become non-empty or due, and the file that it belongs to.
+/// A tail that has become non-empty or due for writing, and the file that it belongs to.
 pub struct Buffered<D: Disk> {
     /// The segment's base offset.
     pub segment: Offset,
     /// The segment's file.
     pub file: D::File,
-    /// The bytes that the file lacks.
+    /// The bytes not yet written to the file.
     pub tail: Arc<Tail>,
     /// Whether the tail has reached [`DUE_BYTES`].
     pub is_due: bool,
 }
 
 impl<D: Disk> Log<D> {
-    /// Moves the staged batches to the active segment's tail, if they are small, the journal could take them, and the pool has
-    /// room. Otherwise they stay staged for [`Log::submit`]. Returns the tail if its writer has to hear of it.
+    /// Moves the staged batches to the active segment's tail, if they are small, they are eligible for the
+    /// journal, and the pool has enough free pages. Otherwise they stay staged for [`Log::submit`].
+    ///
+    /// Returns the tail if the background writer must be notified, because the tail was empty or is now due.
     #[doc(hidden)]
     pub fn buffer_staged(&mut self, pool: &Arc<Pool>) -> Option<Buffered<D>> {
         let (bytes, active) = (self.staged.iter().map(Bytes::len).sum(), self.segments.last_mut()?);
@@ -61,16 +66,17 @@ impl<D: Disk> Log<D> {
         (before == 0 || is_due).then(|| Buffered { segment: active.base, file, tail: tail.clone(), is_due })
     }
 
-    /// Whether a segment that begins below `end` has bytes that its file lacks.
+    /// Whether a segment that begins below `end` has buffered bytes that are not yet in its file.
     #[doc(hidden)]
     pub fn has_buffered_below(&self, end: Offset) -> bool {
         let mut unsynced = self.segments.iter().rev().take_while(|segment| self.synced_end < segment.end);
         unsynced.any(|segment| segment.base < end && segment.buffered_from().is_some())
     }
 
-    /// Puts the active segment's tail before the staged batches, so that their write leaves no hole in the file.
+    /// Prepends the active segment's tail to the staged batches, so that writing them leaves no hole in the
+    /// file.
     pub(super) fn stage_tail(&mut self) {
-        // A write in flight has taken the tail along already.
+        // If a write is in flight, it already includes the tail.
         let tail = self.segments.last().and_then(|active| active.tail.as_ref());
         if let Some((at, bytes)) = tail.filter(|_| self.writes.is_empty()).and_then(|tail| tail.contents()) {
             crate::planted!("buffer/is-overtaken", return;);

@@ -1,4 +1,4 @@
-//! The memory of the write buffer: pages of one size, up to a limit.
+//! The write buffer's memory: a bounded pool of fixed-size pages.
 
 use std::{
     collections::VecDeque,
@@ -8,10 +8,10 @@ use std::{
 use bytes::BytesMut;
 
 pub(super) const PAGE_BYTES: usize = 4096;
-/// Pages are cut from blocks of this size. Above 32 MiB, glibc maps an allocation separately, so that only its used part is
-/// resident and freeing it returns the memory to the system.
+/// The size of the blocks from which pages are allocated. Above 32 MiB, glibc maps an allocation separately,
+/// so that only its used part is resident and freeing it returns the memory to the system.
 const BLOCK_BYTES: usize = 33 << 20;
-/// A pool up to this size has one block of its own size.
+/// A pool up to this size allocates its whole capacity as a single block.
 const SMALL_BYTES: usize = 1 << 20;
 
 /// The pages that the tails of one node share.
@@ -23,14 +23,14 @@ pub struct Pool {
 
 #[derive(Debug, Default)]
 struct Pages {
-    /// The unused rest of the newest block.
+    /// The unused remainder of the newest block.
     block: BytesMut,
     free: Vec<BytesMut>,
     lent: usize,
 }
 
 impl Pool {
-    /// Creates a pool that has no memory until it is used.
+    /// Creates a pool. No memory is allocated until first use.
     pub fn new(capacity_bytes: usize) -> Pool {
         Pool { capacity_bytes, pages: Mutex::default() }
     }
@@ -44,7 +44,7 @@ impl Pool {
         self.capacity_bytes
     }
 
-    /// The size of the pages that tails hold.
+    /// The total size of the pages in use by tails.
     pub fn used_bytes(&self) -> usize {
         self.pages().lent * PAGE_BYTES
     }
@@ -57,7 +57,7 @@ impl Pool {
         drop(released);
     }
 
-    /// Appends `count` empty pages to `to`, and returns whether it had so many.
+    /// Appends `count` empty pages to `to`. Returns `false` if that would exceed the pool's capacity.
     pub(super) fn lend(&self, count: usize, to: &mut VecDeque<BytesMut>) -> bool {
         let Pages { block, free, lent } = &mut *self.pages();
         if self.capacity_bytes < (*lent + count) * PAGE_BYTES {

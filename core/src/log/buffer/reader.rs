@@ -1,4 +1,4 @@
-//! Reads a segment, wherever its bytes are.
+//! Reads a segment from its file and the write buffer.
 
 use std::{io, sync::Arc};
 
@@ -10,7 +10,7 @@ use crate::env::File;
 pub(in crate::log) struct SegmentReader<F> {
     pub(in crate::log) file: F,
     pub(in crate::log) tail: Option<Arc<Tail>>,
-    /// Otherwise a read fails like [`File::try_read_at`].
+    /// Whether a read may block on the device. If not, it fails like [`File::try_read_at`].
     pub(in crate::log) may_wait: bool,
 }
 
@@ -36,7 +36,7 @@ impl<F: File> SegmentReader<F> {
         Ok(read)
     }
 
-    /// The position from which the file lacks the segment's bytes, if it lacks any.
+    /// The file position of the first buffered byte, if there is one.
     pub(in crate::log) fn buffered_from(&self) -> Option<u64> {
         self.tail.as_ref()?.start()
     }

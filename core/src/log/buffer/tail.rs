@@ -15,28 +15,29 @@ use crate::{
     types::Offset,
 };
 
-/// A segment's buffered batches. Readers and the writer share it without the log's lock, and it outlives a log that fails.
+/// A segment's buffered batches. Readers and the writer share it without the log's lock, and it outlives a
+/// log that fails.
 #[derive(Debug)]
 pub struct Tail {
     pool: Arc<Pool>,
     state: Mutex<State>,
 }
 
-/// All positions are those of the segment's file.
+/// The contents of a tail. All positions are byte positions in the segment's file.
 #[derive(Debug, Default)]
 struct State {
-    /// All but the last are full.
+    /// The buffered data. Every page but the last is full.
     pages: VecDeque<BytesMut>,
     /// The position of the first page.
     origin: u64,
-    /// The bytes that the file lacks, which are whole batches.
+    /// The range not yet written to the file. It consists of whole batches.
     range: Range<u64>,
     /// The position of the last batch, which most reads ask for.
     last: u64,
 }
 
 impl State {
-    /// The parts of the pages that hold the bytes from `at` on.
+    /// Returns the bytes from position `at` onwards, as one slice per page.
     fn parts(&self, at: u64) -> impl Iterator<Item = &[u8]> {
         let skipped = (at - self.origin) as usize;
         let mut within = skipped % PAGE_BYTES;
@@ -80,8 +81,8 @@ impl Tail {
         self.state.lock().expect("no thread panics with the lock")
     }
 
-    /// Appends batches at position `at`, and returns the tail's size before. Returns `None` if that has reached `max_bytes`, or
-    /// the pool is exhausted.
+    /// Appends `batches` at position `at` and returns the tail's previous size. Returns `None` if the tail
+    /// has already reached `max_bytes`, or the pool is exhausted.
     pub(super) fn push(&self, at: u64, batches: &[Bytes], max_bytes: usize) -> Option<usize> {
         let state = &mut *self.state();
         if state.range.is_empty() {
@@ -109,7 +110,8 @@ impl Tail {
         (!state.range.is_empty()).then(|| state.batch_at(state.range.start))
     }
 
-    /// Finds the buffered batch that contains `offset`. `floor` gives the position of a batch that is not after it.
+    /// Finds the buffered batch that contains `offset`. `floor` returns the position of that batch or an
+    /// earlier one.
     pub(in crate::log) fn find(&self, offset: Offset, floor: impl FnOnce() -> u64) -> Option<Placed> {
         let state = Some(self.state()).filter(|state| !state.range.is_empty())?;
         let mut batch = Some(state.batch_at(state.last)).filter(|last| offset <= last.last_offset)?;
@@ -122,8 +124,8 @@ impl Tail {
         (batch.base_offset <= offset).then_some(batch)
     }
 
-    /// Copies the buffered part of a read at position `at` into `buf`, and returns its place there. The bytes before it are in
-    /// the file.
+    /// Copies the buffered part of a read at position `at` into `buf`, and returns the range of `buf` that
+    /// was filled. The bytes before that range are in the file.
     pub(super) fn read(&self, at: u64, buf: &mut [u8]) -> Range<usize> {
         let state = self.state();
         let (from, to) = (at.max(state.range.start), state.range.end.min(at + buf.len() as u64));

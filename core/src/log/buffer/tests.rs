@@ -1,4 +1,4 @@
-//! Compares a buffered log with one that writes at once. The simulator tests when tails are written.
+//! Compares a buffered log with an unbuffered one. The simulator tests when tails are written.
 
 use std::task::{Context, Waker};
 
@@ -19,7 +19,7 @@ use crate::{
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// Batches with values of these sizes.
+    /// Appends batches with values of these sizes.
     Append(Vec<usize>),
     /// The writer copies the tails. It writes them in a later step.
     Copy,
@@ -58,7 +58,7 @@ fn append(log: &mut Log<MemDisk>, sizes: &[usize], pool: &Arc<Pool>) -> Option<B
     buffered
 }
 
-/// Reads as a response does: the file's part as a region, and the rest as a copy.
+/// Reads like a fetch response: the part in the file as a region, and the buffered part as a copy.
 fn read(log: &Log<MemDisk>, from: Offset, max_bytes: u64) -> Option<BytesMut> {
     let mut slice = log.read(from, max_bytes, true, log.log_end()).unwrap()?;
     slice.check(from).and_then(|()| slice.verify_first_checksum()).unwrap();

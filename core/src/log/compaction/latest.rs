@@ -9,8 +9,8 @@ type Hash = (u64, u64);
 
 /// A key's hash and the offset after its latest record. The offset is 0 in a free slot.
 ///
-/// This is a tuple because `vec!` then gets zeroed pages from the kernel. For a struct it would fill the memory itself,
-/// occupying a core and holding the partition's lock while it writes 100 MB.
+/// This is a tuple because `vec!` then gets zeroed pages from the kernel. For a struct it would fill the
+/// memory itself, occupying a core and holding the partition's lock while it writes 100 MB.
 type Slot = (Hash, i64);
 
 /// Returns the number of slots needed for `keys` keys.
@@ -27,7 +27,7 @@ pub(super) struct OffsetMap {
 }
 
 impl OffsetMap {
-    /// An empty table for `wanted` keys, or for as many as fit into `memory_bytes`.
+    /// Creates an empty table for `wanted` keys, or for as many as fit in `memory_bytes`.
     pub(super) fn new(seed: u64, wanted: usize, memory_bytes: usize) -> OffsetMap {
         let most = 1usize << (memory_bytes / size_of::<Slot>()).max(16).ilog2();
         OffsetMap { seed, slots: vec![Slot::default(); slots_for(wanted).min(most)], count: 0 }
@@ -44,8 +44,8 @@ impl OffsetMap {
         (at, key)
     }
 
-    /// Whether `keys` more keys fit, even if all of them are new. An empty table grows to fit the first batch, so that
-    /// every run makes progress.
+    /// Whether `keys` more keys fit, even if all of them are new. An empty table grows to fit the first
+    /// batch, so that every run makes progress.
     pub(super) fn make_capacity(&mut self, keys: usize) -> bool {
         if self.count == 0 && self.slots.len() < slots_for(keys) {
             self.slots = vec![Slot::default(); slots_for(keys)];
@@ -53,8 +53,8 @@ impl OffsetMap {
         self.count + keys <= self.slots.len() / 8 * 7
     }
 
-    /// Records the latest offset of `key`. Offsets must ascend. A new key that does not fit is ignored, so its older
-    /// records are retained.
+    /// Records the latest offset of `key`. Offsets must ascend. A new key that does not fit is ignored, so
+    /// its older records are retained.
     pub(super) fn note(&mut self, key: &[u8], offset: Offset) {
         let (at, key) = self.find(key);
         if self.slots[at].1 == 0 {
@@ -66,7 +66,7 @@ impl OffsetMap {
         self.slots[at] = (key, offset.0 + 1);
     }
 
-    /// Whether a later record has the key.
+    /// Whether a record after `offset` has the same key.
     pub(super) fn is_replaced(&self, key: &[u8], offset: Offset) -> bool {
         let behind = self.slots[self.find(key).0].1;
         planted!("compaction/removes-the-last": behind = if behind == 0 { 0 } else { behind + 1 });

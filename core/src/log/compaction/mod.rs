@@ -1,20 +1,21 @@
 //! Log compaction, which retains only the latest record of each key (`cleanup.policy=compact`).
 //!
-//! A run makes two passes over the sealed segments that are committed and durable. The first finds the latest offset of
-//! each key. The second rewrites the segments without superseded records and merges small segments. Offsets do not
-//! change. When a batch loses all its records, an empty filler batch covers its offsets, so readers can still treat any
-//! gap as corruption.
+//! A run makes two passes over the sealed segments that are committed and durable. The first finds the latest
+//! offset of each key. The second rewrites the segments without superseded records and merges small segments.
+//! Offsets do not change. When a batch loses all its records, an empty filler batch covers its offsets, so
+//! readers can still treat any gap as corruption.
 //!
-//! [`Compaction`] reads and writes without the log's lock, so the log stays in use. The caller syncs each new segment,
-//! swaps it in with [`Log::replace`], syncs the directory and then removes the old files. A crash in between leaves old
-//! segments next to the new one that covers them, which recovery detects.
+//! [`Compaction`] reads and writes without the log's lock, so the log stays in use. The caller syncs each new
+//! segment, swaps it in with [`Log::replace`], syncs the directory and then removes the old files. A crash in
+//! between leaves old segments next to the new one that covers them, which recovery detects.
 //!
 //! An abort marker must outlive its entry in the `.txnindex` file. Otherwise a crash could restore an aborted
-//! transaction that never ends, and consumers would skip the producer's later records. So a run retains the marker while
-//! that file exists, and the file's removal is synced before a segment without the marker is swapped in.
+//! transaction that never ends, and consumers would skip the producer's later records. So a run retains the
+//! marker while that file exists, and the file's removal is synced before a segment without the marker is
+//! swapped in.
 //!
-//! A filler's base timestamp is 0 if its range may have contained a transaction marker, and -1 otherwise. Its maximum
-//! timestamp is -1 if the first removed record had no timestamp, and 0 otherwise.
+//! A filler's base timestamp is 0 if its range may have contained a transaction marker, and -1 otherwise. Its
+//! maximum timestamp is -1 if the first removed record had no timestamp, and 0 otherwise.
 
 mod latest;
 mod pass;
@@ -44,8 +45,8 @@ pub struct CompactionRules {
     pub now: Timestamp,
     /// A lower bound on the current time, which decides what is old enough to compact or remove.
     pub expiry: Expiry,
-    /// The memory for the offset map (`log.cleaner.dedupe.buffer.size`). If the keys do not all fit, the run compacts a
-    /// shorter prefix of the log.
+    /// The memory for the offset map (`log.cleaner.dedupe.buffer.size`). If the keys do not all fit, the run
+    /// compacts a shorter prefix of the log.
     pub memory_bytes: usize,
     /// A random seed for hashing keys.
     pub seed: u64,
@@ -79,8 +80,8 @@ pub struct Replacement<D: Disk> {
 }
 
 impl<D: Disk> Log<D> {
-    /// Counts the leading sealed segments that end at or below `limit` and are older than `min.compaction.lag.ms` by
-    /// the retention clock.
+    /// Counts the leading sealed segments that end at or below `limit` and are older than
+    /// `min.compaction.lag.ms` by the retention clock.
     fn compactable(&self, limit: Offset, expiry: &Expiry) -> usize {
         if !self.config.compact {
             return 0;
@@ -105,8 +106,8 @@ impl<D: Disk> Log<D> {
 
     /// Measures the dirty part of the log. Returns `None` if there is nothing to compact.
     ///
-    /// Everything below `limit` must be committed, outside any open transaction, and below the recovery point in the
-    /// directory's checkpoint.
+    /// Everything below `limit` must be committed, outside any open transaction, and below the recovery point
+    /// in the directory's checkpoint.
     pub fn dirty_ratio(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
         self.dirty_ratio_after_checkpoint(limit.min(self.recovery_point), now, expiry)
     }
@@ -175,10 +176,11 @@ impl<D: Disk> Log<D> {
         )
     }
 
-    /// Swaps in a compacted segment. Returns the old segments, which the caller retires after syncing the directory.
+    /// Swaps in a compacted segment. Returns the old segments, which the caller retires after syncing the
+    /// directory.
     ///
-    /// Returns `None` and leaves the log unchanged if, during the run, the log was truncated, lost some of those
-    /// segments or changed its cleanup policy, or if the new indexes cannot be opened.
+    /// Returns `None` and leaves the log unchanged if, during the run, the log was truncated, lost some of
+    /// those segments or changed its cleanup policy, or if the new indexes cannot be opened.
     ///
     /// # Errors
     /// A disk operation fails. The log is then unusable.
@@ -219,9 +221,9 @@ impl<D: Disk> Log<D> {
         Ok(Some(Replaced { base, others: old[1..].to_vec(), generation }))
     }
 
-    /// Adds the `.deleted` suffix to the files of replaced segments and returns the new paths, for later removal. They
-    /// are renamed first because by then a new segment may have the same base offset, and so the same name. The caller
-    /// then calls [`Log::retired`].
+    /// Adds the `.deleted` suffix to the files of replaced segments and returns the new paths, for later
+    /// removal. They are renamed first because by then a new segment may have the same base offset, and so
+    /// the same name. The caller then calls [`Log::retired`].
     ///
     /// # Errors
     /// A disk operation fails.
@@ -258,7 +260,8 @@ pub struct Replaced {
     generation: u64,
 }
 
-/// Removes the `.cleaned` files of an abandoned segment. Errors are ignored, because startup removes leftovers.
+/// Removes the `.cleaned` files of an abandoned segment. Errors are ignored, because startup removes
+/// leftovers.
 pub(super) fn discard<D: Disk>(disk: &D, dir: &str, base: Offset) {
     for extension in ["index", "timeindex", "log"] {
         let _ = disk.remove(&format!("{}{CLEANED}", segment::path(dir, base, extension)));

@@ -30,11 +30,12 @@ use crate::{
     types::{Offset, ProducerId, Timestamp},
 };
 
-/// The maximum size of a read, unless a single batch is larger. It is small because a concurrent sync may have to wait
-/// for the step to finish.
+/// The maximum size of a read, unless a single batch is larger. It is small because a concurrent sync may
+/// have to wait for the step to finish.
 const READ_BYTES: u64 = 128 * 1024;
 
-/// The target number of records per read. It bounds the work of a step, which yields to producers only at its end.
+/// The target number of records per read. It bounds the work of a step, which yields to producers only at its
+/// end.
 const READ_RECORDS: u64 = 512;
 
 /// The minimum size of a write, except for a segment's last write.
@@ -169,8 +170,8 @@ pub struct Compaction<D: Disk> {
     /// The index in `sources` of the segment that the current pass reads.
     at: usize,
     is_map_built: bool,
-    /// The reader also validates the fields outside the checksum, because a corrupt offset could make compaction retain
-    /// the wrong record of a key.
+    /// The reader also validates the fields outside the checksum, because a corrupt offset could make
+    /// compaction retain the wrong record of a key.
     reader: Option<Scrub<D>>,
     /// The size of the next read.
     read_bytes: u64,
@@ -178,8 +179,8 @@ pub struct Compaction<D: Disk> {
     output: Option<Output<D>>,
     /// The number of records removed because they have no key.
     keyless: u64,
-    /// No further tombstone expires. This is also set once a batch with unreadable keys was retained, because any later
-    /// tombstone may delete one of those keys.
+    /// Whether tombstones are retained for the rest of the run. This is also set once a batch with unreadable
+    /// keys has been retained, because any later tombstone may delete one of those keys.
     keeps_tombstones: bool,
 }
 
@@ -189,7 +190,7 @@ impl<D: Disk> Compaction<D> {
         self.keyless
     }
 
-    /// Lets no tombstone expire in this run.
+    /// Prevents tombstones from expiring in this run.
     pub fn keep_tombstones(&mut self) {
         self.keeps_tombstones = true;
     }
@@ -250,8 +251,8 @@ impl<D: Disk> Compaction<D> {
         self.rewrite().await
     }
 
-    /// Writes the new segment's dirty pages back to the device ([`File::write_back`]). Returns whether there was
-    /// anything to write.
+    /// Writes the new segment's dirty pages back to the device ([`File::write_back`]). Returns whether there
+    /// was anything to write.
     ///
     /// # Errors
     /// The write-back fails. The caller must abandon the run.
@@ -261,7 +262,8 @@ impl<D: Disk> Compaction<D> {
         output.file.write_back().map(|()| true)
     }
 
-    /// Returns the next batches of the current segment. The result is empty at its end and after the last segment.
+    /// Returns the next batches of the current segment. The result is empty at its end and after the last
+    /// segment.
     fn read(&mut self) -> io::Result<Vec<u8>> {
         if let (None, Some(Source { base, end, size, .. })) = (&self.reader, self.sources.get(self.at)) {
             let epochs = self.epochs.clone();
@@ -324,8 +326,8 @@ impl<D: Disk> Compaction<D> {
     /// Whether the next source segment can be merged into `output`, even if all its records are retained.
     fn can_merge_next(&self, output: &Output<D>) -> bool {
         let first = &self.sources[self.sources.partition_point(|s| s.base < output.segment.base)];
-        // Recovery relies on a segment's first batch to detect records without a timestamp, so they must not be merged
-        // into a segment that begins with timestamps.
+        // Recovery relies on a segment's first batch to detect records without a timestamp, so they must not
+        // be merged into a segment that begins with timestamps.
         let ages_alike = |next: &&Source| next.written_at.is_none() || first.written_at.is_some();
         self.sources.get(self.at).filter(ages_alike).is_some_and(|next| {
             output.segment.size + next.size <= self.config.segment_bytes.min(self.disk.file_max_bytes())
@@ -412,7 +414,7 @@ impl<D: Disk> Compaction<D> {
         let output = self.output.take().expect("the output segment exists");
         let files = indexes.into_iter().flatten().chain([output.file]).collect();
         planted!("compaction/syncs-nothing": files = Vec::new());
-        // The removal of the index that named the marker may not be durable yet.
+        // The removal of the `.txnindex` file that listed the marker may not be durable yet.
         let dirs = Vec::from_iter(output.lacks_abort_marker.then(|| self.dir.clone()));
         planted!("compaction/syncs-no-index-removal": dirs = Vec::new());
         let (segment, generation) = (output.segment, self.generation);
@@ -435,7 +437,8 @@ impl<D: Disk> Compaction<D> {
             return self.filter_marker(batch, view);
         }
         let action = if self.is_aborted(view) { None } else { self.filter_records(batch, view) };
-        // Keep the header of a producer's latest batch, because followers derive its next sequence number from it.
+        // Keep the header of a producer's latest batch, because followers derive its next sequence number
+        // from it.
         let is_last = 0 <= view.base_sequence() && self.last_of_producers.contains(&view.last_offset());
         let action =
             action.unwrap_or_else(|| if is_last { Action::Rewrite(emptied(batch)) } else { Action::Remove });
@@ -463,7 +466,7 @@ impl<D: Disk> Compaction<D> {
         }
     }
 
-    /// Whether the `.txnindex` file of the current segment may still name a marker.
+    /// Whether the `.txnindex` file of the current segment may still have an entry for `marker`.
     fn is_indexed(&self, marker: &BatchView<'_>) -> bool {
         if self.sources[self.at].has_stale_index {
             return is_abort_marker(marker);

@@ -31,14 +31,14 @@ const COMPACTED: LogConfig = LogConfig { compact: true, delete: false, segment_b
 
 #[derive(Clone, Debug)]
 enum Act {
-    /// Keys with values; a value of 0 deletes the key.
+    /// Writes key-value pairs. A value of 0 deletes the key.
     Write(Vec<(u8, u8)>, bool),
     /// Writes within the open transaction.
     WriteWithin(Vec<(u8, u8)>),
     End(bool),
     Epoch,
-    /// Compacts. The fields are the offset map's capacity, the milliseconds that pass first, and the number of steps
-    /// before a power loss, if any.
+    /// Compacts. The fields are the offset map's capacity, the milliseconds that pass first, and the number
+    /// of steps before a power loss, if any.
     Compact(usize, i64, Option<usize>),
     Restart,
     /// An operator removes the files with this extension while the broker is stopped.
@@ -218,7 +218,7 @@ impl Bench {
         self.reopen();
     }
 
-    /// Reads everything, as a consumer of committed records does.
+    /// Reads the whole log like a `read_committed` consumer and compares it with the model.
     fn check(&self) {
         let (mut next, mut found, mut within) = (Offset(0), BTreeMap::new(), Vec::new());
         while next < self.log.log_end() {
@@ -261,7 +261,8 @@ impl Bench {
 
     fn act(&mut self, act: Act) {
         match act {
-            // Do not mix plain writes into a transaction, because the model applies a transaction at its marker.
+            // Do not mix plain writes into a transaction, because the model applies a transaction at its
+            // marker.
             Act::Write(pairs, packed) if self.open.is_empty() => {
                 self.write(&pairs, if packed { Codec::Lz4 } else { Codec::None }, false);
                 self.count(&pairs);
@@ -370,7 +371,7 @@ fn a_consumer_is_led_past_empty_batches() {
     assert_eq!(log.skip_empty_batches(Offset(5), first).unwrap(), Offset(5), "nothing else can be read");
 }
 
-/// Each leader epoch has an empty batch of its own, and kafka-go panics at the second.
+/// Each leader epoch gets a separate empty batch, and kafka-go panics on the second in a row.
 #[test]
 fn a_consumer_gets_no_two_empty_batches_in_a_row() {
     let mut bench = Bench::new();
@@ -429,7 +430,7 @@ fn records_without_a_timestamp_wait_for_the_least_lag() {
 fn a_run_is_due_by_the_ratio_and_the_lags() {
     let mut bench = overwritten();
     let (end, now) = (bench.log.log_end(), Timestamp(bench.now));
-    // The records are 0 to 1,200 ms old, and a quarter of them is new.
+    // The records are 0 to 1,200 ms old, and a quarter of them are dirty.
     bench.log.compacted(Offset(900));
     for (min_cleanable_ratio, min_compaction_lag_ms, max_compaction_lag_ms, expected) in [
         (0.2, 0, i64::MAX, Some(true)),
@@ -478,7 +479,8 @@ fn records_without_a_timestamp_are_as_young_after_a_restart() {
     assert_eq!(bench.log.time_at(Offset(0)).unwrap(), Some(-1), "the first that is left");
 }
 
-/// Regression test: compaction merged records without timestamps in between old ones, where recovery missed them.
+/// Regression test: compaction merged records without timestamps in between old ones, where recovery missed
+/// them.
 #[test]
 fn records_without_a_timestamp_outlive_old_ones_around_them() {
     let mut bench = Bench::new();
@@ -512,7 +514,7 @@ fn tombstones_stay_for_their_time_and_markers_too() {
     bench.act(Act::WriteWithin(vec![(1, 5), (2, 5)]));
     bench.act(Act::End(true));
     bench.act(Act::Write(vec![(1, 0), (2, 0)], false));
-    // The last batch of a producer stays, and with it its marker.
+    // A producer's latest batch is retained, and so is its marker.
     bench.act(Act::WriteWithin(vec![(3, 5)]));
     bench.act(Act::End(true));
     fill(&mut bench);
@@ -641,8 +643,8 @@ fn a_header_that_claims_too_many_records_costs_nothing() {
     assert!(bench.log.size_bytes() < 5_000);
 }
 
-/// Regression test: the file position of an abort entry was computed from stale entries. The broker tried to grow the
-/// file to 2^64 bytes and treated the error as a disk failure.
+/// Regression test: the file position of an abort entry was computed from stale entries. The broker tried to
+/// grow the file to 2^64 bytes and treated the error as a disk failure.
 #[test]
 fn a_reset_log_drops_its_aborted_transactions() {
     let mut bench = Bench::new();
@@ -658,8 +660,8 @@ fn a_reset_log_drops_its_aborted_transactions() {
     assert!(bench.log.aborted.has_abort_from(Offset(102)));
 }
 
-/// Regression test: a follower that was disconnected, but not restarted, kept a transaction open after the leader had
-/// compacted its marker away. `read_committed` consumers could not read past that transaction.
+/// Regression test: a follower that was disconnected, but not restarted, kept a transaction open after the
+/// leader had compacted its marker away. `read_committed` consumers could not read past that transaction.
 #[test]
 fn a_follower_that_was_away_asks_for_markers_again() {
     let (mut leader, mut follower) = (Bench::new(), Bench::new());

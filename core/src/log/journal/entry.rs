@@ -1,4 +1,4 @@
-//! An entry of the journal, as recovery has found it.
+//! A journal entry found during recovery.
 
 use std::io;
 
@@ -16,19 +16,20 @@ pub(super) const ALL_FILES: [&str; 3] = [PENDING_FILE, FILES[0], FILES[1]];
 /// Consecutive batches of one log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// The leader epoch of the batch before them, if it is to be checked.
+    /// The leader epoch of the preceding batch, if replay must verify it.
     pub(super) follows: Option<LeaderEpoch>,
-    /// Set if the entry need not continue its log, because its file may be retired or earlier entries may be lost.
+    /// Whether the entry may fail to continue its log without that being an error, because its file may be
+    /// retired or earlier entries may be lost.
     pub(super) is_uncertain: bool,
     pub(super) batches: Batches,
 }
 
-/// Where an entry's batches are.
+/// The location of an entry's batches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Batches {
-    /// Boxed, to keep the many entries of the other kind small.
+    /// The batches are in memory. The box keeps the far more common `Stored` entries small.
     Loaded(Box<Bytes>),
-    /// A range of the file with this index in [`ALL_FILES`].
+    /// The batches are in a journal file. `file` is an index into [`ALL_FILES`].
     Stored { file: u8, position: u64, len: u32 },
 }
 

@@ -1,7 +1,9 @@
-//! The contents of the [marker file](super::MARKER_FILE): up to where each journal file is known to be synced.
+//! The [marker file](super::MARKER_FILE) records the position up to which each journal file is known to be
+//! synced.
 //!
-//! A position is written after the journal's sync, and is never synced itself. It may thus be outdated after a power loss, but is
-//! never too high. A file whose valid records end before it has lost some.
+//! A position is written after the journal's sync, and is never synced itself. It may therefore be stale
+//! after a power loss, but is never too high. A file whose valid records end before that position has lost
+//! records.
 
 use std::io;
 
@@ -10,12 +12,13 @@ use bytes::{Buf, BufMut, Bytes};
 use super::FILES;
 use crate::{env::File, record::crc32c};
 
-/// A salt, a position and their checksum.
+/// The size of a slot: a salt, a position and their checksum.
 const SLOT_BYTES: usize = 20;
 /// The size of the file once both slots are written.
 pub const MARKER_BYTES: usize = FILES.len() * SLOT_BYTES;
 
-/// Returns what to write where, once the pass with this salt in the file with this index is synced up to `end`.
+/// Encodes the slot that records that the journal file with index `file` is synced up to `end`, in the pass
+/// identified by `salt`. Returns the slot's position in the marker file and its bytes.
 pub fn marker_slot(file: usize, salt: u64, end: u64) -> (u64, Bytes) {
     let mut slot = Vec::with_capacity(SLOT_BYTES);
     slot.put_u64(salt);
@@ -24,7 +27,7 @@ pub fn marker_slot(file: usize, salt: u64, end: u64) -> (u64, Bytes) {
     ((file * SLOT_BYTES) as u64, slot.into())
 }
 
-/// A marker file as recovery has found it.
+/// The contents of the marker file, as read during recovery.
 pub(super) struct Marker([u8; MARKER_BYTES]);
 
 impl Marker {
@@ -33,7 +36,7 @@ impl Marker {
         file.read_at(0, &mut slots).map(|_| Marker(slots))
     }
 
-    /// The position up to which the pass with this salt was synced, if that is known.
+    /// Returns the position up to which the pass identified by `salt` was synced, if known.
     pub(super) fn synced_end(&self, salt: u64) -> Option<u64> {
         self.0.chunks(SLOT_BYTES).find_map(|mut slot| {
             let sum = crc32c(&slot[..SLOT_BYTES - 4]);

@@ -9,7 +9,8 @@ use crate::{
     types::{LeaderEpoch, Offset},
 };
 
-/// Whole batches at the end of a log's active segment, which include all that are not durable yet.
+/// A range of whole batches at the end of a log's active segment. It includes every batch that is not yet
+/// durable.
 pub struct Range<D: Disk> {
     file: SegmentReader<D::File>,
     position: u64,
@@ -38,12 +39,12 @@ impl<D: Disk> Range<D> {
         self.end
     }
 
-    /// Fills `buf`, which has the range's length. It fails rather than waiting for the disk: an earlier sync can have covered the
-    /// range, which the page cache may then have dropped.
+    /// Reads the range into `buf`, which must have the same length. Fails instead of blocking on the disk: if
+    /// an earlier sync covered the range, the page cache may have evicted it.
     pub(super) fn read(&self, buf: &mut [u8]) -> io::Result<()> {
         let read = match (SegmentReader { may_wait: false, ..self.file.clone() }).read_at(self.position, buf)
         {
-            // Not every file system can tell.
+            // Not every file system supports non-blocking reads.
             Err(e) if e.kind() != io::ErrorKind::WouldBlock => self.file.read_at(self.position, buf),
             read => read,
         };
@@ -54,8 +55,9 @@ impl<D: Disk> Range<D> {
 impl<D: Disk> Log<D> {
     /// Returns the range that makes the whole log durable once it is in the journal.
     ///
-    /// Returns `None` if the segments have to be synced instead: the range would exceed `max_bytes`, a write is in flight, or
-    /// the active segment has never been synced. The journal thus only extends files whose names survive a power loss.
+    /// Returns `None` if the segments have to be synced instead: the range would exceed `max_bytes`, a write
+    /// is in flight, or the active segment has never been synced. The journal thus only extends files whose
+    /// names survive a power loss.
     pub fn journal_range(&self, max_bytes: usize) -> Option<Range<D>> {
         let (active, (from, written)) = (self.segments.last()?, self.journal_start);
         let len = self.written_bytes - written;
@@ -73,7 +75,8 @@ impl<D: Disk> Log<D> {
         })
     }
 
-    /// Records that `range` is durable in the journal. A range from before a truncation does not advance the durable end.
+    /// Records that `range` is durable in the journal. A range from before a truncation does not advance the
+    /// durable end.
     pub fn journaled(&mut self, range: &Range<D>) {
         if range.generation == self.generation {
             self.durable_end = self.durable_end.max(range.end);
@@ -83,7 +86,7 @@ impl<D: Disk> Log<D> {
         self.check();
     }
 
-    /// Returns the segments to sync before the journal may forget the records below `end`.
+    /// Returns the segments to sync before the journal may discard the records below `end`.
     ///
     /// # Errors
     /// A segment cannot be opened.

@@ -1,4 +1,4 @@
-//! Reads the journal that an earlier process has left.
+//! Reads the journal left by an earlier process.
 
 use std::{collections::BTreeMap, io};
 
@@ -43,8 +43,9 @@ fn open<D: Disk>(disk: &D, name: &str) -> io::Result<Option<D::File>> {
 impl Recovered {
     /// Reads the journal's files into memory. With `cache_in_doubt`, it reads them from the device.
     ///
-    /// With `is_copy`, the files may have been copied while they were written, and at another time than the segments. A file
-    /// then simply ends at its first invalid record, and replay checks that each entry continues the history of its log.
+    /// With `is_copy`, the directory is a backup: the files may have been copied while they were being
+    /// written, and not at the same time as the segments. A file then simply ends at its first invalid
+    /// record, and replay checks that each entry continues the history of its log.
     ///
     /// # Errors
     /// A file cannot be read, or is corrupt ([`io::ErrorKind::InvalidData`]). The message names the file.
@@ -57,8 +58,9 @@ impl Recovered {
         Ok(recovered)
     }
 
-    /// Works like [`Recovered::read`], but leaves the batches in their files, which must stay until the entries are replayed or
-    /// [loaded](Recovered::load). The caller must check for [damage](Recovered::damage).
+    /// Like [`Recovered::read`], but leaves the batches in their files, which must be retained until the
+    /// entries are replayed or [loaded](Recovered::load). The caller must check for
+    /// [damage](Recovered::damage).
     ///
     /// # Errors
     /// A file cannot be read.
@@ -86,7 +88,7 @@ impl Recovered {
             }
         }
         let present: Vec<_> = scans.iter().filter(|scan| scan.name() != PENDING_FILE).collect();
-        // A copy may lack the marker. Files with parity are created in pairs.
+        // A backup may lack the marker file, but journal files with parity are always created in pairs.
         if let [only] = present[..]
             && is_copy
             && only.has_parity()
@@ -108,13 +110,13 @@ impl Recovered {
     fn add(&mut self, mut scan: Scan<impl File>, marker: Option<&Marker>, is_copy: bool) -> io::Result<()> {
         let name = scan.name();
         let visited = scan.visit(marker, |partition, entry| {
-            // A pending entry has an epoch only if that was to be checked.
+            // A pending entry stores an epoch only if that epoch must be verified.
             let follows = entry.follows.filter(|_| is_copy || entry.is_uncertain || name == PENDING_FILE);
             self.entries.entry(partition).or_default().push(Entry { follows, ..entry });
         });
         visited.map_err(|e| unreadable(name, &e))?;
         self.repaired += scan.repaired;
-        // Backups from before there was a marker have always been accepted with a hole.
+        // For compatibility, a hole is accepted in a backup whose format has no marker file.
         self.has_hole |=
             scan.damaged_at.is_some() && (marker.is_some() || scan.has_parity() || name == PENDING_FILE);
         if let Some(position) = scan.damaged_at.or(scan.ends_early_at) {
@@ -136,19 +138,22 @@ impl Recovered {
         Ok(())
     }
 
-    /// Describes damage that could not be repaired. Any log of the directory may then lack acknowledged records.
+    /// Describes corruption that could not be repaired. Any log in the directory may then be missing
+    /// acknowledged records.
     #[doc(hidden)]
     pub fn damage(&self) -> Option<&str> {
         self.damage.as_deref()
     }
 
-    /// The same for a copy, where it may only mean that the files were copied while they were written.
+    /// Like `damage`, but for a backup, where the cause may only be that the files were copied while they
+    /// were being written.
     #[doc(hidden)]
     pub fn gap_of_copy(&self) -> Option<&str> {
         self.gap_of_copy.as_deref()
     }
 
-    /// Whether the journal lacks something other than its end, so that it is not simply that of an earlier moment.
+    /// Whether data is missing from anywhere but the end of the journal, so that it cannot simply be an
+    /// earlier state of the journal.
     #[doc(hidden)]
     pub fn has_hole(&self) -> bool {
         self.has_hole
@@ -166,7 +171,7 @@ impl Recovered {
         self.entries.keys().copied()
     }
 
-    /// The number of damaged or torn blocks that were restored from parity.
+    /// The number of corrupt or torn blocks that were restored from parity.
     #[doc(hidden)]
     pub fn repaired(&self) -> usize {
         self.repaired
@@ -202,7 +207,7 @@ impl Recovered {
     /// Returns the contents of a [`PENDING_FILE`] with these entries.
     pub fn to_file(&self, salt: u64) -> Bytes {
         let (mut file, mut record) = (header(salt, 0).to_vec(), RecordBuilder::default());
-        // An empty record at either end shows whether the file is whole. Earlier releases skip them.
+        // An empty record at each end shows whether the file is complete. Earlier releases skip them.
         let boundary = record.finish(salt);
         file.extend_from_slice(&boundary);
         for (partition, entries) in &self.entries {

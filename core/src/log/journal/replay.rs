@@ -13,15 +13,16 @@ use crate::{
     types::{LeaderEpoch, Offset, Timestamp},
 };
 
-/// Replay writes the restored batches whenever it holds so many bytes.
+/// The number of staged bytes at which replay writes the restored batches.
 const STAGED_MAX_BYTES: u64 = 1 << 20;
 
 impl<D: Disk> Log<D> {
-    /// Appends the batches of `entries` that lie beyond the end of a log that was just opened, and adds them to its `report`.
-    /// `log_start` is that of the directory's checkpoint. The caller must sync the log before it removes the journal.
+    /// Appends the batches of `entries` that lie beyond the end of a newly opened log, and adds them to
+    /// `report`. `log_start` is the log start offset in the directory's checkpoint. The caller must sync the
+    /// log before removing the journal.
     ///
-    /// Returns the offset of the first batch that does not continue the log, if there is one. Unless the directory is a copy,
-    /// the log has then lost records that were durable.
+    /// Returns the offset of the first batch that does not continue the log, if there is one. Unless the
+    /// directory is a backup, the log has then lost durable records.
     ///
     /// # Errors
     /// A disk operation fails. The log is then unusable.
@@ -37,7 +38,7 @@ impl<D: Disk> Log<D> {
             return Ok(None);
         }
         let mut reader = EntryReader::new(&self.disk);
-        // An uncertain entry may be outdated, so it only fills what the others leave open.
+        // An uncertain entry may be stale, so use it only for offsets that the other entries do not cover.
         let misfit = loop {
             let misfit = self.replay_some(entries, false, &mut reader, report, now).await?;
             let end = self.log_end;
@@ -47,13 +48,15 @@ impl<D: Disk> Log<D> {
             }
         };
         self.close_all();
-        // In a copy, the checkpoint may be newer than the segments, so that opening could not reach its offset.
+        // In a backup, the checkpoint may be newer than the segments, so the log may have ended below
+        // `log_start` when it was opened.
         self.advance_start(log_start.min(self.log_end));
         report.last_producer = report.last_producer.max(self.producers.last());
         Ok(misfit)
     }
 
-    /// Replays either all uncertain entries that fit, or the others up to the first that does not.
+    /// If `uncertain` is set, replays every uncertain entry that continues the log. Otherwise replays the
+    /// other entries, and stops at the first that does not continue it.
     async fn replay_some(
         &mut self,
         entries: &[Entry],
@@ -94,7 +97,7 @@ impl<D: Disk> Log<D> {
             if batch.last_offset() < self.log_end {
                 continue;
             }
-            // Two logs with the same leader epoch at one offset are equal up to there.
+            // Two logs with the same leader epoch at an offset are identical up to that offset.
             let last = self.epochs.epoch_at(self.log_end + -1);
             let has_diverged = previous.zip(last).is_some_and(|(previous, last)| previous != last);
             let size = batch.size().expect("the batch is complete");

@@ -12,26 +12,27 @@ use super::{
 use crate::{env::File, types::PartitionId};
 
 const BLOCK: u64 = BLOCK_BYTES as u64;
-/// How much is examined from an invalid record on. That covers the largest record.
+/// The number of bytes examined from the start of an invalid record. It covers the largest record.
 const LOOK_AHEAD_BYTES: u64 = 2 * RECORD_BYTES as u64;
 
 /// What is known about a file before it is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Expected {
-    /// It was written atomically, so all of it is valid. If it begins with an empty record, it ends with another.
+    /// The file was written atomically, so all of it must be valid. If it begins with an empty record, it
+    /// must end with another.
     Complete,
-    /// It has a header.
+    /// The file must have a header.
     Header,
-    /// It may be new, or an earlier release may have retired it by overwriting its header with zeros.
+    /// The file may be new, or an earlier release may have retired it by zeroing its header.
     Nothing,
 }
 
-/// How the records of a file are to be read.
+/// The header fields needed to read a file's records.
 #[derive(Clone, Copy)]
 struct Header {
     format: Format,
     salt: u64,
-    /// `None` if the header consists of zeros.
+    /// The file's sequence number, or `None` if the header is zeroed.
     sequence: Option<u64>,
 }
 
@@ -45,9 +46,9 @@ pub(super) struct Scan<F> {
     header: Option<Header>,
     /// The position of an invalid record that cannot be an interrupted write.
     pub(super) damaged_at: Option<u64>,
-    /// The position at which the records end, if the marker says that more were synced.
+    /// The position at which the records end, if that is below the synced position in the marker file.
     pub(super) ends_early_at: Option<u64>,
-    /// The number of records that their parity block has restored.
+    /// The number of records restored from parity.
     pub(super) repaired: usize,
 }
 
@@ -101,7 +102,7 @@ impl<F: File> Scan<F> {
         first?;
         let mut start = [0; 32];
         self.file.read_at(0, &mut start)?;
-        // A new file may begin with anything after a power loss, but has no record.
+        // After a power loss, a new file may begin with arbitrary bytes, but it has no valid record.
         if self.expected != Expected::Nothing || start != [0; 32] && second.is_some() {
             self.damaged_at = Some(0);
             return Ok(None);
@@ -155,7 +156,8 @@ impl<F: File> Scan<F> {
         Ok(())
     }
 
-    /// Repairs the invalid record at `position`, or else decides whether the file ends or is damaged there.
+    /// Repairs the invalid record at `position`. If that fails, decides whether the position is the end of
+    /// the records or corruption.
     fn examine(&mut self, header: Header, position: u64) -> io::Result<Option<Record>> {
         let (mut bytes, unreadable) = self.read_ahead(position);
         if header.format == Format::Parity {
@@ -163,7 +165,7 @@ impl<F: File> Scan<F> {
                 bytes.truncate(head.len);
                 return Ok(Some(Record { salt: header.salt, bytes }));
             }
-            // The repair may have needed that block.
+            // The repair may have failed because of an unreadable block.
             unreadable?;
         }
         // Each record is synced before the next is written, so only the last one can be torn.
@@ -178,7 +180,7 @@ impl<F: File> Scan<F> {
         Ok(None)
     }
 
-    /// Returns the bytes from `position` on, and the error of a block that cannot be read.
+    /// Returns the bytes from `position` onwards, and the error of the first unreadable block, if any.
     fn read_ahead(&self, position: u64) -> (Vec<u8>, io::Result<()>) {
         let mut bytes = vec![0; self.size.saturating_sub(position).min(LOOK_AHEAD_BYTES) as usize];
         let mut result = Ok(());

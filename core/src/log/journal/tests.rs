@@ -68,7 +68,8 @@ fn put(disk: &MemDisk, name: &str, contents: &[u8]) {
     begin_write(disk, &file, 0, contents.to_vec().into()).unwrap();
 }
 
-/// Opens the log and replays the journal. Returns the log's end, and the first offset that did not fit.
+/// Opens the log and replays the journal. Returns the log end offset, and the offset of the first batch that
+/// did not continue the log.
 fn recover(disk: &MemDisk, is_copy: bool) -> io::Result<(i64, Option<Offset>)> {
     let recovered = Recovered::read(disk, is_copy, false)?;
     let (mut log, mut report) = Log::open(disk.clone(), DIR, ROOMY.into(), Known::default(), NOW).unwrap();
@@ -158,7 +159,7 @@ fn entries_behind_a_header_of_zeros_count_only_where_they_continue_the_log() {
     }
 }
 
-/// Returns a file with parity blocks, whose records have so many batches each.
+/// Returns a journal file with parity blocks. `counts` gives the number of batches in each record.
 fn with_parity(counts: &[usize]) -> Vec<u8> {
     let (mut log, mut record) = (log_of(&[0]).1, RecordBuilder::default());
     let mut file = Format::Parity.header(SALT, 1).to_vec();

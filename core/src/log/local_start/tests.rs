@@ -1,4 +1,5 @@
-//! The local start across crashes, truncations and restarts, and the ranges that are uploaded before it rises.
+//! Tests the local start across crashes, truncations and restarts, and the ranges that are uploaded before it
+//! advances.
 
 use std::sync::Arc;
 
@@ -114,7 +115,7 @@ impl Replica {
         LocalStart::new(self.log.log_start(), Offset(offset), self.log.epochs().clone(), &snapshot).unwrap()
     }
 
-    /// Replaces the file, and shows the replica to `after_step` after each step.
+    /// Replaces the local start file, and calls `after_step` between the steps.
     fn write(&self, start: &LocalStart, mut after_step: impl FnMut(&Replica)) {
         let file = self.log.open_next_local_start().unwrap();
         begin_write(&self.disk, &file, 0, start.to_file().into()).unwrap();
@@ -139,7 +140,7 @@ impl Replica {
         Ok(Replica { disk, log, known: self.known })
     }
 
-    /// Returns what is recovered after a power loss, and after a crash of the process.
+    /// Returns the replica as recovered after a power loss, and after a process crash.
     fn crashes(&self) -> [Replica; 2] {
         let copy = MemDisk::default();
         copy.create_dir(DIR).unwrap();

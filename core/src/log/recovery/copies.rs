@@ -15,8 +15,8 @@ const DIR: &str = "t-0";
 const NOW: Timestamp = Timestamp(0);
 const BATCHES: i64 = 20;
 
-/// Builds a fully checkpointed log of one-record batches in several segments. Returns its disk and the last segment's
-/// base offset.
+/// Builds a fully checkpointed log of one-record batches in several segments. Returns its disk and the last
+/// segment's base offset.
 fn original() -> (MemDisk, Offset) {
     original_of(|_| LeaderEpoch(0))
 }
@@ -126,8 +126,8 @@ fn other_damage_to_a_copy_is_damage() {
 fn the_epochs_of_a_copy_are_those_of_its_batches() {
     let (original, _) = original();
     let disk = copied(&original);
-    // The segments were copied first. The epoch file was copied after the original had been truncated to offset 15 and
-    // had continued in epoch 3.
+    // The segments were copied first. The epoch file was copied after the original had been truncated to
+    // offset 15 and had continued in epoch 3.
     let epochs = disk.open(&format!("{DIR}/{EPOCHS_FILE}"), OpenMode::Truncate).unwrap();
     drop(disk.submit(&epochs, 0, &mut vec!["0\n2\n0 0\n3 15\n".into()]));
     let end = |log: &Log<MemDisk>| log.epochs().end_of(LeaderEpoch(0), log.log_end());
@@ -153,8 +153,8 @@ fn only_an_original_believes_where_its_file_lets_an_epoch_begin() {
     }
 }
 
-/// Regression test: a second `cp -a` left a segment of an earlier topic in place. The log end offset moved back, and
-/// later records could never be read.
+/// Regression test: a second `cp -a` left a segment of an earlier topic in place. The log end offset moved
+/// back, and later records could never be read.
 #[test]
 fn a_segment_of_another_log_is_damage() {
     let (disk, _) = original();

@@ -27,8 +27,8 @@ pub(super) struct Opening<'a, D: Disk> {
     pub(super) epoch: LeaderEpoch,
     /// The leader epoch of the last batch seen, including batches in trusted segments.
     pub(super) last_epoch: Option<LeaderEpoch>,
-    /// The paths of rebuilt indexes. They must be synced, or a power loss could leave a segment with one old and one
-    /// new index.
+    /// The paths of rebuilt indexes. They must be synced, or a power loss could leave a segment with one old
+    /// and one new index.
     pub(super) written: Vec<String>,
 }
 
@@ -56,9 +56,9 @@ impl<D: Disk> Opening<'_, D> {
                     false => OpenError::Beheaded { dir, log_start, first },
                 });
             }
-            // Nothing in the log was durable, not even the first segment's directory entry, so the log is empty. The
-            // only evidence is a missing checkpoint line, which an operator may have removed, so rename the segments
-            // instead of deleting them.
+            // Nothing in the log was durable, not even the first segment's directory entry, so the log is
+            // empty. The only evidence is a missing checkpoint line, which an operator may have removed, so
+            // rename the segments instead of deleting them.
             for base in bases {
                 let path = segment::path(self.dir, *base, "log");
                 step("moving a segment aside", self.disk.rename(&path, &format!("{path}.stray")))?;
@@ -123,8 +123,8 @@ impl<D: Disk> Opening<'_, D> {
                 return Err(self.damaged(*base, size, "the segment ends before the next one begins"));
             }
             if !trusted && !self.is_copy && self.known.recovery_point < segment.end {
-                // These records were written after the last checkpoint, so treat them as new regardless of the file's
-                // mtime.
+                // These records were written after the last checkpoint, so treat them as new regardless of
+                // the file's mtime.
                 segment.written_at = Some(now);
             }
             // A log may have more segments than the process has file descriptors.
@@ -157,7 +157,7 @@ impl<D: Disk> Opening<'_, D> {
         let (offsets, times) = if trusted && sealed {
             (Index::sealed(self.disk, path("index")), Index::sealed(self.disk, path("timeindex")))
         } else {
-            // The index of a copy may be newer than its segment.
+            // In a backup, an index may be newer than its segment.
             let is_known = |relative| !self.is_copy && base + i64::from(relative) < self.known.recovery_point;
             let below = |relative: u32| trusted || is_known(relative);
             let offsets = Index::load(self.disk, path("index"), |e: &OffsetEntry| {
@@ -178,8 +178,8 @@ impl<D: Disk> Opening<'_, D> {
         Ok((Segment::existing(self.dir, base, size, now, offsets, times), size))
     }
 
-    /// Loads a segment without a full scan. Checks only the headers after the last index entry, which must reach
-    /// exactly to the end of the file.
+    /// Loads a segment without a full scan. Checks only the headers after the last index entry, which must
+    /// reach exactly to the end of the file.
     fn load_trusted(
         &mut self,
         segment: &mut Segment<D>,
@@ -218,8 +218,8 @@ impl<D: Disk> Opening<'_, D> {
             return Err(self.damaged(segment.base, from, "its index belongs to another segment"));
         }
         if !is_in_place {
-            // The last batch determines the segment's end. If corruption raised its offset, later segments would be
-            // mistaken for leftovers of compaction.
+            // The last batch determines the segment's end. If corruption raised its offset, later segments
+            // would be mistaken for leftovers of compaction.
             return Err(self.damaged(segment.base, last_at, "its offset does not follow its predecessor's"));
         }
         if reached != size {
@@ -237,8 +237,8 @@ impl<D: Disk> Opening<'_, D> {
         Ok(if lacks_entries { Indexed::No } else { Indexed::Yes })
     }
 
-    /// Whether a segment ends inside a later one after a clean shutdown. The broker cannot have caused that, because a
-    /// merged segment covers whole segments.
+    /// Whether a segment ends inside a later one after a clean shutdown. The broker cannot have caused that,
+    /// because a merged segment covers whole segments.
     fn overlaps(&self, end: Offset, later: &[Offset]) -> bool {
         let is_passed = |next: &Offset| self.known.log_start < *next && *next < end;
         self.known.clean && later.first().is_some_and(is_passed) && !later.contains(&end)
@@ -260,7 +260,7 @@ impl<D: Disk> Opening<'_, D> {
             first = batch.has_records.then_some(batch.max_timestamp);
             first.is_none()
         });
-        // A first batch that is torn is found by the scan.
+        // If the first batch is torn, the scan detects it.
         if walked.is_ok() {
             segment.first_timestamp = first;
             segment.has_untimed |= has_untimed;
@@ -268,19 +268,19 @@ impl<D: Disk> Opening<'_, D> {
         Ok(())
     }
 
-    /// Validates the batches from the last trusted index entry on, and truncates the file at the first invalid one.
-    /// Returns the position at which the valid batches end.
+    /// Validates the batches from the last trusted index entry on, and truncates the file at the first
+    /// invalid one. Returns the position at which the valid batches end.
     fn scan(&mut self, segment: &mut Segment<D>, size: u64, next: Option<Offset>) -> Result<u64, OpenError> {
         let is_last = next.is_none();
         // The offset that this segment must reach.
         let recovery_point = self.known.recovery_point.min(next.unwrap_or(Offset(i64::MAX)));
-        // A backup may be missing only the tail of its last segment. The file then simply ends, within a batch or after
-        // one.
+        // A backup may be missing only the tail of its last segment. The file then simply ends, within a
+        // batch or after one.
         let is_damage = |end: Offset, file_ends: bool| match self.is_copy {
             true if is_last => end < recovery_point && !file_ends,
             true => true,
-            // A deleted segment that reappeared after a power loss may be shorter than it was. But if the file
-            // continues after the invalid batch, it may hold records that are still needed.
+            // A deleted segment that reappeared after a power loss may be shorter than it was. But if the
+            // file continues after the invalid batch, it may hold records that are still needed.
             false => end < recovery_point && !(file_ends && self.known.needs_nothing_below_start()),
         };
         self.load_timestamps(segment)?;
@@ -311,7 +311,8 @@ impl<D: Disk> Opening<'_, D> {
             match verdict {
                 Next::End => break,
                 Next::Batch(batch) => {
-                    // The first batch read is the one that the last index entry points at, so do not index it again.
+                    // The first batch read is the one that the last index entry points at, so do not index it
+                    // again.
                     if expected.is_some() || entry.is_none() {
                         segment.note(&batch, self.config.index_interval_bytes);
                     } else {
@@ -430,8 +431,8 @@ impl<F: File> BatchReader<'_, F> {
             return invalid("no batch begins here");
         };
         if self.size - self.at < size as u64 || !self.fill(size)? {
-            // A corrupt length can also point past the end of the file, but is unlikely to be within the batch size
-            // limit.
+            // A corrupt length can also point past the end of the file, but is unlikely to be within the
+            // batch size limit.
             return Ok(Next::Invalid {
                 why: "a batch is truncated",
                 file_ends: size <= self.batch_max_bytes,

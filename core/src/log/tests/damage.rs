@@ -154,7 +154,8 @@ fn epochs_that_the_page_cache_alone_has_are_written_again() {
     assert_eq!((log.log_end(), log.epochs().latest()), (Offset(2), Some(LeaderEpoch(1))));
 }
 
-/// Regression test: in a tiered log, these records got the last epoch of the remote ones, and then counted as damaged.
+/// Regression test: in a tiered log, these records were assigned the last epoch of the remote records, and
+/// were then treated as corrupt.
 #[test]
 fn records_that_a_crash_brings_back_have_their_epochs() {
     let disk = MemDisk::default();
@@ -249,7 +250,8 @@ fn a_corrupt_index_is_rebuilt() {
     assert_eq!(read(), whole);
 }
 
-/// Regression test: an index entry with too high an offset failed an assertion at every startup after a crash.
+/// Regression test: an index entry with too high an offset failed an assertion at every startup after a
+/// crash.
 #[test]
 fn no_wrong_bit_in_an_index_keeps_a_log_from_opening_after_a_crash() {
     let config = Arc::new(LogConfig { segment_bytes: 100_000, ..CONFIG });
@@ -271,8 +273,8 @@ fn no_wrong_bit_in_an_index_keeps_a_log_from_opening_after_a_crash() {
     }
 }
 
-/// Regression test: a corrupt epoch made a broker's log seem ahead of the metadata, so that it refused to start, and
-/// made a controller's log seem the most up to date.
+/// Regression test: a corrupt epoch made a broker's log seem ahead of the metadata, so that it refused to
+/// start, and made a controller's log seem the most up to date.
 #[test]
 fn an_epoch_that_no_batch_has_is_not_believed() {
     let (disk, open) = closed_cleanly(CONFIG);
@@ -282,7 +284,8 @@ fn an_epoch_that_no_batch_has_is_not_believed() {
     assert_eq!(open(&disk).unwrap().epochs().latest(), right);
 }
 
-/// Regression test: consumers skipped records, timestamp lookups overshot, and recovery removed intact segments.
+/// Regression test: consumers skipped records, timestamp lookups overshot, and recovery removed intact
+/// segments.
 #[test]
 fn no_wrong_bit_of_an_offset_or_an_index_gives_a_wrong_answer() {
     let known = Known { recovery_point: Offset(48), clean: true, ..Known::default() };
@@ -366,7 +369,7 @@ fn a_damaged_time_index_makes_no_record_old() {
     let at = |now: i64| retention_clock::RetentionClock::new(Mono(0), Timestamp(now)).time(Timestamp(now));
     let count = |log: &Log<MemDisk>, now| log.expired(Offset(4), Some(at(now))).map(|gone| gone.to.0);
     let file = disk.open(&path, OpenMode::Existing).unwrap();
-    // The largest timestamp is 503, and seems to be 247.
+    // Corrupt the largest timestamp from 503 to 247.
     let last = file.len().unwrap() - 12;
     drop(disk.submit(&file, last, &mut vec![Bytes::copy_from_slice(&247i64.to_be_bytes())]));
     let log = open(&disk).unwrap();

@@ -1,4 +1,4 @@
-//! Compaction on a full disk, across a crash between its renames, and of extreme logs.
+//! Tests compaction on a full disk, across a crash between its renames, and with extreme inputs.
 
 use super::*;
 use crate::env::disk::{read_file, replace_file};
@@ -109,7 +109,7 @@ fn one_key_that_is_overwritten_for_ever_takes_constant_room() {
     }
 }
 
-/// The tombstone expired, and the value that it had deleted came back.
+/// Regression test: the tombstone expired, and the value that it had deleted reappeared.
 #[test]
 fn a_tombstone_stays_behind_a_batch_that_cannot_be_compacted() {
     let mut bench = Bench::new();
@@ -125,7 +125,8 @@ fn a_tombstone_stays_behind_a_batch_that_cannot_be_compacted() {
     assert_eq!(bench.values(&[1]), [Some(vec![7]), None]);
 }
 
-/// Regression test: consumers skipped a producer's committed records, because an aborted transaction had lost its marker.
+/// Regression test: consumers skipped a producer's committed records, because an aborted transaction had lost
+/// its marker.
 #[test]
 fn a_restored_index_names_no_marker_that_is_gone() {
     let mut bench = Bench::new();

@@ -1,8 +1,8 @@
 //! The encoding of journal files: a header, and records that hold entries.
 //!
-//! Files are overwritten in place, so that a sync changes no file system metadata. Each pass over a file has a random *salt*,
-//! which its header and all its records carry. It tells them from the remains of earlier passes, and from anything that a
-//! producer has put into a batch.
+//! Files are overwritten in place, so that a sync changes no file system metadata. Each pass over a file has
+//! a random *salt*, which is stored in the header and in every record. The salt distinguishes them from the
+//! leftovers of earlier passes, and from any bytes that a producer has put into a batch.
 
 pub(super) mod parity;
 
@@ -21,24 +21,24 @@ use crate::{
 pub const BLOCK_BYTES: usize = 4096;
 /// A record is complete once it has reached this size. Its last entry may exceed it.
 pub const RECORD_BYTES: usize = 4 << 20;
-/// A record's checksum, the length of its body, and its salt.
+/// The size of a record's head: checksum, body length and salt.
 const HEAD_BYTES: usize = 16;
-/// An entry's topic id, partition, leader epoch and length.
+/// The size of an entry's head: topic id, partition, leader epoch and length.
 const ENTRY_HEAD_BYTES: usize = 28;
 
-/// The layout of a file, with the version that its header has.
+/// The layout of a journal file. The discriminant is the version in the file's header.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Format {
-    /// That of format versions 3 to 5.
+    /// The layout of format versions 3 to 5, without parity blocks.
     Plain = 1,
     /// The header and each record are followed by a parity block.
     Parity = 2,
 }
 
 impl Format {
-    /// Returns the start of a file. A header with another salt in its place retires the file.
+    /// Encodes a file header. Overwriting it with a header that has a different salt retires the file.
     pub fn header(self, salt: u64, sequence: u64) -> Bytes {
         let mut record = RecordBuilder::default();
         record.begin();
@@ -52,7 +52,7 @@ impl Format {
         self.stored_bytes(HEAD_BYTES)
     }
 
-    /// The bytes that a record of this length takes in a file.
+    /// Returns the size on disk of a record of `len` bytes.
     pub(super) fn stored_bytes(self, len: usize) -> u64 {
         ((len.div_ceil(BLOCK_BYTES) + usize::from(self == Format::Parity)) * BLOCK_BYTES) as u64
     }
@@ -106,7 +106,7 @@ impl RecordBuilder {
         self.finish_in(Format::Plain, salt)
     }
 
-    /// Does the same for a file of this format.
+    /// Like `finish`, but for a file in the given `format`.
     #[doc(hidden)]
     pub fn finish_in(&mut self, format: Format, salt: u64) -> Bytes {
         self.begin();
@@ -124,7 +124,8 @@ impl RecordBuilder {
     }
 }
 
-/// Returns the first block of a file without parity blocks. Recovery replays files in the order of their `sequence`.
+/// Returns the first block of a file without parity blocks. Recovery replays files in the order of their
+/// `sequence`.
 pub fn header(salt: u64, sequence: u64) -> Bytes {
     Format::Plain.header(salt, sequence)
 }
@@ -154,7 +155,8 @@ impl Head {
     }
 }
 
-/// An entry's partition, the leader epoch that it follows, and the place of its batches in the record.
+/// An entry's partition, the leader epoch of the preceding batch, and the byte range of the entry's batches
+/// in the record.
 type Located = (PartitionId, Option<LeaderEpoch>, ops::Range<usize>);
 
 /// A record whose checksum is correct.
@@ -165,8 +167,8 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// Reads the record at `position` of a file of `size` bytes. Returns `None` if there is no valid one, or if it has another
-    /// salt than the one given.
+    /// Reads the record at `position` in a file of `size` bytes. Returns `None` if there is no valid record,
+    /// or if `salt` is given and does not match.
     pub(super) fn read(
         file: &impl File,
         size: u64,
@@ -182,12 +184,13 @@ impl Record {
         Ok(is_valid.then_some(Record { salt: head.salt, bytes }))
     }
 
-    /// Whether a record with this salt may begin with `block`.
+    /// Whether `block` could be the first block of a record with this `salt`.
     pub(super) fn has_salt(block: &[u8], salt: u64) -> bool {
         Head::parse(block).is_some_and(|head| head.salt == salt)
     }
 
-    /// Returns a header's format and sequence number, or `None` if this is no header of a known version.
+    /// Parses the record as a file header. Returns its format and sequence number, or `None` if it is not a
+    /// header of a known version.
     pub(super) fn as_header(&self) -> Option<(Format, u64)> {
         let mut body = &self.bytes[HEAD_BYTES..];
         let (version, sequence) = (body.try_get_u32().ok()?, body.try_get_u64().ok()?);

@@ -1,6 +1,6 @@
-//! The parity block that follows a record, and restores any one of the record's blocks.
+//! The parity block that follows a record and can restore any one of the record's blocks.
 //!
-//! Without it, damage to the last record could not be told from a write that a power loss has interrupted.
+//! Without it, corruption of the last record would be indistinguishable from a write torn by a power loss.
 
 use super::{BLOCK_BYTES, Head};
 
@@ -17,12 +17,13 @@ pub(super) fn of(bytes: &[u8]) -> Block {
     parity
 }
 
-/// Restores the record with this salt at the start of `bytes`, if only one of its blocks is damaged. Returns its head.
+/// Repairs the record with this `salt` at the start of `bytes`, if only one of its blocks is corrupt. Returns
+/// the record's head.
 pub(in crate::log::journal) fn repair(bytes: &mut [u8], salt: u64) -> Option<Head> {
     crate::planted!("journal/takes-damage-for-a-torn-write", return None;);
     let blocks = bytes.as_chunks_mut::<BLOCK_BYTES>().0;
     let (first, mut rest) = (*blocks.first()?, [0; BLOCK_BYTES]);
-    // The length may be damaged too, so each block is tried as the parity block.
+    // The length may be corrupt too, so try each block as the parity block.
     for count in 1..blocks.len() {
         xor(&mut rest, &blocks[count]);
         let fits = |block: &Block| Head::parse(block).is_some_and(|h| h.salt == salt && h.blocks() == count);
