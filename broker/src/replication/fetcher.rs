@@ -1,4 +1,5 @@
-//! Replica fetchers. There is one fetcher per leader, log directory and sync policy, each with one request in flight.
+//! Replica fetchers. There is one fetcher per leader, log directory and sync policy, each with one request in
+//! flight.
 //!
 //! A fetcher appends a response partition by partition, waits for one sync round, and only then sends the
 //! next fetch. Everything below the fetch offset is therefore on disk, and the offset serves as the
@@ -53,7 +54,7 @@ use crate::{
     },
 };
 
-/// A round of fetching that takes so long counts as an interruption.
+/// A fetch round that takes at least this long counts as an interruption.
 const SLOW_FETCH: Duration = Duration::from_secs(1);
 
 /// A partition's position, as last sent to the leader in this fetch session.
@@ -70,8 +71,10 @@ impl SentPosition {
         SentPosition { from: at.end, epoch: at.epoch, last_epoch: at.last_epoch, log_start: at.log_start }
     }
 
-    /// Whether the response to a fetch from `sent` applies here. The reported log start rises whenever a checkpoint ends, and a
-    /// leader does not repeat the high watermark or log start of a response that was skipped.
+    /// Whether the response to a fetch from `sent` still applies at this position.
+    ///
+    /// The log start offset is ignored, because it can advance whenever a checkpoint completes. Skipping the
+    /// response would lose its high watermark and log start offset, which the leader does not resend.
     fn continues(self, sent: &SentPosition) -> bool {
         SentPosition { log_start: sent.log_start, ..self } == *sent
     }
@@ -101,7 +104,7 @@ pub(crate) struct Fetcher<E: Env> {
 #[derive(Default)]
 struct Restart {
     attempts: u32,
-    /// The partition is left out of fetches meanwhile.
+    /// Set while an attempt is running. The partition is omitted from fetches meanwhile.
     is_running: bool,
 }
 
@@ -130,7 +133,7 @@ struct Failing {
     times: u32,
     /// How many of them were this follower's rejections of corrupt records.
     rejections: u32,
-    /// The partition is left out of fetches until then.
+    /// The partition is omitted from fetches until this time.
     paused_until: Option<Mono>,
 }
 
@@ -140,12 +143,14 @@ impl Failing {
         self.times = self.times.saturating_add(1);
         let (first, longest) = PARTITION_PAUSE;
         let pause = match failure {
-            // Back off exponentially, because records that were rejected once will be sent and rejected again.
+            // Back off exponentially, because records that were rejected once will be sent and rejected
+            // again.
             Failure::Rejected => {
                 self.rejections = self.rejections.saturating_add(1);
                 (first * (1 << (self.rejections - 1).min(10))).min(longest)
             }
-            // Asking costs little, and the request that deletes the lost records waits for this follower.
+            // Keep the backoff short. A retry is cheap, and the request that deletes the lost records waits
+            // for this follower.
             Failure::LostByLeader => first,
             Failure::Other if self.times <= FAILURES_EXPECTED => return None,
             Failure::Other => first,
@@ -253,7 +258,8 @@ impl<E: Env> Fetchers<E> {
             });
             fetcher.add(key, partition);
             if partition.has_local_start() && partition.checkpoint_state().has_unstored_start() {
-                // Tiering may have been switched off. The leader must hear of the new log start even if no record follows.
+                // Tiering may have been disabled. Report the new log start offset to the leader even if no
+                // more records arrive.
                 fetcher.checkpoint_start(self, key);
             }
         }
@@ -367,7 +373,8 @@ impl<E: Env> Fetcher<E> {
         while !self.is_stopped(all) {
             self.pause_while_full(all).await;
             let took = all.env.now().since(std::mem::replace(&mut asked_at, all.env.now()));
-            // If every round is that slow, truncations may keep a replica from catching up. That shows, and a lost marker would not.
+            // If every round is this slow, repeated truncations may keep a replica from catching up. That is
+            // the safer failure: lag is visible, whereas a lost transaction marker is not.
             if took >= SLOW_FETCH {
                 self.partitions
                     .lock()
@@ -428,8 +435,11 @@ impl<E: Env> Fetcher<E> {
         Ok(())
     }
 
-    /// Keeps the replicas of one full directory among several out of the in-sync sets, which any fetch lets them join. An
-    /// occasional fetch still brings the deletions that may free its space. From format version 6 on, the controller keeps them out.
+    /// Pauses fetching while this log directory is full and another one has free space.
+    ///
+    /// The pause keeps the directory's replicas out of the in-sync sets, which any fetch would let them
+    /// rejoin. An occasional fetch still delivers the deletions that may free space. From format version 6
+    /// on, the controller excludes these replicas instead.
     async fn pause_while_full(&self, all: &Fetchers<E>) {
         let Some(room) = self.dir.map(|dir| all.replicas.dirs[dir].room()) else { return };
         if 1 < all.replicas.dirs.len()
@@ -656,8 +666,9 @@ impl<E: Env> Fetcher<E> {
         pending_starts.has_task.then_some(keys)
     }
 
-    /// Restarts a partition from its manifest in the background, so that the store holds up no other partition. Whatever comes of
-    /// it, the partition is then fetched again, because the leader's log start may have moved.
+    /// Restarts a partition from its manifest in the background, so that the object store does not delay
+    /// other partitions. Fetching resumes even after a failure, because the leader's log start offset may
+    /// have changed.
     fn restart_from_manifest(
         self: &Arc<Self>,
         all: &Arc<Fetchers<E>>,

@@ -1,7 +1,7 @@
-//! Restarts a replica from its partition's manifest, so that it copies only what its leader has on its disk.
+//! Restarts a replica from its partition's manifest, so that it replicates only the leader's local records.
 //!
-//! A follower does so when its leader responds with `OFFSET_MOVED_TO_TIERED_STORAGE`. An empty replica does so before it leads,
-//! because it may have replaced a lost disk.
+//! A follower does so when its leader responds with `OFFSET_MOVED_TO_TIERED_STORAGE`. An empty replica does
+//! so before it leads, because it may have replaced a lost disk.
 
 use std::{
     collections::BTreeSet,
@@ -24,20 +24,21 @@ use crate::{
     storage::partition::{Partition, replication::FollowerPosition},
 };
 
-/// The first and the longest pause after a failed attempt.
+/// The initial and maximum backoff after a failed attempt.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 /// A new leader needs a moment to commit its manifest, so the first failures are not logged.
 const FAILURES_EXPECTED: u32 = 4;
-/// This is no error of the follower. If the leader has one, it logs that itself.
+/// The reason given when there is no usable manifest. The follower is not at fault, and the leader logs its
+/// own errors.
 const NO_MANIFEST: &str = "its leader has not committed a manifest for these records: see that broker's log";
 
-/// The restarts of one broker.
+/// Restarts a broker's replicas from their manifests.
 pub(super) struct RemoteStarts<E: Env> {
     env: E,
     remote: Arc<Remote<E>>,
 
     stopping: CancellationToken,
-    /// The addresses of the partitions for whose leadership a task reads the manifest.
+    /// The partitions, by memory address, for which a task is reading the manifest before they lead.
     leaders: Mutex<BTreeSet<usize>>,
 }
 
@@ -47,8 +48,9 @@ impl<E: Env> RemoteStarts<E> {
         Arc::new(RemoteStarts { env, remote, stopping, leaders: Mutex::default() })
     }
 
-    /// Makes one attempt for a follower at `at`, whose leader has the offsets `remote` only in the store. After a failure, which is the
-    /// `attempt`th in a row, it pauses and returns false.
+    /// Makes one attempt to restart a follower at position `at`. `remote` is the offset range that the leader
+    /// has only in the object store. On failure, backs off according to `attempt`, the number of consecutive
+    /// attempts, and returns `false`.
     pub(super) async fn restart_follower(
         &self,
         partition: &Arc<Partition<E>>,
@@ -84,7 +86,7 @@ impl<E: Env> RemoteStarts<E> {
         false
     }
 
-    /// Starts a task if the partition waits for its manifest before it leads, and has none.
+    /// Spawns a task to read the manifest if the partition needs it in order to lead, unless one is running.
     pub(super) fn settle(self: &Arc<Self>, partition: &Arc<Partition<E>>) {
         if partition.pending_leadership().is_some()
             && self.leaders.lock().expect(NO_PANIC).insert(Arc::as_ptr(partition).addr())
@@ -100,7 +102,7 @@ impl<E: Env> RemoteStarts<E> {
             match self.adopt_manifest(&partition, epoch).await {
                 Ok(()) => {
                     partition.begin_pending_leadership(epoch);
-                    // It is still pending if a role change is under way.
+                    // The leadership is still pending if a role change is in progress.
                     self.env.sleep(PAUSE.0).await;
                 }
                 Err(why) => {
@@ -116,7 +118,7 @@ impl<E: Env> RemoteStarts<E> {
         }
     }
 
-    /// Returns the epoch of the leadership that still waits. `None` ends the task.
+    /// Returns the epoch of the pending leadership. `None` ends the task.
     fn still_pending(&self, partition: &Arc<Partition<E>>) -> Option<LeaderEpoch> {
         let mut leaders = self.leaders.lock().expect(NO_PANIC);
         let epoch = partition.pending_leadership().filter(|_| !self.stopping.is_cancelled());
@@ -126,7 +128,7 @@ impl<E: Env> RemoteStarts<E> {
         epoch
     }
 
-    /// Gives a replica that is to lead in `epoch` whatever the manifest has beyond its end.
+    /// Extends the log to the end of the manifest before the replica becomes the leader in `epoch`.
     async fn adopt_manifest(&self, partition: &Arc<Partition<E>>, epoch: LeaderEpoch) -> Result<(), String> {
         if !partition.is_uploaded() {
             return Ok(());

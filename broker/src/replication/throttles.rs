@@ -50,8 +50,8 @@ impl<E: Env> ReplicaThrottle<E> {
         (self.rate)(&settings.replication).or(settings.balancer.map(|balancer| balancer.bytes_per_s))
     }
 
-    /// Whether a rate is set, and the topic lists this broker's replica of the partition. While the balancer is on, all
-    /// reassignments are throttled.
+    /// Whether a rate is set, and the topic lists this broker's replica of the partition. While the balancer
+    /// is on, all reassignments are throttled.
     pub(crate) fn applies_to(&self, partition: PartitionId) -> bool {
         self.rate().is_some() && {
             let image = self.channel.quorum.image();

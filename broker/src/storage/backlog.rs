@@ -1,8 +1,8 @@
-//! Work that waits for one worker: each owner stands in the backlog at most once, and none that has work is
-//! missed, though owners and worker run on different cores.
+//! A work queue with a single worker. Each owner of work is queued at most once, and no work is missed even
+//! though the owners and the worker run on different cores.
 //!
-//! The rule that makes it so: the worker clears an owner's mark *before* it looks at what there is to do.
-//! Then whatever an owner adds is either seen by that look, or finds the mark cleared and enters again.
+//! This holds because the worker clears an owner's mark *before* it reads the owner's work. When an owner
+//! adds work, either that read sees it, or the owner finds the mark cleared and queues itself again.
 
 use crate::common::NO_PANIC;
 #[cfg(test)]
@@ -16,7 +16,7 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-/// Whether an owner stands in a backlog.
+/// A flag that is set while an owner is queued in a backlog.
 #[derive(Debug)]
 pub(crate) struct Mark(AtomicBool);
 
@@ -25,13 +25,13 @@ impl Mark {
         Mark(AtomicBool::new(false))
     }
 
-    /// The worker is about to look at the owner's work.
+    /// Clears the mark. The worker must call this before it reads the owner's work.
     pub(crate) fn clear(&self) {
         self.0.store(false, Ordering::SeqCst);
     }
 }
 
-/// The owners that have work; `None` once the worker has ended.
+/// The owners that have pending work, or `None` once the worker has stopped.
 #[derive(Debug)]
 pub(crate) struct Backlog<T>(Mutex<Option<Vec<T>>>);
 
@@ -40,7 +40,8 @@ impl<T> Backlog<T> {
         Backlog(Mutex::new(Some(Vec::new())))
     }
 
-    /// Enters an owner unless it waits already; returns how many wait since it came, 0 if it did not enter.
+    /// Queues an owner. Returns the new queue length, or 0 if the owner was already queued or the queue is
+    /// closed.
     pub(crate) fn enter(&self, mark: &Mark, owner: impl FnOnce() -> T) -> usize {
         if mark.0.swap(true, Ordering::SeqCst) {
             return 0;
@@ -51,12 +52,12 @@ impl<T> Backlog<T> {
         waiting.len()
     }
 
-    /// Takes all that wait. Each one's mark is cleared by whoever looks at its work.
+    /// Takes all queued owners. Their marks stay set, and must be cleared before their work is read.
     pub(crate) fn take(&self) -> Vec<T> {
         self.0.lock().expect(NO_PANIC).as_mut().map_or(Vec::new(), std::mem::take)
     }
 
-    /// Returns all that wait, and takes in no more.
+    /// Closes the queue and returns the remaining owners.
     pub(crate) fn close(&self) -> Option<Vec<T>> {
         self.0.lock().expect(NO_PANIC).take()
     }
@@ -75,7 +76,7 @@ mod tests {
         ends: Mutex<(u32, u32)>,
     }
 
-    /// One round of the flusher; says whether there was anything to do.
+    /// Runs one flusher round and returns whether there was any work.
     fn round(backlog: &Backlog<Arc<Owner>>, clear_first: bool) -> bool {
         let taken = backlog.take();
         for owner in &taken {

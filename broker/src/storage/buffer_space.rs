@@ -1,6 +1,8 @@
-//! Disk space for the [write buffer](super::partition::write_buffer). Its batches are acknowledged, so a full disk must still take them.
+//! Reserves disk space for the [write buffer](super::partition::write_buffer). Buffered batches have already
+//! been acknowledged, so writing them must succeed even on a full disk.
 //!
-//! The space is allocated beyond the end of the journal's marker file, which exists whenever the buffer is in use.
+//! The space is allocated beyond the end of the journal's marker file, which exists whenever the buffer is in
+//! use.
 
 use std::{sync::Mutex, time::Duration};
 
@@ -12,17 +14,18 @@ use ottla_core::{
 
 use crate::common::NO_PANIC;
 
-/// The reservation is given up once the disk has less free space than this, and made only if twice as much stays free.
+/// The reservation is released when free space falls below this size. It is made only if twice this size
+/// remains free.
 const SPARE_BYTES: u64 = 32 << 20;
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// The pause after the disk has refused space that it had reported as free, as it does under a quota.
+/// The backoff after a failure to allocate space that was reported as free, as happens under a quota.
 const REFUSED_PAUSE: Duration = Duration::from_secs(30);
 
 /// The reservation of one directory.
 pub(super) struct BufferSpace<D: Disk> {
     disk: D,
     bytes: u64,
-    /// The file while it holds the space, and the time of the next check.
+    /// The file that holds the reservation, if any, and the time of the next check.
     state: Mutex<(Option<D::File>, Mono)>,
 }
 
@@ -31,7 +34,7 @@ impl<D: Disk> BufferSpace<D> {
         BufferSpace { disk, bytes, state: Mutex::default() }
     }
 
-    /// Makes the reservation or gives it up, as the free space allows, and returns whether it is held.
+    /// Makes or releases the reservation depending on the free space, and returns whether it is held.
     pub(super) fn is_held(&self, now: Mono) -> bool {
         let (held, next_check) = &mut *self.state.lock().expect(NO_PANIC);
         if now < *next_check || self.bytes == 0 {
@@ -45,7 +48,7 @@ impl<D: Disk> BufferSpace<D> {
             && self.bytes + 2 * SPARE_BYTES <= free
             && let Ok(file) = self.disk.open(MARKER_FILE, OpenMode::Existing)
         {
-            // A file system that cannot reserve at all has to do without.
+            // If the file system does not support preallocation, proceed without it.
             if file.reserve(self.bytes) || !file.reserve(1) {
                 *held = Some(file);
             } else {
@@ -56,7 +59,7 @@ impl<D: Disk> BufferSpace<D> {
         held.is_some()
     }
 
-    /// Frees the space for a write that has found the disk full. Returns whether it was held.
+    /// Releases the reservation after a write has failed on a full disk. Returns whether it was held.
     pub(super) fn give_up(&self) -> bool {
         let (held, next_check) = &mut *self.state.lock().expect(NO_PANIC);
         let Some(file) = held.take() else { return false };
@@ -65,7 +68,7 @@ impl<D: Disk> BufferSpace<D> {
         true
     }
 
-    /// Frees the space that an earlier process has reserved, for the replay of what it had buffered.
+    /// Releases the previous process's reservation, so that there is space to replay its buffered records.
     pub(super) fn free_inherited(&self) {
         self.disk.open(MARKER_FILE, OpenMode::Existing).iter().for_each(free_space);
     }

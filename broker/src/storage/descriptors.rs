@@ -15,10 +15,11 @@ use crate::common::NO_PANIC;
 /// The descriptors of all log directories.
 pub(crate) struct Descriptors<E: Env> {
     env: E,
-    /// The partitions of each directory, or a few more: those that went are counted until its next checkpoint.
+    /// The number of partitions in each directory. Removed partitions count until the directory's next
+    /// checkpoint.
     partitions: Mutex<BTreeMap<Option<usize>, usize>>,
     is_short: AtomicBool,
-    /// `ottla.lazy.partitions`, and whether there are more.
+    /// The value of `ottla.lazy.partitions`. `are_many` is set while the partition count exceeds it.
     lazy_above: usize,
     are_many: AtomicBool,
 }
@@ -34,7 +35,7 @@ impl<E: Env> Descriptors<E> {
         }
     }
 
-    /// Changes the number of a directory's partitions.
+    /// Updates a directory's partition count.
     pub(super) fn count(&self, dir: Option<usize>, change: impl FnOnce(usize) -> usize) {
         let mut partitions = self.partitions.lock().expect(NO_PANIC);
         let own = partitions.entry(dir).or_default();
@@ -57,7 +58,8 @@ impl<E: Env> Descriptors<E> {
         self.are_many.load(Ordering::Relaxed)
     }
 
-    /// Whether the process may not have a descriptor for each partition: then each gives its own back as soon as it can.
+    /// Whether the open file limit is too low for one descriptor per partition. Partitions then close their
+    /// files as soon as possible.
     pub(crate) fn is_short(&self) -> bool {
         self.is_short.load(Ordering::Relaxed)
     }

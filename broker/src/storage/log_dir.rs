@@ -1,7 +1,8 @@
 //! One log directory of a running node.
 //!
-//! The *primary* directory has the metadata log, and the node cannot go on without it. The others are *secondary*, and may hang
-//! or fail alone. Each of those has a thread for its flusher, and callers stop waiting for it once it is offline.
+//! The *primary* directory has the metadata log, and the node cannot go on without it. The others
+//! are *secondary*, and may hang or fail alone. Each of those has a thread for its flusher, and callers stop
+//! waiting for it once it is offline.
 
 use std::{
     collections::BTreeSet,
@@ -52,7 +53,7 @@ pub(crate) struct Unusable {
     pub(crate) why: String,
 }
 
-/// What a directory is made of.
+/// The parameters for starting a `LogDir`.
 pub(crate) struct Parts<E: Env> {
     /// 0 for the primary directory.
     pub(crate) index: usize,
@@ -78,7 +79,7 @@ pub(crate) struct LogDir<E: Env> {
     pub(crate) name: String,
     /// The absolute path.
     pub(crate) path: String,
-    /// What messages call it.
+    /// The directory's name in messages.
     pub(crate) label: String,
     pub(crate) takes_replicas: bool,
     pub(super) is_copy: bool,
@@ -90,24 +91,26 @@ pub(crate) struct LogDir<E: Env> {
     pub(super) undiscarded: Mutex<Vec<Arc<Partition<E>>>>,
     /// The names of its `-stray` directories, when it was last listed.
     pub(super) strays: Mutex<Vec<String>>,
-    /// Set while the disk of the primary directory hangs. Only secondary ones go offline for that.
+    /// Set while the primary directory's disk hangs. Only secondary directories go offline when they hang.
     pub(crate) is_hung: AtomicBool,
     /// Held while logs of the directory are compacted.
     pub(crate) compacting: tokio::sync::Mutex<()>,
     health: watch::Sender<Health>,
     /// The checks that wait for the thread of a secondary directory.
     checks: PendingSyncs<E>,
-    /// The check of a segment that is under way. Its end must not count as progress of that thread.
+    /// The segment check in flight. It is separate from `checks`, because its completion does not show that
+    /// the directory's thread is making progress.
     pub(super) watch: PendingSyncs<E>,
     /// Each [blocking](LogDir::blocking) call holds a clone.
     at_work: Arc<()>,
-    /// Leads to the thread of a secondary directory.
+    /// The job queue of a secondary directory's thread.
     jobs: Option<mpsc::UnboundedSender<Job>>,
-    /// Leads to the thread for the work that no producer waits for.
+    /// The job queue of the background thread, for work that no producer waits for.
     background: mpsc::UnboundedSender<Job>,
 }
 
-/// Starts a thread that runs jobs side by side. It has the normal priority, because they take partitions' locks.
+/// Starts a thread that runs jobs concurrently. It has normal priority, because the jobs take partition
+/// locks.
 fn start_background(env: &impl Env) -> mpsc::UnboundedSender<Job> {
     let ((sender, mut jobs), mut running) = (mpsc::unbounded_channel::<Job>(), FuturesUnordered::new());
     let run = poll_fn(move |cx| {
@@ -122,7 +125,7 @@ fn start_background(env: &impl Env) -> mpsc::UnboundedSender<Job> {
     sender
 }
 
-/// The error of work that was given up because its directory went offline.
+/// Returns the error for work that was abandoned because its directory went offline.
 pub(crate) fn went_offline() -> io::Error {
     io::Error::new(io::ErrorKind::Interrupted, "the log directory is offline")
 }
@@ -223,8 +226,8 @@ impl<E: Env> LogDir<E> {
         drop(self.background.send(Box::pin(task)));
     }
 
-    /// Runs `work` on a thread that serves no connections. Returns `None` if the directory is offline, or goes offline meanwhile;
-    /// the work then goes on.
+    /// Runs `work` on a thread that serves no connections. Returns `None` if the directory is offline or goes
+    /// offline. Work that has already been submitted is not cancelled.
     pub(crate) async fn call<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,
@@ -232,7 +235,7 @@ impl<E: Env> LogDir<E> {
         self.unless_offline(self.call_anyway(work)).await?
     }
 
-    /// Does the same whatever the directory's health is.
+    /// Runs `work` like `call`, but regardless of the directory's health.
     pub(crate) async fn call_anyway<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,
@@ -249,12 +252,12 @@ impl<E: Env> LogDir<E> {
         self.call_anyway(async move { check(&disk) }).await?
     }
 
-    /// For how long the disk has owed an answer.
+    /// Returns how long a disk operation has been overdue.
     pub(crate) fn overdue(&self) -> Duration {
         self.flusher.overdue().max(self.checks.overdue()).max(self.watch.overdue())
     }
 
-    /// Runs calls that may wait for the disk on another thread.
+    /// Runs blocking disk I/O on another thread.
     pub(crate) async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce(&E::Disk) -> io::Result<T> + Send + 'static,
@@ -267,13 +270,13 @@ impl<E: Env> LogDir<E> {
         self.unless_offline(self.disk.run_blocking(work)).await.ok_or_else(went_offline)?
     }
 
-    /// Whether such calls are running. One that was given up must end before the logs are opened again.
+    /// Whether any `blocking` call is running. An abandoned call must finish before the logs are reopened.
     pub(crate) fn is_at_work(&self) -> bool {
         1 < Arc::strong_count(&self.at_work)
     }
 
-    /// Waits for `work`, and drops it if the directory is offline or goes offline. Its partitions are reopened from their files
-    /// afterwards, so nothing in memory that concerns them needs to be completed.
+    /// Waits for `work`, and drops it if the directory is offline or goes offline. Dropping is safe because
+    /// the partitions are later reopened from their files, which discards any incomplete in-memory state.
     pub(crate) async fn unless_offline<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         if self.is_primary() {
             return Some(work.await);
@@ -289,14 +292,15 @@ impl<E: Env> LogDir<E> {
         self.call(async move { flusher.rewrite(flusher.rewrites()).await }).await == Some(true)
     }
 
-    /// Whether the disk works right now. Ask before using it on a serving thread, which a disk that hangs would block.
+    /// Whether the disk currently responds. Check this before using the disk on a serving thread, which a
+    /// hung disk would block. The primary directory is assumed to respond.
     pub(crate) async fn responds(&self) -> bool {
         let flusher = self.flusher.clone();
         self.is_primary() || self.call(async move { flusher.probe().await }).await == Some(true)
     }
 }
 
-/// Tells the operator that a directory is offline until the node restarts.
+/// Logs that a directory is offline until the node restarts.
 pub(crate) fn log_offline(name: &str, why: &str) {
     tracing::error!(
         name: "directory-offline",

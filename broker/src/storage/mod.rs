@@ -1,4 +1,5 @@
-//! The storage on this node's disks: partitions with their logs, syncs, checkpoints, and leftover directories.
+//! The storage on this node's disks: partitions with their logs, syncs, checkpoints, and leftover
+//! directories.
 
 mod backlog;
 mod buffer_space;

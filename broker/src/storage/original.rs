@@ -1,14 +1,15 @@
-//! Whether a log directory is the one that was written, or a copy of it, such as a backup that was restored.
+//! Detects whether a log directory is the original or a copy, such as a restored backup.
 //!
-//! A copy of a running broker's directory is of no single moment: its checkpoints may be newer than the logs that they
-//! speak of, and its metadata older than both. The directory's note has the time at which the note's own file was made,
-//! which no copy takes along. The note is made again while the logs grow, so that a backup differs from its original even
-//! where it is copied over it.
+//! A copy of a running broker's directory is not a consistent snapshot: its checkpoints may be newer than its
+//! logs, and its metadata older than both. To detect copies, the marker file `.ottla-original` contains its
+//! own creation time, which copying does not preserve. The marker is recreated as the logs grow, so that a
+//! backup is detected even if it is copied over the original.
 //!
-//! The note counts in nanoseconds since 1970. Two kinds of copies pass for the original:
+//! The time is in nanoseconds since 1970. Two kinds of copies are mistaken for the original:
 //!
 //! - A backup that is copied over its original, if the broker crashed within seconds of the backup's end.
-//! - An image of a machine or volume. Another controller can expose it only if it was made after a clean stop.
+//! - An image of a machine or volume. Another controller can expose it only if it was made after a clean
+//!   stop.
 
 use ottla_core::{
     env::{
@@ -21,27 +22,30 @@ use ottla_core::{
 use crate::common::{StartError, files::META_FILE};
 
 const FILE: &str = ".ottla-original";
-/// The note that is about to take its place.
+/// The temporary file that replaces the marker.
 const NEXT_FILE: &str = ".ottla-original.tmp";
 
-/// Returns the time in the note, and the time at which its file was made: both are equal in an original.
+/// Returns the time stored in the marker, and the marker's creation time. They are equal in an original.
 fn read<D: Disk>(disk: &D) -> std::io::Result<(Option<u64>, Option<u64>)> {
     let Some(bytes) = read_file(disk, FILE)? else { return Ok((None, None)) };
-    // A note that a loss of power has damaged counts as none.
+    // Treat a marker that a power loss has corrupted as having no stored time.
     let noted = String::from_utf8(bytes).ok().and_then(|text| text.trim().parse().ok());
     Ok((noted, disk.open(FILE, OpenMode::Existing)?.made_at()))
 }
 
-/// Whether the directory is a copy that [`mark`] was not called in yet. Each one that was used has a lock file: where that and
-/// the note are both missing, hidden files were left out of a copy. Without a time of files there are no notes, and a lock that
-/// somebody has removed says nothing.
+/// Whether the directory is a copy on which [`mark`] has not been called yet.
+///
+/// Every used directory has a lock file. If both the lock file and the marker are missing, the directory was
+/// copied without its hidden files. The exception is a file system without creation times: it never has a
+/// marker, so a missing lock file proves nothing.
 ///
 /// # Errors
-/// The disk cannot read.
+/// A disk read fails.
 pub(crate) fn is_copy<D: Disk>(disk: &D, had_lock: bool) -> Result<bool, StartError> {
     let reading = |e| StartError::disk(&format!("reading {FILE}"), e);
     Ok(match read(disk).map_err(reading)? {
-        // After a power loss btrfs has no such time for a young file (before Linux commit 1ef94169db09).
+        // After a power loss, btrfs has no creation time for a recent file (before Linux commit
+        // 1ef94169db09).
         (Some(noted), Some(made_at)) => made_at != 0 && noted != made_at,
         (None, None) if !had_lock => {
             // A directory can have acknowledged records before its first checkpoint.
@@ -55,11 +59,11 @@ pub(crate) fn is_copy<D: Disk>(disk: &D, had_lock: bool) -> Result<bool, StartEr
     })
 }
 
-/// Gives a copy a note that matches no file. This start has created the lock file, so after a refusal nothing else would show the
-/// next one that the hidden files were left out.
+/// Gives a copy a marker that matches no creation time. This process has created the lock file, so if it
+/// refuses to start, the next startup would have no other evidence that the hidden files were omitted.
 ///
 /// # Errors
-/// The disk refuses.
+/// A disk operation fails.
 pub(crate) fn mark_as_copy<D: Disk>(disk: &D) -> Result<(), StartError> {
     let written = disk
         .open(FILE, OpenMode::Create)
@@ -67,13 +71,13 @@ pub(crate) fn mark_as_copy<D: Disk>(disk: &D) -> Result<(), StartError> {
     written.map_err(|e| StartError::disk(&format!("writing {FILE}"), e))
 }
 
-/// Notes that from now on this directory is an original.
+/// Marks the directory as an original.
 ///
 /// # Errors
-/// The disk refuses.
+/// A disk operation fails.
 pub(crate) async fn mark<D: Disk>(disk: &D) -> Result<(), StartError> {
     let written = async {
-        // Not every file system keeps the time.
+        // Not every file system records creation times.
         if disk.open(META_FILE, OpenMode::Existing)?.made_at().is_none() {
             return Ok(());
         }
@@ -89,20 +93,22 @@ pub(crate) async fn mark<D: Disk>(disk: &D) -> Result<(), StartError> {
     written.await.map_err(|e| StartError::disk(&format!("writing {FILE}"), e))
 }
 
-/// Notes the same, and syncs it: a loss of power must not bring back the note of the directory that this one was copied from.
+/// Marks the directory as an original and syncs the marker, so that a power loss cannot bring back the marker
+/// of the source directory.
 ///
 /// # Errors
-/// The disk refuses.
+/// A disk operation fails.
 pub(crate) async fn mark_durably<D: Disk>(disk: &D) -> Result<(), StartError> {
     mark(disk).await?;
     let Ok(file) = disk.open(FILE, OpenMode::Existing) else { return Ok(()) };
     disk.sync(&[file], &[]).await.map_err(|e| StartError::disk(&format!("syncing {FILE}"), e))
 }
 
-/// Gives an original another note than all its backups have. A copy stays a copy.
+/// Recreates an original's marker, so that it differs from the marker in every backup. Does nothing in a
+/// copy.
 ///
 /// # Errors
-/// The disk refuses: the note of before stays.
+/// A disk operation fails. The previous marker then remains.
 pub(crate) async fn renew<D: Disk>(disk: &D) -> std::io::Result<()> {
     let (noted, made_at) = read(disk)?;
     if noted.is_none() || noted != made_at {

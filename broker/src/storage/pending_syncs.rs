@@ -1,4 +1,4 @@
-//! The syncs that the disk has not answered yet: a volume behind a network can hang without an error.
+//! Tracks the syncs in flight, because a network volume can hang without returning an error.
 
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
@@ -6,11 +6,12 @@ use ottla_core::{env::Env, types::Mono};
 
 use crate::common::NO_PANIC;
 
-/// Bytes that a slow disk writes in a second: a sync may take a second more for each so many.
+/// The throughput of a slow disk in bytes per second, which determines the extra time that a large sync is
+/// allowed.
 const SLOW_DISK_BYTES: u64 = 8 * 1024 * 1024;
-/// The cost of one more file, in bytes that take as long.
+/// The cost of syncing one more file, as an equivalent number of bytes.
 const FILE_BYTES: u64 = SLOW_DISK_BYTES / 50;
-/// Longest that a sync may take more, so that producers do not give up before others lead.
+/// The maximum extra time for a sync, so that leadership fails over before producers time out.
 const MORE_MAX: Duration = Duration::from_secs(60);
 
 /// The syncs of one directory.
@@ -19,7 +20,7 @@ pub(crate) struct PendingSyncs<E> {
     syncs: Mutex<Syncs>,
 }
 
-/// A sync that is under way, until it ends or is given up.
+/// A guard for a sync in flight. Drop it when the sync completes or is abandoned.
 pub(crate) struct UnderWay<'a, E: Env> {
     pending: &'a PendingSyncs<E>,
     number: u64,
@@ -30,7 +31,7 @@ impl<E: Env> PendingSyncs<E> {
         PendingSyncs { env, syncs: Mutex::default() }
     }
 
-    /// A sync of so many bytes in so many files and directories begins.
+    /// Registers a sync of `bytes` bytes across `files` files and directories.
     pub(crate) fn begin(&self, bytes: u64, files: usize) -> UnderWay<'_, E> {
         let bytes = bytes + files as u64 * FILE_BYTES;
         let number = self.syncs.lock().expect(NO_PANIC).begin(bytes, self.env.now());
@@ -41,7 +42,8 @@ impl<E: Env> PendingSyncs<E> {
         self.syncs.lock().expect(NO_PANIC).bytes.is_empty()
     }
 
-    /// For how much longer the disk has answered nothing than a slow one takes for all that it was given.
+    /// Returns how long the disk has made no progress, minus the time that a slow disk would need for the
+    /// pending syncs.
     pub(crate) fn overdue(&self) -> Duration {
         self.syncs.lock().expect(NO_PANIC).overdue(self.env.now())
     }
@@ -55,9 +57,9 @@ impl<E: Env> Drop for UnderWay<'_, E> {
 
 #[derive(Default)]
 struct Syncs {
-    /// The bytes that each covers, files counted as some.
+    /// The size of each pending sync, including `FILE_BYTES` per file.
     bytes: BTreeMap<u64, u64>,
-    /// When the disk answered last, or was asked again after a pause.
+    /// The time when a sync last completed, or when one started on an idle disk.
     since: Mono,
 }
 

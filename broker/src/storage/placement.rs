@@ -1,7 +1,8 @@
-//! Which log directory holds each replica: the file `ottla-log-dirs` of the primary directory.
+//! The file `ottla-log-dirs` in the primary directory, which records the log directory of each replica.
 //!
-//! Without it, the replicas of a missing disk would pass for new ones and start empty. An entry is durable before its replica is
-//! created (DIRS-1), and replacing the file commits a move (DIRS-2). A node that has only ever had one directory has no such file.
+//! Without it, the replicas of a missing disk would be mistaken for new ones and start empty. An entry is
+//! durable before its replica is created (DIRS-1), and replacing the file commits a move (DIRS-2). A node
+//! that has only ever had one directory has no such file.
 
 use std::{collections::BTreeMap, fmt::Write};
 
@@ -20,22 +21,22 @@ pub(crate) const PRIMARY: Uuid = Uuid::ZERO;
 /// A secondary directory that the node has used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Member {
-    /// The last broker epoch that was written to it. A copy of it with an earlier one may lack records.
+    /// The last broker epoch written to the directory. A copy with an earlier epoch may lack records.
     pub(crate) epoch: BrokerEpoch,
-    /// Where it was, for messages.
+    /// The directory's last known path, for messages.
     pub(crate) path: String,
 }
 
 /// Another directory that may have a copy of a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Move {
-    /// The replica is to move there.
+    /// The target directory of a pending move.
     To(Uuid),
-    /// The replica has moved from there.
+    /// The source directory of a committed move.
     From(Uuid),
 }
 
-/// Where a replica is.
+/// A replica's log directory, and its move if there is one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) dir: Uuid,

@@ -8,19 +8,20 @@ use ottla_core::{
 };
 use tokio::sync::Notify;
 
-/// The room that clients' records leave to the logs of coordinators: groups are joined and commit on a full disk, too.
+/// The disk space reserved for the coordinators' logs, so that consumers can join groups and commit offsets
+/// even on a full disk.
 const COORDINATORS_BYTES: u64 = 2 * 1024 * 1024;
-/// The room that a full disk must have before records are taken again.
+/// The free space that a full disk needs before it accepts records again.
 const ROOM_AGAIN_BYTES: u64 = 1024 * 1024;
 
-/// The room of one directory.
+/// Tracks whether one directory's disk is full.
 pub(crate) struct Room<E: Env> {
-    /// What messages call the directory.
+    /// The directory's name in messages.
     name: String,
     disk: E::Disk,
-    /// The disk has no room for records.
+    /// Set while the disk has no free space for records.
     is_full: AtomicBool,
-    /// The disk counts as full whatever space it has. Only a node of `ottla test` sets this.
+    /// Forces the disk to count as full regardless of its free space. Only a node of `ottla test` sets this.
     stays_full: AtomicBool,
     /// Notified when `is_full` changes.
     changed: Notify,
@@ -37,7 +38,7 @@ impl<E: Env> Room<E> {
         }
     }
 
-    /// Whether the disk was full when somebody looked last.
+    /// Whether the disk was full at the last check.
     pub(crate) fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)
     }
@@ -50,13 +51,13 @@ impl<E: Env> Room<E> {
         }
     }
 
-    /// Whether so many more bytes of records fit on the disk.
+    /// Checks that `bytes` more bytes of records fit on the disk.
     ///
     /// # Errors
-    /// The disk has no room for them: the same call succeeds once there is.
+    /// The disk is full. A retry succeeds once space has been freed.
     pub(crate) fn check(&self, bytes: u64) -> Result<(), ErrorCode> {
         let was_full = self.is_full();
-        // A full disk counts as full until there is room for more than one request.
+        // A full disk counts as full until it has space for more than one request.
         let wanted = if was_full { bytes.max(ROOM_AGAIN_BYTES) } else { bytes };
         let is_full = was_full && self.stays_full.load(Ordering::Relaxed)
             || !self.disk.has_room(wanted.saturating_add(COORDINATORS_BYTES));
@@ -77,7 +78,7 @@ impl<E: Env> Room<E> {
         if is_full { Err(ErrorCode::KafkaStorageError) } else { Ok(()) }
     }
 
-    /// Makes the disk count as filled with records, or ends that.
+    /// Starts or stops simulating a disk that records have filled.
     #[cfg(feature = "real")]
     pub(crate) fn fill(&self, is_full: bool) {
         self.stays_full.store(is_full, Ordering::Relaxed);
@@ -89,9 +90,9 @@ impl<E: Env> Room<E> {
         }
     }
 
-    /// Whether the disk has room for what a coordinator decides.
+    /// Whether the disk has space for a coordinator's records.
     pub(crate) fn has_room_for_coordinators(&self) -> bool {
-        // Another program may have taken what records have left.
+        // Another program may have used the space that was left for the coordinators.
         self.disk.has_room(0) || self.disk.has_reserve()
     }
 }

@@ -1,9 +1,9 @@
-//! Whether the page cache of a log directory can be believed.
+//! Tracks whether the page cache of a log directory can be trusted.
 //!
-//! After a failed sync the kernel may call pages clean that the medium never got. A process that is started
-//! on the same kernel would read them, take them for durable, and lose them with the power. So a failed sync
-//! is noted in a file, and the next start reads from the medium what it recovers. The note
-//! need not be durable: a kernel that is restarted has an empty cache.
+//! After a failed sync, the kernel may mark pages as clean that never reached the device. A new process on
+//! the same kernel would read them, assume that they are durable, and lose them in a power loss. A failed
+//! sync is therefore recorded in a file, and the next recovery reads from the device instead of the cache.
+//! The file need not be durable, because a reboot empties the cache.
 
 use std::io;
 
@@ -13,38 +13,38 @@ use ottla_core::env::{Disk, File, OpenMode};
 pub(crate) const FILE: &str = ".ottla-sync-state";
 const BELIEVED: &[u8] = b"1";
 const IN_DOUBT: &[u8] = b"0";
-/// A disk whose syncs fail may fail a write as well.
+/// The number of attempts to record a failed sync. A disk that fails syncs may fail writes too.
 const TRIES: usize = 5;
 
-/// The note of one directory.
+/// The sync state file of one directory.
 pub(crate) struct SyncState<D: Disk> {
     disk: D,
     file: D::File,
 }
 
 impl<D: Disk> SyncState<D> {
-    /// Opens the note; says whether the cache can be believed. If not, it cannot be again until
-    /// [`SyncState::believe`].
+    /// Opens the state file, and returns whether the page cache can be trusted. An untrusted cache stays
+    /// untrusted until [`SyncState::believe`] is called.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub(crate) fn open(disk: &D) -> io::Result<(SyncState<D>, bool)> {
         let file = disk.open(FILE, OpenMode::Create)?;
         let mut found = [0; 1];
         let read = file.read_at(0, &mut found)?;
-        // A directory that nobody wrote to yet holds nothing to doubt.
+        // An empty file means that nothing has been written to the directory, so no sync can have failed.
         Ok((SyncState { disk: disk.clone(), file }, read == 0 || found == BELIEVED))
     }
 
-    /// Syncs files and directories, and notes it if that fails.
+    /// Syncs files and directories, and records a failure in the state file.
     ///
     /// # Errors
-    /// The disk fails: what was to be synced may be on no medium, though it can be read.
+    /// The sync fails. The data may then be readable from the cache without being durable.
     pub(crate) async fn sync(&self, files: &[D::File], dirs: &[&str]) -> io::Result<()> {
         self.begin_sync(files, dirs).await
     }
 
-    /// Does the same, but has passed the sync to the disk when it returns.
+    /// Works like `sync`, but submits the sync to the disk before returning the future.
     pub(crate) fn begin_sync(
         &self,
         files: &[D::File],
@@ -53,7 +53,7 @@ impl<D: Disk> SyncState<D> {
         self.noted(self.disk.sync(files, dirs))
     }
 
-    /// Does the same for one file, with [`Disk::sync_apart`].
+    /// Syncs one file with [`Disk::sync_apart`], and records a failure in the state file.
     ///
     /// # Errors
     /// Fails like [`SyncState::sync`].
@@ -75,10 +75,10 @@ impl<D: Disk> SyncState<D> {
         self.disk.submit(&self.file, 0, &mut vec![Bytes::from_static(note)]).await
     }
 
-    /// Notes that the recovered records are durable.
+    /// Marks the page cache as trusted. Call this once the recovered records are durable.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// A disk operation fails.
     pub(crate) async fn believe(&self) -> io::Result<()> {
         self.write(BELIEVED).await
     }

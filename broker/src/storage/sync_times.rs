@@ -6,7 +6,8 @@ use ottla_core::health::meter::Meter;
 use parking_lot::Mutex;
 use prometheus_client::metrics::histogram::Histogram;
 
-/// What a sound but modest disk needs for each byte, and for each file after the first. Only the rest is a delay.
+/// The time that a healthy but slow disk needs per byte, and per file after the first. Only time beyond this
+/// counts as a delay.
 const BYTE_NANOS: u64 = 40;
 const FILE_TIME: Duration = Duration::from_millis(5);
 
@@ -28,7 +29,7 @@ impl SyncTimes {
         );
     }
 
-    /// Ends the meter's second, and returns its state.
+    /// Ends the meter's current one-second interval, and returns its state.
     pub(crate) fn end_second(&self) -> Meter {
         let mut meter = self.meter.lock();
         meter.end_second();

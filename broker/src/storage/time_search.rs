@@ -10,10 +10,12 @@ use ottla_core::{
 
 use super::partition::Partition;
 
-/// The first record at or after `timestamp`. Its producer may have made each batch before it claim such a record, and
-/// take long to decompress: others run between two batches, and of those that claim it in vain no more are searched
-/// than `vain_bytes` allows. Then the next one's first offset is told: a consumer begins earlier than it asked, never
-/// later.
+/// Returns the first record at or after `timestamp`.
+///
+/// A producer can write batches that falsely claim to contain such a record and are slow to decompress. The
+/// search therefore yields between batches, and `vain_bytes` limits the work spent on false claims. Once that
+/// budget is exhausted, the next candidate batch's first offset is returned. A consumer may thus start
+/// earlier than it requested, but never later.
 pub(crate) async fn find_timestamp<E: Env>(
     env: &E,
     partition: &Partition<E>,
@@ -28,7 +30,8 @@ pub(crate) async fn find_timestamp<E: Env>(
         from = match searched {
             Searched::UpTo(next) => next,
             Searched::In(batch) => {
-                // In an honest log this is the batch, whatever else the request looks for.
+                // If the batch headers are accurate, the first candidate has the record. It gets its own
+                // budget, independent of the request's other lookups.
                 let budget = if is_first { &mut first_bytes } else { &mut *vain_bytes };
                 is_first = false;
                 let found = partition.searched(batch.search(budget))?;

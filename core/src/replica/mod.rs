@@ -1,16 +1,17 @@
-//! The partition leader's state machine, which maintains the in-sync set and computes the high watermark (KIP-497,
-//! KIP-841, KIP-903, KIP-966).
+//! The partition leader's state machine, which maintains the in-sync set and computes the high watermark
+//! (KIP-497, KIP-841, KIP-903, KIP-966).
 //!
-//! Its inputs are the followers' fetch offsets, which show how much of the log they have on disk, and the offset up to
-//! which the leader has stored the log. A record is committed once all in-sync replicas have it, under these rules:
+//! Its inputs are the followers' fetch offsets, which show how much of the log they have on disk, and the
+//! offset up to which the leader has stored the log. A record is committed once all in-sync replicas have it,
+//! under these rules:
 //!
-//! - Commits use the *maximal in-sync set*. A replica counts as soon as the leader proposes to add it, because the
-//!   controller may already have accepted and could elect it. A replica being removed counts until the controller
-//!   confirms the removal.
-//! - Nothing is committed while fewer than `min.insync.replicas` replicas are in sync. A replica that was in sync when
-//!   there were last enough therefore has all committed records and is eligible to lead.
-//! - A follower joins once it has reached both the high watermark and the start of this leader's epoch. The second
-//!   condition is needed because this leader's high watermark may still trail the previous leader's.
+//! - Commits use the *maximal in-sync set*. A replica counts as soon as the leader proposes to add it,
+//!   because the controller may already have accepted and could elect it. A replica being removed counts
+//!   until the controller confirms the removal.
+//! - Nothing is committed while fewer than `min.insync.replicas` replicas are in sync. A replica that was in
+//!   sync when there were last enough therefore has all committed records and is eligible to lead.
+//! - A follower joins once it has reached both the high watermark and the start of this leader's epoch. The
+//!   second condition is needed because this leader's high watermark may still trail the previous leader's.
 //! - A follower that has not caught up within `replica.lag.time.max.ms` leaves the set until it catches up.
 
 mod mutants;
@@ -36,8 +37,8 @@ struct Follower {
     caught_up_at: Mono,
     /// The time of the last fetch, and the leader's log end offset at that time.
     last_fetch: (Mono, Offset),
-    /// The replica was found to be corrupt. Its fetches are ignored until it is rebuilt from the log start, because
-    /// they do not describe the rebuilt replica.
+    /// The replica was found to be corrupt. Its fetches are ignored until it is rebuilt from the log start,
+    /// because they do not describe the rebuilt replica.
     is_damaged: bool,
     /// The broker epoch in which the replica was last reported as corrupt.
     damaged_in: BrokerEpoch,
@@ -52,8 +53,8 @@ pub struct Leader {
     partition_epoch: PartitionEpoch,
     in_sync: Vec<i32>,
     min_in_sync: usize,
-    /// The proposed in-sync set, until the controller responds. It keeps the original broker epochs, because a broker
-    /// with a later epoch may have restarted with an empty disk.
+    /// The proposed in-sync set, until the controller responds. It keeps the original broker epochs, because
+    /// a broker with a later epoch may have restarted with an empty disk.
     proposed: Option<Vec<(i32, BrokerEpoch)>>,
     followers: BTreeMap<NodeId, Follower>,
     /// The replicas that the controller has marked as corrupt.
@@ -132,17 +133,19 @@ impl Leader {
         self.has_min_in_sync()
     }
 
-    /// Returns a set of followers of which at least one learns of any newer leader before that leader can commit.
+    /// Returns a set of followers of which at least one learns of any newer leader before that leader can
+    /// commit.
     ///
-    /// Returns `None` if there is no such set. That happens when too few replicas are in sync, which makes the others
-    /// eligible to lead, and there are enough of those to commit on their own.
+    /// Returns `None` if there is no such set. That happens when too few replicas are in sync, which makes
+    /// the others eligible to lead, and there are enough of those to commit on their own.
     pub fn witnesses(&self) -> Option<Vec<NodeId>> {
         let witnesses: Vec<NodeId> = self.maximal_in_sync().filter(|node| *node != self.me).collect();
         let others = self.followers.len().saturating_sub(witnesses.len());
         (self.has_min_in_sync() || others < self.min_in_sync).then_some(witnesses)
     }
 
-    /// Applies the controller's partition state within the same leader epoch. A stale partition epoch is ignored.
+    /// Applies the controller's partition state within the same leader epoch. A stale partition epoch is
+    /// ignored.
     pub fn update(&mut self, partition: &PartitionImage, min_in_sync: usize) {
         self.min_in_sync = min_in_sync;
         if partition.partition_epoch <= self.partition_epoch {
@@ -174,8 +177,8 @@ impl Leader {
         }
     }
 
-    /// Records the broker epoch in which a follower's replica is marked as corrupt. It shows the leader a restart of a
-    /// follower that had not fetched from it before.
+    /// Records the broker epoch in which a follower's replica was marked as corrupt. This lets the leader
+    /// detect the restart of a follower that has never fetched from it.
     pub fn note_damage(&mut self, node: NodeId, broker_epoch: BrokerEpoch) {
         if let Some(follower) = self.followers.get_mut(&node) {
             follower.damaged_in = broker_epoch;
@@ -192,8 +195,9 @@ impl Leader {
         self.followers.contains_key(&node)
     }
 
-    /// Handles a follower's report that its replica is corrupt, and returns whether it may start to rebuild. It must
-    /// wait until the controller has marked the replica, or this leader would confuse the new replica with the old one.
+    /// Handles a follower's report that its replica is corrupt, and returns whether it may start to rebuild.
+    /// It must wait until the controller has marked the replica, or this leader would confuse the new replica
+    /// with the old one.
     pub fn may_rebuild(&mut self, node: NodeId) -> bool {
         let is_known = self.damaged.contains(&node.0);
         if let Some(follower) = self.followers.get_mut(&node).filter(|_| is_known) {
@@ -208,7 +212,8 @@ impl Leader {
         self.may_rebuild(node)
     }
 
-    /// Records that a follower is fetching from the log start. If its replica was corrupt, the rebuild has begun.
+    /// Records that a follower is fetching from the log start. If its replica was corrupt, the rebuild has
+    /// begun.
     pub fn begins(&mut self, node: NodeId) {
         if let Some(follower) = self.followers.get_mut(&node) {
             follower.is_damaged = false;
@@ -227,8 +232,8 @@ impl Leader {
         self.followers.iter().all(|(node, follower)| to <= follower.log_start || !counts(*node))
     }
 
-    /// Records a fetch at offset `end`, which shows that the follower has all earlier records. `log_end` is the
-    /// leader's log end offset.
+    /// Records a fetch at offset `end`, which shows that the follower has all earlier records. `log_end` is
+    /// the leader's log end offset.
     pub fn fetched(
         &mut self,
         now: Mono,
@@ -240,7 +245,8 @@ impl Leader {
         let Some(follower) = self.followers.get_mut(&node) else { return };
         let known = follower.broker_epoch.max(follower.damaged_in);
         if known != BrokerEpoch::NONE && known < broker_epoch {
-            // The broker has restarted and reopened its replica. It would not fetch if the replica were still corrupt.
+            // The broker has restarted and reopened its replica. It would not fetch if the replica were still
+            // corrupt.
             follower.is_damaged = false;
         }
         if broker_epoch < follower.broker_epoch || follower.is_damaged {
@@ -284,13 +290,13 @@ impl Leader {
         follower.end < log_end && lag_max < now.since(follower.caught_up_at)
     }
 
-    /// The broker epoch in which a follower fetched last.
+    /// The broker epoch of a follower's last fetch.
     fn epoch_of(&self, node: NodeId) -> BrokerEpoch {
         self.followers.get(&node).map_or(BrokerEpoch::NONE, |follower| follower.broker_epoch)
     }
 
-    /// Proposes an in-sync set to the controller, unless an earlier proposal is unanswered. `is_eligible`
-    /// says whether a broker is active in the broker epoch that it fetched in.
+    /// Proposes an in-sync set to the controller, unless an earlier proposal is pending. `is_eligible`
+    /// returns whether a broker is active in the broker epoch of its last fetch.
     pub fn propose(
         &mut self,
         now: Mono,
@@ -308,8 +314,8 @@ impl Leader {
         };
         let mut wanted: Vec<i32> = self.in_sync.iter().copied().filter(stays).collect();
         for (node, follower) in &self.followers {
-            // Check the lag too, because a stopped follower has all committed records while the high watermark is
-            // stalled.
+            // Check the lag too, because a stopped follower has all committed records while the high
+            // watermark is stalled.
             let would_stay = !Self::is_lagging(follower, log_end, now, lag_max);
             let may_join = would_stay && self.may_join(*node, follower, high_watermark);
             if may_join && is_eligible(*node, follower.broker_epoch) {
@@ -324,7 +330,8 @@ impl Leader {
         self.proposal()
     }
 
-    /// Restores a proposal that this node made before its log was reopened, because the controller may still accept it.
+    /// Restores a proposal that this node made before its log was reopened, because the controller may still
+    /// accept it.
     pub fn resume(&mut self, earlier: Proposal) {
         planted!("replica/reopening-forgets-the-proposal", return;);
         if (earlier.leader_epoch, earlier.partition_epoch) == (self.epoch, self.partition_epoch) {
@@ -332,8 +339,8 @@ impl Leader {
         }
     }
 
-    /// Drops the pending proposal. Call this only when it is certain that the controller has not accepted it. A request
-    /// that got no response may still have been applied.
+    /// Drops the pending proposal. Call this only when it is certain that the controller has not accepted it.
+    /// A request that got no response may still have been applied.
     pub fn refused(&mut self, partition_epoch: PartitionEpoch) {
         if self.partition_epoch == partition_epoch {
             self.proposed = None;
@@ -345,7 +352,7 @@ impl Leader {
         self.partition_epoch
     }
 
-    /// Returns the proposal that the controller has not answered, to be sent again.
+    /// Returns the pending proposal, so that it can be resent until the controller responds.
     pub fn proposal(&self) -> Option<Proposal> {
         let in_sync = self.proposed.clone()?;
         Some(Proposal { leader_epoch: self.epoch, partition_epoch: self.partition_epoch, in_sync })

@@ -1,8 +1,9 @@
-//! The flusher writes the directory's checkpoints: where recovery begins, where logs start, and how far they are committed and
-//! compacted.
+//! Writes a directory's checkpoint files: recovery points, log start offsets, high watermarks and compacted
+//! offsets.
 //!
-//! Checkpoints are written a second after a log's first records, then every `log.flush.offset.checkpoint.interval.ms` or 256
-//! MiB. While producers use the disk, both kinds are [paced](super::pace).
+//! Checkpoints are written a second after a log's first records, then every
+//! `log.flush.offset.checkpoint.interval.ms` or 256 MiB. While producers use the disk, both kinds are
+//! [paced](super::pace).
 
 use std::{
     collections::BTreeSet,
@@ -27,20 +28,21 @@ use crate::{
     storage::{original, partition::Partition},
 };
 
-/// How long a log with its first records waits for a checkpoint.
+/// The delay between a log's first records and its first checkpoint.
 const YOUNG_PAUSE: Duration = Duration::from_secs(1);
-/// The time over which such a checkpoint is spread at most.
+/// The maximum time over which a round of first checkpoints is spread.
 const YOUNG_WITHIN: Duration = Duration::from_secs(30);
-/// For how many times as long as such a checkpoint or one of high watermarks took, none is written.
+/// The pause after a first checkpoint or a high watermark checkpoint, as a multiple of the time that it took.
 const DISK_SHARE: u32 = 10;
-/// Partitions in a round of a checkpoint while the process is short of descriptors: writes need them too.
+/// The number of partitions per checkpoint round during a file descriptor shortage. It is small because
+/// appends need descriptors too.
 const PARTITIONS_WHEN_SHORT: usize = 4;
 
 /// The state of a directory's checkpoint files.
 pub(super) struct Checkpoints<E: Env> {
-    /// How often a rewrite of all files has begun.
+    /// The number of times a rewrite of all files has started.
     rewrites: AtomicU64,
-    /// The latest of these that is durable.
+    /// The sequence number of the latest durable rewrite.
     rewritten: AtomicU64,
     /// Offsets from an earlier process's checkpoints, for partitions that were not opened yet.
     inherited: Mutex<Inherited>,
@@ -68,8 +70,8 @@ impl<E: Env> Checkpoints<E> {
 }
 
 impl<E: Env> Flusher<E> {
-    /// Removes the lines of these partitions from the checkpoints of earlier processes: new partitions get their names. Says
-    /// whether that is durable.
+    /// Removes the inherited checkpoint entries of these partitions, so that new partitions can reuse their
+    /// names. Returns whether the removal is durable.
     pub(crate) async fn forget(&self, gone: &[(String, PartitionIndex)]) -> bool {
         self.evidence.forget(gone);
         let mut is_named = false;
@@ -81,7 +83,8 @@ impl<E: Env> Flusher<E> {
         !is_named || self.rewrite(self.rewrites()).await
     }
 
-    /// Gives the next checkpoints these lines for a partition that is about to move here. An offset of 0 removes the line.
+    /// Adds entries to future checkpoints for a partition that is about to move to this directory. An offset
+    /// of 0 removes the entry.
     pub(crate) fn expect(&self, partition: &(String, PartitionIndex), lines: [(&'static str, Offset); 4]) {
         let mut inherited = self.checkpoints.inherited();
         for (file, offset) in lines {
@@ -91,7 +94,7 @@ impl<E: Env> Flusher<E> {
         }
     }
 
-    /// All partitions are opened: what earlier checkpoints say of others says nothing.
+    /// Drops the inherited checkpoint entries, which are obsolete once all partitions have been opened.
     pub(crate) fn opened_all(&self) {
         self.checkpoints.inherited().clear();
         self.count_partitions();
@@ -102,14 +105,13 @@ impl<E: Env> Flusher<E> {
         self.shared.node.descriptors.count(self.shared.dir, |_| count);
     }
 
-    /// Writes a checkpoint whenever there is something to write and `interval` has passed, or much was
-    /// written.
+    /// Checkpoints new records after `interval`, or sooner once `CHECKPOINT_EVERY_BYTES` have been written.
     pub(crate) async fn run_checkpoints(self: Arc<Self>, interval: Duration) {
         let mut paced_for = Duration::ZERO;
         loop {
             let ended = self.env.now();
             self.shared.queues.wake_checkpoint.notified().await;
-            // Records that came during the last checkpoint have waited already.
+            // Records that arrived during the last checkpoint have already waited for part of the interval.
             let waited = paced_for.saturating_sub(self.env.now().since(ended));
             let woken = self.env.now();
             until(self.env.sleep(interval.saturating_sub(waited)), async {
@@ -125,48 +127,50 @@ impl<E: Env> Flusher<E> {
         }
     }
 
-    /// Lets the checkpoint of recovery points name logs soon after their first records: if their files were gone at the next
-    /// start, they would pass for new ones.
+    /// Checkpoints each log's recovery point soon after its first append. Without that entry, a log whose
+    /// files are missing at the next startup would be mistaken for a new one.
     pub(crate) async fn run_first_checkpoints(self: Arc<Self>) {
         let mut has_files = false;
         loop {
             self.shared.queues.wake_young.notified().await;
-            // One checkpoint is enough for all that begin at about the same time.
+            // Wait, so that one checkpoint covers all logs that get their first records at about the same
+            // time.
             self.env.sleep(YOUNG_PAUSE).await;
             let young = self.shared.queues.young.take();
             let mut pace = Pace::new(young.len(), YOUNG_WITHIN, self.env.now());
             let (mut rest, mut worked) = (&young[..], Duration::ZERO);
             if pace.duration_of(young.len()) > YOUNG_PAUSE {
-                // Until their recovery points are written, these show that the logs have records.
+                // Until the recovery points are written, the high watermarks show that the logs have records.
                 self.checkpoint_high_watermarks().await;
             }
             while !rest.is_empty() {
                 let some;
                 (some, rest) = rest.split_at(self.next_step(&mut pace).await.min(rest.len()));
                 let (_turn, began) = (self.turn.lock().await, self.env.now());
-                // After a failure the partitions are noted again.
+                // After a failure, the partitions are queued again.
                 if self.cover(some).await && rest.is_empty() {
                     let _ = self.write_recovery_points().await;
-                    // A start that finds one of these missing takes it for lost, and checks every log before it serves.
+                    // If either file is missing, startup treats it as lost and checks every log before
+                    // serving.
                     has_files = has_files
                         || self.write_starts().await.is_ok() && self.write_high_watermarks().await.is_ok();
                 }
                 worked += self.env.now().since(began);
             }
             young.iter().for_each(|partition| partition.end_first_checkpoint());
-            // The disk is there for others, too.
+            // Leave disk bandwidth for other work.
             self.env.sleep(DISK_SHARE * worked).await;
         }
     }
 
-    /// Syncs some partitions, and writes their recovery points down; says whether those are durable.
+    /// Syncs `partitions` and checkpoints their recovery points. Returns whether the checkpoint is durable.
     pub(crate) async fn checkpoint_some(&self, partitions: &[Arc<Partition<E>>]) -> bool {
         let _turn = self.turn.lock().await;
         self.cover(partitions).await && self.write_recovery_points().await.is_ok()
     }
 
-    /// Writes the high watermarks down while they rise. After a crash, a partition serves its records up to there before enough
-    /// of its replicas are in sync again.
+    /// Periodically checkpoints the high watermarks while they advance. After a crash, a partition can serve
+    /// records up to the checkpointed offset even before enough replicas are back in sync.
     pub(crate) async fn run_high_watermarks(self: Arc<Self>, interval: Duration) {
         loop {
             self.shared.queues.wake_risen.notified().await;
@@ -178,7 +182,7 @@ impl<E: Env> Flusher<E> {
         }
     }
 
-    /// Writes the high watermarks down. If that fails, the next checkpoint has them.
+    /// Checkpoints the high watermarks. If the write fails, the next checkpoint includes them.
     pub(crate) async fn checkpoint_high_watermarks(&self) {
         let _turn = self.turn.lock().await;
         let _ = self.write_high_watermarks().await;
@@ -190,11 +194,11 @@ impl<E: Env> Flusher<E> {
         let _ = original::renew(&self.disk).await;
     }
 
-    /// Makes all that was written durable with its indexes, and writes down that recovery may begin there.
+    /// Syncs all written records and their indexes, and checkpoints the new recovery points.
     pub(crate) async fn checkpoint(&self) -> bool {
         let _turn = self.turn.lock().await;
         let touched = self.take_touched();
-        // Once the logs are covered, retiring the journal takes no further sync of a segment.
+        // Once the checkpoint has synced the logs, retiring the journal needs no further segment syncs.
         let has_journal = self.seal_journal().await;
         let is_covered = self.cover(&touched).await;
         if has_journal {
@@ -207,7 +211,8 @@ impl<E: Env> Flusher<E> {
         is_written
     }
 
-    /// Does the same in small steps, between which truncations and other checkpoints have their turn.
+    /// Runs a checkpoint in small steps spread over `within`. Truncations and other checkpoints can run
+    /// between the steps.
     async fn checkpoint_within(&self, within: Duration) {
         let turn = self.turn.lock().await;
         let touched = self.take_touched();
@@ -242,7 +247,7 @@ impl<E: Env> Flusher<E> {
         self.count_partitions();
         let (mut touched, mut seen) = (self.checkpoints.take_uncovered(usize::MAX), BTreeSet::new());
         touched.extend(self.shared.queues.touched.take());
-        // A partition enters again after each checkpoint of its own.
+        // A partition that was checkpointed individually may have been queued more than once.
         touched.retain(|partition| seen.insert(Arc::as_ptr(partition).addr()));
         touched
     }
@@ -250,17 +255,18 @@ impl<E: Env> Flusher<E> {
     /// Ends a checkpoint, and returns whether its recovery points are durable.
     async fn write_all_files(&self) -> bool {
         let written = self.write_checkpoints().await;
-        // The next checkpoint has it if this one fails.
+        // If this write fails, the next checkpoint includes the high watermarks.
         let _ = self.write_high_watermarks().await;
         self.note_unsynced().await;
         self.renew_original().await;
         written.is_ok()
     }
 
-    /// Makes all that partitions have written durable with its indexes; says whether it is. Each round holds few
-    /// descriptors, and what producers wait for is synced between two.
+    /// Syncs the records and indexes of `partitions`, and returns whether the syncs succeeded. Works in
+    /// rounds, to limit the number of open files and to let producers' syncs run in between.
     async fn cover(&self, partitions: &[Arc<Partition<E>>]) -> bool {
-        // Indexes are written under the partitions' locks, where a disk that hangs would block the serving threads too.
+        // Probe the disk first. Indexes are written under the partition locks, so a hung disk would block the
+        // serving threads too.
         let mut are_synced = self.shared.writes.is_none() || partitions.is_empty() || self.probe().await;
         let at_once = if self.shared.is_short() { PARTITIONS_WHEN_SHORT } else { CHECKPOINT_PARTITIONS };
         for some in partitions.chunks(at_once) {
@@ -279,13 +285,14 @@ impl<E: Env> Flusher<E> {
         are_synced
     }
 
-    /// How often all checkpoints were begun to be rewritten: what [`rewrite`](Flusher::rewrite) takes.
+    /// Returns the number of rewrites started so far, to be passed to [`rewrite`](Flusher::rewrite).
     pub(crate) fn rewrites(&self) -> u64 {
         self.checkpoints.rewrites.load(Ordering::Relaxed)
     }
 
-    /// Rewrites all checkpoints without partitions that no longer exist, unless that has begun since so many times; says
-    /// whether they are durable.
+    /// Rewrites all checkpoint files without the partitions that no longer exist, and returns whether the
+    /// files are durable. Does nothing if a rewrite with a sequence number above `since` has already
+    /// succeeded.
     pub(crate) async fn rewrite(&self, since: u64) -> bool {
         let _turn = self.turn.lock().await;
         if since < self.checkpoints.rewritten.load(Ordering::Relaxed) {
@@ -299,8 +306,10 @@ impl<E: Env> Flusher<E> {
         is_written
     }
 
-    /// Writes the log start offsets down, after the recovery points of logs that start behind theirs; says whether they are
-    /// durable. A log that could not be covered keeps its old one.
+    /// Checkpoints the log start offsets and returns whether they are durable.
+    ///
+    /// If a log starts past its checkpointed recovery point, the recovery point is advanced first. A log that
+    /// could not be synced keeps its old checkpointed start offset.
     pub(crate) async fn checkpoint_starts(&self) -> bool {
         let _turn = self.turn.lock().await;
         let mut beyond = self.all().unwrap_or_default();
@@ -331,18 +340,18 @@ impl<E: Env> Flusher<E> {
         Ok(())
     }
 
-    /// Writes down where recovery begins, where the logs start, and how far they are compacted: what a log loses by a cut, or by
-    /// beginning from scratch, must not count as compacted in what follows.
+    /// Checkpoints the compacted offsets, recovery points and log start offsets. The compacted offsets are
+    /// included so that records appended after a truncation or reset do not count as compacted.
     pub(super) async fn write_checkpoints(&self) -> io::Result<()> {
         self.write_compacted().await?;
         self.write_recovery_points().await?;
         self.write_starts().await
     }
 
-    /// Writes down how far the logs are compacted.
+    /// Checkpoints the offsets up to which the logs are compacted.
     pub(crate) async fn checkpoint_compacted(&self) {
         let _turn = self.turn.lock().await;
-        // The next checkpoint has it if this one fails.
+        // If this write fails, the next checkpoint includes the offsets.
         let _ = self.write_compacted().await;
     }
 
@@ -373,14 +382,14 @@ impl<E: Env> Flusher<E> {
         self.write_offsets(file, &offsets).await
     }
 
-    /// Returns the lines that a checkpoint is to have.
+    /// Returns the entries to write to the checkpoint `file`.
     fn checkpointed(
         &self,
         file: &'static str,
         offset: impl Fn(&Partition<E>) -> Offset,
     ) -> io::Result<Offsets> {
         let mut offsets = self.checkpoints.inherited().get(file).cloned().unwrap_or_default();
-        // Of partitions that are no longer known nothing could be said: what stands there stays.
+        // Once the broker has stopped, its partitions' offsets are unavailable, so leave the file unchanged.
         let all = self.all().ok_or_else(|| io::Error::other("the broker has stopped"))?;
         for partition in all {
             let key = (partition.topic.to_string(), partition.index);

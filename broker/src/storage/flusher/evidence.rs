@@ -1,8 +1,9 @@
 //! Preserves the evidence that a replica has lost records, until the controller knows of it.
 //!
-//! A start finds such a replica by the boot id in `.ottla-unsynced`, or by a checkpointed high watermark beyond the end of its log.
-//! A snapshot of the metadata can cause a checkpoint before the broker has reported that. If the checkpoint replaced the evidence
-//! and the process then ended, the next start would trust the replica.
+//! Startup detects such a replica by the boot id in `.ottla-unsynced`, or by a checkpointed high watermark
+//! past the end of its log. A metadata snapshot can trigger a checkpoint before the broker has reported the
+//! replica. If that checkpoint overwrote the evidence and the process then exited, the next startup would
+//! trust the replica.
 
 use std::sync::Mutex;
 
@@ -13,7 +14,8 @@ use ottla_core::{
 
 use crate::common::NO_PANIC;
 
-/// The high watermarks that the earlier process has checkpointed, or `None` after the report.
+/// The previous process's checkpointed high watermarks, or `None` once the suspect replicas have been
+/// reported.
 #[derive(Default)]
 pub(super) struct Evidence(Mutex<Option<Offsets>>);
 

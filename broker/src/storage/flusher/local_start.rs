@@ -1,4 +1,5 @@
-//! Makes a tiered log's local start durable before the log relies on it. Like a truncation, this takes the flusher's turn.
+//! Makes a tiered log's local start durable before the log relies on it. Like truncations, these operations
+//! hold the flusher's `turn` lock.
 
 use std::sync::Arc;
 
@@ -15,14 +16,15 @@ use crate::storage::partition::Partition;
 use crate::storage::partition::tiering::TierState;
 
 impl<E: Env> Flusher<E> {
-    /// Raises the local start to `to`, unless the log has been truncated since `generation`. Returns whether it did.
+    /// Raises the local start to `to`, unless the log has been truncated since `generation`. Returns whether
+    /// it did.
     pub(crate) async fn advance_local_start(
         &self,
         partition: &Arc<Partition<E>>,
         to: Offset,
         generation: u64,
     ) -> bool {
-        // Recovery must not need the segments that go.
+        // Recovery must not depend on the segments that will be deleted.
         if !partition.checkpoint_state().covers(to)
             && !self.checkpoint_some(std::slice::from_ref(partition)).await
         {
@@ -46,7 +48,8 @@ impl<E: Env> Flusher<E> {
         self.write_local_start(partition, &start).await.is_ok() && partition.advance_local_start(&start)
     }
 
-    /// Lowers the log start to that of `start`, unless the log has changed since `seen`. Returns whether it did.
+    /// Lowers the log start to that of `start`, unless the log has changed since `seen`. Returns whether it
+    /// did.
     pub(crate) async fn lower_log_start(
         &self,
         partition: &Arc<Partition<E>>,
@@ -63,7 +66,8 @@ impl<E: Env> Flusher<E> {
             && partition.lower_log_start(start, seen)
     }
 
-    /// Empties a log that does not lead in `epoch`, and lets it continue at `start`, which lies beyond its end.
+    /// Empties the log of a replica that does not lead in `epoch`, and restarts it at `start`, past its
+    /// current end.
     ///
     /// # Errors
     /// The partition's role or log has changed, or the disk fails.
@@ -101,7 +105,8 @@ impl<E: Env> Flusher<E> {
         if is_synced { Ok(()) } else { Err(ErrorCode::KafkaStorageError) }
     }
 
-    /// Replaces the log's file. After an error the log has its old file, or is offline.
+    /// Replaces the log's local start file. After an error, either the old file remains or the log is
+    /// offline.
     async fn write_local_start(
         &self,
         partition: &Arc<Partition<E>>,
@@ -118,8 +123,8 @@ impl<E: Env> Flusher<E> {
         self.sync_log_dir(partition, &dir).await
     }
 
-    /// Removes the file of a log that has been restarted without a local start. That restart must be durable, or the old segments
-    /// could reappear without the file that explains where they begin.
+    /// Removes the local start file of a log that was restarted without one. The restart must already be
+    /// durable, or the old segments could reappear without the file that records where they begin.
     pub(super) async fn remove_local_start(&self, partition: &Arc<Partition<E>>) -> Result<(), ErrorCode> {
         let dir = partition.remove_local_start()?;
         self.sync_log_dir(partition, &dir).await

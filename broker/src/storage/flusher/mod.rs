@@ -1,5 +1,5 @@
-//! One flusher per log directory: syncs what waits, all of it in one round, without a timer. Rounds with many partitions go
-//! through the [`journal`].
+//! The flusher of a log directory. It syncs all queued partitions in one round, without waiting for a timer.
+//! Rounds with many partitions go through the [`journal`].
 
 mod checkpoints;
 mod evidence;
@@ -44,13 +44,13 @@ use crate::{
     },
 };
 
-/// The pause before files are opened again for which there was no descriptor.
+/// The backoff after files could not be opened for lack of file descriptors.
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(10);
 
 /// The file that [`Flusher::probe`] writes.
 pub(crate) const PROBE_FILE: &str = ".ottla-probe";
 
-/// Gives the partitions of a directory; `None` once its broker no longer exists.
+/// A callback that returns the directory's partitions, or `None` once the broker has been dropped.
 type Registry<E> = Arc<dyn Fn() -> Option<Vec<Arc<Partition<E>>>> + Send + Sync>;
 
 /// The offsets in the directory's checkpoints, by file.
@@ -63,10 +63,10 @@ pub(crate) struct Flusher<E: Env> {
     sync_state: SyncState<E::Disk>,
     /// The state that the directory's partitions share with it.
     pub(crate) shared: Arc<Shared<E>>,
-    /// One checkpoint or cut at a time: two would replace one file.
+    /// Serializes checkpoints and truncations, which would otherwise replace the same file concurrently.
     turn: tokio::sync::Mutex<()>,
-    /// Held from the choice of a sync's files until the disk has it. A later set leaves out what an earlier one has, such as a
-    /// directory, and so must not overtake it.
+    /// Held from the selection of a sync's files until the sync is submitted. A later sync set omits items
+    /// that an earlier one includes, such as a directory, so it must not overtake the earlier one.
     ordering: tokio::sync::Mutex<()>,
     foreground: Foreground,
     checkpoints: Checkpoints<E>,
@@ -75,16 +75,16 @@ pub(crate) struct Flusher<E: Env> {
     evidence: Evidence,
     pending: PendingSyncs<E>,
     journal: Journal<E>,
-    /// A sync has failed: no later sync proves anything until the process starts again.
+    /// Cancelled when a sync fails. Later syncs do not guarantee durability until the process restarts.
     pub(crate) failed: CancellationToken,
 }
 
 /// The partitions that acknowledge records before a sync covers them.
 #[derive(Default)]
 struct Noted {
-    /// The content of the file.
+    /// The current contents of `UNSYNCED_FILE`.
     written: Unsynced,
-    /// The notes of an earlier process, kept until the controller knows which copies they make doubtful.
+    /// The previous process's entries, retained until the controller knows which replicas they make suspect.
     inherited: Unsynced,
 }
 
@@ -98,7 +98,7 @@ impl<E: Env> Drop for End<E> {
 }
 
 impl<E: Env> Flusher<E> {
-    /// A flusher for `disk`; it works once [`Flusher::run`] is spawned.
+    /// Creates a flusher for `disk`. The caller must spawn [`Flusher::run`].
     pub(crate) fn new(
         env: E,
         disk: E::Disk,
@@ -123,8 +123,8 @@ impl<E: Env> Flusher<E> {
         })
     }
 
-    /// From now on `all` are the partitions of the directory, beside those of which only its checkpoints and its note of
-    /// what is unsynced speak.
+    /// Registers `all` as the source of the directory's partitions. `inherited` and `unsynced` are the
+    /// previous process's checkpoints and unsynced list, which may name additional partitions.
     pub(crate) fn register(
         &self,
         inherited: Inherited,
@@ -138,13 +138,14 @@ impl<E: Env> Flusher<E> {
         *self.registry.lock().expect(NO_PANIC) = Some(Arc::new(all));
     }
 
-    /// For how long a sync or a write is overdue: a volume behind a network can hang without an error.
+    /// Returns how long a sync or write has been overdue. A network volume can hang without returning an
+    /// error.
     pub(crate) fn overdue(&self) -> Duration {
         let of_syncs = self.pending.overdue().min(self.disk.since_last_sync().unwrap_or(Duration::MAX));
         of_syncs.max(self.shared.writes.as_ref().map_or(Duration::ZERO, PendingSyncs::overdue))
     }
 
-    /// Writes and syncs a file, and returns whether the disk works. A full one does.
+    /// Writes and syncs a file, and returns whether the disk works. A full disk counts as working.
     pub(crate) async fn probe(&self) -> bool {
         let _under_way = self.pending.begin(0, 0);
         let written = async {
@@ -163,14 +164,15 @@ impl<E: Env> Flusher<E> {
         }
     }
 
-    /// Times a sync, unless one is under way. A directory that is out of the write path may have no others.
+    /// Measures the latency of a probe sync, unless a sync is in flight. A directory that gets no writes may
+    /// have no other syncs to measure.
     pub(crate) async fn time_probe(&self) {
         if !self.pending.is_idle() {
             return;
         }
         let began = self.env.now();
         let _under_way = self.pending.begin(0, 0);
-        // A write that is only a measurement is no reason to take the directory offline.
+        // This write is only a measurement, so its failure does not take the directory offline.
         let Ok(file) = self.disk.open(PROBE_FILE, OpenMode::Create) else { return };
         let is_written = self.disk.submit(&file, 0, &mut vec![Bytes::from_static(b"\n")]).await.is_ok();
         if is_written && self.sync_or_fail(&[file], &[]).await.is_ok() {
@@ -191,12 +193,14 @@ impl<E: Env> Flusher<E> {
         self.sync_state.sync(files, dirs).await.inspect_err(|e| self.sync_failed(&[], e))
     }
 
-    /// Lets checkpoints replace the [`evidence`] of lost records. The controller must know the suspect replicas by now.
+    /// Lets checkpoints replace the [`evidence`] of lost records. The controller must know the suspect
+    /// replicas by now.
     pub(crate) fn release_evidence(&self) {
         self.evidence.release();
     }
 
-    /// The controller knows which partitions are in doubt: what was noted by earlier processes says nothing more.
+    /// Drops the inherited entries of the unsynced list. Call this once the controller knows the suspect
+    /// replicas.
     pub(crate) async fn settled_doubts(&self) {
         let inherited = std::mem::take(&mut self.unsynced.lock().await.inherited);
         // Otherwise the next crash would make replicas suspect again that have caught up by then.
@@ -205,7 +209,8 @@ impl<E: Env> Flusher<E> {
         }
     }
 
-    /// Makes every start regard these replicas as suspect, until the controller knows of them.
+    /// Durably marks these replicas as suspect, so that they remain so across restarts until the controller
+    /// knows of them.
     ///
     /// # Errors
     /// The disk fails or is full.
@@ -218,7 +223,8 @@ impl<E: Env> Flusher<E> {
         Ok(())
     }
 
-    /// Notes, durably, which partitions acknowledge what no sync has covered; from then on they may.
+    /// Persists the list of partitions that acknowledge unsynced records. A partition may do so only once it
+    /// is durably listed.
     async fn note_unsynced(&self) {
         if self.evidence.is_held() {
             return;
@@ -249,7 +255,8 @@ impl<E: Env> Flusher<E> {
         registry.and_then(|all| all())
     }
 
-    /// Cuts a partition's log at `to`, or begins it from scratch there, in the steps that `core::log::truncate` names.
+    /// Truncates a partition's log to `to`, or with `reset` empties it and restarts it there. Follows the
+    /// steps described in `core::log::truncate`.
     ///
     /// # Errors
     /// The partition does not follow in `epoch`, or the disk fails.
@@ -272,7 +279,8 @@ impl<E: Env> Flusher<E> {
         result
     }
 
-    /// Passes on the result of writing a checkpoint. A broker that has stopped writes none, which is no fault of its disk.
+    /// Passes on the result of a checkpoint write, unless it failed after the broker stopped. A stopped
+    /// broker writes no checkpoints, which must not count as a disk failure.
     fn unless_stopped(&self, written: std::io::Result<()>) -> Result<std::io::Result<()>, ErrorCode> {
         if written.is_err() && self.all().is_none() {
             Err(ErrorCode::NotLeaderOrFollower)
@@ -313,13 +321,14 @@ impl<E: Env> Flusher<E> {
         if is_synced && had_local_start && !partition.has_local_start() {
             self.remove_local_start(partition).await?;
         }
-        // Records that come below the old start must not count as removed after a crash.
+        // Checkpoint a lowered log start offset, or records appended below the old one would count as deleted
+        // after a crash.
         let is_below = partition.checkpoint_state().log_start < start;
         let is_told = !is_below || self.write_checkpoints().await.is_ok();
         if is_synced && is_told { Ok(()) } else { Err(ErrorCode::KafkaStorageError) }
     }
 
-    /// Queues partitions whose records have waited for a sync as long as `flush.ms` lets them.
+    /// Queues partitions for a sync when their `flush.ms` deadline expires.
     pub(crate) async fn run_aging(self: Arc<Self>) {
         let mut waiting: Vec<(Mono, Arc<Partition<E>>)> = Vec::new();
         loop {
@@ -334,7 +343,7 @@ impl<E: Env> Flusher<E> {
         }
     }
 
-    /// Syncs what was opened.
+    /// Syncs the files and directories of newly opened logs.
     ///
     /// # Errors
     /// The disk fails.
@@ -347,12 +356,13 @@ impl<E: Env> Flusher<E> {
         self.sync_state.sync(files, dirs).await
     }
 
-    /// Notes that the recovered records are durable: the page cache can be trusted from now on.
+    /// Marks the page cache as trusted. Call this once the recovered records are durable.
     pub(crate) async fn believe_cache(&self) -> io::Result<()> {
         self.sync_state.believe().await
     }
 
-    /// Syncs for as long as the node lives, which may end before the first turn.
+    /// Runs the sync loops until the node stops. The queues are closed even if the future is dropped before
+    /// its first poll.
     pub(crate) fn run(self: Arc<Self>) -> impl Future<Output = ()> + Send {
         let end = End(self);
         async move {
@@ -362,7 +372,7 @@ impl<E: Env> Flusher<E> {
         }
     }
 
-    /// Writes the buffer and retires journal files for as long as the node lives.
+    /// Writes back buffered records and retires journal files until the node stops.
     pub(crate) async fn run_background(self: Arc<Self>) {
         until(self.run_writeback(), self.run_retirement()).await;
     }
@@ -376,7 +386,7 @@ impl<E: Env> Flusher<E> {
             }
             self.foreground.note(self.env.now());
             let format = self.journal_for(round.len());
-            // Only a journal with parity may have the only copy of records while the machine runs.
+            // Buffering leaves the journal with the only on-disk copy of the records, so it requires parity.
             self.shared
                 .buffer
                 .set_open(format == Some(Format::Parity) && self.shared.buffer.space.is_held(self.env.now()));
@@ -390,7 +400,7 @@ impl<E: Env> Flusher<E> {
 
     /// Syncs the segments of these partitions.
     async fn sync_round(&self, round: &[Arc<Partition<E>>]) {
-        // A checkpoint that hangs holds the lock.
+        // Start timing before taking the lock, because a hung checkpoint may be holding it.
         let _under_way = self.pending.begin(0, 0);
         let ordering = self.ordering.lock().await;
         let sets: Vec<_> = round.iter().map(|p| p.sync_set()).collect();
@@ -408,7 +418,8 @@ impl<E: Env> Flusher<E> {
         self.sync(std::slice::from_ref(partition), vec![Some(set)], self.ordering.lock().await).await
     }
 
-    /// Writes what the partitions have buffered (BUFFER-1). Returns the indexes of those for which that has failed.
+    /// Writes the partitions' buffered records (BUFFER-1). Returns the positions in `partitions` of those
+    /// whose write failed.
     async fn write_buffered(&self, partitions: &[Arc<Partition<E>>]) -> Vec<usize> {
         let (_under_way, mut failed) =
             (self.shared.writes.as_ref().map(|writes| writes.begin(0, 0)), Vec::new());
@@ -419,7 +430,7 @@ impl<E: Env> Flusher<E> {
         failed
     }
 
-    /// Syncs the sets of partitions in one round and tells each; a failed sync is final for all of them.
+    /// Syncs all `sets` in one round and notifies their partitions. A failed sync takes all of them offline.
     async fn sync(
         &self,
         partitions: &[Arc<Partition<E>>],
@@ -449,13 +460,15 @@ impl<E: Env> Flusher<E> {
             result = self.rename(&renames).await;
         }
         self.env.race("synced, and not told").await;
-        // A producer that is answered may write again at once: each set gives its descriptors back with its answer.
+        // A producer may write again as soon as it gets its response, so each set must release its
+        // descriptors when its partition is notified.
         drop(files);
         if let Err(e) = &result {
             self.sync_failed(partitions, e);
             return false;
         }
-        // Like a partition that could not open its files, these are not told, and stay queued.
+        // Partitions whose buffered records could not be written are not notified and stay queued, like those
+        // that could not open their files.
         unwritten.into_iter().for_each(|at| sets[at] = None);
         for (partition, set) in partitions.iter().zip(sets) {
             if let Some(set) = set {
@@ -472,7 +485,7 @@ impl<E: Env> Flusher<E> {
         self.failed.cancel();
     }
 
-    /// Gives files their names, now that their contents are durable.
+    /// Renames files to their final names, now that their contents are durable.
     async fn rename(&self, renames: &[&(String, String)]) -> io::Result<()> {
         for (from, to) in renames {
             match self.disk.rename(from, to) {

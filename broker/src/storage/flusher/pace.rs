@@ -1,4 +1,4 @@
-//! Spreads background work over time, so that a sync that producers wait for never queues behind much of it.
+//! Spreads background work over time, so that it adds little latency to producers' syncs.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering},
@@ -41,12 +41,13 @@ impl Pace {
         Pace { interval, next: now }
     }
 
-    /// How long so many partitions take on a busy disk.
+    /// Returns how long the work on this many partitions takes while the disk is busy.
     pub(super) fn duration_of(&self, partitions: usize) -> Duration {
         self.interval * partitions as u32
     }
 
-    /// Waits until a partition is due, and returns how many are, from 1 to `max`. On an idle disk, all are due.
+    /// Waits until a partition is due, and returns how many are, from 1 to `max`. On an idle disk, all are
+    /// due.
     pub(super) async fn next(&mut self, env: &impl Env, foreground: &Foreground, max: usize) -> usize {
         if !foreground.is_busy(env.now()) {
             return max;

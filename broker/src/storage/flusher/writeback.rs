@@ -1,6 +1,7 @@
 //! Writes the [buffer](crate::storage::partition::write_buffer) to the segments at an even rate.
 //!
-//! A sweep visits the tails in turn. Writing each at a fixed age would not do, because a load starts on all partitions at once.
+//! A sweep visits the tails in turn. Writing each tail at a fixed age would cause bursts, because a workload
+//! starts on all partitions at once.
 
 use std::{io, time::Duration};
 
@@ -16,20 +17,21 @@ use crate::storage::partition::write_buffer::Key;
 const SWEEP: Duration = Duration::from_secs(10);
 /// The shortest and the longest pause between two steps.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
-/// After so long without a tail, the buffer's memory is freed.
+/// The buffer's memory is freed after the buffer has been empty for this long.
 const RELEASE_AFTER: Duration = Duration::from_secs(5);
 
 /// The progress of a sweep.
 struct Sweep {
     last: Option<Key>,
-    /// The most tails that it has seen at once. They set the rate, so that it does not slow down as they become fewer.
+    /// The peak number of tails during this sweep. The rate is based on the peak, so that the sweep does not
+    /// slow down as the buffer drains.
     tails: usize,
-    /// The time up to which its visits are done.
+    /// The time up to which the scheduled writes are complete.
     done_until: Mono,
 }
 
 impl<E: Env> Flusher<E> {
-    /// Writes tails for as long as the node lives.
+    /// Writes tails to their segments until the node stops.
     pub(super) async fn run_writeback(&self) {
         let buffer = &self.shared.buffer;
         loop {
@@ -60,7 +62,7 @@ impl<E: Env> Flusher<E> {
         for key in buffer.take_due() {
             self.write_tail(key).await?;
         }
-        // The time in which there were fewer tails, or the disk hung, must not turn into a burst.
+        // Do not catch up in a burst after a period with fewer tails or a hung disk.
         if 4 * interval.max(PAUSE.0) < now.since(sweep.done_until) {
             sweep.done_until = now;
         }

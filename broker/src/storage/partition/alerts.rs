@@ -1,4 +1,4 @@
-//! Tells the node that partitions need attention, so that it does not have to poll all of them.
+//! Notifies the node that partitions need attention, so that it does not have to poll all of them.
 
 use std::sync::{
     Mutex,
@@ -15,15 +15,15 @@ use crate::common::NO_PANIC;
 pub(crate) struct Alerts {
     /// Notified when a replica needs a retry or a repair while the broker is running.
     pub(crate) troubled: Notify,
-    /// How often a partition has gone offline.
+    /// The number of times a partition has gone offline.
     outages: AtomicU64,
-    /// That number when a search last found none offline.
+    /// The value of `outages` when a search last found no offline partitions.
     cleared: AtomicU64,
     /// The deferred partitions that clients have asked for.
     asked: Mutex<Vec<PartitionId>>,
     /// The losses that the controller has not stored yet.
     losses: Mutex<Vec<Condition>>,
-    /// What the last run of retention has left for share groups.
+    /// The health conditions for records that the last retention run retained for share groups.
     pub(crate) queue_holds: parking_lot::Mutex<Vec<Condition>>,
 }
 

@@ -1,4 +1,5 @@
-//! When records reached this replica. Lag in seconds goes by this, because producers choose timestamps as they like.
+//! Tracks when records arrived at this replica. Lag in seconds is based on arrival times, because producers
+//! can set arbitrary timestamps.
 
 use std::time::Duration;
 
@@ -7,12 +8,13 @@ use ottla_core::types::{Mono, Offset};
 const SAMPLES_MAX: usize = 48;
 const RESOLUTION_NS: u64 = 1_000_000_000;
 
-/// The log end offset at some moments, from the opening of the log on. Older samples are further apart.
+/// Samples of the log end offset since the log was opened. Older samples are further apart.
 #[derive(Default)]
 pub(super) struct Arrivals(Vec<(Offset, Mono)>);
 
 impl Arrivals {
-    /// With `reserves`, the second sample makes room for all, so that later writes allocate nothing.
+    /// Records the log end offset at `now`. With `reserves`, the second sample allocates the full capacity,
+    /// so that later writes do not allocate.
     pub(super) fn note(&mut self, end: Offset, now: Mono, reserves: bool) {
         // The log may have been truncated.
         while self.0.pop_if(|(known, _)| end < *known).is_some() {}
@@ -23,7 +25,7 @@ impl Arrivals {
             }
             _ => {
                 if self.0.len() == SAMPLES_MAX {
-                    // Drop the sample whose records lose the smallest share of their age.
+                    // Drop the sample whose removal causes the smallest relative error in record ages.
                     let loss = |at: &usize| {
                         self.0[at + 1].1.since(self.0[at - 1].1).div_duration_f64(now.since(self.0[at - 1].1))
                     };

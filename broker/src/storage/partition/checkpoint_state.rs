@@ -4,7 +4,7 @@ use ottla_core::{env::Env, types::Offset};
 
 use super::{Partition, storage_errors::Checkpointed};
 
-/// A log's offsets at one moment, and those that a crash would go back to.
+/// A snapshot of a log's offsets, with the checkpointed offsets that recovery would use after a crash.
 #[derive(Clone, Copy)]
 pub(crate) struct CheckpointState {
     pub(crate) recovery_point: Offset,
@@ -71,8 +71,8 @@ impl CheckpointState {
         self.online.is_some() && !self.is_restarting && self.stored.recovery_point < self.log_start
     }
 
-    /// Returns the log start offset that is safe to store. It must not advance past the stored recovery point, or recovery would
-    /// mistake an emptied file for the result of a power loss.
+    /// Returns the log start offset that is safe to store. It must not advance past the stored recovery
+    /// point, or recovery would mistake an emptied file for the result of a power loss.
     pub(crate) fn start_to_store(self) -> Offset {
         if self.starts_beyond_checkpoint() {
             self.log_start.min(self.stored.log_start)

@@ -12,7 +12,8 @@ impl<E: Env> Partition<E> {
         self.lock().high_watermark
     }
 
-    /// Whether a log that was just opened ends before its checkpointed high watermark, so that something has cut it. This is logged.
+    /// Whether a newly opened log ends before its checkpointed high watermark, which means that it has lost
+    /// records. Logs an error if so.
     pub(crate) fn ends_before(&self, committed: Offset) -> bool {
         let is_cut = self.ends().is_ok_and(|(end, _)| end < committed);
         if is_cut {

@@ -1,4 +1,4 @@
-//! Loads what a read is about to need into the page cache, so that the read waits for the disk neither on a serving thread nor
+//! Prefetches data into the page cache, so that a read does not block on the disk on a serving thread or
 //! under the partition's lock.
 
 use std::sync::Arc;
@@ -12,7 +12,8 @@ use tokio::sync::Notify;
 
 use super::{Inner, Partition, replication::DAMAGED, waiters::Reached};
 
-/// A read needs an index and two ranges of each segment that it visits. If they keep being evicted, it goes ahead anyway.
+/// The maximum number of prefetches per read. A read needs an index and two ranges of each segment that it
+/// visits. If these keep being evicted, the read proceeds anyway.
 const LOADS_MAX: usize = 64;
 
 impl<E: Env> Inner<E> {
@@ -51,7 +52,7 @@ impl<E: Env> Partition<E> {
         for _ in 0..LOADS_MAX {
             let range = next(&self.lock());
             let Some(range) = range else { return };
-            // Boxed, or each connection would have room for it.
+            // Box the future, or it would increase the size of every connection's task.
             Box::pin(until(self.goes_offline(), range.load())).await;
         }
     }

@@ -16,13 +16,14 @@ use ottla_core::{
 
 use super::{Inner, Partition};
 
-/// How long a linked partition keeps new records from compaction. The source may have stopped compacting before they were
-/// written, and a link learns that within half of this time.
+/// How long a linked partition keeps new records from compaction. The source may have stopped compacting
+/// before they were written, and a link learns that within half of this time.
 const LINKED_DELAY: Duration = Duration::from_secs(60);
 
 impl<E: Env> Inner<E> {
-    /// Whether the leader has compacted records that this replica lacks, and has had the time to remove their tombstones. It keeps
-    /// those while a replica is out of sync, but this one was in sync then if it comes from an old image.
+    /// Whether the leader has compacted records that this replica lacks, and has had time to remove their
+    /// tombstones. The leader retains tombstones while a replica is out of sync, but a replica restored from
+    /// an old volume image counted as in sync at the time.
     pub(super) fn may_miss_tombstones(&self, fetched: &[u8], high_watermark: Offset, now: Timestamp) -> bool {
         planted!("replica/keeps-old-compacted", return false;);
         let Ok(log) = &self.log else { return false };
@@ -33,7 +34,8 @@ impl<E: Env> Inner<E> {
         }) && !log.newest_timestamp().is_some_and(|newest| recent.contains(&now.0.saturating_sub(newest.0)))
     }
 
-    /// Returns the last stable offset, or an earlier one in a partition that is linked or waits for uploads or queues.
+    /// Returns the last stable offset, or an earlier one in a partition that is linked or waits for uploads
+    /// or queues.
     fn settled_end(&self, log: &Log<E::Disk>, now: Mono) -> Offset {
         let stable = log.last_stable(self.high_watermark).min(self.held_from()).min(self.queued_from());
         if self.is_linked() { stable.min(self.arrivals.older_than(LINKED_DELAY, now)) } else { stable }
@@ -51,7 +53,8 @@ impl<E: Env> Inner<E> {
 }
 
 impl<E: Env> Partition<E> {
-    /// Has this replica rebuilt if it finds, while catching up, that it may have missed tombstones.
+    /// Sets whether to rebuild this replica if it finds, while catching up, that it may have missed
+    /// tombstones.
     pub(crate) fn watch_for_missed_tombstones(&self, watches: bool) {
         self.lock().may_be_outdated = watches;
     }
@@ -78,8 +81,8 @@ impl<E: Env> Partition<E> {
         log.dirty_ratio(limit, rules.now, &rules.expiry).map(|_| log.compact(limit, rules))
     }
 
-    /// Seals the active segment if it has records below `end`, which is the log end offset by default. Returns `end`, and the
-    /// last stable offset. Returns `None` if the log is offline or cannot be rolled.
+    /// Seals the active segment if it has records below `end`, which is the log end offset by default.
+    /// Returns `end`, and the last stable offset. Returns `None` if the log is offline or cannot be rolled.
     #[cfg(feature = "real")]
     pub(crate) fn seal_below(&self, end: Option<Offset>, now: Timestamp) -> Option<(Offset, Offset)> {
         let mut inner = self.lock();

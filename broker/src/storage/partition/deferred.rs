@@ -14,7 +14,7 @@ use super::{
 };
 
 impl Offline {
-    /// The state of a log that is to be opened as `known`.
+    /// Creates the state for a deferred log, which will be opened with `known`.
     pub(crate) fn deferred(known: Known, compacted_to: Offset) -> Offline {
         let checkpointed = Checkpointed { recovery_point: known.recovery_point, log_start: known.log_start };
         let deferred = Some(Deferred { clean: known.clean, compacted_to });
@@ -23,7 +23,7 @@ impl Offline {
 }
 
 impl<E: Env> Partition<E> {
-    /// Returns how the log is to be opened, and how far it is compacted, if it still waits for that.
+    /// Returns the recovery parameters and the compacted offset, if the log is still deferred.
     pub(crate) fn deferred(&self) -> Option<(Known, Offset)> {
         let inner = self.lock();
         let offline = inner.log.as_ref().err().filter(|offline| offline.trouble == Trouble::Exhausted)?;
@@ -35,12 +35,12 @@ impl<E: Env> Partition<E> {
         ))
     }
 
-    /// Lets the next request count again, after the log was put back at the end of the queue.
+    /// Lets the next client request prioritize the log again, after it was moved to the back of the queue.
     pub(crate) fn forget_asked(&self) {
         self.is_unasked.store(true, Ordering::Relaxed);
     }
 
-    /// Has the log opened before the others, if it is deferred: a client wants it.
+    /// Records a client's request for the partition, so that a deferred log is opened ahead of the others.
     pub(crate) fn note_asked(&self) {
         if self.is_unasked.load(Ordering::Relaxed) && self.is_unasked.swap(false, Ordering::Relaxed) {
             self.shared.node.alerts.note_asked(self.id());

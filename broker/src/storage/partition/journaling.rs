@@ -1,4 +1,4 @@
-//! A partition's part in the directory's journal.
+//! The partition's interface to its directory's journal.
 
 use std::{io, sync::Arc};
 
@@ -10,7 +10,8 @@ use ottla_core::{
 
 use super::{Inner, Partition, replication::Role};
 
-/// The most that one partition adds to a journal record. Writing more twice would take longer than a sync of its segment.
+/// The maximum size of one partition's range in a journal record. Writing a larger range twice would take
+/// longer than syncing its segment.
 const RANGE_MAX_BYTES: usize = 128 * 1024;
 
 impl<E: Env> Inner<E> {
@@ -22,8 +23,9 @@ impl<E: Env> Inner<E> {
 }
 
 impl<E: Env> Partition<E> {
-    /// Returns the range to add to the journal, and takes the partition off the flusher's queue. Returns `None` if its segments
-    /// have to be synced instead. It then counts as queued until [`Partition::sync_set`].
+    /// Returns the range to add to the journal, and takes the partition off the flusher's queue. Returns
+    /// `None` if its segments have to be synced instead. It then counts as queued until
+    /// [`Partition::sync_set`].
     pub(crate) fn journal_range(&self) -> Option<Range<E::Disk>> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok().filter(|_| inner.may_journal())?;

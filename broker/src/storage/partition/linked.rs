@@ -14,7 +14,7 @@ use ottla_core::{
 
 use super::{Inner, Partition};
 
-/// What a linked partition has.
+/// The offsets of a linked partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LinkedOffsets {
     pub(crate) start: Offset,
@@ -24,7 +24,7 @@ pub(crate) struct LinkedOffsets {
     pub(crate) open_since: Option<Offset>,
 }
 
-/// Part of the source's log, from the end of this one.
+/// A range of the source's log, starting at the local log end offset.
 pub(crate) struct SourceBatches<'a> {
     /// The log end offset that the caller has compared with the source.
     pub(crate) after: Offset,
@@ -44,7 +44,7 @@ impl<E: Env> Inner<E> {
     pub(super) fn check_writable(&self) -> Result<(), ErrorCode> {
         match &self.log {
             Ok(log) if self.epoch < log.writable_from() => {
-                // Otherwise the topic was promoted, and its new epoch is about to begin.
+                // If the topic is no longer linked, it was promoted and its new epoch is about to begin.
                 Err(if self.is_linked() && self.leads() {
                     ErrorCode::PolicyViolation
                 } else {
@@ -67,7 +67,8 @@ impl<E: Env> Partition<E> {
         self.lock().is_linked()
     }
 
-    /// Aborts the transactions that were open at the promotion. A new leader does so before it accepts any batch.
+    /// Aborts the transactions that were open at the promotion. A new leader does so before it accepts any
+    /// batch.
     pub(super) fn abort_copied(self: &Arc<Self>, inner: &mut Inner<E>) {
         let (epoch, leads) = (inner.epoch, inner.leads());
         let Ok(log) = &mut inner.log else { return };
@@ -85,7 +86,8 @@ impl<E: Env> Partition<E> {
         self.submit(inner);
     }
 
-    /// Returns the leader's offsets. After a promotion they end with what was copied.
+    /// Returns the leader's offsets. After a promotion, they are capped at the end of the records copied from
+    /// the source.
     ///
     /// # Errors
     /// The log is offline, or another broker leads.
@@ -113,8 +115,8 @@ impl<E: Env> Partition<E> {
     /// Appends batches of the source at their offsets, as the leader of `epoch`.
     ///
     /// # Errors
-    /// The epoch is over, too few replicas are in sync, the disk is full or fails, or a batch is corrupt. Some of the batches
-    /// may have been appended.
+    /// The epoch is over, too few replicas are in sync, the disk is full or fails, or a batch is corrupt.
+    /// Some of the batches may have been appended.
     pub(crate) fn append_linked(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -134,7 +136,8 @@ impl<E: Env> Partition<E> {
             return Err(ErrorCode::NotLeaderOrFollower);
         };
         let mut stage = || {
-            // The source's empty batches for offset gaps may begin before this log's end, so we write our own.
+            // The source's empty batches for offset gaps may begin before this log's end, so we write our
+            // own.
             let mut own = batches(&bytes).filter(|(_, batch)| !is_filler(batch)).peekable();
             if source.follow_loss {
                 log.abort_copied(
@@ -160,7 +163,7 @@ impl<E: Env> Partition<E> {
         })
     }
 
-    /// Deletes what the source has deleted, up to the high watermark.
+    /// Adopts the source's log start offset, capped at the high watermark.
     pub(crate) fn follow_source_start(&self, start: Offset) {
         let mut inner = self.lock();
         let (to, follows) = (start.min(inner.high_watermark), inner.leads() && inner.is_linked());
@@ -169,9 +172,9 @@ impl<E: Env> Partition<E> {
         self.remove(&mut inner, removal);
     }
 
-    /// Lowers the high watermark before a truncation to `to` that may remove committed records: after an unclean election, or in
-    /// a partition that is or was linked. Returns whether it has to be checkpointed first, because after a crash a log that ends
-    /// below its high watermark counts as damaged.
+    /// Lowers the high watermark before a truncation to `to` that may remove committed records: after an
+    /// unclean election, or in a partition that is or was linked. Returns whether it has to be checkpointed
+    /// first, because after a crash a log that ends below its high watermark counts as damaged.
     pub(crate) fn uncommit(&self, to: Offset, reset: bool) -> bool {
         let mut inner = self.lock();
         let is_unclean = !reset && to < inner.high_watermark;
@@ -187,10 +190,10 @@ impl<E: Env> Partition<E> {
         is_concerned
     }
 
-    /// Handles the result of that checkpoint.
+    /// Handles the result of the high watermark checkpoint that follows `uncommit`.
     ///
     /// # Errors
-    /// It was not written.
+    /// The checkpoint was not written.
     pub(crate) fn may_truncate_committed(&self, written: io::Result<()>) -> Result<(), ErrorCode> {
         self.lock().disk_result("writing the high watermarks before truncation", written)
     }

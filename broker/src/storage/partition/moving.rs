@@ -1,4 +1,4 @@
-//! A partition's part in the move of its log to another directory.
+//! Partition operations for moving a log to another log directory.
 
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use ottla_core::{
 
 use super::Partition;
 
-/// How long a leader waits for its last records to be committed. Their producers would otherwise have to send them again.
+/// How long a leader waits for its last records to be committed. Their producers would otherwise have to send
+/// them again.
 const COMMIT_WITHIN: Duration = Duration::from_millis(500);
 
 impl<E: Env> Partition<E> {
@@ -23,8 +24,8 @@ impl<E: Env> Partition<E> {
         self.lock().log.as_ref().ok().map(Log::layout)
     }
 
-    /// Stops appends, and waits for the earlier ones. The caller must prevent role changes, and [detach](Partition::detach) the
-    /// log in any case.
+    /// Stops appends, and waits for the earlier ones. The caller must prevent role changes, and
+    /// [detach](Partition::detach) the log in any case.
     pub(crate) async fn stop_appends(&self) {
         self.quiesce().await;
         if let Ok(end) = self.own_end() {
@@ -32,8 +33,8 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Takes the log offline, so that nothing changes its files, and returns its last layout. Unless another [`Partition`] takes
-    /// this one's place, the log is reopened where it is.
+    /// Takes the log offline, so that nothing changes its files, and returns its last layout. Unless another
+    /// [`Partition`] takes this one's place, the log is reopened where it is.
     pub(crate) fn detach(&self) -> Option<Layout> {
         let mut inner = self.lock();
         let layout = inner.log.as_ref().ok().map(Log::layout);

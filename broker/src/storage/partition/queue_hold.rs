@@ -1,4 +1,4 @@
-//! Keeps retention and compaction from the records that share groups have not finished.
+//! Protects records from retention and compaction until share groups have finished them.
 
 use std::sync::Arc;
 
@@ -13,14 +13,15 @@ use super::{Inner, Partition};
 #[derive(Default)]
 pub(super) struct QueueHold {
     groups: Vec<Arc<str>>,
-    /// All of them have finished the records below this offset. Another leader may have other records there.
+    /// The offset below which all groups have finished the records. It is valid only in the given leader
+    /// epoch, because another leader may have different records there.
     finished: Option<(LeaderEpoch, Offset)>,
-    /// The size of what retention has left for them since that was last asked.
+    /// The size of the expired records retained for the groups. Reset by `take_kept_bytes`.
     kept_bytes: u64,
 }
 
 impl<E: Env> Inner<E> {
-    /// The offset from which the records wait for share groups.
+    /// The first offset that is retained for share groups.
     pub(super) fn queued_from(&self) -> Offset {
         ottla_core::planted!("share/retention-does-not-wait", return Offset(i64::MAX););
         match self.queue_hold.finished {
@@ -30,7 +31,7 @@ impl<E: Env> Inner<E> {
         }
     }
 
-    /// Returns the part of what has expired that no share group waits for.
+    /// Limits the removal of expired records to those that no share group still needs.
     pub(super) fn spare_queued(&mut self, expired: Removal) -> Option<Removal> {
         if expired.to <= self.queued_from() {
             return Some(expired);
@@ -43,7 +44,8 @@ impl<E: Env> Inner<E> {
 }
 
 impl<E: Env> Partition<E> {
-    /// Sets the groups that the records wait for. If those are new, all records wait until [`Partition::release_finished`].
+    /// Sets the share groups for which records are retained. If the groups have changed, all records are
+    /// retained until [`Partition::release_finished`].
     pub(crate) fn hold_for(&self, groups: Option<&Vec<Arc<str>>>) {
         let groups = groups.map_or(&[][..], Vec::as_slice);
         let hold = &mut self.lock().queue_hold;
@@ -60,7 +62,7 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Returns the part of what has expired that no share group waits for.
+    /// Limits the removal of expired records to those that no share group still needs.
     pub(crate) fn spare_queued(&self, expired: Removal) -> Option<Removal> {
         self.lock().spare_queued(expired)
     }
@@ -74,7 +76,7 @@ impl<E: Env> Partition<E> {
         )
     }
 
-    /// How many expired bytes retention has left for share groups since the last call.
+    /// Returns and resets the size of the expired records retained for share groups.
     pub(crate) fn take_kept_bytes(&self) -> u64 {
         std::mem::take(&mut self.lock().queue_hold.kept_bytes)
     }

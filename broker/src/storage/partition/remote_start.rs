@@ -1,8 +1,9 @@
-//! Changes of a tiered log's local start: local retention raises it, and a replica that lacks the remote records restarts at their
-//! end. The flusher takes the steps in order.
+//! Changes of a tiered log's local start: local retention raises it, and a replica that lacks the remote
+//! records restarts at their end. The flusher takes the steps in order.
 //!
-//! An empty replica may be the replacement of a lost disk. If it led as it is, it would cut the manifest back to its own end. It
-//! therefore leads only after it has been compared with the manifest, unless it is known to be complete.
+//! An empty replica may be the replacement for a lost disk. If it became the leader in that state, it would
+//! truncate the manifest to its own log end. It therefore leads only after it has been compared with the
+//! manifest, unless it is known to be complete.
 
 use std::sync::Arc;
 
@@ -16,23 +17,27 @@ use ottla_core::{
 
 use super::{Inner, Partition, replication::Role};
 
-/// What decides whether a replica without records may lead.
+/// The state that determines whether an empty replica may lead.
 #[derive(Default)]
 pub(super) struct EmptyReplica {
-    /// The partition is new, or this replica has led it or caught up with a leader, and has been in sync since.
+    /// The partition is new, or this replica has led it or caught up with a leader, and has been in sync
+    /// since.
     pub(super) is_complete: bool,
     /// The partition epoch of the last metadata, and whether this replica was in sync there.
     seen: Option<(PartitionEpoch, bool)>,
     /// The leadership that waits for the manifest, with the topic's `min.insync.replicas`.
     pub(super) pending: Option<Box<(NodeId, PartitionImage, usize)>>,
-    /// The log was restarted from the manifest in order to lead. No leader will send the markers of its open transactions.
+    /// The log was restarted from the manifest in order to lead. No leader will send the markers of its open
+    /// transactions.
     pub(super) lacks_markers: bool,
-    /// The log has records, but the manifest has more. It is completed before it leads again.
+    /// Set if the log has records but the manifest has more. The log must catch up before this replica leads
+    /// again.
     pub(super) is_behind: bool,
 }
 
 impl EmptyReplica {
-    /// Takes note of new metadata. If this broker has skipped a change, it may have been out of sync meanwhile.
+    /// Applies new partition metadata. If this broker has skipped a partition epoch, the replica may have
+    /// been out of sync meanwhile.
     pub(super) fn note_image(&mut self, me: NodeId, image: &PartitionImage) {
         let is_in_sync = image.in_sync.contains(&me.0);
         let is_next = self.seen.is_none_or(|(seen, _)| image.partition_epoch.0 <= seen.0 + 1);
@@ -46,7 +51,7 @@ impl EmptyReplica {
     }
 }
 
-/// The parts of a [`LocalStart`], of which the producers' state has yet to be read.
+/// The inputs for a [`LocalStart`]. The producer state has not been read yet.
 pub(crate) struct NextLocalStart<D: Disk> {
     pub(crate) log_start: Offset,
     pub(crate) epochs: LeaderEpochs,
@@ -63,7 +68,8 @@ impl<E: Env> Inner<E> {
 }
 
 impl<E: Env> Partition<E> {
-    /// Records that the object store has no more than this log: it is new, or was complete at a clean stop.
+    /// Records that the object store has no records that this log lacks, because the log is new or was
+    /// complete at a clean shutdown.
     pub(crate) fn set_new(&self) {
         self.lock().tiering.empty.is_complete = true;
     }
@@ -76,12 +82,13 @@ impl<E: Env> Partition<E> {
             && inner.log.as_ref().is_ok_and(|log| log.log_start() == log.log_end())
     }
 
-    /// Has the next leadership wait until the log has caught up with the manifest, or no longer.
+    /// Sets whether the log must catch up with the manifest before this replica next leads.
     pub(crate) fn set_behind_manifest(&self, is_behind: bool) {
         self.lock().tiering.empty.is_behind = is_behind;
     }
 
-    /// Records that the log ends where the manifest does, so that the markers of its open transactions are lost.
+    /// Records that the log ends where the manifest does, so that the markers of its open transactions are
+    /// lost.
     pub(crate) fn note_downloaded(&self) {
         let mut inner = self.lock();
         inner.tiering.empty.lacks_markers = matches!(inner.role, Role::Follower(None));
@@ -93,7 +100,7 @@ impl<E: Env> Partition<E> {
         (inner.tiering.empty.pending.is_some() && inner.log.is_ok()).then_some(inner.epoch)
     }
 
-    /// Begins the leadership that has waited in `epoch`, now that the log has what the manifest has.
+    /// Assumes the pending leadership of `epoch`, now that the log has caught up with the manifest.
     pub(crate) fn begin_pending_leadership(self: &Arc<Self>, epoch: LeaderEpoch) {
         let mut inner = self.lock();
         if inner.epoch != epoch {
@@ -101,7 +108,7 @@ impl<E: Env> Partition<E> {
         }
         inner.tiering.empty.is_complete = true;
         inner.tiering.empty.is_behind = false;
-        // During a role change, that change decides.
+        // If a role change is in progress, leave it to assign the role.
         if !inner.is_changing
             && let Some(pending) = inner.tiering.empty.pending.take()
         {
@@ -134,8 +141,8 @@ impl<E: Env> Partition<E> {
         self.submit(inner);
     }
 
-    /// Returns where a truncation to `to` must go. Remote records cannot be truncated here, so the log is emptied instead, and
-    /// the leader then says what belongs in it.
+    /// Returns the effective offset for a truncation to `to`. Remote records cannot be truncated here, so a
+    /// truncation into them empties the log, which is then rebuilt from the leader.
     pub(crate) fn truncation_target(&self, to: Offset) -> Offset {
         let inner = self.lock();
         inner.log.as_ref().ok().filter(|log| to < log.local_start()).map_or(to, |log| to.min(log.log_start()))
@@ -146,7 +153,8 @@ impl<E: Env> Partition<E> {
         self.lock().log.as_ref().is_ok_and(|log| log.has_local_start())
     }
 
-    /// Prepares raising the local start to `to`. Returns `None` if that is no longer right, or not possible now.
+    /// Prepares to advance the local start to `to`. Returns `None` if `to` is no longer valid or the change
+    /// is not currently allowed.
     pub(crate) fn next_local_start(&self, to: Offset, generation: u64) -> Option<NextLocalStart<E::Disk>> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok().filter(|log| log.generation() == generation)?;
@@ -159,8 +167,8 @@ impl<E: Env> Partition<E> {
         })
     }
 
-    /// Creates the temporary file for a new local start. Like the renaming, this happens under the lock, because the directory of
-    /// a log that is offline may belong to a later topic.
+    /// Creates the temporary file for a new local start. Like the renaming, this happens under the lock,
+    /// because the directory of a log that is offline may belong to a later topic.
     ///
     /// # Errors
     /// The log is offline, or the disk fails.
@@ -170,7 +178,8 @@ impl<E: Env> Partition<E> {
         inner.disk_result("writing the local start", file)
     }
 
-    /// Puts that file in place if it was `written`, and returns the directory to sync.
+    /// Renames the temporary local start file into place if `written` is `Ok`, and returns the directory to
+    /// sync.
     ///
     /// # Errors
     /// The log is offline, the disk fails, or tiering has been switched off.
@@ -207,8 +216,8 @@ impl<E: Env> Partition<E> {
         is_behind && !inner.is_moving && !inner.is_finished
     }
 
-    /// Restarts the log at a local start that is durable, and returns the files that must be synced. Recovery would do the same,
-    /// so this cannot be refused. A role change waits for the end of the truncation.
+    /// Restarts the log at a local start that is durable, and returns the files that must be synced. Recovery
+    /// would do the same, so this cannot be refused. A role change waits for the end of the truncation.
     ///
     /// # Errors
     /// The log is offline, or the disk fails.
@@ -234,8 +243,8 @@ impl<E: Env> Partition<E> {
         inner.unretriable_result("removing the local start", removed)
     }
 
-    /// Advances the log start to the local start if the topic is not tiered. That holds however the setting got there, because
-    /// this broker may have missed the change.
+    /// Advances the log start offset to the local start if the topic is not tiered. This depends only on the
+    /// setting's current value, because this broker may have missed the change.
     pub(super) fn drop_remote_unless_tiered(&self, inner: &mut Inner<E>) {
         let Ok(log) = &mut inner.log else { return };
         let (from, to) = (log.log_start(), log.local_start());

@@ -198,8 +198,9 @@ impl<E: Env> Partition<E> {
         self.assume_role(&mut inner, me, image, min_in_sync, pending_proposal);
     }
 
-    /// Takes the role of an `image` without a leader, so that the log can be truncated before the next one. A partition that has
-    /// this role already may have been stopped for that next role, which would refuse the truncation.
+    /// Applies an `image` without a leader, so that the log can be truncated before the next role change. If
+    /// the partition is already leaderless, `is_changing` may be set for that next change. It is cleared,
+    /// because it would block the truncation.
     pub(crate) async fn become_leaderless(self: &Arc<Self>, me: NodeId, image: &PartitionImage) {
         self.take_role(me, image, 1, None).await;
         let mut inner = self.lock();
@@ -208,7 +209,7 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Takes the role of `image`, whose epoch has begun here.
+    /// Assumes the role that `image` assigns. The partition must already be in that leader epoch.
     pub(super) fn assume_role(
         self: &Arc<Self>,
         inner: &mut Inner<E>,
@@ -346,8 +347,8 @@ impl<E: Env> Partition<E> {
     /// Serves a follower's fetch. The fetch offset acknowledges all records below it.
     ///
     /// # Errors
-    /// This broker is not the leader, the follower is not a replica, or the offset is out of range or only in the
-    /// object store.
+    /// This broker is not the leader, the follower is not a replica, or the offset is out of range or only in
+    /// the object store.
     #[allow(clippy::type_complexity)]
     pub(crate) fn follower_fetch(
         &self,
@@ -369,7 +370,7 @@ impl<E: Env> Partition<E> {
             return Err(ErrorCode::UnknownLeaderEpoch);
         }
         if wants_rebuild && max_bytes == 0 && inner.cold_read(&self.env, DAMAGED, 0).is_some() {
-            // The batch below is being loaded, and the follower asks again.
+            // The batch that is checked below is still being loaded. The follower will retry.
             return Err(ErrorCode::UnknownLeaderEpoch);
         }
         if wants_rebuild {
@@ -473,7 +474,7 @@ impl<E: Env> Partition<E> {
     }
 
     /// Returns the [followers](Leader::witnesses) that can confirm that this broker still leads in `epoch`,
-    /// if there are any.
+    /// or `None` if there is no such set.
     pub(crate) fn witnesses(&self, epoch: LeaderEpoch) -> Option<Vec<NodeId>> {
         match &self.lock().role {
             Role::Leader(leader) if leader.epoch() == epoch => leader.witnesses(),
@@ -555,7 +556,8 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// The same after a fetch that took so long, as when the process was suspended, if that is long enough to lose a marker.
+    /// Resumes following after a slow fetch, for example because the process was suspended. Does nothing if
+    /// `pause` was too short for the leader to have removed a transaction marker.
     pub(crate) fn resume_after(&self, pause: Duration) {
         planted!("replica/overlooks-its-pause", return;);
         if let Ok(log) = &mut self.lock().log

@@ -18,7 +18,8 @@ impl<E: Env> Partition<E> {
     /// value. The caller must make it durable.
     ///
     /// # Errors
-    /// The log is offline, another broker leads, the topic follows a link, or `to` is below -1 or past the high watermark.
+    /// The log is offline, another broker leads, the topic follows a link, or `to` is below -1 or past the
+    /// high watermark.
     pub(crate) fn delete_records(&self, to: i64) -> Result<Offset, ErrorCode> {
         let mut inner = self.lock();
         let positions = inner.leader_positions()?;
@@ -56,11 +57,12 @@ impl<E: Env> Partition<E> {
     /// Expires idle producers and, on the leader, applies retention. Nothing expires by age if `time` is
     /// `None`. Returns whether any segments now lie below the log start offset.
     ///
-    /// A linked partition deletes only what its source has deleted. Its own retention could remove records that the source's
-    /// groups have yet to read.
+    /// A linked partition deletes only the records that its source has deleted. Its own retention could
+    /// remove records that the source's groups have yet to read.
     ///
-    /// While older records are only in the object store, the age of the local ones decides nothing, because timestamps need not
-    /// ascend. Their size alone can still exceed the limit for both tiers.
+    /// While older records exist only in the object store, local records do not expire by age, because
+    /// timestamps need not be monotonic. Retention by size still applies, because the local records alone can
+    /// exceed the limit for both tiers.
     pub(crate) fn retain(&self, time: Option<RetentionTime>, producer_expiration_ms: i64) -> bool {
         let mut inner = self.lock();
         let (leads, high_watermark) = (inner.leads() && !inner.is_linked(), inner.high_watermark);

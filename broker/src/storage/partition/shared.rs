@@ -1,5 +1,5 @@
-//! The state that partitions share: counters across the node, and each log directory's free space and flusher queues.
-//! Partitions add themselves to the queues, and the flusher drains them.
+//! The state that partitions share: counters across the node, and each log directory's free space and flusher
+//! queues. Partitions add themselves to the queues, and the flusher drains them.
 
 use std::{
     sync::{
@@ -75,7 +75,7 @@ pub(crate) struct Shared<E: Env> {
 }
 
 impl<E: Env> Shared<E> {
-    /// `name` is what messages call the directory.
+    /// Creates the state of a directory. `name` identifies the directory in messages.
     pub(in crate::storage) fn new(
         env: E,
         node: Arc<NodeWide<E>>,

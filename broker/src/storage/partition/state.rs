@@ -20,8 +20,8 @@ pub struct ReplicaState {
     pub epoch: LeaderEpoch,
     /// Whether the replica is the leader.
     pub leads: bool,
-    /// Counts the truncations since the log was opened. One that removes committed records counts twice: when it
-    /// lowers the high watermark, and when it removes them.
+    /// Counts the truncations since the log was opened. One that removes committed records counts twice: when
+    /// it lowers the high watermark, and when it removes them.
     pub cuts: u64,
     /// The log start offset.
     pub log_start: Offset,

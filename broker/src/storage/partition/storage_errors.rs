@@ -8,8 +8,8 @@
 //! replicas at once.
 //!
 //! A failed write counts against the whole disk. The partition goes offline as *failing*, and so does its log
-//! directory until the broker restarts. If that directory has the metadata, the broker leads nothing meanwhile.
-//! If the files of one log were removed, only that replica is lost.
+//! directory until the broker restarts. If that directory has the metadata, the broker leads nothing
+//! meanwhile. If the files of one log were removed, only that replica is lost.
 //!
 //! A full disk or a shortage of file descriptors does not mean that the disk or the replica is bad. A log
 //! that could not be created, opened or written for such a reason is reopened when the shortage ends.
@@ -112,11 +112,11 @@ pub(crate) struct Offline {
     pub(crate) is_forbidden: bool,
     /// Advice for the operator, in case no other broker has the partition.
     pub(crate) remedy: &'static str,
-    /// Set if nothing has failed, and the log has only not been opened since the start.
+    /// Set if the log is offline only because startup deferred opening it.
     pub(crate) deferred: Option<Deferred>,
 }
 
-/// What the start knew of a log that it left for later.
+/// The startup state that is needed to open a deferred log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deferred {
     pub(super) clean: bool,
@@ -160,7 +160,8 @@ impl Offline {
 }
 
 impl<E: Env> Partition<E> {
-    /// Reports that the partition has or may have lost acknowledged records. Health fails until an operator acknowledges it.
+    /// Reports that the partition has or may have lost acknowledged records. Health checks fail until an
+    /// operator acknowledges the loss.
     pub(crate) fn report_loss(&self, id: &str, cause: &str) {
         self.shared.node.alerts.note_loss(id, &format!("{}-{}", self.topic, self.index), cause);
     }
@@ -178,7 +179,8 @@ impl<E: Env> Partition<E> {
         self.lock().fail(why);
     }
 
-    /// Takes the partition offline together with its log directory. With `may_open`, it is reopened once that is back.
+    /// Takes the partition offline together with its log directory. With `may_open`, it is reopened when the
+    /// directory is back online.
     pub(crate) fn fail_with_dir(&self, why: &str, may_open: bool) {
         let mut inner = self.lock();
         let was_online = inner.log.is_ok();
@@ -202,7 +204,8 @@ impl<E: Env> Partition<E> {
         self.shared.buffer.discard(self);
     }
 
-    /// Handles a failed write of buffered records. On a full disk they are served from memory, unless somebody waits for their sync.
+    /// Handles a failed write of buffered records. If the disk is full and the log needs no sync, the records
+    /// are still served from memory. Otherwise the log goes offline.
     pub(crate) fn tail_write_failed(self: &Arc<Self>, e: &io::Error) {
         let mut inner = self.lock();
         let Ok(log) = &inner.log else { return };
@@ -269,7 +272,7 @@ impl<E: Env> Partition<E> {
         if !has_hole && file.is_ok_and(|file| disk.holds(path, &file, bytes)) {
             return;
         }
-        // The log may have changed meanwhile. What the second check needs is cached by now.
+        // Check again under the lock, because the log may have changed. The first check has warmed the cache.
         let mut inner = self.lock();
         let Ok(log) = &inner.log else { return };
         let (found, hole, last) = (log.is_in_place(), log.hole(), log.completed_end() + -1);
@@ -666,7 +669,8 @@ impl<E: Env> Inner<E> {
                         );
                         self.errors.alerts.note_loss("records-corrupt", self.dir(), &cause);
                     }
-                    // The retries have used up the errors that are logged, and this one has the remedy.
+                    // Reset the rate limit, which the retries have used up, so that the message with the
+                    // remedy is logged.
                     self.errors.count = 0;
                 }
                 (self.errors.failed_read, self.errors.lost) = (None, Some(from));

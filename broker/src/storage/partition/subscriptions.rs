@@ -1,4 +1,4 @@
-//! Tells fetches which partitions have changed, so that they need not look at the others.
+//! Notifies fetches of the partitions that have changed, so that they need not check the others.
 
 use std::{
     pin::pin,
@@ -14,7 +14,8 @@ use tokio::sync::Notify;
 
 use crate::common::NO_PANIC;
 
-/// The partitions of one fetch session, or of a connection without one, that have changed since it last subscribed to them.
+/// The partitions of one fetch session, or of a connection without one, that have changed since it last
+/// subscribed to them.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     partitions: Mutex<Vec<(PartitionId, Str)>>,
@@ -23,15 +24,15 @@ pub(crate) struct Changes {
 }
 
 impl Changes {
-    /// Passes each changed partition to `visit`, with the topic name of its subscription. The caller must subscribe to it again
-    /// before it looks at it.
+    /// Passes each changed partition to `visit`, with the topic name of its subscription. The caller must
+    /// resubscribe before reading the partition.
     pub(crate) fn drain(&self, mut visit: impl FnMut(PartitionId, Str)) {
         ready(&mut pin!(self.wake.notified()));
         self.partitions.lock().expect(NO_PANIC).drain(..).for_each(|(id, name)| visit(id, name));
     }
 }
 
-/// What wakes a fetch, besides a change of the partition's role or log start.
+/// The events that wake a fetch, besides a change of the partition's role or log start offset.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum WakeOn {
     Write,
@@ -47,7 +48,8 @@ pub(super) struct Subscription {
     name: Str,
     /// Written records beyond this offset wake the session.
     written: Offset,
-    /// Whether a higher high watermark wakes the session. Otherwise it goes with the next response.
+    /// Whether an advance of the high watermark wakes the session. Otherwise it is sent with the next
+    /// response.
     wakes_on_commit: bool,
     is_reported: bool,
 }
@@ -72,7 +74,7 @@ impl Subscription {
         }
     }
 
-    /// Reports a change, and returns whether the subscription goes on.
+    /// Reports a change, and returns whether the subscription remains active.
     fn report(&mut self, wakes: bool) -> bool {
         let Some(changes) = self.changes.upgrade() else { return false };
         if !std::mem::replace(&mut self.is_reported, true) {
@@ -93,22 +95,23 @@ impl Subscriptions {
     /// Adds a subscription, or renews that of the same session.
     pub(super) fn renew(&mut self, new: Subscription) {
         self.0.retain(|old| 0 < old.changes.strong_count() && !old.changes.ptr_eq(&new.changes));
-        // A partition has few readers, and a broker many partitions.
+        // Avoid spare capacity, because a broker has many partitions with few readers each.
         self.0.reserve_exact(1);
         self.0.push(new);
     }
 
-    /// The records below `end` can be fetched.
+    /// Reports that the records below `end` can be fetched.
     pub(super) fn written(&mut self, end: Offset) {
         self.0.retain_mut(|old| end <= old.written || old.report(true));
     }
 
-    /// The high watermark has risen.
+    /// Reports that the high watermark has advanced.
     pub(super) fn committed(&mut self) {
         self.0.retain_mut(|old| old.report(old.wakes_on_commit));
     }
 
-    /// The role, the in-sync set or the log start offset has changed, or the log is offline.
+    /// Reports that the role, the in-sync set or the log start offset has changed, or that the log is
+    /// offline.
     pub(super) fn changed(&mut self) {
         self.0.retain_mut(|old| old.report(true));
     }

@@ -1,5 +1,5 @@
-//! A partition's side of tiered storage: what may be uploaded, and what local retention may delete. The object store is unknown
-//! here; `remote` compares these offsets with its manifests.
+//! The partition's side of tiered storage: which records may be uploaded, and which local retention may
+//! delete. This module does not access the object store. `remote` compares these offsets with its manifests.
 
 use std::{io, sync::Arc};
 
@@ -24,18 +24,20 @@ use super::{Inner, Partition, remote_start::EmptyReplica, replication::Role};
 #[derive(Default)]
 pub(super) struct Tiering {
     pub(super) settings: TopicTiering,
-    /// An offset and its arrival. The samples of `Arrivals` become coarser with age, which would postpone an upload.
+    /// The offset that awaits upload, and its arrival time. The time is cached because the samples in
+    /// `Arrivals` become coarser with age, which would postpone the upload.
     waiting: Option<(Offset, Mono)>,
     pub(super) empty: EmptyReplica,
     /// The topic has been tiered since the log was opened.
     was_enabled: bool,
     /// The topic is tiered or backed up.
     pub(super) is_uploaded: bool,
-    /// While this leader epoch lasts, records from this offset on are neither compacted nor removed from the disk.
+    /// While this leader epoch lasts, records from this offset on are neither compacted nor removed from the
+    /// disk.
     hold: Option<(LeaderEpoch, Offset)>,
     /// Records below this offset are uploaded without the usual delay.
     flush_to: Offset,
-    /// The log start that this follower has last heard from a leader.
+    /// The log start offset that this follower last received from a leader.
     pub(super) leader_start: Option<Offset>,
 }
 
@@ -66,7 +68,7 @@ impl<E: Env> Inner<E> {
         self.epoch == epoch && self.leads() && !self.is_changing
     }
 
-    /// The offset from which the records wait for their upload as they are.
+    /// The first offset that must remain unchanged until it is uploaded.
     pub(super) fn held_from(&self) -> Offset {
         let hold = self.tiering.hold.filter(|(epoch, _)| *epoch == self.epoch && self.tiering.is_uploaded);
         hold.map_or(Offset(i64::MAX), |(_, from)| from)
@@ -84,8 +86,8 @@ impl<E: Env> Partition<E> {
         settings.is_enabled && !before.is_enabled
     }
 
-    /// After tiering was switched off, raises the leader's log start to that of an in-sync follower which had less on its disk.
-    /// Those records would otherwise go unannounced at the next election.
+    /// After tiering was disabled, advances the leader's log start offset to that of an in-sync follower with
+    /// fewer local records. The records in between would otherwise disappear silently at the next election.
     pub(super) fn adopt_follower_start(&self, inner: &mut Inner<E>, follower: NodeId, start: Offset) {
         let Tiering { settings, was_enabled, .. } = inner.tiering;
         let is_switched_off = !settings.is_enabled && (was_enabled || settings.deletes_on_disable);
@@ -122,12 +124,12 @@ impl<E: Env> Partition<E> {
         self.lock().tiering.is_uploaded
     }
 
-    /// Keeps compaction and the removal of segments below an offset, for one leader epoch at most.
+    /// Limits compaction and segment deletion to the records below an offset, for at most one leader epoch.
     pub(crate) fn hold_for_upload(&self, hold: Option<(LeaderEpoch, Offset)>) {
         self.lock().tiering.hold = hold;
     }
 
-    /// Has the committed records uploaded without the usual delay, and returns their end.
+    /// Requests an upload of the committed records without the usual delay, and returns their end offset.
     pub(crate) fn request_upload(&self) -> Offset {
         let mut inner = self.lock();
         inner.tiering.flush_to = inner.high_watermark;
@@ -169,11 +171,12 @@ impl<E: Env> Partition<E> {
         self.lock().log.as_ref().map_or(Vec::new(), |log| log.aborted_between(from, to))
     }
 
-    /// Returns the part of `offsets` that is in their first segment, once that is closed, durable and committed.
+    /// Returns the part of `offsets` that lies in the range's first segment, once that segment is closed,
+    /// durable and committed.
     ///
     /// # Errors
-    /// This broker does not lead in `epoch`, a disk read fails, or the first record has left the disk: deleted
-    /// (`OffsetOutOfRange`) or not (`OffsetMovedToTieredStorage`).
+    /// This broker does not lead in `epoch`, a disk read fails, or the first record has been deleted
+    /// (`OffsetOutOfRange`) or is only in the object store (`OffsetMovedToTieredStorage`).
     pub(crate) fn next_upload(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -201,12 +204,13 @@ impl<E: Env> Partition<E> {
         range.map_err(|e| inner.cannot_read(from, &e))
     }
 
-    /// Returns the files that now give the producers' state at `offset`, or `None` while the log is offline.
+    /// Returns the files from which the producer state at `offset` can be rebuilt, or `None` while the log is
+    /// offline.
     pub(crate) fn producers_at(&self, offset: Offset) -> Option<ProducersAt<E::Disk>> {
         self.lock().log.as_ref().ok().map(|log| log.producers_at(offset))
     }
 
-    /// Whether this broker still leads in `epoch`, and what was read from `range` is what its log has.
+    /// Whether this broker still leads in `epoch`, and the records read from `range` still match the log.
     pub(crate) fn is_upload_current(&self, epoch: LeaderEpoch, range: &UploadRange<E::Disk>) -> bool {
         let inner = self.lock();
         inner.leads_in(epoch)
@@ -216,14 +220,16 @@ impl<E: Env> Partition<E> {
                 .is_ok_and(|log| log.generation() == range.generation && log.disk_start() < range.end)
     }
 
-    /// Handles a failure of [`UploadRange::next_batches`] like that of any other read, unless the records are gone anyway.
+    /// Handles a failure of [`UploadRange::next_batches`] like that of any other read, unless the records are
+    /// gone anyway.
     pub(crate) fn upload_read_failed(&self, range: &UploadRange<E::Disk>, e: &io::Error) {
         if self.local_start() < range.end {
             self.scrub_failed(range.reader(), e);
         }
     }
 
-    /// Returns when the record at `offset` arrived, if there is one. Older records count from the opening of the log.
+    /// Returns when the record at `offset` arrived, if there is one. Older records count from the opening of
+    /// the log.
     pub(crate) fn waiting_since(&self, offset: Offset) -> Option<Mono> {
         let mut inner = self.lock();
         let sampled = inner.arrivals.of(offset);
@@ -246,7 +252,8 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Adopts a durable local start, and also its lower log start unless records have been deleted since `seen`.
+    /// Adopts a durable local start, and also its lower log start unless records have been deleted since
+    /// `seen`.
     pub(crate) fn lower_log_start(&self, start: &LocalStart, seen: &TierState) -> bool {
         let mut inner = self.lock();
         let Ok(log) = &mut inner.log else { return false };
@@ -274,8 +281,8 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Returns the local start that `local.retention.*` asks for, if it is higher than the current one. It is at most
-    /// `uploaded_end` and the last stable offset.
+    /// Returns the local start that `local.retention.*` asks for, if it is higher than the current one. It is
+    /// at most `uploaded_end` and the last stable offset.
     pub(crate) fn local_retention_point(
         &self,
         uploaded_end: Offset,
@@ -293,8 +300,8 @@ impl<E: Env> Partition<E> {
         self.lock().log.as_ref().map_or(0, |log| log.bytes_from(offset))
     }
 
-    /// Advances the log start offset to a committed offset, as the leader of `epoch`, and returns whether it has moved. The
-    /// caller must make it durable.
+    /// Advances the log start offset to a committed offset, as the leader of `epoch`, and returns whether it
+    /// has moved. The caller must make it durable.
     pub(crate) fn advance_log_start(&self, epoch: LeaderEpoch, to: Offset, reason: Reason) -> bool {
         let mut inner = self.lock();
         let may_remove = inner.leads_in(epoch) && to <= inner.high_watermark;

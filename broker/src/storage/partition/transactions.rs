@@ -142,8 +142,8 @@ impl<E: Env> Partition<E> {
             inner.check_writable()?;
         }
         let log = inner.log.as_ref().map_err(|_| ErrorCode::KafkaStorageError)?;
-        // A marker that is refused must not end the verification of a later transaction.
-        // A linked partition has only the source's batches, although a producer may have added it to a transaction.
+        // A marker that is refused must not end the verification of a later transaction. A linked partition
+        // has only the source's batches, although a producer may have added it to a transaction.
         let is_new = !inner.is_linked() && log.producers().check_marker(producer, epoch, marker, version)?;
         inner.verified.end(ending);
         let log = inner.log.as_mut().map_err(|_| ErrorCode::KafkaStorageError)?;
@@ -164,7 +164,8 @@ impl<E: Env> Partition<E> {
     pub(crate) fn producers(&self) -> Result<Vec<ActiveProducer>, ErrorCode> {
         let inner = self.lock();
         let active = inner.log.as_ref().map_err(|_| ErrorCode::KafkaStorageError)?.producers().active();
-        // Those of a linked partition are the source's, and would look like hanging transactions here.
+        // Omit a linked partition's producers. They belong to the source, and would appear to have hanging
+        // transactions here.
         Ok(active.filter(|_| !inner.is_linked()).collect())
     }
 }

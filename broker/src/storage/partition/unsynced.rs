@@ -39,7 +39,8 @@ impl<E: Env> Partition<E> {
     /// Records that the directory now lists this partition as unsynced.
     pub(crate) fn set_listed_unsynced(&self) {
         let mut inner = self.lock();
-        // After a change of the topic's settings, the next sync writes what was buffered before.
+        // Records may still be buffered from before a change of the topic's settings. Wait for the next sync
+        // to write them.
         inner.is_listed_unsynced |=
             !inner.log.as_ref().is_ok_and(|log| log.has_buffered_below(log.log_end()));
         inner.advance();

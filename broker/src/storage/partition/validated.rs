@@ -1,4 +1,4 @@
-//! The fields of a partition's records whose schema ids are validated. The log knows nothing of them.
+//! Tracks which record fields have their schema ids validated. The log does not use these settings.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -6,7 +6,8 @@ use ottla_core::{config::canonical_topic_value, controller::TopicImage};
 
 const SETTINGS: [&str; 2] = ["confluent.key.schema.validation", "confluent.value.schema.validation"];
 
-/// Every produced batch reads this, so it takes no lock.
+/// The validation flags for keys and values. They are lock-free because they are read for every produced
+/// batch.
 #[derive(Default)]
 pub(crate) struct ValidatedFields([AtomicBool; 2]);
 

@@ -33,9 +33,9 @@ pub(crate) struct WriteBuffer<E: Env> {
     disk: E::Disk,
     pub(in crate::storage) pool: Arc<Pool>,
     pub(in crate::storage) space: BufferSpace<E::Disk>,
-    /// Whether appends are buffered. That pays only while the journal is in use.
+    /// Whether appends are buffered. Buffering helps only while the journal is in use.
     is_open: AtomicBool,
-    /// It is locked after a partition, and before a tail.
+    /// Lock order: take this lock after a partition's lock and before a tail's.
     waiting: Mutex<Waiting<E>>,
     /// Shared by all writes, so that [`WriteBuffer::drain`] can wait for them.
     writing: RwLock<()>,
@@ -85,7 +85,8 @@ impl<E: Env> WriteBuffer<E> {
         self.pool.capacity_bytes() / 4 * 3 < self.pool.used_bytes()
     }
 
-    /// Registers a tail. The caller holds the partition's lock, so its records are not visible until it is registered.
+    /// Registers a tail. The caller holds the partition's lock, so its records are not visible until it is
+    /// registered.
     pub(in crate::storage) fn add(&self, partition: &Arc<Partition<E>>, buffered: Buffered<E::Disk>) {
         let (key, mut waiting) = ((partition.id(), buffered.segment), self.waiting());
         if buffered.is_due || waiting.tails.is_empty() {
@@ -95,7 +96,8 @@ impl<E: Env> WriteBuffer<E> {
         waiting.tails.insert(key, Entry { buffered, partition: Arc::downgrade(partition) });
     }
 
-    /// Forgets the tails of a replica that is deleted. On a full disk, they would keep its files open for ever.
+    /// Forgets the tails of a replica that is deleted. On a full disk, they would keep its files open for
+    /// ever.
     pub(in crate::storage) fn discard(&self, partition: &Partition<E>) {
         let is_own = |_: &Key, entry: &mut Entry<E>| std::ptr::eq(entry.partition.as_ptr(), partition);
         self.waiting().tails.extract_if(keys_of(partition.id()), is_own).for_each(drop);
@@ -115,11 +117,11 @@ impl<E: Env> WriteBuffer<E> {
         self.waiting().tails.range(later).next().map(|(key, _)| *key)
     }
 
-    /// Writes a tail to its file, and starts the writeback of those pages. Writes of one tail may overlap, because they put the
-    /// same bytes at the same positions.
+    /// Writes a tail to its file, and starts the writeback of those pages. Writes of one tail may overlap,
+    /// because they put the same bytes at the same positions.
     ///
     /// # Errors
-    /// The write fails. The tail then stays, and its partition has been told.
+    /// The write fails. The tail then stays buffered, and its partition has been notified.
     pub(in crate::storage) async fn write(&self, key: Key) -> io::Result<()> {
         let _writing = self.writing.read().await;
         let found = self.waiting().tails.get(&key).map(|Entry { buffered, partition }| {
@@ -149,7 +151,7 @@ impl<E: Env> WriteBuffer<E> {
         Ok(())
     }
 
-    /// Writes all that a partition has buffered so far.
+    /// Writes all records that a partition has buffered so far.
     ///
     /// # Errors
     /// Fails like [`WriteBuffer::write`].
@@ -161,8 +163,8 @@ impl<E: Env> WriteBuffer<E> {
         Ok(())
     }
 
-    /// Does that for partitions that take no appends, and waits for other writes of their tails, which must not land after a
-    /// truncation (BUFFER-2).
+    /// Writes all buffered records of `partitions`, which must not be accepting appends. Also waits for
+    /// concurrent writes of their tails, which must not complete after a truncation (BUFFER-2).
     ///
     /// # Errors
     /// Fails like [`WriteBuffer::write`].

@@ -1,4 +1,4 @@
-//! The checkpoint files of a directory, and what they say of its partitions.
+//! Reads a directory's checkpoint files and clean shutdown marker.
 
 use std::{collections::BTreeSet, io};
 
@@ -27,36 +27,41 @@ pub(crate) struct Checkpoints {
     log_starts: Offsets,
     high_watermarks: Offsets,
     compacted: Offsets,
-    /// The checkpoint of log starts is gone: nobody knows whether the first segments are all there.
+    /// Set if the log start offset checkpoint is missing, so that the loss of a log's first segments cannot
+    /// be ruled out.
     pub(super) has_lost_starts: bool,
-    /// The metadata up to here was served with.
+    /// The metadata offset that the broker had applied when it last served.
     pub(super) served: Offset,
     /// The last stop was clean.
     pub(crate) clean: bool,
-    /// The directory was copied while its broker ran: the logs may end before what is said here.
+    /// Set if the directory was copied while its broker was running. The logs may end before their
+    /// checkpointed offsets.
     pub(crate) is_copy: bool,
-    /// The directory was copied after a clean stop: it is whole, and may be old.
+    /// Set if the directory was copied after a clean shutdown. It is consistent, but may be out of date.
     pub(crate) is_moved: bool,
-    /// This secondary directory has served with another primary directory since it last did with the present one.
+    /// Set if this secondary directory has been used with another primary directory since its last use with
+    /// the current one.
     pub(crate) was_used_elsewhere: bool,
-    /// If the broker has since run without this secondary directory, the metadata offset of its last start with it.
+    /// The metadata offset of the broker's last startup with this secondary directory, if the broker has
+    /// since run without it.
     pub(crate) away_since: Option<Offset>,
     pub(super) cache_in_doubt: bool,
     pub(super) unsynced: Unsynced,
-    /// Partitions that may lack what they acknowledged.
+    /// The suspect replicas, which may have lost acknowledged records.
     pub(super) in_doubt: BTreeSet<PartitionId>,
 }
 
-/// The file that a clean stop leaves.
+/// The clean shutdown marker.
 pub(crate) const CLEAN_FILE: &str = ".kafka_cleanshutdown";
-/// The marker of earlier releases.
+/// The marker's contents in earlier releases.
 const CLEAN_ONCE: &[u8] = b"{\"version\":0}";
 
-/// The marker of a clean stop: the epoch that the broker served in, and how much its logs held. A backup that was made again
-/// over an older one may still have the older one's marker.
+/// Returns the contents of the clean shutdown marker: the broker epoch and the sum of the recovery points.
+/// These tie the marker to the other files, because a backup that was written over an older one may still
+/// have the older marker.
 ///
 /// # Errors
-/// The disk cannot read.
+/// A disk read fails.
 pub(crate) fn clean_marker<D: Disk>(disk: &D) -> io::Result<String> {
     let text = |file: &str| Ok::<_, io::Error>(String::from_utf8(read_file(disk, file)?.unwrap_or_default()));
     let epoch = text(EPOCH_FILE)?.unwrap_or_default();
@@ -64,10 +69,10 @@ pub(crate) fn clean_marker<D: Disk>(disk: &D) -> io::Result<String> {
     Ok(format!("{{\"version\":0,\"brokerEpoch\":\"{}\",\"held\":{held}}}", epoch.trim()))
 }
 
-/// Whether the directory has the marker of a clean stop, and that belongs to its other files.
+/// Whether the directory has a clean shutdown marker that matches its other files.
 ///
 /// # Errors
-/// The disk cannot read.
+/// A disk read fails.
 pub(crate) fn is_clean<D: Disk>(disk: &D) -> io::Result<bool> {
     let Some(found) = read_file(disk, CLEAN_FILE)? else { return Ok(false) };
     let is_own = found == CLEAN_ONCE || found == clean_marker(disk)?.as_bytes();
@@ -80,8 +85,11 @@ pub(crate) fn is_clean<D: Disk>(disk: &D) -> io::Result<bool> {
     Ok(is_own)
 }
 
-/// Where the logs start by their checkpoint. A number that its echo contradicts removes no record that is there. Nor does a
-/// checkpoint that is missing: every directory gets one when it is formatted, so an operator has removed it, or a copy left it out.
+/// Returns the log start offsets from the checkpoint `found`.
+///
+/// An entry that disagrees with its duplicate line never causes existing records to be deleted. Neither does
+/// a missing checkpoint. Formatting creates one in every directory, so a missing file was removed by an
+/// operator or omitted from a copy.
 ///
 /// # Errors
 /// The directory cannot be listed.
@@ -103,7 +111,7 @@ pub(crate) fn log_starts<D: Disk>(disk: &D, found: Option<Compared>) -> io::Resu
     Ok(starts)
 }
 
-/// Where the first segment of each log begins.
+/// Returns the base offset of each log's first segment.
 fn first_segments<D: Disk>(disk: &D) -> io::Result<Offsets> {
     let mut starts = Offsets::new();
     for name in disk.list("")? {
@@ -113,7 +121,7 @@ fn first_segments<D: Disk>(disk: &D) -> io::Result<Offsets> {
             listed => listed?,
         };
         let bases = files.iter().filter_map(|file| file.strip_suffix(".log")?.parse().ok());
-        // A tiered log starts below its segments, and its own file says where.
+        // A tiered log starts below its segments, at the offset in its local start file.
         let is_tiered = files.iter().any(|file| file == LOCAL_START_FILE);
         let stored = is_tiered.then(|| LocalStart::read(disk, &name).ok().flatten()).flatten();
         let first =
@@ -124,10 +132,11 @@ fn first_segments<D: Disk>(disk: &D) -> io::Result<Offsets> {
 }
 
 impl Checkpoints {
-    /// Reads them, under a kernel of this boot. `had_lock` says whether the directory had a lock file before this start.
+    /// Reads a directory's checkpoints. `boot` identifies the running kernel's page cache. `had_lock` is
+    /// whether the directory had a lock file before this startup.
     ///
     /// # Errors
-    /// The disk cannot read, or a checkpoint is damaged.
+    /// A disk read fails, or a checkpoint is corrupt.
     pub(crate) fn read<D: Disk>(
         disk: &D,
         cache_in_doubt: bool,
@@ -168,7 +177,7 @@ impl Checkpoints {
         let has_lost_starts = found.is_none();
         let log_starts =
             log_starts(disk, found).map_err(|e| StartError::disk("listing the log directory", e))?;
-        // High watermarks are not synced: a lost one is learned again.
+        // Tolerate a missing or corrupt file, because replication re-establishes the high watermarks.
         let (high_watermarks, served) = match offsets(checkpoint::HIGH_WATERMARK_FILE) {
             Ok(Some(found)) => {
                 let served = found.get(&(METADATA_TOPIC.to_owned(), PartitionIndex(0))).copied();
@@ -178,7 +187,8 @@ impl Checkpoints {
             Ok(None) | Err(_) => (Offsets::new(), Offset(i64::MAX)),
         };
         let recovery_points = offsets(checkpoint::RECOVERY_POINT_FILE)?;
-        // In a copy the marks may be of later logs than those beside them. Without them everything is compacted once more.
+        // In a copy, the compacted offsets may be newer than the logs. Ignoring them only causes the logs to
+        // be compacted again.
         let is_marked = recovery_points.is_some() && (clean || !is_copy);
         let compacted = offsets(checkpoint::COMPACTED_FILE).ok().flatten().filter(|_| is_marked);
         Ok(Checkpoints {
@@ -199,7 +209,7 @@ impl Checkpoints {
         })
     }
 
-    /// Returns what the checkpoints say of a partition's log.
+    /// Returns the checkpointed state of a partition's log.
     pub(crate) fn known(&self, topic: &str, index: PartitionIndex) -> Known {
         let key = (topic.to_owned(), index);
         let of = |offsets: &Offsets| offsets.get(&key).copied().unwrap_or(Offset(0));
@@ -271,7 +281,8 @@ impl Checkpoints {
     }
 }
 
-/// Removes the marker of a clean stop, before anything is written that it does not vouch for. `sync` syncs the directory.
+/// Removes the clean shutdown marker. Call this before any write, which would invalidate the marker. `sync`
+/// syncs the directory.
 pub(crate) async fn remove_marker<D: Disk>(
     disk: &D,
     checkpoints: &Checkpoints,

@@ -13,16 +13,17 @@ use crate::storage::log_dir::{LogDir, went_offline};
 
 /// The bytes that are read and written at once.
 const STEP_BYTES: u64 = 1 << 20;
-/// After so many bytes a file is written back, so that no sync of a producer has to wait behind more.
+/// The number of bytes between writebacks, which bounds the data that a producer's sync can queue behind.
 const WRITE_BACK_BYTES: u64 = 4 << 20;
-/// The free space that a copy leaves to the replicas that are there.
+/// The free space that a copy leaves for the target directory's existing replicas.
 const SPARED_BYTES: u64 = 16 << 20;
-/// The files that are held open for one sync.
+/// The maximum number of files that are held open for one sync.
 const SYNCED_AT_ONCE: usize = 16;
 
 /// Follows the progress of a copy.
 pub(super) trait Pace: Sync {
-    /// Called after each step, with the step's bytes and the copy's segment bytes and end offset so far. An error ends the copy.
+    /// Called after each step, with the step's bytes and the copy's segment bytes and end offset so far. An
+    /// error ends the copy.
     fn step(&self, bytes: u64, copied: (u64, Offset)) -> impl Future<Output = io::Result<()>> + Send;
 }
 
@@ -56,8 +57,8 @@ impl<E: Env> LogCopy<E> {
         }
     }
 
-    /// Copies and syncs what `layout` adds to the earlier passes, and returns its bytes. In the last pass the log must not
-    /// change, and the copy becomes complete.
+    /// Copies and syncs the parts of `layout` that earlier passes have not copied, and returns the number of
+    /// bytes copied. The last pass completes the copy, and the log must not change during it.
     ///
     /// # Errors
     /// One of the disks fails or is full, or `pace` ends the copy.
@@ -95,7 +96,7 @@ impl<E: Env> LogCopy<E> {
         self.sync().await.map(|()| bytes)
     }
 
-    /// Copies a file from position `from` up to `until` or its end, and returns the bytes.
+    /// Copies a file from position `from` up to `until` or its end, and returns the number of bytes copied.
     async fn copy_file(
         &mut self,
         name: &str,

@@ -67,8 +67,9 @@ impl<E: Env> ReplicaManager<E> {
         self.insert(topic, made);
     }
 
-    /// Rewrites a directory's checkpoints if they may speak of earlier partitions with these names: what they say would be taken
-    /// for the new ones' after a crash. Returns whether they are free of them.
+    /// Rewrites a directory's checkpoints if they may have entries for earlier partitions with these names.
+    /// After a crash, such entries would be applied to the new partitions. Returns whether no stale entries
+    /// remain.
     pub(super) async fn forget_earlier(
         &self,
         dir: &LogDir<E>,

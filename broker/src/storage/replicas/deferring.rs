@@ -1,7 +1,7 @@
 //! Leaves most logs of a large broker unopened at startup, and opens them while it serves.
 //!
-//! The controller must hear of a damaged replica before it counts on it. So a log waits only if the controller does not count
-//! on it yet, or has no other replica to choose.
+//! The controller must learn of a damaged replica before relying on it. A log is therefore deferred only if
+//! the controller does not rely on it yet, or has no other replica to choose.
 
 use std::sync::{
     Arc,
@@ -29,7 +29,8 @@ use crate::storage::{
 const OPENERS_MIN: usize = 8;
 
 impl<E: Env> ReplicaManager<E> {
-    /// Whether logs of a directory may be opened later. A copy, or one whose page cache is in doubt, is checked in full.
+    /// Whether a directory's logs may be deferred. A directory that is a copy, or whose page cache is
+    /// untrusted, is checked in full.
     pub(super) fn opens_lazily(&self, image: &Image, checkpoints: &Checkpoints) -> bool {
         let Checkpoints { is_copy, was_used_elsewhere, cache_in_doubt, has_lost_starts, .. } = *checkpoints;
         // The metadata may have been replaced by an older copy.
@@ -47,9 +48,11 @@ impl<E: Env> ReplicaManager<E> {
         !is_internal(topic.name.as_str()) && (partition.replicas.len() == 1 || !is_counted_on)
     }
 
-    /// Opens those of `waiting` that are in `dir` and still deferred. Returns the partitions that take their places, and the
-    /// largest producer id in their logs; or `None` if the directory does not respond. The caller lets one change in at a time.
-    /// Once `is_synced` is set, all that earlier processes have left in the directory is durable.
+    /// Opens the partitions in `waiting` that are in `dir` and still deferred. Returns their replacements and
+    /// the largest producer id in their logs, or `None` if the directory does not respond.
+    ///
+    /// The caller must serialize changes to the replicas. `is_synced` is set once all files that previous
+    /// processes left in the directory are durable.
     pub(crate) async fn open_deferred(
         self: &Arc<Self>,
         dir: &Arc<LogDir<E>>,
@@ -119,7 +122,8 @@ impl<E: Env> ReplicaManager<E> {
         Some((opened, reports.iter().filter_map(|report| report.last_producer).max()))
     }
 
-    /// Opens a log, and refuses one that is newer than the metadata: its records would be cut as damage.
+    /// Opens a deferred log. Rejects a log that is newer than the metadata, because its records would be
+    /// truncated as corrupt.
     fn open_late(
         &self,
         dir: &LogDir<E>,

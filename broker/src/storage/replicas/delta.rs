@@ -15,7 +15,7 @@ use ottla_core::{
 pub(crate) struct Delta {
     /// Topics that no longer exist.
     pub(crate) removed: Vec<Uuid>,
-    /// Topics that are touched, each with the partitions that are, or `None` for all.
+    /// The changed topics, each with its changed partitions, or `None` for all partitions.
     pub(crate) touched: BTreeMap<Uuid, Option<BTreeSet<PartitionIndex>>>,
 }
 
@@ -34,7 +34,8 @@ impl Delta {
         for record in records {
             match record {
                 Record::TopicConfig(c) => drop(delta.touched.insert(uuid(&c.topic_id), None)),
-                // A registration begins new leader epochs; a topic takes what it does not say itself from the broker.
+                // Registrations start new leader epochs, and topics inherit defaults from the broker's
+                // settings. Both affect all topics, except for the config records that are skipped here.
                 Record::Config(config) if ottla_core::controller::access::is_about_access(config) => {}
                 // A topic that begins or ceases to follow a link also gets new leader epochs.
                 Record::Config(config) if ottla_core::controller::links::is_about_links(config) => {}

@@ -25,7 +25,7 @@ use crate::{
     },
 };
 
-/// The most replicas that the state of a missing directory names.
+/// The maximum number of replicas listed in the state of a missing directory.
 const NAMED_MAX: usize = 5;
 
 /// The id by which the controller knows a directory.
@@ -100,7 +100,7 @@ impl<E: Env> ReplicaManager<E> {
         self.unusable.is_empty() && self.dirs.iter().all(is_well) && self.offline().is_empty()
     }
 
-    /// The directory of a replica, if that was not opened at the start.
+    /// Returns the id of a replica's directory, if that directory was not opened at startup.
     fn unopened_dir(&self, partition: &Partition<E>) -> Option<Uuid> {
         let is_elsewhere = partition.dir().is_none() && !partition.is_uncreated();
         is_elsewhere
@@ -113,7 +113,8 @@ impl<E: Env> ReplicaManager<E> {
         self.unopened_dir(partition).is_some_and(|dir| self.is_absent(dir))
     }
 
-    /// Reports a damaged replica as a loss if there is no other. Its repair leaves no evidence of what it held.
+    /// Reports a damaged replica as a loss if there is no other. Its repair leaves no evidence of what it
+    /// held.
     pub(crate) fn report_if_sole(&self, damaged: &Partition<E>) {
         let is_sole = self
             .image()

@@ -1,4 +1,4 @@
-//! The directories' journals as the replicas see it: when it is used, and its replay into logs that are opened.
+//! Configures the directories' journals, and replays them into logs as those are opened.
 
 use std::io;
 
@@ -34,7 +34,7 @@ pub(super) fn replay_failed(e: &io::Error, known: Known) -> Offline {
 }
 
 impl<E: Env> ReplicaManager<E> {
-    /// Lets the flushers use their journals once no node can return to a release that would ignore it.
+    /// Enables the journals once no node can be downgraded to a release that would ignore them.
     pub(super) fn configure_journal(&self, image: &Image) {
         let is_allowed = Feature::VERSION_JOURNAL <= image.feature(Feature::VERSION);
         let settings = self.settings.latest().journal.filter(|_| is_allowed);
@@ -43,8 +43,8 @@ impl<E: Env> ReplicaManager<E> {
         self.dirs.iter().for_each(|dir| dir.flusher.configure_journal(settings, format));
     }
 
-    /// Removes the entries of earlier replicas of these partitions, which a replay would append to the new ones. Returns whether
-    /// they are gone.
+    /// Removes the entries of earlier replicas of these partitions, which a replay would append to the new
+    /// ones. Returns whether they are gone.
     pub(super) async fn release_journal(
         &self,
         dir: &LogDir<E>,
@@ -60,7 +60,7 @@ impl<E: Env> ReplicaManager<E> {
     /// Reads the journal at startup.
     ///
     /// # Errors
-    /// It cannot be read.
+    /// The journal cannot be read.
     pub(super) fn read_journal(
         &self,
         dir: &LogDir<E>,
@@ -88,7 +88,7 @@ impl<E: Env> ReplicaManager<E> {
         Ok(journal)
     }
 
-    /// Acts on whatever a directory's journal has lost.
+    /// Marks replicas as suspect if the directory's journal has lost entries.
     ///
     /// # Errors
     /// Fails like [`ReplicaManager::distrust`].
@@ -110,7 +110,7 @@ impl<E: Env> ReplicaManager<E> {
         Ok(())
     }
 
-    /// Makes the replicas suspect whose pending entries are gone.
+    /// Marks as suspect the replicas whose pending journal entries are missing.
     async fn distrust_pending(
         &self,
         dir: &LogDir<E>,
@@ -149,7 +149,8 @@ impl<E: Env> ReplicaManager<E> {
     /// Makes all replicas of a directory suspect, because its journal has this `damage` (JOURNAL-3).
     ///
     /// # Errors
-    /// The disk fails. Or no other broker has one of the partitions, so that an operator has to accept the loss.
+    /// The disk fails, or one of the partitions has no other replica, so that an operator must accept the
+    /// loss.
     async fn distrust(
         &self,
         dir: &LogDir<E>,
@@ -193,7 +194,7 @@ impl<E: Env> ReplicaManager<E> {
     /// Replays entries into a log that was opened as `known`.
     ///
     /// # Errors
-    /// The disk fails. Or the log has lost records from before its entries.
+    /// The disk fails, or the log has lost records that precede its journal entries.
     pub(super) async fn replay(
         &self,
         log_dir: &LogDir<E>,
@@ -211,8 +212,8 @@ impl<E: Env> ReplicaManager<E> {
         if before < end {
             tracing::info!("{dir}: restored the offsets from {before} to {end} from the journal");
         }
-        // A replica that was reassigned away, and back while the broker was down, has nothing to lose: the entries are
-        // those of its predecessor.
+        // A replica that was reassigned away, and back while the broker was down, has nothing to lose: the
+        // entries are those of its predecessor.
         let has_node = |nodes: &[i32]| nodes.contains(&self.node.0);
         let is_new = end == Offset(0)
             && has_node(&partition.adding)

@@ -1,5 +1,7 @@
-//! Directories in a log directory that belong to no partition of this broker. What is removed is Ottla's by its name or
-//! its id, and the metadata log shows that it is needless. Anything else is renamed or left.
+//! Cleans up subdirectories of a log directory that belong to no partition of this broker.
+//!
+//! A directory is removed only if its name or topic id identifies it as Ottla's, and the metadata log shows
+//! that it is obsolete. Any other directory is renamed or left alone.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,34 +36,38 @@ use crate::{
     },
 };
 
-/// The longest name of a file (limits.h, `NAME_MAX`).
+/// The maximum length of a file name (limits.h, `NAME_MAX`).
 const NAME_MAX_BYTES: usize = 255;
 
-/// Directories that the metadata knows no partition for.
+/// Directories that match no partition in the metadata.
 #[derive(Default)]
 pub(super) struct Strays {
     /// Directories that can be removed: the remains of deleted partitions.
     pub(super) discarded: Vec<String>,
-    /// Directories whose records may still be needed. They are still in place, for [`ReplicaManager::move_strays`].
+    /// Directories whose records may still be needed. They are still in place, for
+    /// [`ReplicaManager::move_strays`].
     pub(super) kept: Vec<(String, PartitionIndex)>,
     /// The copies of interrupted moves between log directories, which can be removed too.
     pub(super) unfinished: Vec<String>,
 }
 
-/// Topics and partitions that became needless while the broker did not serve, as the metadata log shows it. That a partition
-/// is not in the image shows nothing: metadata from a backup may be older than the partition. A partition that became
-/// needless before the last stop was removed then: an operator has brought it back.
+/// The topics and partitions that, according to the metadata log, became obsolete while the broker was down.
+///
+/// Absence from the image is not enough, because metadata restored from a backup may predate the partition. A
+/// partition that became obsolete before the last shutdown was removed at the time, so if its directory
+/// exists, an operator has restored it.
 #[derive(Default)]
 struct Needless {
     /// Topics that were deleted.
     deleted: BTreeSet<Uuid>,
-    /// Partitions that have moved to other brokers.
+    /// Partitions that were reassigned to other brokers.
     moved: BTreeSet<PartitionId>,
-    /// The names of the directories that the metadata log has given to this broker.
+    /// The directory names of the partitions that the metadata log has assigned to this broker.
     given: BTreeSet<String>,
 }
 
-/// The name of a partition's directory once it is out of use: the topic's name is cut where the whole would be too long.
+/// Returns the name for a partition directory that is not in use. The topic name is truncated if the result
+/// would be too long.
 pub(crate) fn unused(topic: &str, index: PartitionIndex, id: Uuid, why: &str) -> String {
     let end = format!("-{index}.{id}-{why}");
     let kept = topic.len().min(NAME_MAX_BYTES - end.len());
@@ -69,19 +75,19 @@ pub(crate) fn unused(topic: &str, index: PartitionIndex, id: Uuid, why: &str) ->
     format!("{}{end}", &topic[..kept])
 }
 
-/// The partition's number in a name that [`unused`] gives for this reason.
+/// Parses the partition index from a name that [`unused`] generated with the suffix `why`.
 fn unused_index(name: &str, why: &str) -> Option<PartitionIndex> {
     let (partition, id) = name.strip_suffix(why)?.strip_suffix('-')?.rsplit_once('.')?;
     split(partition).filter(|_| id.parse::<Uuid>().is_ok()).map(|(_, index)| index)
 }
 
 pub(super) const DELETED: &str = "delete";
-/// The incomplete copy of a replica that moves here from another log directory.
+/// The suffix for the incomplete copy of a replica that is moving here from another log directory.
 pub(super) const FUTURE: &str = "future";
-/// A damaged copy whose partition is fetched again.
+/// The suffix for a damaged replica that is being rebuilt.
 const REPLACED: &str = "replaced";
 
-/// A directory whose records may still be needed, although it belongs to no partition here.
+/// The suffix for a directory that belongs to no partition here, but whose records may still be needed.
 const STRAY: &str = "stray";
 
 fn note_strays<E: Env>(dir: &LogDir<E>, names: &[String]) {
@@ -94,12 +100,13 @@ pub(crate) fn is_deleted(name: &str) -> bool {
     unused_index(name, DELETED).is_some()
 }
 
-/// Whether a name is that of a damaged copy's directory.
+/// Whether a name is that of a damaged replica's directory.
 pub(crate) fn is_replaced(name: &str) -> bool {
     unused_index(name, REPLACED).is_some()
 }
 
-/// Returns a test that tells whether a partition has a leftover among these names, as [`unused`] gives them.
+/// Returns a predicate for whether a partition has a leftover directory among `names`, which are in the
+/// format of [`unused`].
 pub(super) fn any_is_of<'a>(
     names: impl Iterator<Item = &'a String>,
 ) -> impl Fn(&str, PartitionIndex) -> bool {
@@ -110,7 +117,7 @@ pub(super) fn any_is_of<'a>(
     }
 }
 
-/// The topic and the number in the name of a partition's directory.
+/// Parses the name of a partition directory into its topic and partition index.
 pub(crate) fn split(name: &str) -> Option<(&str, PartitionIndex)> {
     let (topic, index) = name.rsplit_once('-')?;
     let number = index.parse::<i32>().ok().filter(|number| number.to_string() == index)?;
@@ -130,8 +137,8 @@ fn unless_refused(name: &str, renamed: std::io::Result<String>) -> Result<Option
 }
 
 impl<E: Env> ReplicaManager<E> {
-    /// Finds the directories of which the metadata knows no partition here, and renames those that can be removed. The
-    /// broker has served with the metadata up to `served`.
+    /// Finds the directories that match no partition assigned here, and renames those that can be removed.
+    /// `served` is the metadata offset that the broker had applied when it last served.
     pub(super) fn discard_strays(
         &self,
         dir: &LogDir<E>,
@@ -143,7 +150,8 @@ impl<E: Env> ReplicaManager<E> {
         let names = dir.disk.list("").map_err(|e| StartError::disk("listing the log directory", e))?;
         note_strays(dir, &names);
         let (mut needless, mut strays) = (is_lazy.then(|| self.needless(served)), Strays::default());
-        // Unless a topic was deleted meanwhile, no name has changed hands. Opening a log checks its id in any case.
+        // A name can have been reused only if a topic was deleted meanwhile. Opening a log checks its topic
+        // id in any case.
         let knows_all = self.metadata.checkpoint_state().log_start <= served && served != Offset(i64::MAX);
         let while_away = away_since.map(|since| self.needless(since)).unwrap_or_default();
         let trusts_names = knows_all
@@ -186,10 +194,12 @@ impl<E: Env> ReplicaManager<E> {
             let needless = needless.get_or_insert_with(|| self.needless(served));
             let is_needless =
                 needless.deleted.contains(&id) || needless.moved.contains(&PartitionId { topic: id, index });
-            // An operator's copy of a partition has its topic's id, too, under another name.
+            // Check the name too, because an operator's copy of a partition has the same topic id under
+            // another name.
             let is_named = || dir.checkpointed.lock().expect(NO_PANIC).contains(&(topic.to_owned(), index));
             let is_spare = is_same && own.is_some_and(|own| locations.is_spare(own, dir.index));
-            // The directory's checkpoints would not name a partition whose deletion it has seen.
+            // If the deletion had been applied to this directory, its checkpoints would no longer list the
+            // partition.
             let was_deleted_while_away = while_away.deleted.contains(&id) && is_named();
             if is_spare
                 || was_deleted_while_away
@@ -205,8 +215,8 @@ impl<E: Env> ReplicaManager<E> {
         Ok(strays)
     }
 
-    /// Renames directories to `-stray`. Their checkpoint lines must be durably gone: with lines and no directory, a new
-    /// partition of the same name would count as damaged after a crash.
+    /// Renames directories to `-stray`. Their checkpoint lines must be durably gone: with lines and no
+    /// directory, a new partition of the same name would count as damaged after a crash.
     pub(super) fn move_strays(
         &self,
         dir: &LogDir<E>,
@@ -284,7 +294,7 @@ impl<E: Env> ReplicaManager<E> {
 
     pub(super) fn discard(&self, partition: &Arc<Partition<E>>, why: &str) {
         let dir = self.dir_of(partition);
-        // A full disk needs the room now: a reader keeps a file that it has open.
+        // Skip the delay if the disk is full. Readers can still use the files that they have open.
         let is_full = dir.is_some_and(|dir| dir.is_online() && dir.room().check(0).is_err());
         let delay_ms = partition.config().filter(|_| !is_full).map_or(0, |c| c.file_delete_delay_ms);
         partition.leave(why);
@@ -292,12 +302,12 @@ impl<E: Env> ReplicaManager<E> {
         match dir.health() {
             Health::Online => self.discard_files(dir, partition, delay_ms),
             Health::Stalled => dir.undiscarded.lock().expect(NO_PANIC).push(partition.clone()),
-            // The next start finds them.
+            // The next startup finds the leftover files.
             Health::Failed(_) => {}
         }
     }
 
-    /// Removes the partitions that went while their directory was stalled.
+    /// Deletes the files of partitions that were removed while their directory was stalled.
     pub(crate) fn discard_postponed(&self, dir: &Arc<LogDir<E>>) {
         let postponed = std::mem::take(&mut *dir.undiscarded.lock().expect(NO_PANIC));
         postponed.iter().for_each(|partition| self.discard_files(dir, partition, 0));
@@ -328,7 +338,8 @@ impl<E: Env> ReplicaManager<E> {
         let (name, aside) = (directory(topic, index), unused(topic, index, id, why));
         match dir.disk.rename(&name, &aside) {
             Err(e) if matches!(e.kind(), ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists) => {
-                // The directory of an earlier move still lies there. Any id will do.
+                // A leftover from an earlier reassignment or move has this name. The id only has to be
+                // unique.
                 let aside = unused(topic, index, Uuid::from_random(|| self.env.random_u64()), why);
                 dir.disk.rename(&name, &aside).map(|()| aside)
             }
@@ -336,8 +347,8 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Keeps a damaged copy until the next one is in sync: the disks of the other brokers may fail, too, and this one may be
-    /// read again. A full disk needs the room now.
+    /// Sets a damaged replica aside until its replacement is in sync, because the other brokers' disks may
+    /// fail too and this replica may become readable again. If the disk is full, deletes the replica instead.
     pub(super) fn replace(&self, partition: &Arc<Partition<E>>) {
         let Some(dir) = self.dir_of(partition).filter(|dir| dir.is_online() && dir.room().check(0).is_ok())
         else {
@@ -349,14 +360,14 @@ impl<E: Env> ReplicaManager<E> {
             Ok(aside) => {
                 tracing::info!("the damaged replica is retained as {aside} until its replacement is in sync")
             }
-            // All of the copy is gone.
+            // The replica's whole directory is missing.
             Err(e) if e.kind() == ErrorKind::NotFound => {}
             Err(e) => tracing::error!(name: "write-file", "renaming {} failed: {e}", directory(topic, index)),
         }
     }
 
-    /// Whether a damaged copy may have records that the partition no longer has: an unclean election has lost some since. The
-    /// names of its files tell where it ended, or a little before.
+    /// Whether a damaged replica may have records that the partition has since lost in an unclean election.
+    /// The offsets in its file names give a lower bound for its log end offset.
     fn has_more(&self, dir: &LogDir<E>, name: &str, id: Uuid, index: PartitionIndex) -> bool {
         let files = dir.disk.list(name).unwrap_or_default();
         let number = |file: &String| file.split_once('.')?.0.parse::<i64>().ok();
@@ -365,7 +376,8 @@ impl<E: Env> ReplicaManager<E> {
         copy.is_some_and(|(_, now)| now < end)
     }
 
-    /// Removes damaged copies whose successors are in sync and have as much, or whose partitions are no longer held here.
+    /// Removes each damaged replica whose replacement is in sync and at least as long, or whose partition is
+    /// no longer assigned here. On a full disk, it is enough that another broker leads the partition.
     pub(crate) fn remove_replaced(&self, dir: &Arc<LogDir<E>>) {
         let (names, image) = (dir.disk.list("").unwrap_or_default(), self.image());
         note_strays(dir, &names);
@@ -388,8 +400,9 @@ impl<E: Env> ReplicaManager<E> {
         self.remove_discarded(dir, needless, 0);
     }
 
-    /// Removes directories of deleted partitions after readers had time to finish. As long as a checkpoint may name such a
-    /// partition, its directory shows why it is not in its place.
+    /// Removes the directories of deleted partitions, after a delay for readers to finish. A renamed
+    /// directory must remain while a checkpoint may list its partition, because it shows that the log was
+    /// deleted rather than lost.
     pub(super) fn remove_discarded(&self, dir: &Arc<LogDir<E>>, names: Vec<String>, delay_ms: u64) {
         if names.is_empty() {
             return;
@@ -397,12 +410,13 @@ impl<E: Env> ReplicaManager<E> {
         let (env, disk, flusher, seen) =
             (self.env.clone(), dir.disk.clone(), dir.flusher.clone(), dir.flusher.rewrites());
         dir.spawn("remove-deleted", async move {
-            // From now on a start knows that this broker has applied the deletion: what an operator brings
-            // back is kept.
+            // The rewrite records that this broker has applied the deletion, so a later startup retains a
+            // directory that an operator restores.
             let is_rewritten = flusher.rewrite(seen).await;
             env.sleep(Duration::from_millis(delay_ms)).await;
             if !is_rewritten {
-                // The disk may be full, so the files go now. Only the empty directories wait for the checkpoints.
+                // The disk may be full, so delete the files now. Only the empty directories must wait for the
+                // checkpoints.
                 for name in &names {
                     for file in disk.list(name).unwrap_or_default() {
                         remove(&env, &disk, &format!("{name}/{file}")).await;
@@ -421,7 +435,7 @@ impl<E: Env> ReplicaManager<E> {
         });
     }
 
-    /// Removes files after readers had time to finish.
+    /// Removes files after a delay for readers to finish.
     pub(crate) fn remove_later(&self, dir: &LogDir<E>, paths: Vec<String>, delay_ms: u64) {
         let (env, disk) = (self.env.clone(), dir.disk.clone());
         dir.spawn("remove-files", async move {
@@ -433,19 +447,20 @@ impl<E: Env> ReplicaManager<E> {
     }
 }
 
-/// The pause before a file or directory is removed again for which the process had no descriptor.
+/// The backoff after a removal has failed for lack of file descriptors.
 const EXHAUSTED_PAUSE: Duration = Duration::from_secs(1);
 
 /// The pauses between attempts to write checkpoints that no longer name a deleted partition.
 const REWRITE_PAUSE_MIN: Duration = Duration::from_secs(1);
 const REWRITE_PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// Removes a file or directory that nobody needs.
+/// Removes an obsolete file or directory.
 async fn remove<E: Env>(env: &E, disk: &E::Disk, path: &str) {
     loop {
         match disk.remove_beside(path).await {
             Err(e) if Trouble::of(&e) == Trouble::Exhausted => env.sleep(EXHAUSTED_PAUSE).await,
-            // Retention and a moved partition may have removed it both.
+            // Ignore `NotFound`, because retention and the cleanup of a moved partition may remove the same
+            // file.
             Err(e) if e.kind() != ErrorKind::NotFound => {
                 return tracing::warn!("removing {path} failed: {e}");
             }

@@ -1,4 +1,5 @@
-//! Finds each replica among the log directories at startup, by the [placement](crate::storage::placement) and by what is there.
+//! Locates each replica at startup, using the [placement](crate::storage::placement) and the contents of the
+//! log directories.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,9 +27,10 @@ use crate::{
     },
 };
 
-/// Where a replica is, other than simply in the primary directory.
+/// The location of a replica. A replica without one is in the primary directory.
 enum Location {
-    /// In the directory with this index. A move has left a needless copy in the other one, if there is one.
+    /// In the directory with the first index. The second is the directory, if any, where a move has left an
+    /// obsolete copy.
     In(usize, Option<usize>),
     /// Nowhere yet, so any directory can take it.
     New,
@@ -53,8 +55,9 @@ impl Locations {
 }
 
 impl<E: Env> ReplicaManager<E> {
-    /// Locates the replicas that `image` gives to this broker. One that is found elsewhere than expected is placed there, and
-    /// is in doubt. Nothing is written. `journal` is that of the primary directory.
+    /// Locates the replicas that `image` assigns to this broker, without writing to disk. A replica found in
+    /// an unexpected directory is placed there and marked as suspect. `journal` is the primary directory's
+    /// journal.
     ///
     /// # Errors
     /// The primary directory cannot be listed, or a replica was moved or copied by hand.
@@ -93,7 +96,8 @@ impl<E: Env> ReplicaManager<E> {
         let place = self.placer.placement().of(id);
         let online = |id: Uuid| self.dir_by_id(id).filter(|dir| dir.is_online());
         let Some(home) = online(place.dir) else { return Ok(Location::Away(place.dir)) };
-        // A complete copy in the target of a move is not needless: this placement may be an old one.
+        // Only the copy in a move's source is obsolete. A complete copy in its target may be needed, because
+        // this placement may be out of date.
         let spare = place.origin().and_then(online).map(|dir| dir.index);
         let is_topics = |dir: &LogDir<E>| {
             let file = read_file(&dir.disk, &format!("{name}/{PARTITION_FILE}")).ok().flatten();
@@ -129,8 +133,8 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Adds the partitions whose directory is not online, as offline ones. Those of a missing directory are not
-    /// reported as damaged yet: that would end their eligibility, and the disk may return intact.
+    /// Adds the partitions whose directory is not online, as offline ones. Those of a missing directory are
+    /// not reported as damaged yet: that would end their eligibility, and the disk may return intact.
     pub(super) fn add_unavailable(&self, image: &Image, locations: &Locations) {
         let mut lost: BTreeMap<Uuid, usize> = BTreeMap::new();
         for (id, location) in &locations.0 {

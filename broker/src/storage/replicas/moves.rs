@@ -1,6 +1,7 @@
 //! Moves replicas between the log directories of this broker.
 //!
-//! A move copies the log's files while it is in use, until little is left. Then it stops appends and switches over:
+//! A move copies the log's files while it is in use, until little is left. Then it stops appends and switches
+//! over:
 //!
 //! 1. The log is checkpointed, leaves the journal, and goes offline.
 //! 2. The rest is copied and synced, and the target's checkpoints get the log's lines.
@@ -44,7 +45,7 @@ use crate::{
 
 /// The switch begins after a pass that has copied less than this.
 const LAST_PASS_BYTES: u64 = 2 << 20;
-/// A throttled copy looks this often whether its rate has changed.
+/// The interval at which a throttled copy checks whether its rate has changed.
 const THROTTLE_STEP: Duration = Duration::from_millis(250);
 
 /// The moves of a broker. They run one at a time.
@@ -63,11 +64,11 @@ pub(crate) struct Moving<'a, E: Env> {
     copy: LogCopy<E>,
     /// The log's generation when the copy began.
     generation: u64,
-    /// The name of the copy while it is not needed.
+    /// The name of the copy to remove on drop, or `None` once the copy must be retained.
     leftover: Option<String>,
 }
 
-/// The error of a move that is to be tried again.
+/// Returns the error for a move that should be retried.
 fn interrupted(why: &str) -> io::Error {
     io::Error::new(io::ErrorKind::Interrupted, why)
 }
@@ -84,11 +85,13 @@ fn lines(offsets: [Offset; 4]) -> [(&'static str, Offset); 4] {
 }
 
 impl<E: Env> ReplicaManager<E> {
-    /// Asks for a replica to be in the directory at `path`, which cancels any other move of it. The caller lets one change in at
-    /// a time, and then [saves](ReplicaManager::save_placement) the placement.
+    /// Requests a move of a replica to the directory at `path`, cancelling any other move of that replica.
+    /// The caller must serialize changes to the replicas, and then [save](ReplicaManager::save_placement) the
+    /// placement.
     ///
     /// # Errors
-    /// Kafka's code. After `ReplicaNotAvailable`, the replica is created there if it comes to this broker.
+    /// Returns the same error code as Kafka. After `ReplicaNotAvailable`, the replica is created at `path` if
+    /// it is later assigned to this broker.
     pub(crate) fn request_move(
         &self,
         topic: &str,
@@ -110,7 +113,7 @@ impl<E: Env> ReplicaManager<E> {
             let mut preferred = self.placer.preferred.lock().expect(NO_PANIC);
             preferred.retain(|id, _| image.topic_by_id(id.topic).is_some());
             preferred.insert(id, to.index);
-            // The replica may be on its way: a client asks again.
+            // A reassignment to this broker may be in progress. The client retries.
             return Err(ErrorCode::ReplicaNotAvailable);
         };
         let is_readable = !partition.is_offline();
@@ -142,8 +145,8 @@ impl<E: Env> ReplicaManager<E> {
         self.placer.placement().places().filter_map(pending).collect()
     }
 
-    /// The replicas that are on their way to `dir`. A move is committed before the replica serves from its target, so this
-    /// includes those that are between these two steps.
+    /// The replicas that are on their way to `dir`. A move is committed before the replica serves from its
+    /// target, so this includes those that are between these two steps.
     pub(crate) fn incoming(&self, dir: &LogDir<E>) -> Vec<Arc<Partition<E>>> {
         let incoming = |(id, place): (PartitionId, Place)| {
             let target = match place.moves? {
@@ -167,7 +170,7 @@ impl<E: Env> ReplicaManager<E> {
         is_current && self.placer.placement().of(partition.id()).moves == Some(Move::To(to))
     }
 
-    /// Gives a move up. The caller lets one change in at a time.
+    /// Cancels a move. The caller must serialize changes to the replicas.
     pub(crate) async fn cancel_move(&self, partition: &Partition<E>, to: Uuid) {
         let place = self.placer.placement().of(partition.id());
         if place.moves == Some(Move::To(to)) {
@@ -258,7 +261,8 @@ impl<E: Env> Moving<'_, E> {
         layout.ok_or_else(|| interrupted("the replica has changed"))
     }
 
-    /// Switches over, and returns the partition that serves from the target. The caller lets one change in at a time.
+    /// Switches over, and returns the partition that serves from the target. The caller must serialize
+    /// changes to the replicas.
     ///
     /// # Errors
     /// See [`ReplicaManager::begin_move`]. The replica is then reopened where it was.
@@ -287,7 +291,7 @@ impl<E: Env> Moving<'_, E> {
         let before = replicas.placer.placement().of(old.id());
         replicas.placer.placement().set(old.id(), Place { dir: to.id, moves: Some(Move::From(from.id)) });
         if let Err(e) = replicas.save_placement(|_| false).await {
-            // Either directory may count after a restart, so both copies stay as they are.
+            // After a restart the placement may name either directory, so leave both copies unchanged.
             replicas.placer.placement().set(old.id(), before);
             let why = format!("writing {PLACEMENT_FILE} failed: {e}");
             old.fail_with_dir(&why, false);
@@ -304,7 +308,7 @@ impl<E: Env> Moving<'_, E> {
         Ok(new)
     }
 
-    /// Completes the copy under its final name, and returns what it must contain.
+    /// Completes the copy under its final name, and returns its expected layout.
     async fn prepare(&mut self, topic: &TopicImage) -> io::Result<Layout> {
         let (replicas, old, to) = (self.replicas, self.partition.clone(), self.copy.to.clone());
         old.stop_appends().await;
@@ -368,7 +372,8 @@ impl<E: Env> Drop for Moving<'_, E> {
         partition.set_moving(false);
         *replicas.moves.progress.lock().expect(NO_PANIC) = None;
         let leftover = match leftover.take() {
-            // A later replica could get this name before the removal. If it cannot be changed, the next start does that.
+            // Rename the copy first, because a new replica could take this name before the removal. If
+            // renaming fails, the next startup does it.
             Some(name) if name == copy.name => {
                 let (topic, index, id) = (partition.topic.as_str(), partition.index, partition.topic_id);
                 copy.to

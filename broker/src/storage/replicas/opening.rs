@@ -1,4 +1,4 @@
-//! Opens the logs of partitions, or makes them: at a start, and whenever one is new or was offline.
+//! Opens or creates partition logs: at startup, for new partitions, and for partitions that were offline.
 
 use std::{collections::BTreeSet, io, sync::Arc};
 
@@ -35,28 +35,29 @@ use crate::{
     },
 };
 
-/// Logs that are synced at once when they are opened.
+/// The maximum number of newly opened logs per sync.
 const SYNCED_AT_ONCE: usize = 128;
-/// Sealed segments that are synced with the logs that are opened.
+/// The maximum number of sealed segments per sync of newly opened logs.
 const SEALED_AT_ONCE: usize = 32;
 const _: () = assert!(SYNCED_AT_ONCE + SEALED_AT_ONCE < DESCRIPTORS_RESERVED);
 
-/// The advice to an operator about a log without its first segments that no other broker has.
+/// Advice for the operator when a sole replica has lost its first segments.
 const WITHOUT_BEGINNING: &str = ". If no other broker has the partition, restore the segment from a \
      backup; or stop this broker, write the offset of the next segment into the partition's line in \
      log-start-offset-checkpoint, and start it: the remaining segments are kept";
-/// The same for a tiered log, whose remote records would be deleted if its log start were raised.
+/// Advice for the operator when a tiered log has lost its first segments. Advancing its log start offset
+/// would delete its remote records.
 const TIERED_WITHOUT_BEGINNING: &str = ". If no other broker has the partition, stop this broker, move the \
      partition's directory out of log.dirs, remove its lines in recovery-point-offset-checkpoint (the second \
      line counts them), and start it: the partition continues with the records that were uploaded";
-/// The advice to an operator about a damaged log that no other broker has.
+/// Advice for the operator when a sole replica is damaged.
 const REMEDY: &str = ". If no other broker has the partition, restore it from a backup; or stop this \
      broker, remove the partition's line in recovery-point-offset-checkpoint (the second line counts \
      them), and start it: the records before the damage are kept";
 
 impl<E: Env> ReplicaManager<E> {
-    /// Opens the logs of every partition that the image gives to this broker, and clears away directories of others.
-    /// `checkpoints` are those of the log directories.
+    /// Opens the logs of all partitions that `image` assigns to this broker, and cleans up the directories of
+    /// other partitions. `checkpoints` has one element per log directory.
     ///
     /// # Errors
     /// The primary directory cannot be opened, or the directories contradict each other.
@@ -86,7 +87,7 @@ impl<E: Env> ReplicaManager<E> {
         Ok(total)
     }
 
-    /// Does that for one directory.
+    /// Opens the logs of one log directory, and cleans up its stray directories.
     async fn open_dir(
         &self,
         dir: &Arc<LogDir<E>>,
@@ -109,7 +110,7 @@ impl<E: Env> ReplicaManager<E> {
         let began = self.env.now();
         let mut total = Report::default();
         let (mut opened, mut ahead) = (Vec::new(), Vec::new());
-        // Some logs are opened in any case: they show whether the metadata is older than the logs.
+        // Always open a sample of the logs, to detect metadata that is older than the logs.
         let mut samples = self.settings.latest().disks.lazy_above / self.dirs.len();
         for topic in image.topics() {
             let mut logs = Vec::new();
@@ -123,8 +124,9 @@ impl<E: Env> ReplicaManager<E> {
                     continue;
                 }
                 let mut known = checkpoints.known(topic.name.as_str(), index);
-                // The checkpoint is gone that told where the logs begin. Where others have a copy, one that may lack its first
-                // segments is fetched again: followers would delete what it lacks once it leads.
+                // The log start offset checkpoint is missing. If there are other replicas, rebuild one that
+                // may lack its first segments. If it became the leader, its followers would delete those
+                // records too.
                 if checkpoints.has_lost_starts && 1 < partition.replicas.len() {
                     known.recovery_point = known.recovery_point.max(known.log_start);
                     known.log_start = Offset(0);
@@ -177,7 +179,8 @@ impl<E: Env> ReplicaManager<E> {
             opened.push((topic, logs));
         }
         if let Some(first) = ahead.first() {
-            // In an epoch that is over, records would go behind later ones, and be cut as damage.
+            // Records with a stale leader epoch would be appended after those of a later epoch, and then be
+            // truncated as corrupt.
             return Err(StartError::Refused(format!(
                 "log.dirs: the metadata is older than the logs of {} partitions ({first} is one): it was \
                  restored from a backup, or copied while its broker was restarting. Make them agree with \
@@ -187,7 +190,8 @@ impl<E: Env> ReplicaManager<E> {
                 ahead.len()
             )));
         }
-        // Only now, because with outdated metadata these logs are still needed, and so are their checkpoint lines.
+        // This must follow the check above. If the metadata is out of date, these logs and their checkpoint
+        // entries are still needed.
         if dir.flusher.forget(&unclaimed).await {
             self.move_strays(dir, &unclaimed)?;
         }
@@ -213,7 +217,8 @@ impl<E: Env> ReplicaManager<E> {
             "logs opened"
         );
         for (topic, mut logs) in opened {
-            // After the sync above, so that a start does not wait for partitions that may never be written to.
+            // After the sync above, so that a start does not wait for partitions that may never be written
+            // to.
             let open = logs.iter_mut().filter_map(|(log, _)| log.as_mut().ok());
             open.for_each(|log| log.doubt_creation(Some(PARTITION_FILE)));
             let place = |(log, index)| {
@@ -223,7 +228,8 @@ impl<E: Env> ReplicaManager<E> {
             self.insert(topic, logs.into_iter().map(place).collect());
         }
         dir.flusher.opened_all();
-        // Count what recovery has read: after a crash it is read again, until a checkpoint covers it.
+        // Count the scanned bytes towards the next checkpoint. Until then, every crash recovery scans them
+        // again.
         dir.flusher.shared.queues.count(total.scanned_bytes);
         self.remove_discarded(dir, [strays.discarded, strays.unfinished].concat(), 0);
         Ok(total)
@@ -235,8 +241,8 @@ impl<E: Env> ReplicaManager<E> {
         topics.any(|topic| topic.partition(index).is_some_and(|partition| partition.has_replica(self.node.0)))
     }
 
-    /// The partitions that have no directory yet: the one of an earlier topic with their name was there, and the checkpoints
-    /// speak of that.
+    /// Returns the partitions that have no directory yet, and whose checkpoint entries belong to a deleted
+    /// topic with the same name.
     fn cleared(&self, dir: &LogDir<E>, image: &Image, strays: &Strays) -> Vec<(String, PartitionIndex)> {
         let is_gone = any_is_of(strays.discarded.iter());
         let mut cleared = Vec::new();
@@ -252,30 +258,32 @@ impl<E: Env> ReplicaManager<E> {
         cleared
     }
 
-    /// Whether the log may lack its end: what a copy lacks, another replica may have.
+    /// Whether recovery may accept a log that ends early. This applies only to a sole replica in a copied
+    /// directory, because another replica may have the missing records.
     pub(super) fn may_lack_end(&self, dir: &LogDir<E>, partition: &PartitionImage) -> bool {
         dir.is_copy && partition.replicas.len() == 1
     }
 
-    /// The partitions of a topic that this broker holds by the image.
+    /// Returns the partitions of `topic` that are assigned to this broker.
     pub(super) fn mine<'a>(
         &self,
         topic: &'a TopicImage,
     ) -> impl Iterator<Item = (PartitionIndex, &'a PartitionImage)> {
         let node = self.node.0;
-        // Such a topic could be made once, and has the metadata log's own directory.
+        // Old metadata may contain a topic with this name, whose directory would be that of the metadata log.
         let is_possible = topic.name.as_str() != METADATA_TOPIC;
         topic.indexed().filter(move |(_, p)| is_possible && p.has_replica(node))
     }
 
-    /// Syncs the opened logs: records that recovery accepted must be durable before they count as kept.
+    /// Syncs newly opened logs, because recovered records must be durable before they count as persisted.
     pub(super) async fn sync_opened(
         &self,
         dir: &LogDir<E>,
         mut logs: Vec<&mut Result<Log<E::Disk>, Offline>>,
     ) {
         logs.retain(|log| log.is_ok());
-        // Each log holds its file until it is synced: all at once may be more than the process may open.
+        // Each log keeps its file open until the sync, so syncing all at once could exceed the open file
+        // limit.
         for some in logs.chunks_mut(SYNCED_AT_ONCE) {
             self.sync_some(dir, some).await;
         }
@@ -283,7 +291,7 @@ impl<E: Env> ReplicaManager<E> {
 
     async fn sync_sealed(&self, dir: &LogDir<E>, log: &mut Log<E::Disk>) -> io::Result<()> {
         while let Some(set) = log.oldest_set(SEALED_AT_ONCE)? {
-            // A failed sync counts as a failing disk, with any error.
+            // Treat any sync error as a disk failure, whatever its kind.
             dir.flusher.sync_opened(&set.files, &[]).await.map_err(io::Error::other)?;
             log.synced(&set);
         }
@@ -378,7 +386,8 @@ impl<E: Env> ReplicaManager<E> {
         committed: Offset,
     ) -> Result<Log<E::Disk>, Offline> {
         let is_emptied = log.log_end() == Offset(0) && committed > Offset(0);
-        // A clean stop writes every recovery point, so an operator has removed it to accept the loss.
+        // A clean shutdown writes every recovery point, so a missing one was removed by an operator to accept
+        // the loss.
         if !is_emptied || known.clean || dir.is_copy || !self.is_sole_replica(partition) {
             return Ok(log);
         }
@@ -433,7 +442,7 @@ impl<E: Env> ReplicaManager<E> {
             match if has_id { Ok(true) } else { self.is_own(log_dir, topic, &dir) } {
                 Ok(true) => {}
                 Ok(false) => {
-                    // The next try moves it aside.
+                    // The next attempt moves the directory aside.
                     let why = format!("{dir} belongs to an earlier topic with this name");
                     return Err(Offline {
                         is_uncreated: true,
@@ -487,8 +496,8 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Writes the topic's id again where it is damaged, or a crash came before its first sync. Without the id, a later topic of
-    /// the same name would take the log for its own.
+    /// Rewrites the topic id file if it is corrupt, or was lost in a crash before its first sync. Without the
+    /// id, a later topic with the same name would adopt the log.
     fn mend_id(&self, log_dir: &LogDir<E>, topic: &TopicImage, log: &mut Log<E::Disk>, cache_in_doubt: bool) {
         let path = format!("{}/{PARTITION_FILE}", log.dir());
         // After a failed sync, the page cache may show an id that no later sync writes to the device.
@@ -502,7 +511,7 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Makes an empty log.
+    /// Creates an empty log.
     pub(super) fn make(
         &self,
         log_dir: &LogDir<E>,
@@ -520,10 +529,11 @@ impl<E: Env> ReplicaManager<E> {
         })
     }
 
-    /// Whether a directory with the name of a topic's partition belongs to that topic, or nothing says whose it is.
+    /// Whether the partition directory `dir` belongs to `topic`. A directory without a valid topic id is
+    /// assumed to.
     ///
     /// # Errors
-    /// The disk cannot read; or another topic has the directory, as names in either case are the same.
+    /// A disk read fails, or another topic uses the directory because the file system ignores case.
     fn is_own(&self, log_dir: &LogDir<E>, topic: &TopicImage, dir: &str) -> io::Result<bool> {
         let id =
             read_file(&log_dir.disk, &format!("{dir}/{PARTITION_FILE}"))?.and_then(|file| read_id(&file));
@@ -563,7 +573,7 @@ impl<E: Env> ReplicaManager<E> {
                 Ok(log)
             });
         if made.is_err() {
-            // Half a directory would be moved aside by the next try.
+            // Remove the incomplete directory, or the next attempt would move it aside as a stray.
             let _ = log_dir.disk.remove(&dir);
         }
         made

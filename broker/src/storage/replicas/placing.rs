@@ -1,6 +1,6 @@
 //! Chooses the log directories of new replicas, and keeps the [placement](crate::storage::placement) on disk.
 //!
-//! Once the broker serves, the caller lets one change in at a time.
+//! Once the broker is serving, the caller must serialize changes to the replicas.
 
 use std::{
     cmp::Reverse,
@@ -31,9 +31,9 @@ use crate::{
 /// The placement, in memory and on disk.
 pub(super) struct Placer {
     placement: Mutex<Placement>,
-    /// What the file has; `None` after a write that failed.
+    /// The contents of the file, or `None` after a failed write.
     written: Mutex<Option<Placement>>,
-    /// How often the file was written.
+    /// The number of times the file has been written.
     pub(super) version: AtomicU64,
     /// The directories that an operator has asked for, for replicas that are not here yet.
     pub(super) preferred: Mutex<BTreeMap<PartitionId, usize>>,
@@ -57,7 +57,7 @@ impl Placer {
 /// The directories of replicas that are about to be created.
 pub(super) enum Assigned {
     Primary,
-    /// By index. A replica that is not listed has found none.
+    /// The directory index of each replica. A replica is absent if no directory can take it.
     Each(BTreeMap<PartitionId, usize>),
 }
 
@@ -70,7 +70,7 @@ impl Assigned {
     }
 }
 
-/// How much a directory holds.
+/// The disk usage of a directory.
 #[derive(Default)]
 struct Load {
     free_bytes: u64,
@@ -81,7 +81,8 @@ struct Load {
 }
 
 impl Load {
-    /// The greatest is the emptiest. Free space is rounded, so that directories on one file system have the same.
+    /// Returns a sort key that is greatest for the emptiest directory. Free space is rounded, so that
+    /// directories on one file system have the same value.
     fn emptiness(&self) -> (u64, Reverse<u64>, Reverse<u64>) {
         let unit = 1 << self.free_bytes.max(1).ilog2().saturating_sub(5);
         (self.free_bytes / unit * unit / (self.empty + 1), Reverse(self.stored_bytes), Reverse(self.replicas))
@@ -104,7 +105,8 @@ impl<E: Env> ReplicaManager<E> {
         self.dirs.iter().find(|dir| dir.id == id)
     }
 
-    /// Whether no node can return to a release that would look only in the primary directory.
+    /// Whether secondary directories may be used, because no node can be downgraded to a release that reads
+    /// only the primary directory.
     pub(crate) fn may_use_secondaries(&self) -> bool {
         Feature::VERSION_LOG_DIRS <= self.image().feature(Feature::VERSION)
     }
@@ -119,9 +121,9 @@ impl<E: Env> ReplicaManager<E> {
         if self.may_use_secondaries() { usable.collect() } else { vec![self.primary()] }
     }
 
-    /// Whether no directory has room for records.
+    /// Whether no usable directory has free space for records.
     pub(crate) fn is_full(&self) -> bool {
-        // Checking each one also notices when it has room again.
+        // Do not short-circuit, because the check also detects that a directory has free space again.
         self.usable_dirs().iter().filter(|dir| dir.room().check(0).is_ok()).count() == 0
     }
 
@@ -177,8 +179,8 @@ impl<E: Env> ReplicaManager<E> {
         loads
     }
 
-    /// Records the secondary directories, each with the broker epoch that it now has, and the replicas that were found in them.
-    /// The controller must know by now which of those are in doubt.
+    /// Records the secondary directories with their current broker epochs, and the replicas found in them.
+    /// The controller must already know which of those replicas are suspect.
     ///
     /// # Errors
     /// The primary disk fails.
@@ -237,7 +239,7 @@ mod tests {
         let load = |free_bytes, stored_bytes| Load { free_bytes, stored_bytes, ..Load::default() };
         assert_eq!(place(vec![load(10 << 30, 0), load(100 << 30, 0)], 5), [0, 5]);
         assert_eq!(place(vec![load(10 << 30, 0), load(100 << 30, 0)], 110), [10, 100]);
-        // Two directories on one file system, which another program writes to between the two questions.
+        // Two directories share a file system, and another program writes to it between the two measurements.
         let shared = || vec![load((65 << 30) + 4096, 500), load(65 << 30, 100)];
         assert_eq!((place(shared(), 1), place(shared(), 8)), (vec![0, 1], vec![4, 4]));
     }

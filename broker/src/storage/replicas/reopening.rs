@@ -20,13 +20,13 @@ enum Attempt<E: Env> {
     /// Another partition has taken the place of the offline one.
     Replaced(Arc<Partition<E>>),
     Failed,
-    /// The directory lacks room or descriptors, so its other logs would fail too.
+    /// Disk space or file descriptors have run out, so the directory's other logs would fail too.
     Hopeless,
 }
 
 impl<E: Env> ReplicaManager<E> {
-    /// Makes or opens what could not be made or opened before; returns what is there now. The caller lets one change in at a
-    /// time.
+    /// Retries the logs that could not be created or opened, and returns the partitions that replace the
+    /// offline ones. The caller must serialize changes to the replicas.
     pub(crate) async fn open_again(self: &Arc<Self>, image: &Arc<Image>) -> Vec<Arc<Partition<E>>> {
         let waiting: Vec<_> = self.offline().into_iter().filter_map(|p| Some((p.unopened()?, p))).collect();
         let uncreated = waiting.iter().filter(|(offline, _)| offline.is_uncreated);
@@ -42,11 +42,12 @@ impl<E: Env> ReplicaManager<E> {
             if here.is_empty() || !dir.responds().await {
                 continue;
             }
-            // The primary directory is not probed, and has such writes after a roll.
+            // The primary directory is not probed, but it can also have writes in flight after a segment
+            // roll.
             if dir.is_primary() && dir.flusher.sync_opened(&[], &[]).await.is_err() {
                 continue;
             }
-            // Logs that exist need less room than new ones.
+            // Check the free space only for new logs, which need more than existing ones.
             let (mut may_make, mut is_forgotten) = (None, false);
             for (offline, partition) in here {
                 if offline.is_uncreated {
@@ -71,7 +72,8 @@ impl<E: Env> ReplicaManager<E> {
         changed
     }
 
-    /// Clears a directory's checkpoints of earlier partitions, for `partition` and for all that are created after it.
+    /// Removes the entries of earlier partitions from a directory's checkpoints. One rewrite serves
+    /// `partition` and all partitions created after it.
     async fn rewrite_for(&self, dir: &LogDir<E>, partition: &Partition<E>) -> bool {
         match dir.holds(partition) {
             true => self.forget_earlier(dir, partition.topic.as_str(), &[partition.index]).await,
@@ -128,7 +130,8 @@ impl<E: Env> ReplicaManager<E> {
             }
             Ok(log)
         });
-        // The watcher takes only the partitions offline that it finds in the table.
+        // Check the directory again, because the watcher takes a partition offline only if it is already in
+        // the table.
         let log = match opened.await.filter(|_| dir.is_online()) {
             Some(Ok(log)) => log,
             Some(Err(attempt)) => return attempt,
@@ -143,7 +146,7 @@ impl<E: Env> ReplicaManager<E> {
             .map_or(Attempt::Failed, Attempt::Replaced)
     }
 
-    /// Opens a log that has been offline, and replays what the journal has kept for it.
+    /// Opens a log that has been offline, and replays its pending journal entries.
     async fn reopen(
         self: &Arc<Self>,
         dir: &Arc<LogDir<E>>,
@@ -153,7 +156,7 @@ impl<E: Env> ReplicaManager<E> {
         offline: &Offline,
     ) -> Result<Log<E::Disk>, Offline> {
         let Offline { recovery_point, log_start, .. } = *offline;
-        // Whether the cache can be believed is not remembered: it is not.
+        // The offline state does not record whether the page cache can be trusted, so assume that it cannot.
         let known = Known { recovery_point, log_start, clean: false, cache_in_doubt: true };
         let (log, mut report) =
             self.open_in_background(dir, image, id, known, self.may_lack_end(dir, partition)).await?;

@@ -1,4 +1,4 @@
-//! Removing old records: the new start of a log is durable before a file goes.
+//! Deletes old records. A new log start offset is made durable before any file is deleted.
 
 use std::sync::Arc;
 
@@ -7,11 +7,12 @@ use ottla_core::{env::Env, log::retention_clock::RetentionTime, types::Offset};
 use super::ReplicaManager;
 use crate::storage::{log_dir::LogDir, partition::Partition};
 
-/// After so many partitions, the other tasks of the thread may run.
+/// The number of partitions to visit before yielding to other tasks.
 const VISITED_AT_ONCE: usize = 16;
 
 impl<E: Env> ReplicaManager<E> {
-    /// Lets retention act on every partition, by this `time`; where none is given, by size alone.
+    /// Applies retention to every partition as of `time`. If `time` is `None`, only retention by size
+    /// applies.
     pub(crate) async fn retain(&self, time: Option<RetentionTime>) {
         let expiration_ms = self.settings.latest().producer_expiration_ms;
         for dir in &self.dirs {
@@ -23,11 +24,12 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Makes the log starts of a directory durable, then removes what lies below them.
+    /// Checkpoints a directory's log start offsets, then deletes the segments below them.
     pub(crate) async fn checkpoint_starts(&self, dir: &LogDir<E>) -> bool {
         let (all, flusher) = (self.all_in(dir), dir.flusher.clone());
         let starts: Vec<Offset> = all.iter().map(|p| p.checkpoint_state().log_start).collect();
-        // Segments go only below the recovery point. This advances it where that is needed, and syncs no other log.
+        // Only segments below the recovery point can be deleted. This advances it where necessary, without
+        // syncing other logs.
         if dir.call(async move { flusher.checkpoint_starts().await }).await != Some(true) {
             return false;
         }

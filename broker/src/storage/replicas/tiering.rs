@@ -28,7 +28,8 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Calls [`Partition::local_retention_point`] there, because it reads the timestamps of old segments.
+    /// Calls [`Partition::local_retention_point`] on a thread that may wait for the disk, because it reads
+    /// the timestamps of old segments.
     pub(crate) async fn local_retention_point(
         &self,
         partition: &Arc<Partition<E>>,
@@ -39,7 +40,8 @@ impl<E: Env> ReplicaManager<E> {
         dir.call(async move { partition.local_retention_point(uploaded_end, time) }).await?
     }
 
-    /// Applies a topic's tiering settings to its partitions, and reports those that this broker cannot honour.
+    /// Applies a topic's tiering settings to its partitions, and reports those that this broker cannot
+    /// honour.
     pub(super) fn configure_tiering<'a>(
         &self,
         topic: &TopicImage,
@@ -75,8 +77,9 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
-    /// Raises a partition's local start to `to`, durably, and then deletes the segments below it. The caller has found these records
-    /// in a committed manifest, by the leader epochs of the log's `generation`. Returns whether the start has moved.
+    /// Durably advances a partition's local start to `to`, then deletes the segments below it. Returns
+    /// whether the local start advanced. The caller must have found these records in a committed manifest, by
+    /// comparing it with the log's leader epochs as of `generation`.
     pub(crate) async fn advance_local_start(
         &self,
         partition: &Arc<Partition<E>>,
@@ -100,8 +103,8 @@ impl<E: Env> ReplicaManager<E> {
         true
     }
 
-    /// Lowers a partition's log start to records that are in the object store, and returns whether it did. If the checkpoint
-    /// fails, a crash takes that back until the manifest is read again.
+    /// Lowers a partition's log start offset to include records in the object store, and returns whether it
+    /// did. If the checkpoint fails, a crash reverts the change until the manifest is read again.
     pub(crate) async fn lower_log_start(
         &self,
         partition: &Arc<Partition<E>>,

@@ -1,4 +1,5 @@
-//! Checks the active segments in turn, because what is written to a file that somebody has removed or emptied is lost.
+//! Checks the active segments in turn, because records are lost if their file is removed or emptied
+//! externally.
 
 use std::{ops::Bound, sync::Arc};
 
@@ -10,10 +11,10 @@ use crate::{
     storage::{log_dir::LogDir, partition::Partition},
 };
 
-/// So many logs are checked in one step.
+/// The number of logs checked per step.
 const LOGS_AT_ONCE: usize = 100;
 
-/// The watch over one directory. It runs all the time, so it reuses its buffers.
+/// The segment checker of one directory. It runs continuously, so it reuses its buffers.
 pub(crate) struct LogWatch<E: Env> {
     /// The partition that was checked last.
     last: (String, PartitionIndex),

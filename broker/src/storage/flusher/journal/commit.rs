@@ -12,10 +12,11 @@ use ottla_core::{
 use super::passes::{Cursor, JournalFile};
 use crate::storage::{flusher::Flusher, partition::Partition};
 
-/// The most partitions in one record. With its size, this bounds the time for which building it holds the thread.
+/// The maximum number of partitions per record. Together with the size limit, this bounds how long building a
+/// record occupies the thread.
 const RANGES_MAX: usize = 4_096;
-/// A file grows by this many zeros at a time, so that most syncs leave its size unchanged. More would delay the sync
-/// that has to write them.
+/// A file grows by this many zeros at a time, so that most syncs leave its size unchanged. More would delay
+/// the sync that has to write them.
 const GROWTH_BYTES: u64 = 128 * 1024;
 /// The free disk space that the journal leaves to segments.
 const SPARED_BYTES: u64 = 16 << 20;
@@ -41,10 +42,11 @@ impl<E: Env> Flusher<E> {
         }
     }
 
-    /// Takes partitions from `round` until a record is full. Returns `None` if none of them has a range for the journal.
+    /// Takes partitions from `round` until a record is full. Returns `None` if none of them has a range for
+    /// the journal.
     ///
-    /// A range is selected and noted in its pass under one lock. A truncation therefore either prevents the range, or finds
-    /// the partition covered.
+    /// A range is selected and registered with its pass under one lock. A concurrent truncation therefore
+    /// either prevents the selection, or sees that the pass covers the partition.
     fn select_ranges(
         &self,
         round: &mut impl Iterator<Item = Arc<Partition<E>>>,
@@ -88,7 +90,8 @@ impl<E: Env> Flusher<E> {
             let partitions: Vec<_> = ranges.into_iter().map(|(partition, _)| partition).collect();
             return self.sync_failed(&partitions, &e);
         }
-        // A write at the end gives a file that was emptied its length back.
+        // A write at the end restores the length of a file that was emptied externally, so check for a hole
+        // too.
         let has_grown =
             self.journal.passes().files[cursor.file].as_ref().is_none_or(|before| before.len <= end);
         if !self.disk.holds(FILES[cursor.file], &file.handle, file.len)
@@ -108,8 +111,8 @@ impl<E: Env> Flusher<E> {
         self.advance_pass(cursor, file, end);
     }
 
-    /// Writes a record, and returns the file and the record's end. Returns `None` if the file would have to grow on a disk
-    /// that is nearly full.
+    /// Writes a record, and returns the file and the record's end. Returns `None` if the file would have to
+    /// grow on a disk that is nearly full.
     async fn write_record(&self, cursor: Cursor, record: Bytes) -> io::Result<Option<(FileOf<E>, u64)>> {
         let (_under_way, mut slices) =
             (self.shared.writes.as_ref().map(|writes| writes.begin(0, 0)), Vec::with_capacity(3));
@@ -125,7 +128,7 @@ impl<E: Env> Flusher<E> {
         }
         let mut len = self.journal.passes().files[cursor.file].as_ref().map_or(0, |file| file.len);
         if len < end {
-            // Zeros that the next record would use up save nothing.
+            // Do not pad with zeros if the next record is likely to use them all up.
             let growth = if end - cursor.position < GROWTH_BYTES / 2 { GROWTH_BYTES } else { 0 };
             let zeros = growth.min(cursor.limit.saturating_sub(end)).next_multiple_of(BLOCK_BYTES as u64);
             if !self.disk.has_room(end + zeros - len + SPARED_BYTES) {

@@ -1,4 +1,5 @@
-//! Creates and removes the journal's files. The marker file comes last and goes first, so that a crash never looks like damage.
+//! Creates and removes the journal's files. The marker file is created last and removed first, so that a
+//! crash is never mistaken for corruption.
 
 use std::io;
 
@@ -43,11 +44,11 @@ impl<E: Env> Flusher<E> {
             .is_none_or(|file| is_retired && !self.disk.holds(FILES[index], &file.handle, file.len))
     }
 
-    /// Notes in the marker file that a pass is synced up to `end`.
+    /// Records in the marker file that a pass is synced up to `end`.
     pub(super) fn mark_synced(&self, cursor: Cursor, end: u64) {
         let Some(marker) = self.journal.passes().marker.clone() else { return };
         let (at, slot) = marker_slot(cursor.file, cursor.salt, end);
-        // An earlier position is true too.
+        // Ignore errors, because the previous position is still a valid lower bound.
         let _ = begin_write(&self.disk, &marker, at, slot);
     }
 

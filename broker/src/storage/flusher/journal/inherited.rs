@@ -1,7 +1,7 @@
-//! The journal that an earlier process has left.
+//! The journal inherited from a previous process.
 //!
-//! Its files are removed once the logs have been recovered and synced. The entries of a log that could not be opened are
-//! *pending*: they move to a file of their own, until that log is opened or replaced.
+//! Its files are removed once the logs have been recovered and synced. The entries of a log that could not be
+//! opened are *pending*: they move to a file of their own, until that log is opened or replaced.
 
 use std::{collections::BTreeSet, io};
 
@@ -36,10 +36,11 @@ impl Inherited {
 }
 
 impl<E: Env> Flusher<E> {
-    /// Takes over the journal after the logs have been recovered and synced, except those that are `offline`. If the disk is
-    /// full, the old files stay and the journal is unavailable until they can be replaced.
+    /// Takes over the journal after the logs have been recovered and synced, except those that are `offline`.
+    /// If the disk is full, the old files stay and the journal is unavailable until they can be replaced.
     ///
-    /// If an earlier process has removed the files without a sync, opening the metadata log has synced the directory.
+    /// If an earlier process has removed the files without a sync, opening the metadata log has synced the
+    /// directory.
     pub(crate) async fn inherit_journal(&self, recovered: Recovered, offline: &BTreeSet<PartitionId>) {
         let is_outdated = recovered.has_files();
         let mut inherited = Inherited { pending: recovered, stale: BTreeSet::new(), is_outdated };
@@ -54,7 +55,7 @@ impl<E: Env> Flusher<E> {
     /// Returns the entries to replay when an offline log is opened.
     ///
     /// # Errors
-    /// They cannot be read.
+    /// The entries cannot be read.
     pub(crate) async fn pending_entries(&self, partition: PartitionId) -> io::Result<Vec<Entry>> {
         let mut inherited = self.journal.inherited.lock().await;
         let Some(Inherited { pending, .. }) = inherited.as_mut() else { return Ok(Vec::new()) };

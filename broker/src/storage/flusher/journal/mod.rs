@@ -1,8 +1,9 @@
 //! Group commit through the directory's [journal](ottla_core::log::journal).
 //!
-//! While many partitions wait for a sync, the flusher writes their new records to the journal ([`commit`]). Partitions that
-//! cannot use it *bypass* it: their segments are synced by a second loop, so that they do not delay the others. A third loop
-//! retires full files ([`retirement`]). Whenever the journal is unavailable, all partitions bypass it.
+//! While many partitions wait for a sync, the flusher writes their new records to the journal ([`commit`]).
+//! Partitions that cannot use it *bypass* it: their segments are synced by a second loop, so that they do not
+//! delay the others. A third loop retires full files ([`retirement`]). Whenever the journal is unavailable,
+//! all partitions bypass it.
 
 mod commit;
 mod files;
@@ -27,9 +28,10 @@ use crate::{
 
 /// The journal of one directory.
 pub(super) struct Journal<E: Env> {
-    /// It is locked before a partition, never after.
+    /// Lock order: take this lock before a partition's lock, never after.
     passes: Mutex<Passes<E>>,
-    /// Held from the selection of a record's ranges until its partitions know that they are durable.
+    /// Held from the selection of a record's ranges until their partitions are notified that they are
+    /// durable.
     writer: tokio::sync::Mutex<RecordBuilder>,
     /// Held while files are retired.
     retiring: tokio::sync::Mutex<()>,
@@ -71,8 +73,9 @@ impl<E: Env> Flusher<E> {
         (passes.settings, passes.format) = (settings, format);
     }
 
-    /// Returns the journal's format if a round of so many partitions goes there. Each partition in the journal holds a
-    /// descriptor until its segment is synced.
+    /// Returns the journal's format if a round with this many partitions should use the journal. It is not
+    /// used during a descriptor shortage, because each journaled partition holds a descriptor until its
+    /// segment is synced.
     pub(super) fn journal_for(&self, partitions: usize) -> Option<Format> {
         let mut passes = self.journal.passes();
         let format = passes.unsealed().map_or(passes.format, |pass| pass.cursor.format);

@@ -14,12 +14,12 @@ use ottla_core::{
 
 use crate::{common::settings::JournalSettings, storage::partition::Partition};
 
-/// After a round with many partitions, smaller rounds use the journal for so long. A sync of their segments could have to
-/// wait behind a checkpoint.
+/// How long small rounds keep using the journal after a round with many partitions. Syncing their segments
+/// instead could mean waiting behind a checkpoint.
 const WANTED_FOR: Duration = Duration::from_secs(1);
-/// A file takes at most this part of its volume.
+/// A journal file is limited to the volume's size divided by this number.
 const VOLUME_PART: u64 = 64;
-/// A pass also ends with so many entries, because recovery needs 32 bytes of memory for each.
+/// The maximum number of entries per pass. Recovery needs 32 bytes of memory for each.
 const ENTRIES_MAX: usize = 1 << 20;
 
 /// A journal file that this process has created.
@@ -29,7 +29,7 @@ pub(super) struct JournalFile<F> {
     pub(super) len: u64,
 }
 
-/// Where the next record of a pass goes.
+/// The write position of a pass.
 #[derive(Clone, Copy)]
 pub(super) struct Cursor {
     /// The file's index in [`FILES`].
@@ -44,18 +44,19 @@ pub(super) struct Cursor {
 
 pub(super) struct Pass<E: Env> {
     pub(super) cursor: Cursor,
-    /// Set once it takes no more records.
+    /// Set once the pass accepts no more records.
     pub(super) is_sealed: bool,
     /// The partitions that may have entries, each with the end offset of its last one.
     pub(super) covered: BTreeMap<PartitionId, (Arc<Partition<E>>, Offset)>,
     pub(super) began: Mono,
     pub(super) entries: usize,
-    /// The retirement has synced the segments of the first so many partitions, up to this one.
+    /// The retirement's progress: the number of partitions whose segments are synced, and the last of them.
     pub(super) synced: (usize, Option<PartitionId>),
 }
 
 impl<E: Env> Pass<E> {
-    /// The used part of the pass's limits. It is full at 1.
+    /// The fraction of the size limit or entry limit that is used, whichever is higher. The pass is full
+    /// at 1.
     pub(super) fn fill(&self) -> f64 {
         (self.cursor.position as f64 / self.cursor.limit.max(1) as f64)
             .max(self.entries as f64 / ENTRIES_MAX as f64)
@@ -92,7 +93,7 @@ impl<E: Env> Passes<E> {
         }
     }
 
-    /// Notes a round of so many partitions, and returns whether it should use the journal.
+    /// Records the size of a round, and returns whether the round should use the journal.
     pub(super) fn is_wanted(&mut self, partitions: usize, now: Mono) -> bool {
         let Some(settings) = self.settings.filter(|_| self.is_open) else { return false };
         if settings.min_partitions <= partitions {
@@ -101,8 +102,8 @@ impl<E: Env> Passes<E> {
         now < self.wanted_until
     }
 
-    /// Returns the pass that takes records, which is begun if necessary. Returns `None` if the journal is turned off, or both
-    /// files wait for their retirement.
+    /// Returns the active pass, starting one if necessary. Returns `None` if the journal is disabled or both
+    /// files are awaiting retirement.
     pub(super) fn active(&mut self, env: &E, disk: &E::Disk) -> Option<&mut Pass<E>> {
         let settings = self.settings?;
         if self.live.back().is_none_or(|pass| pass.is_sealed) {
@@ -140,7 +141,8 @@ impl<E: Env> Passes<E> {
         self.live.front().filter(|pass| pass.is_sealed)
     }
 
-    /// Ends the active pass, and returns whether any pass now waits for its retirement. The caller holds the writer's lock.
+    /// Ends the active pass, and returns whether any pass now waits for its retirement. The caller holds the
+    /// writer's lock.
     pub(super) fn seal(&mut self) -> bool {
         self.live.back_mut().map(|pass| pass.is_sealed = true).is_some()
     }

@@ -14,7 +14,8 @@ use crate::storage::{
     partition::Partition,
 };
 
-/// The partitions whose segments are synced at once. Other syncs of segments wait for one such round at most.
+/// The number of partitions whose segments are synced per round. Other segment syncs wait for at most one
+/// such round.
 const SYNCED_AT_ONCE: usize = 64;
 /// The longest time over which a retirement is spread.
 const RETIRED_WITHIN: Duration = Duration::from_secs(30);
@@ -46,7 +47,8 @@ impl<E: Env> Flusher<E> {
         self.journal.passes().seal()
     }
 
-    /// Ends the active pass and has it retired, unless the other file is still being retired and so cannot take over.
+    /// Seals the active pass and schedules its retirement, unless the other file is still being retired and
+    /// cannot take over.
     pub(in crate::storage::flusher) async fn rotate_journal(&self) {
         let _writer = self.journal.writer.lock().await;
         let mut passes = self.journal.passes();
@@ -55,13 +57,14 @@ impl<E: Env> Flusher<E> {
         }
     }
 
-    /// Has the sealed files retired in the background.
+    /// Wakes the background task that retires sealed files.
     pub(in crate::storage::flusher) fn retire_journal_soon(&self) {
         self.journal.wake_retirement.notify_one();
     }
 
-    /// Writes what these partitions have buffered, and retires all files of this process if they have entries of one. The
-    /// caller must prevent new entries: the partitions are being truncated, or are offline.
+    /// Writes the buffered records of `partitions`. If the journal has entries for any of them, also retires
+    /// all of this process's journal files. The caller must prevent new entries: the partitions must be
+    /// offline or being truncated.
     ///
     /// # Errors
     /// The disk fails.
@@ -74,7 +77,8 @@ impl<E: Env> Flusher<E> {
         self.retire_sealed().await.inspect_err(|_| self.retire_journal_soon())
     }
 
-    /// Removes all entries of these partitions from the journal, before their logs are truncated or replaced (JOURNAL-2).
+    /// Removes all entries of these partitions from the journal, before their logs are truncated or replaced
+    /// (JOURNAL-2).
     ///
     /// # Errors
     /// The disk fails or is full.
@@ -103,7 +107,8 @@ impl<E: Env> Flusher<E> {
         Ok(())
     }
 
-    /// Does the same over half of the time that each file has taken to fill, or sooner if the next one fills faster.
+    /// Retires the sealed files gradually. Each retirement is spread over half the time that its file took to
+    /// fill, or less if the next file fills faster.
     async fn retire_paced(&self) -> io::Result<()> {
         while let Some((sequence, mut pace)) = self.plan_retirement() {
             while let Some(overdue) = self.overdue_partitions(sequence) {
@@ -121,16 +126,17 @@ impl<E: Env> Flusher<E> {
     fn plan_retirement(&self) -> Option<(u64, Pace)> {
         let (passes, now) = (self.journal.passes(), self.env.now());
         let pass = passes.oldest_sealed()?;
-        // A checkpoint may have sealed it long before it was full.
+        // Extrapolate the fill time, because a checkpoint may have sealed the pass long before it was full.
         let within = (now.since(pass.began).div_f64(pass.fill().clamp(0.001, 1.0)) / 2).min(RETIRED_WITHIN);
         Some((pass.cursor.sequence, Pace::new(pass.covered.len(), within, now)))
     }
 
-    /// Returns by how many partitions the retirement of this pass lags behind the next pass, or `None` once it is retired.
+    /// Returns by how many partitions the retirement of this pass lags behind the next pass, or `None` once
+    /// it is retired.
     fn overdue_partitions(&self, sequence: u64) -> Option<usize> {
         let passes = self.journal.passes();
         let pass = passes.oldest_sealed().filter(|pass| pass.cursor.sequence == sequence)?;
-        // Without its file, the pass protects nothing.
+        // The file is lost, so the records of this pass are not durable until their segments are synced.
         if passes.files[pass.cursor.file].is_none() {
             return Some(usize::MAX);
         }
@@ -138,7 +144,8 @@ impl<E: Env> Flusher<E> {
         Some(((pass.covered.len() as f64 * fill / RETIRED_AT_FILL) as usize).saturating_sub(pass.synced.0))
     }
 
-    /// Syncs the segments of up to `count` partitions of the oldest sealed pass, and retires it after the last.
+    /// Syncs the segments of up to `count` partitions of the oldest sealed pass, and retires it after the
+    /// last.
     async fn retire_step(&self, count: usize) -> io::Result<()> {
         let _retiring = self.journal.retiring.lock().await;
         let Some(some) = self.next_to_sync(count) else { return Ok(()) };
