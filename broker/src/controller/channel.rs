@@ -1,5 +1,5 @@
-//! The channel to the active controller: the commands of brokers, answered here if this node is it, otherwise over the
-//! network.
+//! A broker's channel to the active controller. Requests are handled in process if this node is the active
+//! controller, and sent over the network otherwise.
 
 use std::{
     collections::BTreeSet,
@@ -66,27 +66,28 @@ use crate::{
     security::setup::NodeSecurity,
 };
 
-/// The directory ids by which AssignReplicasToDirs reports an outage. Kafka reserves the first hundred, and 1 means "lost".
+/// The directory ids by which `AssignReplicasToDirs` reports an outage. Kafka reserves the first hundred, and
+/// 1 means "lost".
 pub(crate) const OUTAGES: [(Outage, Uuid); 2] =
     [(Outage::UntilRestart, Uuid(1u128.to_be_bytes())), (Outage::Temporary, Uuid(99u128.to_be_bytes()))];
 
-/// The feature by which a broker says which kinds of metadata records it reads.
+/// The feature with which a broker advertises the kinds of metadata record that it supports.
 pub(crate) const METADATA_KINDS: &str = "ottla.metadata.records";
-/// How long the controller has for an answer.
+/// The timeout for requests to the controller.
 const WITHIN: Duration = Duration::from_secs(5);
-/// How often a request that waits for the controller looks whether another one leads.
+/// How often a pending request checks whether the active controller has changed.
 const SUCCESSOR_LOOK: Duration = Duration::from_millis(100);
 
-/// How a broker reaches the controller, and what it is to it.
+/// A broker's connections to the controller and other brokers, and its registration state.
 pub(crate) struct Channel<E: Env> {
     pub(super) env: E,
     pub(crate) node: NodeId,
     pub(crate) quorum: Arc<Quorum<E>>,
-    /// The controller, if it is here.
+    /// The local controller, used while it is the active one.
     pub(crate) here: Controller<E>,
     /// The connections to controllers.
     peers: Peers<E>,
-    /// The connections to brokers, whose listener may have other security.
+    /// The connections to brokers, whose listener may have different security settings.
     pub(crate) brokers: Peers<E>,
     /// The listener on which brokers reach each other.
     pub(crate) inter_broker: String,
@@ -120,7 +121,7 @@ impl<E: Env> Channel<E> {
         self.epoch.store(epoch.0, Ordering::Relaxed);
     }
 
-    /// Where other brokers reach one of them.
+    /// Returns the inter-broker address of `node`.
     pub(crate) fn address_of(&self, node: NodeId) -> Option<String> {
         let image = self.quorum.image();
         let endpoint = image.broker(node)?.endpoint(&self.inter_broker)?;
@@ -134,7 +135,8 @@ impl<E: Env> Channel<E> {
         u64::try_from(ms).ok().map(Duration::from_millis)
     }
 
-    /// Returns once the connection to the current controller has ended; never if the controller is in this process.
+    /// Returns once the connection to the current controller has ended; never if the controller is in this
+    /// process.
     pub(crate) async fn disconnected(&self) {
         let address = self.quorum.leader_address().filter(|_| !self.quorum.is_active());
         match address.and_then(|address| self.peers.latest(&address, ConnectionPurpose::Broker)) {
@@ -162,10 +164,10 @@ impl<E: Env> Channel<E> {
         self.quorum.is_active().then_some(&self.here)
     }
 
-    /// Asks the active controller on another node.
+    /// Sends a request to the active controller on another node.
     ///
     /// # Errors
-    /// No controller is known, or the controller does not answer.
+    /// No controller is known, or the controller does not respond.
     pub(crate) async fn ask<Q: Message, A: Message>(
         &self,
         key: impl Into<ApiId> + Send,
@@ -177,7 +179,8 @@ impl<E: Env> Channel<E> {
         self.peers.ask(&address, purpose, key, request, WITHIN).await
     }
 
-    /// Sends a request for a client to the active controller. If `is_restricted`, a release that would ignore ACLs does not get it.
+    /// Forwards a client's request to the active controller. If `is_restricted` is set, the request is not
+    /// sent to a controller whose release would ignore ACLs.
     pub(crate) async fn forward<Q: Message, A: Message>(
         &self,
         envelope: &Q,
@@ -193,10 +196,11 @@ impl<E: Env> Channel<E> {
         self.peers.ask(&address, ConnectionPurpose::Forward, ApiKey::Envelope, envelope, WITHIN).await
     }
 
-    /// Asks another broker. `Api::is_sent_by_nodes` must list the API, or that broker treats the connection as a client's.
+    /// Sends a request to another broker. `Api::is_sent_by_nodes` must list the API, or that broker treats
+    /// the connection as a client's.
     ///
     /// # Errors
-    /// The broker is not known or not reached, or does not answer in time.
+    /// The broker is unknown or unreachable, or the request times out.
     pub(crate) async fn ask_broker<Q: Message, A: Message>(
         &self,
         node: NodeId,
@@ -210,7 +214,8 @@ impl<E: Env> Channel<E> {
         self.brokers.ask(&address, purpose, key, request, within).await
     }
 
-    /// Asks the controller until it has a successor: one without power never answers, and the next would fence this broker meanwhile.
+    /// Sends a request to the controller, and abandons it if another controller is elected. A controller that
+    /// has lost power never responds, and its successor would fence this broker during the wait.
     async fn ask_as_broker<Q: Message, A: Message>(&self, key: ApiKey, request: &Q) -> Result<A, ErrorCode> {
         self.unless_replaced(self.ask(key, request, ConnectionPurpose::Broker)).await
     }
@@ -231,7 +236,7 @@ impl<E: Env> Channel<E> {
     /// Registers this broker; returns its epoch.
     ///
     /// # Errors
-    /// The controller does not let it in, or is not reached.
+    /// The controller rejects the registration or is unreachable.
     pub(crate) async fn register(&self, registration: &Registration) -> Result<BrokerEpoch, ErrorCode> {
         if let Some(here) = self.active_here() {
             return here.register(registration).await;
@@ -282,7 +287,7 @@ impl<E: Env> Channel<E> {
     /// Sends this broker's heartbeat to the controller.
     ///
     /// # Errors
-    /// The controller does not know this registration, or is not reached.
+    /// The controller does not know this registration, or is unreachable.
     pub(crate) async fn heartbeat(&self, beat: &Heartbeat) -> Result<HeartbeatReply, ErrorCode> {
         if let Some(here) = self.active_here() {
             return here.heartbeat(beat).await;
@@ -314,7 +319,7 @@ impl<E: Env> Channel<E> {
     /// Reports this broker's health.
     ///
     /// # Errors
-    /// The controller does not know this registration, or is not reached.
+    /// The controller does not know this registration, or is unreachable.
     pub(crate) async fn report_health(&self, report: &Report) -> Result<(), ErrorCode> {
         if let Some(here) = self.active_here() {
             return here.supervisor.review(Some((self.node, report))).await;
@@ -325,7 +330,8 @@ impl<E: Env> Channel<E> {
         check(response.error_code)
     }
 
-    /// Has the controller commit a change. This broker's metadata may not show it yet.
+    /// Asks the controller to commit an object store change. The local metadata may not reflect it yet on
+    /// return.
     pub(crate) async fn change_store(&self, change: &Change) -> Result<(), String> {
         if let Some(here) = self.active_here() {
             return here.change_store(change).await.map_err(|refusal| refusal.message);
@@ -336,10 +342,10 @@ impl<E: Env> Channel<E> {
         asked.and_then(check).map_err(|e| e.to_string())
     }
 
-    /// Proposes who is in sync; returns the code of each proposal.
+    /// Proposes new in-sync sets. Returns an error code for each proposal.
     ///
     /// # Errors
-    /// The controller judges none of them, or is not reached.
+    /// The controller rejects the whole request or is unreachable.
     pub(crate) async fn propose(&self, proposals: &[Proposal]) -> Result<Vec<ErrorCode>, ErrorCode> {
         if let Some(here) = self.active_here() {
             let outcomes = here.propose(self.node, self.epoch(), proposals).await?;
@@ -375,7 +381,7 @@ impl<E: Env> Channel<E> {
     /// Leaves the in-sync sets of partitions whose log directory cannot be used.
     ///
     /// # Errors
-    /// The controller does not know this broker, or is not reached.
+    /// The controller does not know this broker, or is unreachable.
     pub(crate) async fn withdraw(
         &self,
         partitions: &BTreeSet<PartitionId>,
@@ -404,10 +410,10 @@ impl<E: Env> Channel<E> {
         check(response.error_code)
     }
 
-    /// A block of producer ids that nobody else gets.
+    /// Allocates a block of unique producer ids.
     ///
     /// # Errors
-    /// The controller does not know this broker, or is not reached.
+    /// The controller does not know this broker, or is unreachable.
     pub(crate) async fn producer_ids(&self) -> Result<Range<i64>, ErrorCode> {
         if let Some(here) = self.active_here() {
             return here.producer_ids(self.node, self.epoch()).await;
@@ -423,7 +429,7 @@ impl<E: Env> Channel<E> {
     /// Raises `ottla.version` to the level that transactions need.
     ///
     /// # Errors
-    /// A node runs an earlier release, or the controller is not reached.
+    /// A node runs an earlier release, or the controller is unreachable.
     pub(crate) async fn finalize(&self) -> Result<(), String> {
         let (name, level) = (records::Feature::VERSION, records::Feature::VERSION_TRANSACTIONS);
         if let Some(here) = self.active_here() {
@@ -438,7 +444,7 @@ impl<E: Env> Channel<E> {
         asked.and_then(check).map_err(|e| e.to_string())
     }
 
-    /// Makes topics.
+    /// Creates topics, and returns a result for each.
     pub(crate) async fn create_topics(&self, new: Vec<(NewTopic, Uuid)>) -> Vec<Result<(), Refusal>> {
         if let Some(here) = self.active_here() {
             let created = here.create_topics(&new, false).await;
@@ -477,7 +483,7 @@ fn creatable_config((name, value): &(String, Option<String>)) -> CreatableTopicC
     CreatableTopicConfig { name: Str::from(name.clone()), value: value.clone().map(Str::from) }
 }
 
-/// Returns the outcome of a request for one topic, as the controller tells it.
+/// Converts the controller's response for one topic to a result.
 fn outcome(topic: CreatableTopicResult) -> Result<(), Refusal> {
     let message = topic.error_message.map(|m| m.to_string()).unwrap_or_default();
     check(topic.error_code).map_err(|code| Refusal { code, message })

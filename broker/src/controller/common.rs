@@ -11,7 +11,7 @@ use crate::{
     storage::replicas::ReplicaManager,
 };
 
-/// The same for each part. Cloning is cheap.
+/// The handles that all parts of a broker share. Cloning is cheap.
 pub(crate) struct Common<E: Env> {
     pub(crate) env: E,
     pub(crate) settings: Arc<Published<Settings>>,

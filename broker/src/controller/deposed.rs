@@ -15,15 +15,18 @@ use tokio_util::sync::CancellationToken;
 use super::channel::Channel;
 use crate::common::{peers::ConnectionPurpose, topology::address};
 
-/// How often a broker that the controller does not answer asks the others about itself. Until it knows, its clients stay.
+/// How often a broker that has lost the controller asks the other brokers whether it is fenced. Its clients
+/// are not redirected until it finds out.
 const ASK_INTERVAL: Duration = Duration::from_millis(250);
-/// How long each of them has for its answer.
+/// The timeout for each of those requests.
 const ASK_MAX: Duration = Duration::from_millis(500);
 
 impl<E: Env> Channel<E> {
-    /// Notices when this broker is cut off from the controller and has been fenced: clients that still reach it must look
-    /// for the new leaders elsewhere. The silence alone is no proof, since there may be no controller at all, and then this
-    /// broker is as good as any. So another broker must say it.
+    /// Detects that this broker was fenced while cut off from the controller, so that its clients can be sent
+    /// to the new leaders.
+    ///
+    /// Another broker must confirm the fencing. Missing responses alone prove nothing: there may be no active
+    /// controller, in which case this broker's metadata is as current as any other's.
     pub(crate) async fn watch(self: Arc<Self>, session: Duration, stopping: CancellationToken) {
         let reach = &self.reach;
         while !stopping.is_cancelled() {
@@ -33,7 +36,7 @@ impl<E: Env> Channel<E> {
                 continue;
             }
             let is_deposed = self.is_fenced_elsewhere().await;
-            // The controller may have answered meanwhile.
+            // The controller may have responded in the meantime.
             let is_silent = reach.controller_heard_at.load(Ordering::Relaxed) == heard_at.0;
             if is_deposed && is_silent && !reach.is_deposed.swap(true, Ordering::Relaxed) {
                 tracing::warn!(
@@ -46,7 +49,7 @@ impl<E: Env> Channel<E> {
         }
     }
 
-    /// Whether a broker that can be reached says that this one is fenced.
+    /// Whether any reachable broker reports this one as fenced.
     async fn is_fenced_elsewhere(&self) -> bool {
         let image = self.quorum.image();
         let request =

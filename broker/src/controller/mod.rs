@@ -1,6 +1,7 @@
-//! The decisions of the active controller: one method for each command, in the types of `core`. [`Channel`]
-//! has the same methods for what a broker asks on its own, and finds the controller wherever it is. A client's command travels whole,
-//! as in Kafka (`handlers/forwarded.rs`).
+//! The active controller's commands, with one method for each, using the types of `core`.
+//!
+//! [`Channel`] has the same methods for a broker's own requests, and routes them to the active controller.
+//! Client requests are forwarded unchanged, as in Kafka (`handlers/forwarded.rs`).
 
 pub(crate) mod channel;
 mod common;
@@ -42,12 +43,12 @@ use crate::{
     quorum::Quorum,
 };
 
-/// The controller, if this node is the active one.
+/// The local controller. Its commands fail unless this node is the active controller.
 pub(crate) struct Controller<E: Env> {
     env: E,
     quorum: Arc<Quorum<E>>,
     settings: Arc<Published<Settings>>,
-    /// This process has stepped over the producer ids that it may not know of.
+    /// This process has skipped the producer ids that may have been allocated without its knowledge.
     has_skipped: AtomicBool,
     pub(crate) supervisor: supervisor::Supervisor<E>,
 }
@@ -63,12 +64,12 @@ impl<E: Env> Controller<E> {
         self.settings.latest().given.clone()
     }
 
-    /// The partition count and replication factor of topics that do not name their own.
+    /// The default partition count and replication factor for new topics.
     pub(crate) fn defaults(&self) -> TopicDefaults {
         self.settings.latest().topic_defaults
     }
 
-    /// Reads all that was decided so far, and returns once that is committed.
+    /// Runs `look` on the leader's image, and returns the result once that image is committed.
     ///
     /// # Errors
     /// This node is not the controller.
@@ -94,7 +95,7 @@ impl<E: Env> Controller<E> {
         self.decide(|image| Ok((change.decide(image, self.defaults(), &settings.config, random)?, ()))).await
     }
 
-    /// Changes the settings of each resource by itself, or only judges the changes.
+    /// Changes the settings of each resource independently. With `validate_only`, nothing is written.
     pub(crate) async fn configure<R>(
         &self,
         resources: &[R],
@@ -110,10 +111,10 @@ impl<E: Env> Controller<E> {
         decided.await.unwrap_or_else(|code| resources.iter().map(|_| controller::refuse(code, "")).collect())
     }
 
-    /// Lets a broker in, fenced; returns its epoch.
+    /// Registers a broker, normally as fenced, and returns its broker epoch.
     ///
     /// # Errors
-    /// Another process has its id, or this node is not the controller.
+    /// Another process has the same broker id, or this node is not the controller.
     pub(crate) async fn register(&self, registration: &Registration) -> Result<BrokerEpoch, ErrorCode> {
         let (now, unclean) = (self.env.now(), self.quorum.unclean());
         let decided = self.quorum.command(|image, sessions, next| {
@@ -123,7 +124,7 @@ impl<E: Env> Controller<E> {
             }
         });
         decided.await?.map_err(|Refusal { code, message }| {
-            // A broker that is to ask again does, many times a second.
+            // Do not log a retriable rejection, because the broker retries many times a second.
             if code != ErrorCode::RequestTimedOut {
                 tracing::warn!("broker registration rejected: {message}");
             }
@@ -146,7 +147,7 @@ impl<E: Env> Controller<E> {
         decided.await?
     }
 
-    /// Lets a broker go for good.
+    /// Removes a broker from the cluster permanently.
     ///
     /// # Errors
     /// The broker is not registered, or this node is not the controller.
@@ -159,10 +160,10 @@ impl<E: Env> Controller<E> {
         decided.await.unwrap_or_else(|code| Err(Refusal { code, message: String::new() }))
     }
 
-    /// Changes features of the cluster, all or none; or says whether they could be changed.
+    /// Changes the cluster's feature levels atomically. With `only_validates`, nothing is written.
     ///
     /// # Errors
-    /// One cannot be changed so, or this node is not the controller.
+    /// A change is invalid, or this node is not the controller.
     pub(crate) async fn update_features(
         &self,
         changes: &[FeatureChange],
@@ -178,7 +179,8 @@ impl<E: Env> Controller<E> {
         decided.await.unwrap_or_else(|code| Err(Refusal { code, message: String::new() }))
     }
 
-    /// Judges what a leader proposes, each by what the ones before it have decided; returns each partition as it is then.
+    /// Validates and applies a leader's proposed in-sync sets in order, so that each sees the effect of the
+    /// earlier ones. Returns the resulting state of each partition.
     ///
     /// # Errors
     /// The leader is not registered in this epoch, or this node is not the controller.
@@ -232,7 +234,7 @@ impl<E: Env> Controller<E> {
         decided.await?
     }
 
-    /// A block of producer ids that nobody else gets.
+    /// Allocates a block of unique producer ids.
     ///
     /// # Errors
     /// The broker is not registered in this epoch, or this node is not the controller.
@@ -253,11 +255,13 @@ impl<E: Env> Controller<E> {
         Ok(first..first + PRODUCER_ID_BLOCK)
     }
 
-    /// Steps over the producer ids that the original of this directory may have given out. Each start but the first may be from
-    /// a snapshot of the volume, which looks like the original. Where other controllers vote, they know those ids.
+    /// Skips the producer ids that may have been allocated since this log directory was copied.
+    ///
+    /// Any start but the first may be from a volume snapshot, which is indistinguishable from the original.
+    /// Only a single voter needs this, because otherwise the other voters know those ids.
     async fn skip_producer_ids(&self) -> Result<(), ErrorCode> {
         let is_alone = self.quorum.members().voters.len() == 1;
-        // An only voter begins an epoch at each start.
+        // A single voter starts a new epoch on every start.
         let is_first_start = self.quorum.leader().0 <= LeaderEpoch(1);
         if is_alone && !is_first_start && !self.has_skipped.load(Ordering::Relaxed) {
             let random = self.env.random_u64();
@@ -268,7 +272,8 @@ impl<E: Env> Controller<E> {
         Ok(())
     }
 
-    /// Makes topics, or only judges them; returns each as it is, or would be.
+    /// Creates topics and returns their images. With `validate_only`, returns the same images but writes
+    /// nothing.
     pub(crate) async fn create_topics(
         &self,
         new: &[(NewTopic, Uuid)],
@@ -294,7 +299,7 @@ impl<E: Env> Controller<E> {
         }
     }
 
-    /// Deletes the topic that `find` finds; `None` if there is none.
+    /// Deletes and returns the topic selected by `find`, or returns `None` if there is none.
     ///
     /// # Errors
     /// This node is not the controller.
@@ -309,10 +314,10 @@ impl<E: Env> Controller<E> {
         self.quorum.command(|image, _, _| decide(image)).await
     }
 
-    /// Gives a topic more partitions, or only judges that.
+    /// Increases a topic's partition count to `count`. With `validate_only`, nothing is written.
     ///
     /// # Errors
-    /// Kafka's code and sentence.
+    /// The request is rejected, with Kafka's error code and message.
     pub(crate) async fn create_partitions(
         &self,
         topic: &str,
@@ -328,7 +333,7 @@ impl<E: Env> Controller<E> {
     }
 }
 
-/// Refuses records at which the `oldest` controller would stop.
+/// Rejects records that the `oldest` controller does not support, because replaying them would stop it.
 fn readable(oldest: Option<(NodeId, i16)>, records: Vec<Record>) -> Result<Vec<Record>, Refusal> {
     match oldest.filter(|(_, level)| controller::version::exceeds(&records, *level)) {
         Some((node, _)) => {
@@ -345,7 +350,7 @@ fn unwritten(code: ErrorCode) -> Refusal {
     Refusal { code, message: "The metadata log cannot be written.".into() }
 }
 
-/// Decides about one after the other, each by what the ones before it have decided.
+/// Processes requests in order, each against an image that includes the records of the earlier ones.
 fn in_turn<P, R: IntoIterator<Item = Record>, T>(
     image: &Image,
     asked: &[P],

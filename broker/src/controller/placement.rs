@@ -1,4 +1,4 @@
-//! The controller's commands about the leaders and replicas of partitions.
+//! The controller's commands for leader election and partition reassignment.
 
 use ottla_core::{
     controller::{Image, Refusal, elections::elect, partitions::Election, reassign::reassign},
@@ -28,7 +28,7 @@ impl<E: Env> Controller<E> {
         self.quorum.command(|image, _, _| decide(image)).await
     }
 
-    /// Moves partitions to other replicas; `None` cancels a move.
+    /// Reassigns partitions. A target of `None` cancels the reassignment in progress.
     pub(crate) async fn reassign(
         &self,
         wanted: &[Wanted<'_, Option<&[i32]>>],

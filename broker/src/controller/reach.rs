@@ -1,5 +1,7 @@
-//! The nodes that this broker reaches: leaders that it follows, and the controller. The broker knows the
-//! cluster as it was at its last word with the controller, and clients are told no more than that is worth.
+//! Tracks whether this broker can reach the controller and the leaders that it follows.
+//!
+//! A broker's metadata is only as current as its last contact with the controller. This state keeps it from
+//! directing clients to leaders that are probably stale.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,41 +16,42 @@ use ottla_core::types::{Mono, NodeId};
 
 use crate::common::NO_PANIC;
 
-/// For how long clients are told that a leader is not available whose connection was lost: another is elected by then, or
-/// this broker alone does not reach it.
+/// How long a leader is reported to clients as unavailable after the connection to it is lost. By then either
+/// a new leader is elected, or only this broker cannot reach the old one.
 const LOST_MAX: Duration = Duration::from_secs(1);
 
-/// For how long a broker counts as just fenced. librdkafka looks for new leaders once a second.
+/// How long a broker counts as recently fenced. librdkafka looks for new leaders once a second.
 const JUST_FENCED: Duration = Duration::from_secs(3);
 
 /// The state of a broker's connections to other nodes.
 #[derive(Default)]
 pub(crate) struct Reach {
-    /// Leaders whose connection was lost and is not there again, and since when.
+    /// The leaders that are currently disconnected, with the time at which each connection was lost.
     lost: Mutex<BTreeMap<NodeId, Mono>>,
     /// When this node learned that each of these brokers was fenced.
     fenced: Mutex<BTreeMap<NodeId, Mono>>,
-    /// When the controller answered a heartbeat last, in nanoseconds of [`Mono`].
+    /// The time of the last heartbeat response, in nanoseconds of [`Mono`].
     pub(super) controller_heard_at: AtomicU64,
-    /// Another broker says that this one is fenced: what it led has other leaders.
+    /// Another broker has reported this one as fenced, so its partitions have new leaders.
     pub(super) is_deposed: AtomicBool,
-    /// The disk answers no sync: this broker has asked to be fenced, and may not learn who leads instead.
+    /// Disk syncs are hanging. This broker has asked to be fenced, and may be unable to learn the new
+    /// leaders.
     is_stuck: AtomicBool,
 }
 
 impl Reach {
-    /// The connection to a leader was lost, or could not be made.
+    /// Records that the connection to `leader` was lost or could not be established.
     pub(crate) fn lost_leader(&self, leader: NodeId, now: Mono) {
         self.lost.lock().expect(NO_PANIC).entry(leader).or_insert(now);
     }
 
-    /// A leader is reached, or followed no longer.
+    /// Records that `leader` is reachable again, or is no longer followed.
     pub(crate) fn found_leader(&self, leader: NodeId) {
         self.lost.lock().expect(NO_PANIC).remove(&leader);
     }
 
-    /// Leaders that were lost a moment ago: a client that asks who leads is told to ask again soon, for another is about to
-    /// be elected, or the connection to be made again.
+    /// Returns the leaders lost within `LOST_MAX`. Clients that look them up are asked to retry, because an
+    /// election or a reconnection is imminent.
     pub(crate) fn lost_leaders(&self, now: Mono) -> BTreeSet<NodeId> {
         self.lost_within(now, LOST_MAX)
     }
@@ -64,33 +67,33 @@ impl Reach {
         lost.iter().filter(|(_, since)| now.since(**since) < time).map(|(leader, _)| *leader).collect()
     }
 
-    /// The controller has fenced a broker.
+    /// Records that the controller has fenced `node`.
     pub(crate) fn note_fenced(&self, node: NodeId, now: Mono) {
         self.fenced.lock().expect(NO_PANIC).insert(node, now);
     }
 
-    /// Whether that was a moment ago.
+    /// Whether `node` was fenced within `JUST_FENCED`.
     pub(crate) fn was_just_fenced(&self, node: NodeId, now: Mono) -> bool {
         self.fenced.lock().expect(NO_PANIC).get(&node).is_some_and(|at| now.since(*at) < JUST_FENCED)
     }
 
-    /// The controller has answered a heartbeat.
+    /// Records a heartbeat response from the controller.
     pub(crate) fn heard_controller(&self, now: Mono) {
         self.controller_heard_at.store(now.0, Ordering::Relaxed);
         self.is_deposed.store(false, Ordering::Relaxed);
     }
 
-    /// Whether others lead what this broker leads as far as it knows.
+    /// Whether other brokers have taken over the partitions that the local metadata assigns to this leader.
     pub(crate) fn is_deposed(&self) -> bool {
         self.is_deposed.load(Ordering::Relaxed) || self.is_stuck()
     }
 
-    /// Whether the primary disk answers no sync.
+    /// Whether syncs on the primary disk are hanging.
     pub(crate) fn is_stuck(&self) -> bool {
         self.is_stuck.load(Ordering::Relaxed)
     }
 
-    /// Notes whether the disk answers no sync; says whether that is news.
+    /// Records whether disk syncs are hanging. Returns whether that state changed.
     pub(crate) fn note_stuck(&self, is_stuck: bool) -> bool {
         self.is_stuck.swap(is_stuck, Ordering::Relaxed) != is_stuck
     }
@@ -105,7 +108,7 @@ mod tests {
         let (reach, leader) = (Reach::default(), NodeId(2));
         let at = |ms: u64| Mono(ms * 1_000_000);
         reach.lost_leader(leader, at(0));
-        // Another try has failed: that is no news.
+        // A second failure does not restart the timer.
         reach.lost_leader(leader, at(900));
         assert_eq!(reach.lost_leaders(at(999)), BTreeSet::from([leader]));
         assert_eq!(reach.lost_leaders(at(1_000)), BTreeSet::new());

@@ -21,16 +21,17 @@ use crate::{common::settings::Settings, quorum::Quorum};
 
 const REVIEW_EVERY: Duration = Duration::from_secs(1);
 
-/// Reviews go on for so long after the last complaint.
+/// How long periodic reviews continue after the last report of high latency.
 const COMPLAINT_LASTS: Duration = Duration::from_secs(10);
 
-/// The time in which a restored replica rejoins its in-sync sets, before it is elected again.
+/// The time allowed for a recovered replica to rejoin its in-sync sets before the preferred leader election.
 const REJOIN_TIME: Duration = Duration::from_secs(5);
 
-/// A node hands the quorum over at most twice in this time. Each new controller restarts the sessions, which delays fencing.
+/// A node resigns as quorum leader at most twice in this window. Each new controller restarts the broker
+/// sessions, which delays fencing.
 const RESIGN_WINDOW: Duration = Duration::from_secs(30);
 
-/// What lasts for one epoch of the quorum.
+/// The state that is reset with each quorum epoch.
 struct Term {
     epoch: LeaderEpoch,
     demotions: Demotions,
@@ -61,7 +62,8 @@ impl<E: Env> Supervisor<E> {
         Supervisor { env, quorum, settings: settings.into(), state: Mutex::default() }
     }
 
-    /// The settings with their dynamic values, which a node that is only a controller does not otherwise apply.
+    /// The settings with their dynamic values, which a node that is only a controller does not otherwise
+    /// apply.
     pub(crate) fn settings(&self) -> Arc<Settings> {
         let image = self.quorum.image();
         let changes = [None, Some(self.quorum.replica().node)].map(|node| image.broker_configs(node));
@@ -77,7 +79,7 @@ impl<E: Env> Supervisor<E> {
         std::mem::take(&mut self.state.lock().usage)
     }
 
-    /// Lets time pass for the verdicts. This never returns.
+    /// Re-evaluates the verdicts periodically. Never returns.
     pub(crate) async fn run(&self) {
         loop {
             self.env.next_tick(REVIEW_EVERY).await;
@@ -89,7 +91,8 @@ impl<E: Env> Supervisor<E> {
         }
     }
 
-    /// Takes a broker's report if there is one, and returns once all that follows is committed.
+    /// Processes a broker's report, if any, and updates the verdicts. Returns once the resulting records are
+    /// committed.
     ///
     /// # Errors
     /// This node is not the controller, or the broker is not registered in the report's epoch.

@@ -1,4 +1,5 @@
-//! The active controller's image, which is ahead of the committed one, and the appending of its decisions.
+//! The active controller's state, and how it appends its decisions to the metadata log. Its image includes
+//! uncommitted records.
 
 use std::time::Duration;
 
@@ -16,18 +17,18 @@ use ottla_core::{
 use super::{Quorum, decisions};
 use crate::common::NO_PANIC;
 
-/// Most elections of preferred leaders in one batch (Kafka's).
+/// The maximum number of preferred leader elections in one batch, as in Kafka.
 const ELECTIONS_MAX: usize = 1_000;
 
-/// The controller while this node is it.
+/// The state that a node holds while it is the active controller.
 pub(super) struct Active {
     pub(super) epoch: LeaderEpoch,
-    /// The replay of the log to its local end.
+    /// The metadata up to the local log end offset, including uncommitted records.
     pub(super) image: Image,
-    /// The offset at which that replay ends.
+    /// The end offset of `image`.
     pub(super) end: Offset,
     pub(super) sessions: Sessions,
-    /// When preferred leaders are to lead again next.
+    /// The time of the next automatic preferred leader election.
     pub(super) rebalance_at: Mono,
 }
 
@@ -42,11 +43,15 @@ impl<E: Env> Quorum<E> {
         self.active.lock().expect(NO_PANIC).as_ref().map(|active| active.epoch)
     }
 
-    /// Decides against the leader's image, and returns the reply once everything that it saw is committed and taken
-    /// in here. `decide` is also given the offset that its first record will have.
+    /// Runs `decide` on the leader's image and appends the resulting records. `decide` also receives the
+    /// offset that its first record will have.
+    ///
+    /// Returns the reply once those records, and all that `decide` could see, are committed and applied
+    /// locally.
     ///
     /// # Errors
-    /// This node is not the controller, or has ceased to be: the records may come into force or not.
+    /// This node is not the active controller, or lost leadership while waiting. In the second case the
+    /// records may still be committed.
     pub(crate) async fn command<T>(
         &self,
         decide: impl FnOnce(&Image, &mut Sessions, i64) -> (Vec<Record>, T),
@@ -77,13 +82,14 @@ impl<E: Env> Quorum<E> {
         Ok(reply)
     }
 
-    /// Appends records as one batch, and lets the leader's image take them in.
+    /// Appends `records` as one batch and applies them to the leader's image.
     pub(super) fn append(&self, active: &mut Active, records: &[Record]) -> Result<(), ErrorCode> {
-        // Before they are in the log: records that contradict the image would stop every node that replays them, at each
-        // start. Here they stop this process once.
+        // Replay before appending, so that a record that is inconsistent with the image crashes only this
+        // process, once. In the log, it would crash every node that replays it, on every start.
         let mut image = active.image.clone();
         records.iter().for_each(|record| image.replay(record));
-        // In the same batch, so that no unclean election comes into force without its condition.
+        // Record the data loss condition in the same batch, so that it commits atomically with the unclean
+        // election.
         let is_tracked = HealthView::of(&image).is_tracked();
         ottla_core::planted!("health/hides-unclean-elections": is_tracked = false);
         let losses = records.iter().filter(|_| is_tracked).filter_map(|record| {
@@ -114,7 +120,8 @@ impl<E: Env> Quorum<E> {
         Ok(())
     }
 
-    /// Fences overdue brokers and handles the controller's other alarms; returns when the next one is due.
+    /// Fences brokers whose sessions have expired, and runs the preferred leader election if it is due.
+    /// Returns the next deadline.
     pub(crate) fn alarm(&self) -> Mono {
         let now = self.env.now();
         let mut active = self.active.lock().expect(NO_PANIC);
@@ -143,7 +150,7 @@ impl<E: Env> Quorum<E> {
         active.sessions.deadline(&active.image).min(active.rebalance_at)
     }
 
-    /// Brings the next election of preferred leaders forward, unless those are turned off.
+    /// Schedules the next preferred leader election within `time`, unless automatic elections are disabled.
     pub(crate) fn rebalance_within(&self, time: Duration) {
         if let Some(active) =
             self.active.lock().expect(NO_PANIC).as_mut().filter(|_| self.settings.rebalance_every.is_some())
@@ -157,7 +164,7 @@ impl<E: Env> Quorum<E> {
         self.settings.rebalance_every.map_or(Mono::NEVER, |every| self.env.now() + every)
     }
 
-    /// A connection has ended on which a broker registered or sent heartbeats.
+    /// Handles the loss of a connection on which a broker registered or sent heartbeats.
     pub(crate) fn lost_broker(&self, node: NodeId, connection: u64) {
         if let Some(active) = self.active.lock().expect(NO_PANIC).as_mut() {
             active.sessions.lost(node, connection, self.env.now());

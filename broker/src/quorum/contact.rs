@@ -1,5 +1,5 @@
-//! Whether this node's metadata is recent. A node that was paused or cut off must remove no records by settings that were
-//! changed meanwhile.
+//! Tracks whether this node's metadata is recent. A node that was paused or partitioned must not delete
+//! records based on settings that have since changed.
 
 use std::{ops::Range, time::Duration};
 
@@ -8,30 +8,32 @@ use ottla_core::env::Env;
 use super::{Quorum, follow::WAIT_MAX};
 
 impl<E: Env> Quorum<E> {
-    /// The longest silence between a leader and a follower that is no break.
+    /// The longest gap between messages for which a leader and a follower still count as in contact.
     fn silence_max(&self) -> Duration {
         self.settings.timing.fetch_timeout + WAIT_MAX
     }
 
-    /// How far the metadata of a node may be behind although it [is recent](Quorum::is_recent).
+    /// The maximum staleness of the metadata on a node where it [is recent](Quorum::is_recent).
     pub(crate) fn staleness_max(&self) -> Duration {
         4 * self.silence_max()
     }
 
-    /// Notes an answer of the leader, or a fetch of a voter.
+    /// Records a response from the leader, or a fetch from a voter.
     pub(super) fn note_contact(&self) {
         let (recent, now) = (&mut self.state.lock().contact.recent, self.env.now());
         let start = match &*recent {
-            // A start catches up before it serves.
+            // The first contact needs no delay, because a starting node catches up before it serves.
             None => now,
             Some(Range { start, end }) if now < *end => *start,
-            // The first messages after a pause may have waited in a socket. A deposed leader steps down within this time.
+            // The first messages after a pause may be old ones from a socket buffer. Wait long enough for a
+            // deposed leader to step down.
             Some(_) => now + 3 * self.silence_max(),
         };
         *recent = Some(start..now + self.silence_max());
     }
 
-    /// Why this node cannot stand in for another yet: its metadata is old, or it lacks a vote that it should have.
+    /// Returns why this node cannot take over from another yet: its metadata is stale, or it should be a
+    /// voter and is not.
     pub(crate) fn why_behind(&self) -> Option<String> {
         let members = self.members();
         let has_vote = members.voters.has(self.replica()) && members.at.is_none_or(|at| at < self.ends().1);
@@ -44,7 +46,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Whether this node has applied what was committed until some seconds ago.
+    /// Whether this node has applied all metadata that was committed more than a few seconds ago.
     pub(crate) fn is_recent(&self) -> bool {
         let decides_alone = self.is_active() && self.members().voters.len() == 1;
         let recent = self.state.lock().contact.recent.clone();

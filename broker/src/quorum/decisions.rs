@@ -1,4 +1,4 @@
-//! The controller's decisions, counted for metrics, logged, and put in words for the trace of a simulation.
+//! Metrics, log messages and simulation traces for the controller's decisions.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ use crate::common::metrics::QuorumCounts;
 /// One record of a decision.
 pub(super) struct Decision<'a> {
     pub(super) record: &'a Record,
-    /// The first record of the decision: a broker's change stands before what follows from it.
+    /// The first record of the decision. A broker change precedes the partition changes that it causes.
     pub(super) first: &'a Record,
     pub(super) before: &'a Image,
     pub(super) after: &'a Image,
@@ -31,8 +31,10 @@ impl Decision<'_> {
         Some((id, self.before.partition(id, index)?, self.after.partition(id, index)?))
     }
 
-    /// Whether the new leader has joined the in-sync set in this very change, as at the end of a move. An unclean election
-    /// leaves its leader alone in sync, and needs an old leader that has failed or whose move is given up.
+    /// Whether the new leader joined the in-sync set in this same change, as at the end of a reassignment.
+    ///
+    /// An unclean election differs in two ways: the new leader is the only in-sync replica, and the old
+    /// leader has failed or was being added by a reassignment that is now cancelled.
     fn is_handed_over(&self, then: &PartitionImage, now: &PartitionImage) -> bool {
         let is_sound = |old: i32| {
             self.after.is_active(old) && !now.damaged.contains(&old) && !then.adding.contains(&old)
@@ -46,11 +48,12 @@ impl Decision<'_> {
         let Record::PartitionChange(change) = self.record else { return false };
         let Some(topic) = self.after.topic_by_id(uuid(&change.topic_id)) else { return false };
         let routing = Routing::of(self.after, topic, change.index as usize);
-        // Only the end of a move, or an impairment, makes a leader that works give way to the replica that it has just added.
+        // A working leader hands over to a replica that it has just added only if a reassignment completes or
+        // the leader is impaired.
         routing.cannot_lead(node.0) || change.replicas.is_none() && !routing.is_impaired(node.0)
     }
 
-    /// Logs the changes after which an operator may miss records or a broker.
+    /// Logs the changes that explain to an operator why records or a broker have disappeared.
     pub(super) fn log(&self) {
         let name = |id: &[u8]| self.before.topic_by_id(uuid(id)).map(|topic| &topic.name);
         match self.record {
@@ -65,13 +68,14 @@ impl Decision<'_> {
         }
     }
 
-    /// The possible loss, if this is an unclean election.
+    /// Returns the data loss condition if this record is an unclean election.
     pub(super) fn loss(&self) -> Option<Condition> {
         let Record::PartitionChange(change) = self.record else { return None };
         let (id, then, now) = self.states(change)?;
         let leader = now.leader.filter(|_| change.leader.is_some() && then.leader != now.leader)?;
         let has_returned = self.after.broker(leader).is_some_and(|broker| then.returned(broker).is_some());
-        // A broker that is alone is elected together with its registration, whose epoch `then` does not know yet.
+        // A cluster's only broker is elected in the same batch as its registration, so `then` does not have
+        // the new broker epoch yet.
         let returns_now = matches!(self.first, Record::RegisterBroker(r) if r.node == leader.0
             && then.absent.iter().any(|absent| absent.node == r.node
                 && r.previous_epoch.is_some_and(|epoch| absent.was_served_in(BrokerEpoch(epoch)))));
@@ -85,7 +89,7 @@ impl Decision<'_> {
         Some(Condition::loss("unclean-election", format!("partition {name}"), cause))
     }
 
-    /// Counts an election, and a change of the in-sync set. An unclean election is logged too.
+    /// Updates the metrics for elections and in-sync set changes, and logs an unclean election.
     pub(super) fn count(&self, counts: &QuorumCounts) {
         let Record::PartitionChange(change) = self.record else { return };
         let Some((_, then, now)) = self.states(change) else { return };

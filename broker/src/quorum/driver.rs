@@ -1,4 +1,4 @@
-//! The driver of the Raft machine: carries out what it says, one step after the other.
+//! The driver of the Raft state machine: feeds it inputs and executes its effects in order.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -26,17 +26,18 @@ use ottla_net::messages::{ApiKey, generated as m};
 use super::{Active, ELECTION_FILE, METADATA_OFFLINE, Quorum, image::records_of, requests};
 use crate::common::{NO_PANIC, error::ROOM_PAUSE, peers::ConnectionPurpose};
 
-/// How long a node that starts looks for a leader before it warns, and how often it warns again.
+/// How long a starting node looks for a leader before it warns, and the interval between later warnings.
 const MISSED_AFTER: Duration = Duration::from_secs(3);
 const MISSED_EVERY: Duration = Duration::from_secs(10);
-/// After how many such rounds a node says again that it has no vote.
+/// The number of `MISSED_EVERY` intervals between warnings that this node is not a voter.
 const VOTELESS_ROUNDS: u32 = 30;
 
 impl<E: Env> Quorum<E> {
-    /// Takes part in the quorum for as long as the node lives.
+    /// Drives the state machine until the node stops or leaves the quorum.
     pub(crate) async fn run(self: Arc<Self>) {
         if !self.has_vote_file {
-            // The file is there before the first record: if it is missing later, somebody has removed it.
+            // Create the election state file before the first record, so that a log without the file proves
+            // that it was deleted.
             let state = ElectionState { epoch: self.leader().0, voted_for: None };
             if !self.keep(state).await {
                 return;
@@ -58,7 +59,8 @@ impl<E: Env> Quorum<E> {
                     told = Some(log);
                     queue.push_front(Input::Log(log.0, log.1));
                 }
-                // Before it counts with what is new in the log, the machine knows who votes by that.
+                // Deliver the membership before the new log end, so that the state machine commits new
+                // entries with the right voter set.
                 let (members, version) = voters.latest();
                 if told_members != version {
                     told_members = version;
@@ -98,7 +100,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Where the log ends, and up to where it is on disk; `None` if it is offline.
+    /// Returns the log's end and the offset up to which it is durable, or `None` if the log is offline.
     fn log_end(&self) -> Option<(LogEnd, Offset)> {
         let position = self.position()?;
         let (_, kept) = self.partition.ends().ok()?;
@@ -106,7 +108,7 @@ impl<E: Env> Quorum<E> {
         Some((LogEnd { epoch, offset: position.end }, kept))
     }
 
-    /// Carries out one effect; says whether the node can go on.
+    /// Executes one effect. Returns `false` if the node had to leave the quorum.
     async fn carry_out(self: &Arc<Self>, effect: Effect, queue: &mut VecDeque<Input>) -> bool {
         match effect {
             Effect::Persist(state) => {
@@ -123,7 +125,7 @@ impl<E: Env> Quorum<E> {
             Effect::Answer(candidate, vote) => {
                 let key = (candidate, vote.is_pre_vote);
                 if let Some(waiting) = self.state.lock().asking.remove(&key) {
-                    // A candidate that no longer waits asks again.
+                    // If the request has timed out, the candidate will retry.
                     let _ = waiting.send(vote);
                 }
             }
@@ -158,7 +160,8 @@ impl<E: Env> Quorum<E> {
                 }
             }
             Effect::Follow(epoch, leader) => {
-                // A leader that the others reach and this node does not is found again and again.
+                // Avoid repeating the message: a node that cannot reach the leader keeps rediscovering it
+                // through the other nodes.
                 if self.state.lock().contact.lost != Some((epoch, leader)) {
                     tracing::info!(%epoch, "node {leader} is the controller");
                 }
@@ -183,7 +186,7 @@ impl<E: Env> Quorum<E> {
         true
     }
 
-    /// Writes down for whom it has voted in which epoch; says whether the node can go on.
+    /// Persists the epoch and the vote. Returns `false` if the node had to leave the quorum.
     async fn keep(&self, state: ElectionState) -> bool {
         let write = || {
             let (disk, file) = (self.disk.clone(), Bytes::from(QuorumState::to_file(state)));
@@ -249,7 +252,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Takes the lead: begins the epoch in the log, replays what lies before it, and becomes the controller.
+    /// Becomes the active controller: appends the leader change record and replays the log up to it.
     async fn lead(self: &Arc<Self>, epoch: LeaderEpoch, queue: &mut VecDeque<Input>) -> bool {
         self.partition.lead_quorum(epoch, true);
         let now = self.env.wall();
@@ -310,7 +313,8 @@ impl<E: Env> Quorum<E> {
                 "ottla.scram.initial.users needs format version 2: run `ottla cluster finalize`, and restart this node"
             );
         }
-        // A controller whose settings are silent lowers no protection that another one has given.
+        // If this controller does not configure `min.insync.replicas`, keep the previous controller's value
+        // so that durability is not weakened.
         let min_in_sync = self.settings.min_in_sync.unwrap_or(active.image.controllers_min_in_sync().max(1));
         records.extend(brokers::defaults(&active.image, min_in_sync));
         if !records.is_empty() && self.append(&mut active, &records).is_err() {
@@ -336,7 +340,7 @@ impl<E: Env> Quorum<E> {
         false
     }
 
-    /// Gives up because the disk has failed: a new process may do better.
+    /// Leaves the quorum after a storage error, which a restart may resolve.
     fn loses_log(&self, why: &str) -> bool {
         self.gives_up(&format!("{METADATA_OFFLINE}: {why}"))
     }
@@ -353,7 +357,7 @@ impl<E: Env> Quorum<E> {
         self.changed.notify_one();
     }
 
-    /// Tells the voters who leads, until each has fetched.
+    /// Sends `BeginQuorumEpoch` to each voter until it has fetched in this epoch.
     async fn announce(self: Arc<Self>, epoch: LeaderEpoch) {
         for round in 0u32.. {
             let silent = {
@@ -388,7 +392,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Asks others who leads, for as long as nobody is known to.
+    /// Polls other nodes until a leader is known.
     async fn find_leader(self: Arc<Self>) {
         while !std::mem::replace(&mut self.state.lock().tasks.finds_leader, true) {
             while self.leader().1.is_none() && !self.is_over() {
@@ -398,7 +402,7 @@ impl<E: Env> Quorum<E> {
                 let most = (self.settings.timing.election_timeout.as_nanos() as u64 / 4).max(1);
                 let pause = Duration::from_nanos(self.env.random_u64() % most);
                 self.env.sleep(self.settings.timing.election_timeout / 8 + pause).await;
-                // Another one each time: who votes may have changed.
+                // Choose from a fresh list each time, because the voters may have changed.
                 let contacts = self.contacts();
                 if contacts.is_empty() {
                     break;
@@ -408,14 +412,15 @@ impl<E: Env> Quorum<E> {
                 self.meet(contact).await;
             }
             self.state.lock().tasks.finds_leader = false;
-            // If the leader was lost in between, no other search has begun: go on with this one.
+            // If the leader was lost again before the flag was cleared, no other search has started, so this
+            // one must continue.
             if self.leader().1.is_some() || self.is_over() || self.contacts().is_empty() {
                 return;
             }
         }
     }
 
-    /// Says for whom this node waits while no controller leads, and that it has no vote while it lacks one.
+    /// Logs periodic warnings while there is no leader, or while this node should be a voter and is not.
     pub(crate) async fn name_missing(&self) {
         if self.leader().1.is_none() && !self.contacts().is_empty() {
             tracing::info!("looking for the controllers at {}", self.contacts().join(", "));
@@ -439,17 +444,18 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// The leader of the quorum is heard now, or was this node until now.
+    /// Records the time of contact with the quorum leader. A leader also calls this when it steps down.
     pub(super) fn hears(&self) {
         self.state.lock().contact.heard_at = Some(self.env.now());
     }
 
-    /// How long ago this node heard a leader of the quorum, or was one; `None` if it never did.
+    /// Returns the time since this node last heard from a leader or was the leader, or `None` if neither has
+    /// happened.
     pub(crate) fn silence(&self) -> Option<Duration> {
         self.state.lock().contact.heard_at.map(|at| self.env.now().since(at))
     }
 
-    /// For whom this node waits while no controller leads.
+    /// Describes the nodes that this node is waiting for while there is no active controller.
     pub(crate) fn why_waiting(&self) -> String {
         let contacts = self.contacts();
         let asked = if contacts.is_empty() {
@@ -515,7 +521,8 @@ impl<E: Env> Quorum<E> {
         )
     }
 
-    /// Why this node has no vote although the quorum counts on it: its disk is another one.
+    /// Returns a warning if the voter set has this node's id with a different directory id, so that it cannot
+    /// vote.
     pub(crate) fn lost_vote(&self) -> Option<String> {
         let (members, node) = (self.members(), self.node);
         if self.settings.joins || members.voters.has(self.replica()) {
@@ -530,7 +537,7 @@ impl<E: Env> Quorum<E> {
         ))
     }
 
-    /// Why this node has no vote although its settings say so.
+    /// Returns a warning if this node is configured as a voter but is not in the voter set.
     pub(crate) fn missing_vote(&self) -> Option<String> {
         let (members, node) = (self.members(), self.node);
         let is_missing = self.is_named && !self.settings.joins && members.voters.get(node).is_none();

@@ -1,4 +1,5 @@
-//! Following the leader of the quorum: its log is fetched, and ours is cut where it goes on otherwise.
+//! The follower's side of replication: fetches the leader's metadata log, and truncates the local log where
+//! it diverges.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,13 +22,13 @@ use crate::{
     storage::partition::replication::FollowerPosition,
 };
 
-/// The leader answers after so long though there is nothing new: then this node knows that it is there.
+/// The longest that the leader holds a fetch without new records. The empty response serves as a heartbeat.
 pub(super) const WAIT_MAX: Duration = Duration::from_millis(500);
-/// The pause after a snapshot that could not be taken.
+/// The backoff after a snapshot could not be fetched or installed.
 const SNAPSHOT_BACKOFF: Duration = Duration::from_millis(500);
-/// The pause after records that do not fit behind those that are here.
+/// The backoff after fetched records could not be appended to the local log.
 const REFUSED_PAUSE: Duration = Duration::from_secs(1);
-/// The pause after a fetch that failed.
+/// The backoff after a failed fetch.
 const BACKOFF: Duration = Duration::from_millis(20);
 
 impl<E: Env> Quorum<E> {
@@ -35,7 +36,8 @@ impl<E: Env> Quorum<E> {
     pub(super) async fn follow(self: Arc<Self>, epoch: LeaderEpoch, leader: NodeId) {
         let address = self.address_of(leader).unwrap_or_default();
         let mine = self.state.lock().tasks.next_follower();
-        // A node that lost this leader and found it again has begun from scratch: two would cut by each other's answers.
+        // A node that loses this leader and rediscovers it starts a new task. The old one must stop, or each
+        // could truncate the log based on a response that the other has made stale.
         let is_current = || self.state.lock().tasks.follower == mine;
         while is_current() && self.leader() == (epoch, Some(leader)) && !self.is_over() {
             let Some(at) = self.position() else { return };
@@ -44,7 +46,7 @@ impl<E: Env> Quorum<E> {
                 return;
             }
             match self.fetch(&address, epoch, &at, self.fetch_wait()).await {
-                // Ignore an answer to a fetch from another position.
+                // Ignore the response if the log has changed since the request, or this task is superseded.
                 Ok(_) if self.position() != Some(at) || !is_current() => {}
                 Ok(answer) => {
                     let is_same = || is_current() && self.position() == Some(at);
@@ -61,8 +63,8 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// How long the leader may hold a fetch. A request that is queued behind it on the connection has half of the fetch timeout,
-    /// and closes the connection if that passes.
+    /// How long the leader may hold a fetch. A request queued behind the fetch times out after half of the
+    /// fetch timeout and closes the connection, so the wait must be shorter than that.
     fn fetch_wait(&self) -> Duration {
         ottla_core::planted!("quorum/long-poll-outlasts-timeout", return WAIT_MAX;);
         (self.settings.timing.fetch_timeout / 4).clamp(BACKOFF, WAIT_MAX)
@@ -90,7 +92,7 @@ impl<E: Env> Quorum<E> {
         partition.ok_or(ClientError::Decode)
     }
 
-    /// Asks a node who leads.
+    /// Asks the node at `address` for the current leader.
     pub(super) async fn ask_who_leads(&self, address: &str) {
         let Some(at) = self.position() else { return };
         // Sync first: the leader takes the fetch offset as proof of what is on disk.
@@ -112,14 +114,15 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Notes which node leads, as another node told. A negative id stands for no known leader.
+    /// Passes a leader reported by another node to the state machine. A negative id means that no leader is
+    /// known.
     pub(super) fn hear_of(&self, leader: i32, epoch: i32) {
         if 0 <= leader {
             self.tell(Input::Leads(LeaderEpoch(epoch), NodeId(leader)));
         }
     }
 
-    /// The leader of the epoch is there.
+    /// Records a successful response from the leader of `epoch`.
     pub(super) fn is_heard(&self, epoch: LeaderEpoch) {
         self.state.lock().contact.lost = None;
         self.hears();
@@ -165,7 +168,7 @@ impl<E: Env> Quorum<E> {
             }
             tracing::info!(%to, "truncating the metadata log: it diverges from the leader's");
             self.members.voters.lock().expect(NO_PANIC).cut(to);
-            // If this node follows another leader by now, that leader's answers decide where to cut.
+            // If this node now follows another leader, that leader's responses determine where to truncate.
             if self.flusher.truncate(&self.partition, epoch, to, false).await.is_err() {
                 self.read_members_again();
             }
@@ -177,7 +180,7 @@ impl<E: Env> Quorum<E> {
         let appended = self.append_fetched(epoch, at.end, &records, high_watermark, now);
         drop(turn);
         let Some(end) = appended else {
-            // The same would come again at once.
+            // Back off, because an immediate retry would fetch the same records.
             return self.env.sleep(REFUSED_PAUSE).await;
         };
         if self.partition.wait_until_persisted(end).await.is_ok() {
@@ -185,7 +188,7 @@ impl<E: Env> Quorum<E> {
             if Offset(0) < high_watermark && self.epoch_before(high_watermark) == Some(epoch) {
                 self.state.lock().contact.first_commit.get_or_insert(high_watermark);
             }
-            // The machine gets the log's end before it gets the high watermark.
+            // The driver reports the new log end to the state machine before this high watermark.
             self.tell(Input::Heard(epoch, high_watermark));
             self.ask_for_place(epoch, leader);
         }
@@ -197,14 +200,14 @@ impl<E: Env> Quorum<E> {
         if offset == at.end { Some(at.last_epoch) } else { self.partition.epoch_at(offset + -1) }
     }
 
-    /// Whether a cut at `to` keeps all that this node ever saw committed. If not, the leader has another log, and this node
-    /// ends with its own unchanged.
+    /// Returns whether truncating to `to` preserves every record that this node has seen committed. If not,
+    /// the leader has a different log, and this node leaves the quorum with its own log unchanged.
     pub(super) async fn keeps_committed(&self, leader: NodeId, to: Offset) -> bool {
         let committed = self.ends().1.max(self.partition.durable_high_watermark());
         if committed <= to {
             return true;
         }
-        // The next process must refuse too.
+        // Persist the high watermark, so that the node also refuses after a restart.
         self.flusher.checkpoint_high_watermarks().await;
         self.gives_up(&format!(
             "node {leader} is the leader but lacks records committed here: the logs differ from offset \
@@ -214,7 +217,8 @@ impl<E: Env> Quorum<E> {
         ))
     }
 
-    /// Appends what was fetched from `from` on, and notes what it says of voters; returns where the log ends then.
+    /// Appends the records fetched from offset `from` and applies their voter changes. Returns the new log
+    /// end offset.
     fn append_fetched(
         &self,
         epoch: LeaderEpoch,
@@ -223,7 +227,7 @@ impl<E: Env> Quorum<E> {
         high_watermark: Offset,
         now: Timestamp,
     ) -> Option<Offset> {
-        // Hold the lock until both are updated: readers of the voters see those of the whole log.
+        // Hold the lock across both updates, so that readers always see the voter set that matches the log.
         let mut voters = self.members.voters.lock().expect(NO_PANIC);
         let end = self.partition.append_fetched(epoch, records, high_watermark, now).ok()?;
         let noted = voters.note(records, from, end);

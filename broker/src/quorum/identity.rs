@@ -1,8 +1,8 @@
-//! Refuses to take part in the quorum as a copy of a voter that runs.
+//! Prevents a copy of a running voter from joining the quorum.
 //!
-//! The cluster knows a voter by its node id and the id of its log directory, and a copy of the directory has both. Two
-//! processes with one vote could elect two leaders in an epoch, and each would be taken for the other. So a voter first
-//! asks who answers at the addresses at which the cluster reaches it.
+//! A voter is identified by its node id and directory id, and a copy of its log directory has both. Two
+//! processes with the same identity would be indistinguishable, and could elect two leaders in one epoch. A
+//! starting voter therefore checks whether another process responds at its registered addresses.
 
 use std::{collections::BTreeSet, io, time::Duration};
 
@@ -28,23 +28,24 @@ use crate::{
     storage::replicas::CLEAN_FILE,
 };
 
-/// How long an address has for each step: connecting, and each answer. Where nothing listens, the answer is immediate.
+/// The timeout for connecting to an address, and for each response. A closed port fails immediately.
 const STEP_MAX: Duration = Duration::from_millis(500);
-/// After how long a node says what it waits for.
+/// How long a node waits before it logs the reason.
 const SAID_AFTER: Duration = Duration::from_secs(2);
 
 impl<E: Env> Quorum<E> {
-    /// The start of this process.
+    /// The random id of this process, which changes on every start.
     pub(crate) fn incarnation(&self) -> Uuid {
         self.incarnation
     }
 
-    /// The log directory of the cluster's first controller; zero until that is known.
+    /// The directory id of the cluster's first controller, or zero if it is not known yet.
     pub(crate) fn founder(&self) -> Uuid {
         self.founder.or_else(|| self.image().founder()).unwrap_or(Uuid::ZERO)
     }
 
-    /// Whether a node that names this founder belongs to another cluster, whatever its id is.
+    /// Whether a node that reports the founder `named` belongs to another cluster, even if the cluster ids
+    /// match.
     pub(crate) fn is_other_founder(&self, named: Uuid) -> bool {
         let own = self.founder();
         own != Uuid::ZERO && named != Uuid::ZERO && own != named
@@ -53,7 +54,7 @@ impl<E: Env> Quorum<E> {
     /// Looks for another process with this voter's identity.
     ///
     /// # Errors
-    /// There is one; the sentence says where, and what to do.
+    /// Such a process exists. The message gives its address and the remedy.
     pub(crate) async fn refuse_copy(&self) -> Result<(), StartError> {
         let members = self.members();
         if !members.is_formed || !members.voters.has(self.replica()) {
@@ -97,12 +98,15 @@ impl<E: Env> Quorum<E> {
         Ok(())
     }
 
-    /// Refuses to vote with a log directory that was left after a clean stop, if the node has run with another since: what it
-    /// has promised there is not known here. Other voters must say that it has not. A copy asks so many that one of them knows
-    /// every life of this node that was committed; an original asks as many as it needs for a majority anyway.
+    /// Refuses to vote with a cleanly shut down log directory if the node has since run with another one,
+    /// because the votes and acknowledgements of that run are missing here.
+    ///
+    /// Waits for other voters to confirm that there was no such run. A copied directory needs enough
+    /// confirmations to overlap every majority, so that any committed registration is found. An original
+    /// needs only as many voters as it requires for a majority anyway.
     ///
     /// # Errors
-    /// The node has run since. The next start takes a copy for one that was made while the node ran.
+    /// The node has run since. On the next start, a copied directory is treated as a copy of a running node.
     pub(crate) async fn refuse_old_directory(
         &self,
         own: BrokerEpoch,
@@ -128,7 +132,8 @@ impl<E: Env> Quorum<E> {
                 // The voters may have changed since this directory was used.
                 let is_voter = members.voters.get(NodeId(answer.node_id)).is_some()
                     || answer.brokers.iter().any(|voter| voter.broker_id == answer.node_id);
-                // Controllers of the first releases say neither who they are nor what this node has run with.
+                // Controllers of the earliest releases report neither their identity nor this node's last
+                // registration.
                 let is_of_cluster = answer.error_code == 0
                     && self.cluster_id().is_some_and(|own| own.to_string() == *answer.cluster_id);
                 let is_of_earlier_release = is_of_cluster && answer.node_id < 0 && !is_copy;
@@ -177,8 +182,10 @@ impl<E: Env> Quorum<E> {
         Ok(())
     }
 
-    /// The last broker epoch of a node, by all that is here of the metadata log, committed or not; none if it ran with another
-    /// log directory then, which has a vote of its own. A `directory` of zero is any.
+    /// Returns the latest broker epoch of `node` in the local metadata log, including uncommitted records.
+    ///
+    /// Returns `BrokerEpoch::NONE` if that registration has another log directory, which counts as a
+    /// different voter. A zero `directory` matches any.
     pub(crate) fn last_registration(&self, node: NodeId, directory: Uuid) -> BrokerEpoch {
         let epoch_in = |directories: &[Uuid], epoch: BrokerEpoch| {
             let is_meant = directory == Uuid::ZERO || directories.contains(&directory);
@@ -192,7 +199,7 @@ impl<E: Env> Quorum<E> {
                 known.map_or(BrokerEpoch::NONE, |broker| epoch_in(&broker.directories, broker.epoch)),
             )
         };
-        // What cannot be read has stopped this node, or will.
+        // A read error can be ignored here, because it stops the node elsewhere.
         let _ = self.partition.read_between(from, self.ends().0, |batch| {
             for record in records_of(batch).unwrap_or_default() {
                 if let Record::RegisterBroker(of) = record
@@ -207,8 +214,8 @@ impl<E: Env> Quorum<E> {
         last
     }
 
-    /// Refuses to serve as a cluster of one node where the settings name controllers of another cluster: records would go to
-    /// the one or the other.
+    /// Refuses to start as the only voter if the configured controllers belong to another cluster. Otherwise
+    /// records would be split between the two clusters.
     pub(crate) async fn refuse_strangers(&self) -> Result<(), StartError> {
         let voters = &self.members().voters;
         let is_alone = voters.nodes().all(|node| node == self.node);
@@ -230,8 +237,8 @@ impl<E: Env> Quorum<E> {
         Ok(())
     }
 
-    /// Refuses to serve alone with the log directory of a node that has others beside it: they may elect it as their
-    /// controller, and would not reach it.
+    /// Refuses to start standalone with a log directory whose cluster has other voters. They could elect this
+    /// node as their controller and then be unable to reach it.
     pub(crate) fn refuse_alone(&self) -> Result<(), StartError> {
         let voters = &self.members().voters;
         let others = voters.nodes().filter(|node| *node != self.node);
@@ -256,8 +263,9 @@ impl<E: Env> Quorum<E> {
         )))
     }
 
-    /// Goes on with another directory id: this log directory is a copy, and what its original has promised since is not
-    /// known here. So it has no vote until it is given one, as a node with an empty directory.
+    /// Switches to a new directory id because this log directory is a copy, which lacks the original's later
+    /// votes and acknowledgements. Like a node with an empty directory, this node cannot vote until it is
+    /// added as a voter.
     pub(crate) fn give_back_vote(&mut self, directory: Uuid) {
         tracing::warn!(
             "log.dirs is a copy of node {}'s log directory, made while it was running: this node compares \
@@ -270,7 +278,8 @@ impl<E: Env> Quorum<E> {
         self.state.get_mut().raft.set_directory(directory);
     }
 
-    /// Refuses to take part without the file in which this voter wrote its votes: it could vote twice in one epoch.
+    /// Refuses to start a voter whose election state file is missing, because it could vote twice in one
+    /// epoch.
     pub(crate) fn refuse_without_vote(&self) -> Result<(), StartError> {
         let voters = &self.members().voters;
         let is_one_of_many = 1 < voters.len() && voters.has(self.replica());
@@ -286,21 +295,22 @@ impl<E: Env> Quorum<E> {
         )))
     }
 
-    /// Whether the cluster reaches this voter at another address than its settings say: it was moved, or it is a copy.
+    /// Whether this voter's endpoints in the voter set differ from its configured ones, which means that it
+    /// has moved or is a copy.
     pub(super) fn is_elsewhere(&self) -> bool {
         let members = self.members();
         let is_voter = members.is_formed && members.voters.has(self.replica());
         is_voter && members.voters.get(self.node).is_some_and(|voter| voter.endpoints != self.members.own)
     }
 
-    /// Leaves the quorum if this node is a copy of a voter that was started since; returns whether it has.
+    /// Leaves the quorum if this node is a copy of a voter that has since started. Returns whether it left.
     pub(super) async fn leaves_as_copy(&self) -> bool {
         if !self.is_elsewhere() {
             return false;
         }
         let Err(why) = self.refuse_copy().await else { return false };
-        // The controller may have let this process in meanwhile: then the other one ends. If each gave way to the other, none
-        // would be left.
+        // If the controller has registered this process in the meantime, the other process exits instead.
+        // Without this tie-break, both could exit.
         let image = self.image();
         if image.broker(self.node).is_some_and(|broker| broker.incarnation == self.incarnation) {
             return false;
@@ -309,14 +319,15 @@ impl<E: Env> Quorum<E> {
         true
     }
 
-    /// Leaves the quorum to another process with this node's identity: this process ends.
+    /// Leaves the quorum and ends this process, because another process has the same identity.
     pub(crate) fn gives_way(&self, why: &str) {
-        // The reason stands before anybody can learn that the node has left the quorum.
+        // Signal `displaced` first, so that a task that sees `ended` also sees the reason.
         self.displaced.cancel();
         self.gives_up(why);
     }
 
-    /// Learns which voter listens at an address that only the settings name: all of them may have moved at once.
+    /// Discovers which voter listens at a configured address that matches no known voter. This is needed when
+    /// all voters change their addresses at once.
     pub(super) async fn meet(&self, contact: &str) {
         let voters = &self.members().voters;
         if voters.nodes().any(|node| self.address_of(node).as_deref() == Some(contact)) {
@@ -329,9 +340,11 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Whether something takes connections at an address, and neither answers nor closes them. A process that stands still
-    /// does that: its kernel accepts them. Any other program answers a page's request, or closes: it is not a greeting of TLS
-    /// and no length that a broker takes.
+    /// Whether an address accepts connections but neither responds nor closes them. This indicates a stalled
+    /// process, whose kernel still accepts connections.
+    ///
+    /// The probe is an HTTP request. It is neither a TLS handshake nor a valid Kafka frame length, so a
+    /// running program either responds or closes the connection.
     async fn is_silent(&self, place: &str) -> bool {
         let connected = until(self.env.sleep(STEP_MAX), self.env.network().connect(place)).await;
         let Some(Ok(stream)) = connected else { return false };
@@ -344,7 +357,7 @@ impl<E: Env> Quorum<E> {
         until(self.env.sleep(STEP_MAX), heard).await.is_none()
     }
 
-    /// Asks a controller's listener who it is, and where it knows the voters.
+    /// Requests a controller's identity and the voter addresses that it knows.
     pub(crate) async fn describe(&self, place: &str) -> Option<DescribeClusterResponse> {
         let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
         let asked = self

@@ -1,4 +1,5 @@
-//! The image of what is committed: replayed here, waited for, and replaced by a snapshot's.
+//! Maintains the committed metadata image by replaying the log or loading a snapshot, and lets tasks wait for
+//! an offset to be applied.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -16,20 +17,20 @@ use crate::storage::partition::storage_errors::READ_PAUSE;
 
 /// Newly committed metadata.
 pub(crate) enum Committed {
-    /// Records.
+    /// Records replayed from the log.
     Records(Vec<Record>),
-    /// Another image: a snapshot's.
+    /// A snapshot has replaced the whole image.
     Image,
 }
 
-/// How often a read of the metadata log that fails is tried again.
+/// The maximum number of retries of a failed metadata log read.
 const READS_AGAIN: u32 = 30;
 
-/// Why committed metadata is not replayed.
+/// The reason that committed metadata could not be replayed.
 enum Unreplayed {
-    /// The disk cannot read it now.
+    /// The read failed, possibly only temporarily.
     Unread(String),
-    /// The log has a record that this release does not know, or is another cluster's.
+    /// The log has a record that this release does not know, or belongs to another cluster.
     Unknown(String),
 }
 
@@ -57,11 +58,13 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Waits until something is committed that is not in the image, replays it, and publishes the image; or until the
-    /// image is another snapshot's, or damage waits for a snapshot. One task does this, and says [`Quorum::took_in`] after each.
+    /// Waits for newly committed records, replays them and publishes the image. Also returns when a snapshot
+    /// has replaced the image, or when a new snapshot is needed to repair corruption.
+    ///
+    /// Only one task calls this, and it calls [`Quorum::took_in`] after applying each result.
     ///
     /// # Errors
-    /// The log cannot be read, or holds what this release does not know.
+    /// The log cannot be read, or contains a record that this release does not know.
     pub(crate) async fn next_committed(&self) -> Result<(Committed, Offset), String> {
         let mut reads = 0;
         loop {
@@ -74,7 +77,7 @@ impl<E: Env> Quorum<E> {
                 match self.replay(&before, to) {
                     Ok((records, after)) => {
                         let replayed = &mut self.state.lock().replayed;
-                        // A snapshot may have come meanwhile.
+                        // A snapshot may have been installed during the replay.
                         if replayed.end == before.end {
                             *replayed = after.clone();
                             self.published.publish(after.image);
@@ -82,7 +85,7 @@ impl<E: Env> Quorum<E> {
                         }
                         continue;
                     }
-                    // The log begins behind a snapshot by now, which is about to be gone by.
+                    // The log now starts at the end of a snapshot, which is about to replace the image.
                     Err(_) if before.end < self.log_start() => {}
                     Err(Unreplayed::Unread(_)) if reads < READS_AGAIN => {
                         reads += 1;
@@ -122,7 +125,7 @@ impl<E: Env> Quorum<E> {
         Ok((records, after))
     }
 
-    /// Whether an image is of this node's cluster; a node that knows none yet is of that one.
+    /// Checks that `image` belongs to this node's cluster. A node without a cluster id adopts the image's.
     pub(super) fn check_cluster(&self, image: &Image) -> Result<(), String> {
         let Some(id) = image.cluster_id() else { return Ok(()) };
         let known = &mut self.state.lock().cluster_id;
@@ -136,7 +139,7 @@ impl<E: Env> Quorum<E> {
         ))
     }
 
-    /// Uses the image of a snapshot, which ends later.
+    /// Replaces the image with that of a newer snapshot.
     pub(super) fn replace_image(&self, end: Offset, image: Image, last: Timestamp) {
         let image = Arc::new(image);
         let replayed = &mut self.state.lock().replayed;
@@ -145,14 +148,14 @@ impl<E: Env> Quorum<E> {
         self.published.publish(image);
     }
 
-    /// Notes that the replicas too have applied all metadata below `end`.
+    /// Records that the local replicas have also applied all metadata below `end`.
     pub(crate) fn took_in(&self, end: Offset) {
         self.state.lock().applied.end = end;
         self.wake_waiting();
     }
 }
 
-/// The records of a batch of the metadata log; none in one that only begins an epoch.
+/// Decodes the metadata records in `batch`. A control batch, such as a leader change, has none.
 pub(crate) fn records_of(batch: &[u8]) -> Result<Vec<Record>, String> {
     let view = BatchView::new(batch).ok_or("a metadata batch is truncated")?;
     if view.is_control() {

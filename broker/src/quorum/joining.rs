@@ -1,4 +1,5 @@
-//! How a node gets its place among the voters, and keeps it: whom it finds, what it asks the leader.
+//! Joining the quorum: discovers the initial voters, asks the leader to add this node, and keeps its
+//! endpoints up to date.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -24,14 +25,15 @@ use ottla_net::{
 use super::Quorum;
 use crate::common::{NO_PANIC, peers::ConnectionPurpose};
 
-/// How long the leader may take to answer.
+/// The timeout for requests to the leader.
 const WITHIN: Duration = Duration::from_secs(5);
-/// How long a broker waits for its controller's vote before it serves.
+/// The longest that a node waits to become a voter before its broker starts serving.
 const PLACE_MAX: Duration = Duration::from_secs(30);
 const PLACE_LOOK: Duration = Duration::from_millis(10);
 
 impl<E: Env> Quorum<E> {
-    /// Lets the leader know where this voter is reached now; or, if the settings say so, that it would be one.
+    /// Asks the leader to update this voter's endpoints if they have changed, or to add this node as a voter
+    /// if auto-join is enabled.
     pub(super) fn ask_for_place(self: &Arc<Self>, epoch: LeaderEpoch, leader: NodeId) {
         let members = self.members();
         let is_voter = members.voters.has(self.replica());
@@ -50,9 +52,10 @@ impl<E: Env> Quorum<E> {
             }
             let told = match members.voters.get(quorum.node) {
                 Some(_) if is_voter => quorum.ask_to_update(&address, epoch).await,
-                // The voter is this node with an earlier disk: the records on that disk are gone.
+                // The voter set has this node's previous directory, whose records are lost.
                 Some(lost) => match quorum.ask_to_remove(&address, lost.directory).await {
-                    // At once: until then the quorum looks whole with one voter less.
+                    // Rejoin immediately, because until then the quorum looks healthy although it is one
+                    // voter short.
                     Ok(ErrorCode::None) => quorum.ask_to_add(&address).await,
                     refused => refused,
                 },
@@ -64,8 +67,8 @@ impl<E: Env> Quorum<E> {
         });
     }
 
-    /// Waits for a while until this node has the vote that its settings ask for. Before that the cluster tolerates one failure
-    /// less, so the node must not look ready.
+    /// Waits up to `PLACE_MAX` for auto-join to make this node a voter. Until then the cluster tolerates one
+    /// failure fewer, so the node must not appear ready.
     pub(crate) async fn wait_for_vote(&self) {
         let settled = async {
             while self.settings.joins
@@ -139,7 +142,7 @@ impl<E: Env> Quorum<E> {
         Ok(ErrorCode::from_code(answer.error_code))
     }
 
-    /// Where this node's own controller listens, as a request says it.
+    /// Converts this node's controller endpoints to a request's listener type.
     fn own_listeners<L>(&self, listener: impl Fn(Str, Str, u16) -> L) -> Vec<L> {
         let one = |at: &VoterEndpoint| {
             listener(Str::from(at.listener.clone()), Str::from(at.host.clone()), at.port)
@@ -151,7 +154,7 @@ impl<E: Env> Quorum<E> {
         self.cluster_id().map(|id| Str::from(id.to_string()))
     }
 
-    /// Lets the voters name where this leader is reached, if they name another place.
+    /// Updates the leader's own endpoints in the voter set if they differ from the configured ones.
     pub(super) async fn keep_own_place(self: Arc<Self>, epoch: LeaderEpoch) {
         while self.controls() == Some(epoch) && !self.members.own.is_empty() {
             let members = self.members();
@@ -172,8 +175,8 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Asks the nodes that the settings name who they are, until all have answered: they are the voters of a quorum that
-    /// is new, unless the log says otherwise by then.
+    /// Polls the bootstrap servers for their node ids until all have responded. They become the initial
+    /// voters of a new quorum, unless the log has a voter set by then.
     pub(super) async fn find_voters(self: Arc<Self>) {
         let servers = self.members.bootstrap.clone();
         let mut found: BTreeMap<String, (NodeId, VoterEndpoint)> = BTreeMap::new();
@@ -185,7 +188,8 @@ impl<E: Env> Quorum<E> {
             if self.members().at.is_some() {
                 return;
             }
-            // All in one round: a node that answered before may have been started again with another id.
+            // All must respond in the same round, because a node may have restarted with another id since the
+            // last one.
             found.clear();
             for server in &servers {
                 match self.who_is(server).await {
@@ -206,7 +210,7 @@ impl<E: Env> Quorum<E> {
             return;
         }
         if let Some((_, at)) = found.values().filter(is_other).find(|(node, _)| *node == self.node) {
-            // Otherwise this node takes the other one's vote for its own, and begins a cluster without it.
+            // Otherwise this node would mistake the other voter for itself, and form a cluster without it.
             self.gives_up(&format!(
                 "node.id: another node with id {} is running at {}: stop it, or give this one a unique id",
                 self.node,
@@ -234,7 +238,7 @@ impl<E: Env> Quorum<E> {
         self.wake.notify_one();
     }
 
-    /// Asks a controller's listener which node it is.
+    /// Returns the node id and endpoint of the controller at `server`.
     async fn who_is(&self, server: &str) -> Option<(NodeId, VoterEndpoint)> {
         let (host, port) = server.rsplit_once(':')?;
         let own = self.members.own.iter().find(|own| own.address() == server);
@@ -252,7 +256,7 @@ impl<E: Env> Quorum<E> {
             .await;
         let told: DescribeClusterResponse = asked.ok()?;
         if told.incarnation_id == self.incarnation {
-            // The settings name this node by another name than its own, such as localhost.
+            // The configured address is an alias of this node, such as `localhost`.
             return Some((self.node, self.members.own.first().cloned().unwrap_or(at)));
         }
         (0 <= told.node_id).then_some((NodeId(told.node_id), at))

@@ -21,30 +21,30 @@ use tokio::sync::oneshot;
 use super::Quorum;
 use crate::common::{NO_PANIC, topology::Topology};
 
-/// How long a change of voters may take to be written.
+/// The timeout for appending a voter change.
 const WITHIN: Duration = Duration::from_secs(5);
 
-/// Most nodes of which it is remembered where they say that they listen.
+/// The maximum number of entries in `Members::learned`.
 const LEARNED_MAX: usize = 100;
 
 /// The voters as this node knows them.
 pub(super) struct Voters {
     history: VoterHistory,
-    /// The voters by the whole log.
+    /// The membership at the end of the log.
     latest: Arc<Membership>,
-    /// Counts the changes of it.
+    /// Incremented on every update of `latest`.
     version: u64,
 }
 
 /// The voters of a quorum, and the addresses by which this node finds them.
 pub(super) struct Members {
-    /// The voters by the settings, and by the log once it names some.
+    /// The voters from the log, or from the configuration until the log has a voter set.
     pub(super) voters: Mutex<Voters>,
-    /// Where nodes listen as others told: newer than what the log says.
+    /// Endpoints reported by other nodes, which are newer than those in the log.
     learned: Mutex<BTreeMap<NodeId, VoterEndpoint>>,
     /// `controller.quorum.bootstrap.servers`.
     pub(super) bootstrap: Vec<String>,
-    /// The addresses that the settings name, as voters or as bootstrap servers.
+    /// The configured addresses of voters and bootstrap servers.
     contacts: Vec<String>,
     /// Where this node's own controller listens.
     pub(super) own: Vec<VoterEndpoint>,
@@ -65,12 +65,12 @@ impl Members {
 }
 
 impl Voters {
-    /// Returns the voters by the whole log, and a number that differs after each change.
+    /// Returns the membership at the end of the log, and a version that increases with each change.
     pub(super) fn latest(&self) -> (&Arc<Membership>, u64) {
         (&self.latest, self.version)
     }
 
-    /// Returns the voters by the log up to `end`.
+    /// Returns the membership according to the records below `end`.
     pub(super) fn up_to(&self, end: Offset) -> Membership {
         self.history.up_to(end)
     }
@@ -81,7 +81,7 @@ impl Voters {
         self.version += 1;
     }
 
-    /// Applies what batches of the log say of voters between two offsets.
+    /// Applies the control records in `bytes` whose offsets are in `from..to`.
     ///
     /// # Errors
     /// There is a control record that this release does not know.
@@ -96,19 +96,19 @@ impl Voters {
         Ok(())
     }
 
-    /// The log was cut there.
+    /// Discards the changes at or after `to`, where the log is truncated.
     pub(super) fn cut(&mut self, to: Offset) {
         self.change(|history| history.cut(to));
     }
 
-    /// Replaces the known voters with these.
+    /// Discards the history and starts a new one from `first`.
     pub(super) fn restart(&mut self, first: Membership) {
         self.change(|history| *history = VoterHistory::new(first));
     }
 }
 
 impl<E: Env> Quorum<E> {
-    /// Returns the voters by the whole log.
+    /// Returns the membership at the end of the log.
     pub(crate) fn members(&self) -> Arc<Membership> {
         self.members.voters.lock().expect(NO_PANIC).latest.clone()
     }
@@ -123,14 +123,14 @@ impl<E: Env> Quorum<E> {
         self.members.own.first()
     }
 
-    /// Where a node's controller listens, if anybody has told.
+    /// Returns the controller endpoint of `node`, if it is known.
     pub(crate) fn endpoint_of(&self, node: NodeId) -> Option<VoterEndpoint> {
         if node == self.node
             && let Some(own) = self.own_endpoint()
         {
             return Some(own.clone());
         }
-        // An address that a node has told is newer than the one in the log.
+        // A reported address is newer than the one in the log.
         let learned = self.members.learned.lock().expect(NO_PANIC).get(&node).cloned();
         learned.or_else(|| self.members().voters.get(node)?.endpoints.first().cloned())
     }
@@ -145,7 +145,7 @@ impl<E: Env> Quorum<E> {
         self.address_of(self.leader().1?)
     }
 
-    /// Notes where a node listens, as that node or another has told.
+    /// Records an endpoint of `node`, reported by that node or another.
     pub(crate) fn learn(&self, node: NodeId, host: &str, port: u16) {
         if !host.is_empty() && 0 <= node.0 {
             let endpoint = VoterEndpoint { listener: String::new(), host: host.to_owned(), port };
@@ -156,7 +156,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Forgets where a voter said that it listens, if the log names another place for it than before.
+    /// Discards the reported endpoint of each voter whose endpoints in the log have changed.
     pub(super) fn forget_moved(&self, before: &Membership, now: &Membership) {
         let place =
             |members: &Membership, node| members.voters.get(node).map(|voter| voter.endpoints.clone());
@@ -164,7 +164,7 @@ impl<E: Env> Quorum<E> {
         learned.retain(|node, _| place(before, *node) == place(now, *node));
     }
 
-    /// The other voters that can be reached.
+    /// Returns the other voters whose addresses are known.
     pub(super) fn others(&self) -> Vec<(NodeId, String)> {
         let voters = &self.members().voters;
         let others = voters.nodes().filter(|node| *node != self.node);
@@ -184,7 +184,7 @@ impl<E: Env> Quorum<E> {
         contacts
     }
 
-    /// Reads what the log says of the voters from its beginning, or from where the snapshot ends.
+    /// Rebuilds the voter history from the log. `from` is the start of the log or the end of the snapshot.
     ///
     /// # Errors
     /// The log cannot be read, or has control records that this release does not know.
@@ -205,7 +205,7 @@ impl<E: Env> Quorum<E> {
         Ok(())
     }
 
-    /// The log was not cut where it was to be: what it says of the voters is read again.
+    /// Rebuilds the voter history after a failed truncation, so that it matches the log again.
     pub(super) fn read_members_again(&self) {
         let from = self.snapshots.newest().map_or(Offset(0), |id| id.offset);
         if let Err(why) = self.read_members(from, self.ends().0) {
@@ -213,7 +213,8 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Appends a record about voters as the leader, and lets the machine use it; says whether the log is there.
+    /// Appends a membership record as the leader, and makes it visible to the state machine. Returns `false`
+    /// if the append fails.
     pub(super) fn write_members(&self, epoch: LeaderEpoch, control: &Control) -> bool {
         let mut active = self.active.lock().expect(NO_PANIC);
         let Some(active) = active.as_mut().filter(|active| active.epoch == epoch) else { return true };
@@ -235,18 +236,19 @@ impl<E: Env> Quorum<E> {
         true
     }
 
-    /// Answers who asked for a change of voters.
+    /// Sends the result of a voter change to the task that requested it.
     pub(super) fn answer_change(&self, answer: Result<Offset, NoChange>) {
         if let Some(waiting) = self.members.changing.lock().expect(NO_PANIC).take() {
-            // A caller that no longer waits can see the result in the voters.
+            // A caller that has stopped waiting can find the result in the voter set.
             let _ = waiting.send(answer);
         }
     }
 
-    /// Lets the voters be others, one at a time, and waits until that is committed and applied here.
+    /// Changes the voter set to `to`, and waits until the change is committed and applied locally. Voters
+    /// change one at a time.
     ///
     /// # Errors
-    /// This node does not lead; another change goes on; or what [`NoChange`] says.
+    /// This node is not the leader, another change is in progress, or another reason in [`NoChange`] applies.
     pub(crate) async fn change_voters(&self, to: VoterSet) -> Result<(), NoChange> {
         let (sender, answer) = oneshot::channel();
         {
@@ -268,12 +270,13 @@ impl<E: Env> Quorum<E> {
         if is_committed && self.members().voters == to { Ok(()) } else { Err(NoChange::NotLeader) }
     }
 
-    /// Waits until no fetch from before this call counts as recent, but not so long that a forwarded request is sent again.
+    /// Waits until no fetch from before this call counts as recent. The wait is capped so that a forwarded
+    /// request is not retried.
     pub(crate) async fn outwait_fetches(&self) {
         self.env.sleep(self.settings.timing.recent().min(Duration::from_secs(3))).await;
     }
 
-    /// How far a replica that is not a voter has fetched, if it has fetched just now.
+    /// Returns an observer's fetch offset, if it has fetched recently.
     pub(crate) fn observer_end(&self, replica: ReplicaKey) -> Option<Offset> {
         let (now, recent) = (self.env.now(), self.settings.timing.recent());
         let observers = &self.state.lock().followers.observers;
@@ -281,7 +284,7 @@ impl<E: Env> Quorum<E> {
     }
 }
 
-/// The refusal of a change, as a client is told.
+/// Returns the error code and message for a rejected voter change.
 pub(crate) fn refusal(why: NoChange) -> (ErrorCode, &'static str) {
     match why {
         NoChange::NotLeader => (ErrorCode::NotLeaderOrFollower, "This node does not lead the quorum."),

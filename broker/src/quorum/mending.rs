@@ -1,5 +1,7 @@
-//! Damage in the metadata log or its snapshots that this node has replayed already. The image in memory has all that it said: a
-//! new snapshot takes the place of what is damaged, and nodes that lack that part fetch the snapshot.
+//! Repairs corruption in parts of the metadata log and its snapshots that this node has already replayed.
+//!
+//! The in-memory image still has their contents, so a new snapshot can replace the corrupt data. Nodes that
+//! need that part of the log fetch the snapshot instead.
 
 use std::{
     sync::{
@@ -17,15 +19,15 @@ use ottla_core::{
 use super::Quorum;
 use crate::common::NO_PANIC;
 
-/// The pause between two tries: a node that waits for the snapshot asks all the time.
+/// The minimum time between repair attempts, because a node that needs the snapshot requests it continuously.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// The damage that waits for a new snapshot, beside what the partition knows of the log.
+/// The state of pending repairs. Corruption in the log itself is tracked by the partition.
 #[derive(Default)]
 pub(super) struct Mending {
-    /// The task that applies metadata is to look at the damage.
+    /// The task that applies metadata should check whether a repair is needed.
     pub(super) is_asked: AtomicBool,
-    /// A snapshot is damaged.
+    /// A snapshot is corrupt.
     pub(super) has_flawed_snapshot: AtomicBool,
     tried_at: Mutex<Option<Mono>>,
 }
@@ -37,7 +39,7 @@ impl Mending {
 }
 
 impl<E: Env> Quorum<E> {
-    /// Wakes the task that applies metadata, if damage was found.
+    /// Wakes the task that applies metadata if corruption was found.
     pub(crate) fn mend_soon(&self) {
         if self.partition.corrupt_offset().is_some()
             || self.mending.has_flawed_snapshot.load(Ordering::SeqCst)
@@ -47,17 +49,19 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Whether a snapshot that ends at `replayed` would take the place of damage.
+    /// Whether a snapshot that ends at `replayed` would replace corrupt data.
     pub(super) fn needs_mending(&self, replayed: Offset) -> bool {
         let tried_at = *self.mending.tried_at.lock().expect(NO_PANIC);
-        // The damaged segment goes once the log starts behind it. The last one does so only while nothing follows the snapshot.
+        // A corrupt segment is deleted once the log start offset has passed it. For the last segment, that
+        // requires the snapshot to reach the end of the log.
         let is_of_use = |flaw| flaw < replayed && (self.log_start() <= flaw || self.ends().0 == replayed);
         tried_at.is_none_or(|at| PAUSE <= self.env.now().since(at))
             && (self.partition.corrupt_offset().is_some_and(is_of_use)
                 || self.mending.has_flawed_snapshot.load(Ordering::SeqCst))
     }
 
-    /// Lets the log start behind the snapshot that was written for that; says whether it does.
+    /// Completes a repair by advancing the log start offset to the end of the new snapshot. Returns `false`
+    /// if no snapshot was written.
     pub(super) fn mend(&self, snapshot: Option<Offset>) -> bool {
         *self.mending.tried_at.lock().expect(NO_PANIC) = Some(self.env.now());
         let Some(end) = snapshot else { return false };

@@ -1,13 +1,13 @@
-//! The metadata log: a Raft machine over a partition's log, and the image that its replay makes.
+//! The metadata log: a partition replicated by Raft, and the image built by replaying it.
 //!
 //! ```text
 //! command ─► decide ─► append ─┐                      ┌─► image ─► replicas, coordinators
 //!   (the leader's own image)   └─► commit (a majority)┘
 //! ```
 //!
-//! Decisions of the leader follow each other without waiting: each sees what the one before it decided, committed or
-//! not, and its caller is answered once everything that it saw is committed and applied here. What every node goes
-//! by is the image of what is committed.
+//! The leader pipelines its decisions: each sees the records of earlier ones, even if they are uncommitted.
+//! The caller gets its response once all records that the decision saw are committed and applied locally. For
+//! everything else, nodes use the committed image.
 
 mod active;
 mod contact;
@@ -66,20 +66,20 @@ use crate::{
     },
 };
 
-/// The id of that topic.
+/// The id of the metadata topic.
 pub(crate) const METADATA_TOPIC_ID: Uuid = Uuid([0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1]);
-/// The file of the vote, in the metadata log's directory.
+/// The file that stores the epoch and the vote, in the metadata log's directory.
 pub(crate) const ELECTION_FILE: &str = "__cluster_metadata-0/quorum-state";
 
-/// Why a node leaves the quorum whose disk has failed the metadata log: the reason begins so.
+/// The prefix of the reason given when a node leaves the quorum after a storage error.
 pub(crate) const METADATA_OFFLINE: &str = "the metadata log is offline";
 
-/// The part of this node in the quorum.
+/// This node's member of the metadata quorum, either a voter or an observer.
 pub(crate) struct Quorum<E: Env> {
     env: E,
     node: NodeId,
     directory: Uuid,
-    /// The start of this process.
+    /// The random id of this process, which changes on every start.
     incarnation: Uuid,
     disk: E::Disk,
     partition: Arc<Partition<E>>,
@@ -87,42 +87,42 @@ pub(crate) struct Quorum<E: Env> {
     settings: QuorumSettings,
     state: parking_lot::Mutex<State>,
     members: Members,
-    /// What this node appends as the controller of a cluster that has never had a user.
+    /// The credential records to append on becoming the controller of a cluster that has never had a user.
     initial_users: Vec<Record>,
     snapshots: Snapshots,
-    /// Held while a response of the leader truncates or extends the log. A slow truncation can outlast its follower
-    /// task, and the next task must not append what that would cut.
+    /// Held while a fetch response truncates or extends the log. A slow truncation can outlast its follower
+    /// task, and would otherwise remove records that the next task appends.
     applying: tokio::sync::Mutex<()>,
     mending: Mending,
     peers: Peers<E>,
-    /// Told when there is something in the inbox, or more of the log is kept.
+    /// Notified when an input is queued, or more of the log becomes durable.
     wake: Arc<Notify>,
     published: Arc<Published<Image>>,
-    /// The file of the vote was there when this process started.
+    /// The election state file existed when this process started.
     has_vote_file: bool,
     active: Mutex<Option<Active>>,
-    /// Told when the controller is another, or its first alarm is.
+    /// Notified when the active controller or its next deadline changes.
     pub(crate) changed: Notify,
     /// Notified when the leader or its epoch changes.
     new_leader: Notify,
-    /// Told when more is committed.
+    /// Notified when the high watermark advances.
     committed: Arc<Notify>,
     pub(crate) counts: QuorumCounts,
-    /// The settings give this node a vote.
+    /// The configuration lists this node as a voter.
     is_named: bool,
     /// The node started without metadata, and may not form a cluster.
     only_joins: bool,
-    /// The cluster's founder, as the log directory has it.
+    /// The directory id of the cluster's first controller, as stored in the log directory.
     founder: Option<Uuid>,
     session_timeout: Duration,
     stopping: CancellationToken,
     /// Cancelled when this node leaves the quorum, for example because its disk has failed.
     pub(crate) ended: CancellationToken,
-    /// Another process has this node's identity, and this one is to end.
+    /// Cancelled when this process must exit because another one has the same identity.
     pub(crate) displaced: CancellationToken,
 }
 
-/// Reads the vote.
+/// Reads the persisted epoch and vote. Returns `None` if the file does not exist.
 pub(crate) fn election_state<E: Env>(disk: &E::Disk) -> Result<Option<ElectionState>, StartError> {
     let bytes =
         read_file(disk, ELECTION_FILE).map_err(|e| StartError::disk("reading the quorum's state", e))?;
@@ -139,7 +139,7 @@ pub(crate) fn election_state<E: Env>(disk: &E::Disk) -> Result<Option<ElectionSt
     bytes.map(read).transpose()
 }
 
-/// The parts of which a quorum is made.
+/// The arguments of `Quorum::new`.
 pub(crate) struct Parts<'a, E: Env> {
     pub(crate) env: E,
     pub(crate) disk: E::Disk,
@@ -158,10 +158,10 @@ pub(crate) struct Parts<'a, E: Env> {
 }
 
 impl<E: Env> Quorum<E> {
-    /// A node of the quorum, with its log opened; it takes part once [`Quorum::run`] is spawned.
+    /// Creates a quorum member from an open metadata log. It is inactive until [`Quorum::run`] is spawned.
     ///
     /// # Errors
-    /// The log cannot be read, or says what this release does not know.
+    /// The log cannot be read, or contains a record that this release does not know.
     pub(crate) fn new(mut parts: Parts<'_, E>, settings: &Settings) -> Result<Arc<Quorum<E>>, StartError> {
         let QuorumSettings { timing, joins, may_form, snapshots, .. } = settings.quorum;
         let (node, topology) = (parts.topology.node, parts.topology);
@@ -169,13 +169,14 @@ impl<E: Env> Quorum<E> {
         let newest = parts.found.newest.take();
         let is_empty =
             newest.is_none() && parts.partition.follower_position().is_none_or(|at| at.end == Offset(0));
-        // Without voters the node stands for no election, and only looks for a leader.
+        // With an empty voter set, the node never starts an election and only looks for a leader.
         let only_joins = !may_form && is_empty && !topology.is_standalone;
         let voters = if only_joins { VoterSet::default() } else { topology.voters.clone() };
         let given = Membership { voters, ..Membership::default() };
         let last = parts.partition.follower_position().map_or(LeaderEpoch(0), |at| at.last_epoch);
         let last = newest.as_ref().map_or(last, |newest| last.max(newest.id.epoch)).max(LeaderEpoch(0));
-        // The log is newer than the file if that was removed: epochs never go back.
+        // The epoch must never decrease. Use the log's if it is newer, as happens when the state file was
+        // deleted.
         let state = parts.state.filter(|state| last <= state.epoch);
         let state = state.unwrap_or(ElectionState { epoch: last, voted_for: None });
         let (replayed, first) = match newest {
@@ -239,12 +240,12 @@ impl<E: Env> Quorum<E> {
         Ok(quorum)
     }
 
-    /// The image of what is committed by now.
+    /// Returns the latest committed image.
     pub(crate) fn image(&self) -> Arc<Image> {
         self.published.latest()
     }
 
-    /// The image, for callers that look at it often.
+    /// Returns the handle through which images are published, for frequent readers.
     pub(crate) fn published(&self) -> &Arc<Published<Image>> {
         &self.published
     }
@@ -254,12 +255,12 @@ impl<E: Env> Quorum<E> {
         self.state.lock().cluster_id.clone()
     }
 
-    /// The cluster's id, for answers: it is known before anybody is served.
+    /// Returns the cluster id for responses. It is always known before the node serves clients.
     pub(crate) fn served_cluster_id(&self) -> ClusterId {
         self.cluster_id().unwrap_or_else(|| Uuid::ZERO.into())
     }
 
-    /// The latest epoch, and who leads it, if that is known.
+    /// Returns the latest epoch, and its leader if that is known.
     pub(crate) fn leader(&self) -> (LeaderEpoch, Option<NodeId>) {
         let (epoch, leader) = self.state.lock().raft.leader();
         (epoch, leader.filter(|leader| *leader != self.node || !self.ended.is_cancelled()))
@@ -276,7 +277,7 @@ impl<E: Env> Quorum<E> {
         self.new_leader.notified()
     }
 
-    /// The role of this node among the controllers.
+    /// The name of this node's Raft role.
     pub(crate) fn role(&self) -> &'static str {
         self.state.lock().raft.role()
     }
@@ -301,7 +302,8 @@ impl<E: Env> Quorum<E> {
         self.tell(Input::Fetched(replica, epoch, end));
     }
 
-    /// Where the log stands here: behind a snapshot the last record is the snapshot's.
+    /// Returns the local log's position. If the log is empty after a snapshot, the last epoch is the
+    /// snapshot's.
     fn position(&self) -> Option<FollowerPosition> {
         let mut at = self.partition.follower_position()?;
         if at.last_epoch < LeaderEpoch(0) {
@@ -310,18 +312,18 @@ impl<E: Env> Quorum<E> {
         Some(at)
     }
 
-    /// Where the log begins here.
+    /// Returns the local log start offset.
     pub(crate) fn log_start(&self) -> Offset {
         self.partition.follower_position().map_or(Offset(0), |at| at.log_start)
     }
 
-    /// Where the log ends here, and where it is committed.
+    /// Returns the local log end offset and the high watermark.
     pub(crate) fn ends(&self) -> (Offset, Offset) {
         let end = self.partition.ends().map_or(Offset(0), |(end, _)| end);
         (end, self.state.lock().raft.high_watermark())
     }
 
-    /// The image of what is committed, and where in the log that is.
+    /// Returns the committed image with its end offset.
     pub(crate) fn replayed(&self) -> (Offset, Arc<Image>) {
         let replayed = &self.state.lock().replayed;
         (replayed.end, replayed.image.clone())
@@ -332,7 +334,8 @@ impl<E: Env> Quorum<E> {
         self.state.lock().applied.end
     }
 
-    /// Whether this node has replayed what was committed when it first met a leader. Until then its ACLs and users may be old.
+    /// Whether this node has replayed all records that were committed when it first reached a leader. Until
+    /// then its ACLs and users may be stale.
     pub(crate) fn has_caught_up(&self) -> bool {
         let state = self.state.lock();
         state.contact.first_commit.is_some_and(|end| end <= state.replayed.end)
@@ -343,15 +346,15 @@ impl<E: Env> Quorum<E> {
         self.only_joins && self.ends().0 == Offset(0)
     }
 
-    /// The partition of the log.
+    /// The partition that stores the metadata log.
     pub(crate) fn partition(&self) -> &Arc<Partition<E>> {
         &self.partition
     }
 
-    /// Lets the machine judge a candidate; `None` if it has no answer in time, or a later one of the same candidate
-    /// came.
+    /// Passes a vote request to the state machine and waits for the response. Returns `None` on a timeout, or
+    /// if a later request from the same candidate supersedes this one.
     pub(crate) async fn asked(&self, ballot: Ballot) -> Option<Vote> {
-        // A new cluster needs the vote of every voter, so one node that may not form it prevents it.
+        // Forming a cluster requires every voter, so this node can prevent it by withholding its vote.
         if self.awaits_cluster() {
             return None;
         }
@@ -363,7 +366,7 @@ impl<E: Env> Quorum<E> {
         until(self.env.sleep(within), answer).await?.ok()
     }
 
-    /// Gives the machine an input that somebody else's message is.
+    /// Queues a message from another node as an input to the state machine.
     pub(crate) fn input(&self, input: Input) {
         self.tell(input);
     }
@@ -376,7 +379,8 @@ impl<E: Env> Quorum<E> {
         self.wake.notify_one();
     }
 
-    /// Resigns if this node leads and has other voters, and asks one of them to stand. Returns whether it has resigned.
+    /// Resigns if this node is the leader and there are other voters, and asks one of them to start an
+    /// election. Returns whether it resigns.
     pub(crate) fn resign(&self) -> bool {
         let resigns = 2 <= self.members().voters.len() && self.is_active();
         if resigns {
@@ -385,7 +389,7 @@ impl<E: Env> Quorum<E> {
         resigns
     }
 
-    /// The same, and waits until this node no longer leads.
+    /// Calls `resign`, and waits up to one second for this node to step down.
     pub(crate) async fn resign_and_wait(&self) {
         if !self.resign() {
             return;
@@ -409,12 +413,12 @@ impl<E: Env> Quorum<E> {
         self.ended.is_cancelled() && self.why_ended().starts_with(METADATA_OFFLINE)
     }
 
-    /// Whether topics that do not say allow unclean elections.
+    /// Whether unclean elections are allowed for topics without their own setting.
     pub(crate) fn unclean(&self) -> bool {
         self.image().default_unclean().unwrap_or(self.settings.unclean)
     }
 
-    /// Ends its connections.
+    /// Closes the connections to other nodes and wakes the waiting tasks.
     pub(crate) fn close(&self) {
         self.peers.close();
         self.wake_waiting();

@@ -28,7 +28,8 @@ use crate::{
 /// Opens the metadata log, and finds its snapshots.
 ///
 /// # Errors
-/// The log is damaged or missing, and the sentence tells the way out; or the disk fails.
+/// A disk operation fails, or the log is corrupt or missing. In the second case the message explains how to
+/// recover.
 pub(crate) async fn open_metadata<E: Env>(
     env: &E,
     disk: &E::Disk,
@@ -39,7 +40,7 @@ pub(crate) async fn open_metadata<E: Env>(
 ) -> Result<(Arc<Partition<E>>, Found), StartError> {
     let dir = directory(METADATA_TOPIC, PartitionIndex(0));
     let log_config = config.log_config(&BTreeMap::new());
-    // The metadata log always syncs before it counts, and keeps everything that no snapshot covers.
+    // Metadata must be synced before it counts towards a commit, and retained until a snapshot covers it.
     let log_config = Arc::new(LogConfig {
         flush_messages: 1,
         retention_ms: None,
@@ -53,12 +54,13 @@ pub(crate) async fn open_metadata<E: Env>(
     let lost =
         |why: &dyn Display| refusal(topology, &format_args!("the metadata log cannot be opened: {why}"));
     let mut log = if exists {
-        // Other voters may count on records that a copy lacks.
+        // Only a standalone node may open a copy with a missing tail, because other voters may rely on those
+        // records.
         let may_lack_end = checkpoints.is_copy && topology.is_standalone;
         let open = if may_lack_end { Log::open_copy } else { Log::open };
         let opened = open(disk.clone(), &dir, log_config, known, env.wall());
         opened.map(|(log, _)| log).map_err(|e| match e {
-            // The next start may do better.
+            // This is not corruption, so a restart may succeed.
             OpenError::Disk { doing, source } if Trouble::of(&source) != Trouble::Damaged => {
                 StartError::disk(&format!("opening the metadata log ({doing})"), source)
             }
@@ -72,11 +74,12 @@ pub(crate) async fn open_metadata<E: Env>(
     };
     log.retry_when_full();
     if log.log_end() < known.log_start && snapshots::ends_at(disk, known.log_start)? {
-        // A crash came before the log began behind the snapshot that was taken: it does now.
+        // The node crashed while installing a snapshot. Finish by restarting the log at the snapshot's end.
         let restarted = log.restart_at(known.log_start, env.wall());
         restarted.map_err(|e| StartError::disk("starting the metadata log after a snapshot", e))?;
     }
-    // Served metadata is on the disks of a majority. A vote without it could elect a controller that lacks it.
+    // Committed metadata must stay on a majority. A voter that has lost some could help elect a leader that
+    // also lacks it.
     let served = checkpoints.high_watermark(METADATA_TOPIC, PartitionIndex(0));
     if log.log_end() < served && !checkpoints.is_copy {
         return Err(lost(&format!("it ends at offset {}, but previously reached {served}", log.log_end())));
@@ -91,12 +94,12 @@ pub(crate) async fn open_metadata<E: Env>(
     let topic = TopicName::new(METADATA_TOPIC).expect("it is a legal name");
     let (env, shared, log) = (env.clone(), flusher.shared.clone(), Ok::<_, Offline>(log));
     let partition = Partition::new(env, shared, topic, METADATA_TOPIC_ID, PartitionIndex(0), log, Offset(0));
-    // The checkpoint of a copy may be of a later log than the one beside it.
+    // In a copied directory, the checkpoint may be newer than the log.
     partition.remember_committed(if checkpoints.is_copy { Offset(0) } else { served });
     Ok((partition, found))
 }
 
-/// Refuses a start because of the metadata log, and tells the way out.
+/// Builds the startup error for an unusable metadata log, with recovery instructions.
 pub(super) fn refusal(topology: &Topology, why: &dyn Display) -> StartError {
     let way_out = if topology.is_standalone {
         "Restore it from a backup, and make the other logs agree with it: `ottla restore --dir` and the log directory \

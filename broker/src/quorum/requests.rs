@@ -1,4 +1,4 @@
-//! The messages of the quorum, written and read: all name one topic and one partition.
+//! Builds the quorum's requests and parses their responses. Each concerns only the metadata partition.
 
 use std::time::Duration;
 
@@ -21,14 +21,14 @@ use ottla_net::{
 use super::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::storage::partition::replication::FollowerPosition;
 
-/// Most bytes of metadata in one answer.
+/// The maximum number of metadata bytes in one response.
 pub(crate) const FETCH_MAX_BYTES: i32 = 8 * 1024 * 1024;
 
 fn text(id: Option<ClusterId>) -> Option<Str> {
     id.map(|id| Str::from(id.to_string()))
 }
 
-/// Asks for a vote.
+/// Builds a vote or pre-vote request.
 pub(super) fn vote(
     cluster: Option<ClusterId>,
     voter: ReplicaKey,
@@ -52,13 +52,13 @@ pub(super) fn vote(
     VoteRequest { cluster_id: text(cluster), voter_id: voter.node.0, topics: vec![topic] }
 }
 
-/// Whether a voter answers that it runs with another log directory than the one that has its vote.
+/// Whether the voter rejected the request because its directory id differs from the one in the voter set.
 pub(super) fn is_for_another_directory(answer: &VoteResponse) -> bool {
     let partition = answer.topics.first().and_then(|topic| topic.partitions.first());
     partition.is_some_and(|partition| partition.error_code == ErrorCode::InvalidVoterKey.code())
 }
 
-/// The vote in an answer, if it has one.
+/// Extracts the vote from a response, or returns `None` if the response is an error or empty.
 pub(super) fn read_vote(answer: &VoteResponse, voter: NodeId, is_pre_vote: bool) -> Option<Vote> {
     let partition = answer.topics.first()?.partitions.first()?;
     if answer.error_code != 0 || partition.error_code != 0 {
@@ -73,7 +73,7 @@ pub(super) fn read_vote(answer: &VoteResponse, voter: NodeId, is_pre_vote: bool)
     })
 }
 
-/// Tells a voter who leads.
+/// Builds the request that announces a new leader to a voter.
 pub(super) fn begin_epoch(
     cluster: Option<ClusterId>,
     leader: NodeId,
@@ -104,7 +104,7 @@ pub(super) fn begin_epoch(
     }
 }
 
-/// Tells a voter that the epoch is over, and who should stand.
+/// Builds the request that announces the leader's resignation and its preferred successors.
 pub(super) fn end_epoch(
     cluster: Option<ClusterId>,
     leader: NodeId,
@@ -128,7 +128,7 @@ pub(super) fn end_epoch(
     EndQuorumEpochRequest { cluster_id: text(cluster), topics: vec![topic], ..Default::default() }
 }
 
-/// Fetches what follows in the log.
+/// Builds a request for the records after position `at`.
 pub(super) fn fetch(
     cluster: Option<ClusterId>,
     replica: ReplicaKey,
@@ -163,7 +163,7 @@ pub(super) fn fetch(
     }
 }
 
-/// Fetches a part of a snapshot.
+/// Builds a request for the chunk of snapshot `id` that starts at byte `position`.
 pub(super) fn fetch_snapshot(
     cluster: Option<ClusterId>,
     replica: ReplicaKey,
@@ -191,7 +191,7 @@ pub(super) fn fetch_snapshot(
     }
 }
 
-/// Whether a request's cluster is ours; who does not know one yet asks all the same.
+/// Checks a request's cluster id against this node's. The check passes if either side has no cluster id yet.
 pub(crate) fn check_cluster(asked: Option<&Str>, ours: Option<ClusterId>) -> Result<(), ErrorCode> {
     match (asked, ours) {
         (Some(asked), Some(ours)) if **asked != *ours.to_string() => Err(ErrorCode::InconsistentClusterId),

@@ -1,7 +1,8 @@
-//! Snapshots of the metadata log: each node writes its own, lets go of the log behind them, and gives them to who is too
-//! far behind (KIP-630).
+//! Snapshots of the metadata log (KIP-630). Each node writes its own, deletes the log prefix that they cover,
+//! and serves them to followers that are too far behind.
 //!
-//! Kafka's `metadata.*` settings say when a snapshot is written, and when the oldest is removed, with the log before the next one.
+//! Kafka's `metadata.*` settings control when a snapshot is written, and when the oldest is deleted together
+//! with the log up to the next one.
 
 use std::sync::{Arc, Mutex, atomic::Ordering};
 
@@ -24,7 +25,7 @@ use ottla_net::messages::{
 use super::{METADATA_TOPIC, Quorum, Replayed, requests};
 use crate::common::{NO_PANIC, StartError, peers::ConnectionPurpose, settings::SnapshotLimits};
 
-/// Most bytes of a snapshot that a node takes from another.
+/// The maximum size of a snapshot fetched from another node.
 const SNAPSHOT_MAX_BYTES: i64 = 1 << 30;
 
 /// A snapshot on the disk.
@@ -36,7 +37,7 @@ struct Kept {
     last: Timestamp,
 }
 
-/// The newest snapshot, read.
+/// The contents of the newest snapshot.
 pub(crate) struct Newest {
     pub(crate) id: LogEnd,
     pub(crate) image: Image,
@@ -47,20 +48,20 @@ pub(crate) struct Newest {
 /// The snapshots of this node.
 pub(super) struct Snapshots {
     limits: SnapshotLimits,
-    /// By where they end.
+    /// The snapshots on disk, ordered by end offset.
     kept: Mutex<Vec<Kept>>,
-    /// When the last was written, or the node started.
+    /// When the last snapshot was written, or else when the node started.
     written_at: Mutex<Mono>,
-    /// One is written or taken at a time.
+    /// Ensures that only one snapshot is written or installed at a time.
     turn: tokio::sync::Mutex<()>,
 }
 
 /// The snapshots that were found on the disk.
 pub(crate) struct Found {
     kept: Vec<Kept>,
-    /// The newest that is sound.
+    /// The newest intact snapshot.
     pub(crate) newest: Option<Newest>,
-    /// One of them is damaged.
+    /// At least one snapshot is corrupt.
     pub(super) has_flaw: bool,
 }
 
@@ -68,10 +69,10 @@ fn path(id: LogEnd) -> String {
     format!("{METADATA_TOPIC}-0/{}", snapshot::file_name(id))
 }
 
-/// Reads the snapshots beside a log that lies between two offsets.
+/// Loads the snapshots of a log that spans the offsets from `start` to `end`.
 ///
 /// # Errors
-/// The disk cannot read, or the log begins behind what the newest covers.
+/// A read fails, or there is a gap between the newest snapshot and the start of the log.
 pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Found, StartError> {
     let reading = |e| StartError::disk("reading a snapshot of the metadata log", e);
     let dir = format!("{METADATA_TOPIC}-0");
@@ -90,10 +91,10 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
         match read(disk, id) {
             Ok((found, bytes)) => {
                 kept.push(Kept { id, bytes, last: found.last });
-                // The names are sorted by the snapshots' ends, so that the last one is the newest.
+                // The names sort by end offset, so the last one is the newest.
                 newest = Some(found);
             }
-            // Another snapshot and the log behind it tell the same.
+            // The same state can be rebuilt from another snapshot and the log after it.
             Err(e) if is_flawed(disk, id) => {
                 tracing::error!(name: "read-snapshot", "{} is damaged, or cannot be read", path(id));
                 kept.push(Kept { id, bytes: 0, last: Timestamp(0) });
@@ -118,8 +119,8 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
         .iter()
         .filter(is_unfinished)
         .try_for_each(|name| disk.remove(&format!("{dir}/{name}")).map_err(reading))?;
-    // Such a snapshot was taken from another node and never came into use; or the log has lost its end, and the snapshot is
-    // what is left of it.
+    // A snapshot beyond the log end was either fetched and never installed, or is all that remains of a lost
+    // log tail. Set it aside instead of deleting it.
     for id in beyond {
         let (path, aside) = (path(id), format!("{}.stray", path(id)));
         disk.rename(&path, &aside).map_err(reading)?;
@@ -149,10 +150,11 @@ pub(crate) fn read<D: Disk>(disk: &D, id: LogEnd) -> Result<(Newest, u64), Start
     Ok((Newest { id, image, members, last }, bytes.len() as u64))
 }
 
-/// Whether a whole snapshot ends there: a crash came between it and the log that was to begin behind it.
+/// Whether a complete snapshot ends at `offset`. This detects a crash between writing a fetched snapshot and
+/// restarting the log at its end.
 ///
 /// # Errors
-/// The disk cannot read.
+/// The directory cannot be read.
 pub(crate) fn ends_at<D: Disk>(disk: &D, offset: Offset) -> Result<bool, StartError> {
     let names = disk.list(&format!("{METADATA_TOPIC}-0"));
     let names = names.map_err(|e| StartError::disk("reading a snapshot of the metadata log", e))?;
@@ -185,8 +187,8 @@ impl Snapshots {
 }
 
 impl<E: Env> Quorum<E> {
-    /// Returns the snapshot that a node must take before it can fetch from `from`, if it needs one. The node
-    /// needs one if this log starts later, or if its records before `from` are not the committed ones.
+    /// Returns the snapshot that a follower must install before it can fetch from `from`, if any. It needs
+    /// one if this log starts later, or if its records before `from` diverge from the committed ones.
     pub(crate) fn snapshot_for(&self, from: Offset, last_epoch: LeaderEpoch) -> Option<LogEnd> {
         let start = self.partition.follower_position()?.log_start;
         let is_other = || self.snapshots.epoch_before(start).is_some_and(|epoch| epoch != last_epoch);
@@ -194,7 +196,7 @@ impl<E: Env> Quorum<E> {
         self.snapshots.newest().filter(|_| is_needed)
     }
 
-    /// A part of a snapshot, and how long the whole is.
+    /// Returns the total size of snapshot `id`, and the chunk that starts at byte `at`.
     ///
     /// # Errors
     /// There is no such snapshot, or the position lies outside of it.
@@ -218,13 +220,13 @@ impl<E: Env> Quorum<E> {
         Ok((size as i64, part.freeze()))
     }
 
-    /// Reads the log's snapshots through: the next start needs each.
+    /// Verifies the snapshot files, because the next start needs all of them.
     pub(crate) fn scrub_snapshots(&self) {
         let kept = self.snapshots.kept.lock().expect(NO_PANIC).clone();
         kept.iter().all(|kept| self.is_sound(kept));
     }
 
-    /// Whether a snapshot's file is as it was written. If not, another one is to take its place.
+    /// Whether a snapshot file is intact. If not, schedules a new snapshot to replace it.
     fn is_sound(&self, kept: &Kept) -> bool {
         let why = match read_file(&self.disk, &path(kept.id)) {
             Ok(Some(bytes)) if bytes.len() as u64 == kept.bytes && snapshot::is_intact(&bytes) => {
@@ -242,8 +244,10 @@ impl<E: Env> Quorum<E> {
         false
     }
 
-    /// Writes a snapshot of what is committed, if it is time, and lets go of what is too old. Says whether the log's
-    /// start moved: then the caller makes that durable, and calls [`Quorum::drop_snapshots`].
+    /// Writes a snapshot of the committed metadata if one is due, and applies retention.
+    ///
+    /// Returns whether the log start offset advanced. If so, the caller must make it durable and then call
+    /// [`Quorum::drop_snapshots`].
     pub(crate) async fn snapshot_if_due(&self) -> bool {
         let _turn = self.snapshots.turn.lock().await;
         let replayed = self.state.lock().replayed.clone();
@@ -261,7 +265,7 @@ impl<E: Env> Quorum<E> {
         self.let_go()
     }
 
-    /// Writes a snapshot; returns where it ends, unless that fails.
+    /// Writes a snapshot. Returns its end offset, or `None` on failure.
     async fn write_snapshot(&self, replayed: &Replayed) -> Option<Offset> {
         let epoch =
             self.snapshots.epoch_before(replayed.end).or(self.partition.epoch_at(replayed.end + -1))?;
@@ -282,7 +286,8 @@ impl<E: Env> Quorum<E> {
         Some(id.offset)
     }
 
-    /// Lets the log begin where a later snapshot ends, as long as there is too much, or it is too old.
+    /// Advances the log start offset from snapshot to snapshot while the retention size or time is exceeded.
+    /// Returns whether it advanced.
     fn let_go(&self) -> bool {
         let (limits, wall) = (&self.snapshots.limits, self.env.wall());
         let kept = self.snapshots.kept.lock().expect(NO_PANIC);
@@ -300,7 +305,7 @@ impl<E: Env> Quorum<E> {
         start.is_some_and(|start| self.partition.advance_start(start))
     }
 
-    /// Removes the snapshots behind the log's start, which is durable.
+    /// Deletes the snapshots that end before the log start offset, which must already be durable.
     pub(crate) fn drop_snapshots(&self) {
         let Some(start) = self.partition.follower_position().map(|at| at.log_start) else { return };
         let mut kept = self.snapshots.kept.lock().expect(NO_PANIC);
@@ -311,8 +316,10 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Takes a snapshot from the leader, and begins the log from scratch where it ends; says whether it has. `is_current` says
-    /// whether this node still follows as it did.
+    /// Fetches a snapshot from the leader and restarts the log at its end. Returns whether the snapshot was
+    /// installed.
+    ///
+    /// `is_current` reports whether the calling follower task and its fetch position are still valid.
     pub(super) async fn take_snapshot(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -356,7 +363,7 @@ impl<E: Env> Quorum<E> {
             let answer: FetchSnapshotResponse = asked.ok()?;
             let part: PartitionSnapshot = answer.topics.into_iter().next()?.partitions.into_iter().next()?;
             if answer.error_code != 0 || part.error_code != 0 || part.position != at {
-                // The leader has another by now, or is none.
+                // The node has replaced this snapshot, or is no longer the leader.
                 let code = ErrorCode::from_code(answer.error_code.max(part.error_code));
                 tracing::debug!(%leader, "fetching a snapshot was refused: {code}");
                 self.hear_of(part.current_leader.leader_id, part.current_leader.leader_epoch);
@@ -375,7 +382,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Lets the log begin behind a snapshot, and then uses what that says.
+    /// Writes a fetched snapshot, restarts the log at its end, and then adopts its voters and image.
     async fn install(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -399,7 +406,7 @@ impl<E: Env> Quorum<E> {
             return false;
         }
         self.env.race("the leader's snapshot is durable, and not installed").await;
-        // From here on the next start takes it, if the log has begun behind it by then.
+        // After a crash from here on, recovery uses the snapshot if the log start offset has reached its end.
         if !is_current() || self.flusher.truncate(&self.partition, epoch, id.offset, true).await.is_err() {
             return false;
         }

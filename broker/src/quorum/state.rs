@@ -1,7 +1,7 @@
 //! The mutable state of a node in the quorum, behind one lock.
 //!
-//! The lock is a leaf: code that holds it does no I/O, and at most publishes the image. The active controller's image is not part of
-//! this state, because a decision may take long and must not delay votes.
+//! The lock is a leaf: code that holds it does no I/O, and at most publishes the image. The active
+//! controller's image is not part of this state, because a decision may take long and must not delay votes.
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
@@ -99,20 +99,20 @@ impl Applied {
 pub(crate) struct Standing {
     pub(crate) replica: ReplicaKey,
     pub(crate) end: Offset,
-    /// How long ago it fetched; `None` if it has not yet in this epoch.
+    /// The time since the replica's last fetch, or `None` if it has not fetched in this epoch.
     pub(crate) fetched_ago: Option<Duration>,
-    /// How long ago it had the whole log, if it ever did.
+    /// The time since the replica was last caught up, if it ever was.
     pub(crate) caught_up_ago: Option<Duration>,
 }
 
-/// What a leader learns from fetches, beyond what Raft needs.
+/// The follower state that a leader tracks in addition to Raft's.
 #[derive(Default)]
 pub(super) struct Followers {
-    /// The log end offset and the last fetch of each replica that has no vote.
+    /// The log end offset and last fetch time of each observer.
     pub(super) observers: BTreeMap<ReplicaKey, (Offset, Mono)>,
-    /// When each replica last had the whole log.
+    /// When each replica was last caught up with the leader.
     caught_up: BTreeMap<ReplicaKey, Mono>,
-    /// The highest `ottla.version` that each voter reads.
+    /// The highest `ottla.version` that each voter supports.
     pub(super) versions: BTreeMap<NodeId, i16>,
 }
 
@@ -153,9 +153,9 @@ pub(super) struct Contact {
     pub(super) lost: Option<(LeaderEpoch, NodeId)>,
     /// When this node last heard from the leader, or was the leader.
     pub(super) heard_at: Option<Mono>,
-    /// The time in which the local metadata counts as recent.
+    /// The period during which the local metadata counts as recent.
     pub(super) recent: Option<Range<Mono>>,
-    /// The addresses of voters that run with another log directory than the one that has their vote.
+    /// The addresses of voters whose directory id differs from the one in the voter set.
     pub(super) changed_disks: BTreeMap<NodeId, String>,
     /// The address of a node that turned out to belong to another cluster.
     pub(super) stranger: Option<String>,
@@ -164,7 +164,7 @@ pub(super) struct Contact {
 /// The background tasks of which only one may run at a time.
 #[derive(Default)]
 pub(super) struct Tasks {
-    /// The number of the latest task that follows a leader. Earlier ones end.
+    /// The generation of the current follower task. Tasks of earlier generations exit.
     pub(super) follower: u64,
     pub(super) finds_leader: bool,
     /// A task asks the leader to add this node as a voter, or to update its address.
@@ -172,7 +172,7 @@ pub(super) struct Tasks {
 }
 
 impl Tasks {
-    /// Supersedes the task that follows a leader, and returns the number of its successor.
+    /// Supersedes the current follower task, and returns the generation for the next one.
     pub(super) fn next_follower(&mut self) -> u64 {
         self.follower += 1;
         self.follower

@@ -1,11 +1,12 @@
-//! The releases of controllers. One without a broker does not register, so only its fetches tell what it reads.
+//! Tracks the format versions that controllers support. A controller-only node does not register, so its
+//! version is known only from its fetch requests.
 
 use ottla_core::{controller::records::Feature, env::Env, types::NodeId};
 
 use super::Quorum;
 
 impl<E: Env> Quorum<E> {
-    /// Notes the highest `ottla.version` that a node reads.
+    /// Records the highest `ottla.version` that `node` supports.
     pub(crate) fn note_version(&self, node: NodeId, version_max: i16) {
         let may_rise = self.image().feature(Feature::VERSION) < Feature::VERSION_MAX;
         if may_rise && self.members().voters.nodes().any(|voter| voter == node) {
@@ -13,7 +14,7 @@ impl<E: Env> Quorum<E> {
         }
     }
 
-    /// Among the voters without a broker, the one that is known to read the fewest formats, with its highest level.
+    /// Returns the controller-only voter whose highest known `ottla.version` is the lowest, and that version.
     pub(crate) fn oldest_voter(&self) -> Option<(NodeId, i16)> {
         let (image, members) = (self.image(), self.members());
         let (in_use, versions) = (image.feature(Feature::VERSION), &self.state.lock().followers.versions);

@@ -1,7 +1,7 @@
 //! ACLs, SCRAM credentials and quotas in the metadata.
 //!
-//! They are stored as configuration records with resource types of their own. Every release that reads format version 2
-//! preserves such records, so they need no new format version and survive a rollback.
+//! They are stored as configuration records with resource types of their own. Every release that reads format
+//! version 2 preserves such records, so they need no new format version and survive a rollback.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -21,7 +21,7 @@ const HAD_USERS: i32 = 1_003;
 /// The encoded SCRAM credentials of each user, by the name of the mechanism.
 pub type Users = BTreeMap<String, BTreeMap<String, Secret>>;
 
-/// Who may use the cluster, for what, and how much.
+/// The cluster's users, ACLs and quotas.
 #[derive(Clone, Default, PartialEq)]
 pub struct Access {
     acls: Arc<Acls>,

@@ -37,7 +37,7 @@ fn check_room<'a>(
     Ok(())
 }
 
-/// Adds an ACL, unless the cluster has it.
+/// Adds an ACL, unless it already exists.
 ///
 /// # Errors
 /// The ACL is malformed, or exceeds a limit.
@@ -80,7 +80,7 @@ pub fn alter_credential(
     finalized(image, "Users", vec![credential_record(user, mechanism, credential)])
 }
 
-/// Sets or removes quotas of an entity, all or none.
+/// Sets or removes an entity's quotas atomically.
 ///
 /// # Errors
 /// The entity, a key or a value is invalid, or a limit is exceeded.

@@ -1,7 +1,8 @@
-//! Chooses the replicas that move by themselves. [`super::planner`] chooses where they go.
+//! Selects replicas for automatic reassignment. [`super::planner`] chooses their destinations.
 //!
-//! In the order of urgency, they are those of a broker or disk that stays away, those of a disk that is filling up, and
-//! those that share a rack without need. One small batch moves at a time.
+//! In order of priority, it selects replicas on a broker or disk that stays unavailable, replicas on a disk
+//! that is filling up, and replicas that share a rack unnecessarily. Only one small batch is reassigned at a
+//! time.
 
 use std::{cmp::Ordering, collections::BTreeMap, time::Duration};
 
@@ -29,11 +30,13 @@ pub const PAUSE_SETTING: &str = "ottla.balancer.pause";
 /// The id of the balancer's condition.
 pub const BLOCKED: &str = "balancer-blocked";
 
-/// A batch ends at so many partitions, or at the bytes that the throttle allows in so many seconds.
+/// A batch is limited to `BATCH_PARTITIONS` partitions, and to the bytes that the throttle allows in
+/// `BATCH_SECONDS`.
 const BATCH_PARTITIONS: usize = 100;
 const BATCH_SECONDS: u64 = 60;
 
-/// Moves leave their source and their target so many percent below the limit, so that neither soon exceeds it.
+/// Reassignments leave the source and target disks this many percentage points below the limit, so that
+/// neither exceeds it soon afterwards.
 const MARGIN_PERCENT: u64 = 5;
 
 /// The settings `ottla.balancer.*`.
@@ -43,7 +46,7 @@ pub struct BalancerSettings {
     pub absent: Duration,
     pub disk_percent: u64,
     pub bytes_per_s: u64,
-    /// How long the files of a replica that has moved still take space.
+    /// How long a reassigned replica's old files still occupy disk space.
     pub delete_delay: Duration,
 }
 
@@ -59,7 +62,7 @@ impl BalancerSettings {
         self.is_paused || image.brokers().any(|broker| is_set(broker.node))
     }
 
-    /// How long after a move the reports show its effect.
+    /// The time until usage reports reflect a completed reassignment.
     pub fn settling_time(&self) -> Duration {
         self.delete_delay + 2 * INTERVAL
     }
@@ -68,18 +71,19 @@ impl BalancerSettings {
         dir.total_bytes / 100 * (100 + MARGIN_PERCENT - self.disk_percent)
     }
 
-    /// The bytes that a directory can take.
+    /// The number of bytes that can be moved into `dir`.
     fn room(&self, dir: &DirUsage) -> u64 {
         if dir.is_available { dir.free_bytes.saturating_sub(self.free_at_target(dir)) } else { 0 }
     }
 
-    /// The bytes that a directory has to shed.
+    /// The number of bytes that must be moved out of `dir`.
     fn excess(&self, dir: &DirUsage) -> u64 {
         let is_filling = dir.free_bytes < dir.total_bytes / 100 * (100 - self.disk_percent);
         if is_filling { self.free_at_target(dir) - dir.free_bytes } else { 0 }
     }
 
-    /// The moves that relieve a directory within its broker, which carries them out by itself.
+    /// Plans moves from the directory `from` to other directories of the same broker. The broker executes
+    /// them itself.
     pub fn local_moves<'a>(
         &self,
         from: &'a DirUsage,
@@ -100,7 +104,7 @@ impl BalancerSettings {
     }
 }
 
-/// Leaves out the replicas that are tiny beside the directory's largest.
+/// Returns the replicas in `dir`, except those that are tiny compared with the largest.
 fn worth_moving(dir: &DirUsage) -> impl Iterator<Item = &ReplicaSize> {
     dir.replicas.iter().take_while(|replica| replica.bytes > dir.replicas[0].bytes / 1_000)
 }
@@ -115,7 +119,7 @@ pub struct Move {
 }
 
 impl Move {
-    /// Begins the move, unless the partition has been deleted or reassigned since it was planned.
+    /// Starts the reassignment, unless the partition has been deleted or reassigned since it was planned.
     pub fn begin(&self, image: &Image) -> Option<Record> {
         let topic = image.topic_by_id(self.id.topic)?;
         topic.partition(self.id.index).filter(|partition| target(partition) == self.before)?;
@@ -130,11 +134,11 @@ fn target(partition: &PartitionImage) -> Vec<i32> {
 /// A broker, or the path of one of its directories.
 type Location = (i32, Option<String>);
 
-/// The state of one controller.
+/// The active controller's balancer state.
 pub struct Balancer {
     usage: BTreeMap<i32, (Mono, Vec<DirUsage>)>,
     away_since: BTreeMap<Location, Mono>,
-    /// Since when the usage of a broker has been missing.
+    /// The time since which some broker's usage report has been missing.
     uninformed_since: Option<Mono>,
     /// When a reassignment was last under way, as far as this controller can know.
     moved_at: Mono,
@@ -159,10 +163,11 @@ impl Balancer {
         self.usage.insert(node.0, (now, usage));
     }
 
-    /// Returns the next batch. The time of a pause does not count as absence.
+    /// Returns the next batch of reassignments. Time spent paused does not count towards a broker's or disk's
+    /// absence.
     ///
     /// # Errors
-    /// Replicas should move, and none can.
+    /// Reassignments are needed, but none is possible.
     pub fn step(
         &mut self,
         now: Mono,
@@ -180,7 +185,8 @@ impl Balancer {
             self.away_since.extend(
                 away.map(|location| (location.clone(), earlier.get(&location).copied().unwrap_or(now))),
             );
-            // A move to a place that is away would never end.
+            // Do not wait for a reassignment to an unavailable broker or disk, because it would never
+            // complete.
             let is_moving = !partition.adding.is_empty() && partition.leader.is_some();
             is_busy |=
                 is_moving && partition.adding.iter().all(|node| self::away(image, id, *node).is_none());
@@ -345,7 +351,7 @@ impl Balancer {
 struct Batch<'a> {
     relocation: Relocation<'a>,
     bytes_left: u64,
-    /// By the partition's position in the plan.
+    /// The reason for each reassignment, keyed by the partition's position in the plan.
     reasons: BTreeMap<usize, String>,
 }
 
@@ -371,7 +377,7 @@ fn partitions(image: &Image) -> impl Iterator<Item = (PartitionId, &str, &Partit
     })
 }
 
-/// The location of a replica, if that is away.
+/// Returns the replica's broker or directory if it is unavailable.
 fn away(image: &Image, id: PartitionId, node: i32) -> Option<Location> {
     if !image.is_active(node) {
         return Some((node, None));

@@ -1,16 +1,17 @@
-//! Brokers: who registers, who is heard of, who is fenced, who stops.
+//! The broker lifecycle: registration, heartbeats, fencing and controlled shutdown.
 //!
-//! | a broker is | on                                                | becomes                                    |
-//! |-------------|---------------------------------------------------|--------------------------------------------|
-//! | unknown     | it registers                                      | fenced, with an epoch                      |
-//! | fenced      | a heartbeat, when it has the metadata it needs    | active: leads what has no leader           |
-//! | active      | no heartbeat for `broker.session.timeout.ms`      | fenced: others lead what it led            |
-//! | active      | its process has ended, and its next one registers | fenced, with another epoch                 |
-//! | active      | another process registers with its id             | the same: the other process is refused     |
-//! | active      | a heartbeat that wants to stop                    | stopping: others lead what it led          |
-//! | stopping    | everybody knows that it leads nothing             | fenced, and told to stop                   |
+//! | State    | Event                                        | Next state                                 |
+//! |----------|----------------------------------------------|--------------------------------------------|
+//! | unknown  | registration                                 | fenced, with a broker epoch                |
+//! | fenced   | heartbeat, once caught up with the metadata  | active: leads leaderless partitions        |
+//! | active   | no heartbeat for `broker.session.timeout.ms` | fenced: its partitions get new leaders     |
+//! | active   | registration after a restart                 | fenced, with a new broker epoch            |
+//! | active   | a second process registers with the same id  | active: the second process is rejected     |
+//! | active   | heartbeat that requests shutdown             | stopping: its partitions get new leaders   |
+//! | stopping | all active brokers know it leads nothing     | fenced, and allowed to shut down           |
 //!
-//! A connection that is lost is news: its broker has a moment to send a heartbeat on another ([`Sessions`]).
+//! A lost connection shortens the session: the broker has a brief grace period to send a heartbeat on a new
+//! one ([`Sessions`]).
 
 pub use super::sessions::Heartbeat;
 use std::collections::BTreeSet;
@@ -30,34 +31,34 @@ use crate::{
     types::{BrokerEpoch, Mono, NodeId, Uuid},
 };
 
-/// A broker that registers.
+/// A broker's registration request.
 #[derive(Clone, Debug, Default)]
 pub struct Registration {
     /// The broker's id.
     pub node: i32,
-    /// The start of its process.
+    /// The random id of the broker's process, which changes on every start.
     pub incarnation: Uuid,
-    /// Where it is reached.
+    /// The broker's advertised endpoints.
     pub endpoints: Vec<Endpoint>,
     /// The broker's rack.
     pub rack: Option<String>,
     /// The broker's log directories.
     pub directories: Vec<Uuid>,
-    /// The epoch that its directory was served in last, -1 for none.
+    /// The broker epoch in which the log directory was last used, or -1 for none.
     pub previous_epoch: BrokerEpoch,
-    /// Partitions whose copy it does not trust itself, by topic.
+    /// The partitions whose local replica is suspect, meaning that it may lack committed records, by topic.
     pub in_doubt: Vec<(Uuid, Vec<i32>)>,
-    /// Partitions of `in_doubt` whose copy the broker cannot open.
+    /// The partitions in `in_doubt` whose replica the broker cannot open.
     pub damaged: Vec<(Uuid, Vec<i32>)>,
-    /// The connection on which it asks, 0 within the controller's own process.
+    /// The id of the request's connection, or 0 within the controller's own process.
     pub connection: u64,
-    /// The newest kind of metadata record that it reads; 0 for releases that do not say.
+    /// The newest kind of metadata record that the broker supports, or 0 if its release does not report it.
     pub newest_kind: i32,
 }
 
 impl Registration {
-    /// Returns the broker's doubt about its copy of a partition. An only copy is never in doubt, as it
-    /// cannot be compared with another.
+    /// Returns a lookup of the reported state of each replica. A partition's only replica is never suspect,
+    /// because there is no other to compare it with.
     fn doubts(&self) -> impl Fn(&TopicImage, i32) -> Doubt {
         let places = |named: &[(Uuid, Vec<i32>)]| -> BTreeSet<(Uuid, i32)> {
             named.iter().flat_map(|(id, indexes)| indexes.iter().map(|index| (*id, *index))).collect()
@@ -83,18 +84,21 @@ pub struct HeartbeatReply {
     pub is_fenced: bool,
     /// The broker may stop.
     pub should_shut_down: bool,
-    /// How far its wall clock is ahead of the median of all brokers' clocks, in milliseconds; `None` if no other broker's
-    /// clock is known.
+    /// How far the broker's wall clock is ahead of the median of all brokers' clocks, in milliseconds; `None`
+    /// if no other broker's clock is known.
     pub clock_skew_ms: Option<i64>,
-    /// The least that another broker doubts of its own clock; `None` if no other was heard.
+    /// The smallest untrusted clock jump that another broker has reported, or `None` without such a report.
     pub doubted_ms: Option<i64>,
 }
 
-/// Lets a broker in, fenced; returns the records and its epoch, which is where the first of them will lie. Who is in
-/// already, and has opened what it holds, says what it doubts.
+/// Registers a broker, normally as fenced. Returns the records and the broker epoch, which is the offset of
+/// the first record.
+///
+/// A registered broker repeats the request after opening its logs, to report suspect replicas.
 ///
 /// # Errors
-/// Another process has its id: `RequestTimedOut` until that process has sent a heartbeat or is known to have ended.
+/// Another process has the same broker id. The error is `RequestTimedOut` until that process sends a
+/// heartbeat or is known to have exited.
 pub fn register(
     image: &Image,
     sessions: &mut Sessions,
@@ -114,7 +118,8 @@ pub fn register(
             return Ok((doubt(image, node, unclean_default, r.doubts()), known.epoch));
         }
         let is_same_directory = known.directories == r.directories;
-        // A copy of a directory has its id too. A restarted broker also has the earlier process's addresses, or is this controller.
+        // A matching directory id does not prove a restart, because a copy has it too. A restarted broker
+        // also has the same endpoints, or runs in this controller's process.
         let is_in_place = known.endpoints == r.endpoints || r.connection == 0;
         planted!("controller/trusts-an-unheard-copy": is_in_place = true);
         match sessions.earlier(node, r.incarnation, is_same_directory && is_in_place, now) {
@@ -133,7 +138,7 @@ pub fn register(
             }
         }
     }
-    // A broker alone need not wait for anybody, unless it runs with another directory than before.
+    // A cluster's only broker starts unfenced, unless its log directories have changed.
     let is_alone = image.brokers().all(|b| b.node == node && b.directories == r.directories)
         && image.topics().all(is_unreplicated);
     let active_epoch = known.map_or(BrokerEpoch::NONE, |b| b.active_epoch);
@@ -145,17 +150,19 @@ pub fn register(
         epoch: next_offset,
         is_fenced: !is_alone,
         is_stopping: false,
-        // The first heartbeat says it.
+        // The first heartbeat reports the real value.
         is_disk_full: false,
         directories: r.directories.iter().map(|id| id.0.to_vec()).collect(),
         active_epoch: active_epoch.0,
         previous_epoch: (r.previous_epoch != BrokerEpoch::NONE).then_some(r.previous_epoch.0),
         newest_kind: r.newest_kind,
     })];
-    // Replay the registration first: it clears the damaged copies that the broker's earlier process reported.
+    // Replay the registration first: it clears the damaged replicas that the broker's previous process
+    // reported.
     let mut then = image.clone();
     then.replay(&records[0]);
-    // A directory that was served last before the broker was last active is another one than then.
+    // If the directory was last used before the broker's last active epoch, the broker had a different
+    // directory in that epoch.
     let is_strange = r.previous_epoch < active_epoch;
     planted!("controller/trusts-other-disks": is_strange = false);
     records.extend(match known.filter(|_| is_strange).map(directory_of) {
@@ -170,7 +177,7 @@ pub fn register(
 
 /// The log directory that a broker was last registered with.
 fn directory_of(broker: &BrokerImage) -> AbsentDirectory {
-    // A broker that never was active holds something only if its cluster began with copies.
+    // A broker that was never active has data only if the cluster was restored from copied directories.
     let was_active = broker.active_epoch != BrokerEpoch::NONE;
     let BrokerEpoch(active_epoch) = if was_active { broker.active_epoch } else { broker.epoch };
     AbsentDirectory {
@@ -186,7 +193,7 @@ fn is_unreplicated(topic: &TopicImage) -> bool {
     topic.partitions.iter().all(|p| p.replicas.len() == 1)
 }
 
-/// Hears of a broker. `end` is where the metadata ends.
+/// Handles a broker's heartbeat. `end` is the metadata log's end offset.
 ///
 /// # Errors
 /// The broker is not registered, or not in this epoch.
@@ -206,7 +213,7 @@ pub fn heartbeat(
     let is_caught_up = beat.epoch.0 <= beat.metadata_offset;
     let (mut records, then) = hear_of_room(image, broker, beat);
     if ![0, broker.newest_kind].contains(&beat.newest_kind) {
-        // It registered with a controller of an earlier release, which did not ask.
+        // The broker registered with a controller of an earlier release, which did not record `newest_kind`.
         let (node, epoch, newest_kind) = (beat.node.0, beat.epoch.0, Some(beat.newest_kind));
         records.push(Record::BrokerChange(BrokerChange { node, epoch, newest_kind, ..Default::default() }));
     }
@@ -243,7 +250,8 @@ pub fn heartbeat(
     Ok((records, reply))
 }
 
-/// Notes whether a broker's disk is full, if that is news; returns the records, and the image that they make.
+/// Handles a change in whether the broker's disk is full. Returns the records and the resulting image, or
+/// neither if nothing changed.
 fn hear_of_room(image: &Image, broker: &BrokerImage, beat: &Heartbeat) -> (Vec<Record>, Option<Image>) {
     if beat.is_disk_full == broker.is_disk_full {
         return (Vec::new(), None);
@@ -258,7 +266,7 @@ fn hear_of_room(image: &Image, broker: &BrokerImage, beat: &Heartbeat) -> (Vec<R
     (records, Some(then))
 }
 
-/// Fences a broker: it leads nothing and is in no in-sync set until it is heard of again.
+/// Fences a broker, which removes it from all leaderships and in-sync sets until its heartbeats resume.
 pub fn fence(image: &Image, node: NodeId, unclean_default: bool) -> Vec<Record> {
     let Some(broker) = image.broker(node).filter(|b| !b.is_fenced) else { return Vec::new() };
     let (is_fenced, is_stopping) = (Some(true), Some(false));
@@ -272,7 +280,7 @@ pub fn fence(image: &Image, node: NodeId, unclean_default: bool) -> Vec<Record> 
 /// Takes a broker out of the cluster.
 ///
 /// # Errors
-/// There is none of that id.
+/// No broker with this id is registered.
 pub fn unregister(image: &Image, node: NodeId, unclean_default: bool) -> Result<Vec<Record>, Refusal> {
     let Some(broker) = image.broker(node) else {
         return refuse(
@@ -280,7 +288,7 @@ pub fn unregister(image: &Image, node: NodeId, unclean_default: bool) -> Result<
             format!("Broker ID {node} is not currently registered"),
         );
     };
-    // Another machine may get its id, and begins with an empty directory.
+    // Another machine may reuse the id with an empty directory.
     let mut records =
         leave_without_directory(image, &directory_of(broker), unclean_default, |_, _| Doubt::None);
     records.extend(super::health_changes::forget(image, node));
@@ -288,7 +296,7 @@ pub fn unregister(image: &Image, node: NodeId, unclean_default: bool) -> Result<
     Ok(records)
 }
 
-/// Returns the records that a controller writes when it begins, so that all nodes use its
+/// Returns the records that a newly elected controller writes so that all nodes use its
 /// `min.insync.replicas`.
 pub fn defaults(image: &Image, min_in_sync: i32) -> Vec<Record> {
     if image.controllers_min_in_sync() == min_in_sync {

@@ -1,4 +1,5 @@
-//! Subscriptions to the metrics of clients (KIP-714): which metrics an operator wants of which clients, and how often.
+//! Client metrics subscriptions (KIP-714), which specify the metrics to collect, the clients and the
+//! interval.
 
 use super::{Refusal, refuse};
 use crate::{errors::ErrorCode, pattern::Pattern};
@@ -7,7 +8,7 @@ const INTERVAL: &str = "interval.ms";
 const MATCH: &str = "match";
 /// The settings of a subscription with their defaults, in the order of their names.
 pub const CLIENT_METRICS: [(&str, &str); 3] = [(INTERVAL, "300000"), (MATCH, ""), ("metrics", "")];
-/// The properties of clients that a subscription can ask for.
+/// The client properties that a subscription can match on.
 const PROPERTIES: [&str; 6] = [
     "client_instance_id",
     "client_id",
@@ -20,7 +21,7 @@ const PROPERTIES: [&str; 6] = [
 /// Checks a setting of a subscription.
 ///
 /// # Errors
-/// There is no such setting, or it cannot have that value.
+/// The setting is unknown, or the value is invalid.
 pub(super) fn check(name: &str, value: &str) -> Result<(), Refusal> {
     if !CLIENT_METRICS.iter().any(|(known, _)| *known == name) {
         return refuse(ErrorCode::InvalidRequest, format!("Unknown client metrics configuration: {name}"));

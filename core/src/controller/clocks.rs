@@ -1,9 +1,11 @@
-//! Compares the wall clocks of brokers. A clock that is wrong shows in its distance from the others.
+//! Detects clock skew by comparing the brokers' wall clocks.
 
-/// Returns how far a clock is ahead of the median of all clocks, in milliseconds; `None` without another clock.
+/// Returns how far a clock is ahead of the median of all clocks, in milliseconds; `None` without another
+/// clock.
 ///
-/// `all` are the clocks at one instant, `own` among them. An even number of clocks has two in the middle: the farther one
-/// counts. So each of two nodes sees their difference, because neither can know which of them is right.
+/// `all_ms` holds all clocks at one instant, including `own_ms`. With an even number of clocks, the middle
+/// value farther from `own_ms` is used. In a two-node cluster both nodes therefore see the skew, because
+/// neither can know which clock is right.
 pub(super) fn ahead_of_median(own_ms: i64, mut all_ms: Vec<i64>) -> Option<i64> {
     if all_ms.len() < 2 {
         return None;

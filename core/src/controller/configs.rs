@@ -1,4 +1,5 @@
-//! The settings of topics, running brokers, groups and subscriptions to metrics: changed one by one (KIP-339), or all at once.
+//! Changes to the dynamic settings of topics, brokers, groups and client metrics subscriptions, either
+//! incremental (KIP-339) or as a full replacement.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +44,8 @@ pub(super) fn check_share_state(topic: &str, name: &str, value: &str) -> Result<
 pub enum ConfigChange {
     /// The new value.
     Set(String),
-    /// The default counts again: the broker's value for a topic, that of its file for a broker.
+    /// Reverts to the default: the broker's value for a topic, or the configuration file's value for a
+    /// broker.
     Delete,
     /// Items to add to the setting's list, separated by commas.
     Append(String),
@@ -51,21 +53,21 @@ pub enum ConfigChange {
     Subtract(String),
 }
 
-/// The owner of settings.
+/// The resource that settings belong to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject<'a> {
     /// The topic of this name.
     Topic(&'a str),
     /// A broker, or all of them.
     Broker(Option<NodeId>),
-    /// The group of this name, and the broker's settings, which bound its own.
+    /// The named group, with the broker settings that limit the group's values.
     Group(&'a str, &'a BrokerConfig),
-    /// The subscription of this name to metrics of clients.
+    /// The named client metrics subscription.
     ClientMetrics(&'a str),
 }
 
 impl Subject<'_> {
-    /// Returns the settings now.
+    /// Returns the resource's current settings.
     fn configs<'a>(&self, image: &'a Image) -> Option<&'a BTreeMap<String, String>> {
         match self {
             Subject::Topic(name) => image.topic(name).map(|topic| &topic.configs),
@@ -80,17 +82,17 @@ impl Subject<'_> {
             Subject::Topic(_) => config::topic_setting(name),
             Subject::Broker(_) => config::broker_setting(name),
             Subject::Group(..) => config::group_setting(name),
-            // Kafka edits none of their lists.
+            // Kafka does not support appending to or subtracting from these settings.
             Subject::ClientMetrics(_) => None,
         }
     }
 }
 
-/// Decides about changes of settings; the others stay as they are.
+/// Validates incremental changes and returns their records. Other settings are unaffected.
 ///
 /// # Errors
-/// Kafka's code and a sentence, in its order: a setting cannot be changed so, there can be no such topic or broker, a setting
-/// cannot have that value, there is no such topic.
+/// Returns Kafka's error code and a message. The checks run in Kafka's order: unsupported operation, invalid
+/// topic name or broker, invalid value, unknown topic.
 pub fn alter_configs(
     image: &Image,
     subject: Subject<'_>,
@@ -111,18 +113,19 @@ pub fn alter_configs(
     record(image, subject, values)
 }
 
-/// Refuses to edit a policy of cleanup that is inherited from a `broker`. An edit begins at the built-in `delete`, as in Kafka:
-/// retention would remove what the broker's policy keeps.
+/// Rejects appending to or subtracting from a cleanup policy that is inherited from `broker`. As in Kafka,
+/// such an edit starts from the built-in default `delete`, so retention would remove records that the
+/// inherited policy retains.
 ///
 /// # Errors
-/// A change is such an edit.
+/// One of `changes` edits an inherited policy.
 pub fn check_inherited_policy(
     image: &Image,
     subject: Subject<'_>,
     changes: &[(String, ConfigChange)],
     broker: &BrokerConfig,
 ) -> Result<(), Refusal> {
-    // A controller alone takes no settings of running brokers into its own.
+    // A controller-only node does not apply dynamic broker settings to its own configuration.
     let for_all = image.broker_configs(None).get("log.cleanup.policy").map(String::as_str);
     let inherited = for_all.or(broker.get("log.cleanup.policy")).unwrap_or("delete").trim();
     for (name, change) in changes {
@@ -138,7 +141,7 @@ pub fn check_inherited_policy(
     Ok(())
 }
 
-/// Decides about all settings at once: those that are not given have their defaults again.
+/// Returns the records that replace all of a resource's settings. Omitted settings revert to their defaults.
 ///
 /// # Errors
 /// As [`alter_configs`].
@@ -162,7 +165,7 @@ enum Edit {
     Subtract,
 }
 
-/// A list with something added or taken out.
+/// Returns a list setting's value after appending or subtracting the items in `given`.
 fn edited(
     name: &str,
     setting: Option<&Setting>,
@@ -196,7 +199,7 @@ fn edited(
     Ok(value)
 }
 
-/// The records of new values.
+/// Validates `values` and returns the records that set them.
 fn record(image: &Image, subject: Subject<'_>, values: Values) -> Result<Vec<Record>, Refusal> {
     match subject {
         Subject::Topic(topic) => record_topic(image, topic, values),
@@ -247,7 +250,7 @@ fn record_client_metrics(image: &Image, subscription: &str, values: Values) -> R
     finalized(image, "Subscriptions to metrics", records)
 }
 
-/// The records of those values that are others than `now`.
+/// Returns a record for each value that differs from the current one in `now`.
 fn changed(kind: i32, name: &str, now: &BTreeMap<String, String>, values: Values) -> Vec<Record> {
     let changed = values.into_iter().filter(|(name, value)| now.get(name) != value.as_ref());
     let record = |(setting, value)| {
@@ -268,7 +271,8 @@ fn record_topic(image: &Image, topic: &str, values: Values) -> Result<Vec<Record
     };
     let values: Values = values.into_iter().map(canonical).collect();
     for (name, value) in &values {
-        // Only new values are checked: an earlier release may have taken others, and deleting an unknown setting changes nothing.
+        // Validate only changed values: an earlier release may have accepted ones that are now invalid, and
+        // deleting an unknown setting has no effect.
         let now = image.topic(topic).and_then(|topic| topic.configs.get(name));
         if let Some(value) = value.as_ref().filter(|value| now != Some(value)) {
             config::check_topic(name, value).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
@@ -294,7 +298,7 @@ fn record_topic(image: &Image, topic: &str, values: Values) -> Result<Vec<Record
         Record::TopicConfig(records::TopicConfig { topic_id: topic.id.0.to_vec(), name, value })
     };
     let mut records: Vec<Record> = changed.map(config).collect();
-    // One request may change thousands of topics.
+    // Avoid cloning the whole image, because one request may change thousands of topics.
     let mut then = image.excerpt(topic);
     records.iter().for_each(|record| then.replay(record));
     let decide = |then: &Image, decide: fn(&Image, &TopicImage) -> Vec<Record>| {
@@ -417,7 +421,7 @@ mod tests {
         assert_eq!(after(alter_configs(&image(), Subject::Topic("u"), &[])), Err(3));
     }
 
-    /// The whole image was copied for each topic: a change of 5,000 held the controller for 15 s.
+    /// Cloning the whole image for each topic would block the controller for 15 s when 5,000 topics change.
     #[test]
     fn a_change_of_one_topic_takes_no_longer_among_many() {
         let took = |others: u32| {
@@ -438,7 +442,7 @@ mod tests {
         assert!(took(5_000) < 10 * took(0));
     }
 
-    /// A request that replaced all settings of the topic let retention remove committed offsets.
+    /// If replacing all settings dropped the policy, retention would delete committed offsets.
     #[test]
     fn the_clusters_own_topics_lose_no_policy_in_passing() {
         let (mut image, id, name) = (image(), vec![8; 16], "__consumer_offsets");
@@ -540,7 +544,7 @@ mod tests {
         assert!(image.broker_configs(None).is_empty());
     }
 
-    /// No response could hold the value, and the broker that described it ended.
+    /// A longer value would not fit in a response, and would crash the broker that describes it.
     #[test]
     fn a_list_does_not_grow_beyond_a_string_of_the_wire() {
         let (name, half) = ("leader.replication.throttled.replicas", |item: &str| item.repeat(17_000));

@@ -1,15 +1,16 @@
-//! Decides which brokers, disks and links are demoted, and when they return. [`super::routing`] applies the verdicts.
+//! Decides which brokers, disks and links are demoted, and when they are restored. [`super::routing`] applies
+//! the verdicts.
 //!
-//! | a suspect that is | and | becomes |
+//! | State | Observation | Next state |
 //! |---|---|---|
-//! | anything | much slower than most brokers, or silent | demoted; only reported if demotion is off |
-//! | not demoted | slow like the others | tolerated |
-//! | demoted | no outlier any more | recovering |
-//! | recovering | no outlier for its recovery time | well |
-//! | anything | restarted | well |
+//! | any | much slower than most brokers, or unresponsive | demoted; only reported if demotion is off |
+//! | not demoted | as slow as the others | tolerated |
+//! | demoted | no longer an outlier | recovering |
+//! | recovering | not an outlier for the whole recovery time | healthy |
+//! | any | restarted | healthy |
 //!
-//! The recovery time doubles with each relapse. Verdicts are in the metadata, and the times begin again with each
-//! controller.
+//! The recovery time doubles with each relapse. Verdicts are stored in the metadata, but the timers restart
+//! when the controller changes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,20 +34,21 @@ use crate::{
     types::{Mono, NodeId},
 };
 
-/// A broker repeats a complaint every second. One that is older than this no longer counts.
+/// The age at which a report expires. A broker that sees high latency reports it every second.
 const REPORT_LIFETIME: Duration = Duration::from_secs(5);
 
-/// A slow link is blamed only after this time, in which the other links of a sick broker become slow too.
+/// How long a link must be slow before it is blamed. If the broker is at fault, its other links become slow
+/// within this time.
 const LINK_DELAY: Duration = Duration::from_secs(3);
 
-/// A verdict stays as it is for so long without evidence, for example while a new controller collects reports.
+/// How long a verdict stays unchanged without evidence, for example while a new controller collects reports.
 const HOLD: Duration = Duration::from_secs(2);
 
 /// A demotion within this time after the last one has ended is a relapse.
 const RELAPSE_WITHIN: Duration = Duration::from_secs(600);
 const DOUBLINGS_MAX: u32 = 5;
 
-/// A delay of so many times the limit is a failure even if all brokers have it.
+/// A delay of this multiple of the limit is a failure even if all brokers have it.
 const SEVERE_FACTOR: u32 = 10;
 
 /// The settings `ottla.demotion.*`.
@@ -66,7 +68,7 @@ struct Received {
 
 struct History {
     epoch: i64,
-    /// Since when it has had a symptom without a break.
+    /// The time since which the suspect has continuously shown a symptom.
     found_since: Option<Mono>,
     /// When there was last evidence for its verdict.
     confirmed_at: Mono,
@@ -78,14 +80,15 @@ struct History {
 #[derive(Debug, Default)]
 pub struct Outcome {
     pub records: Vec<Record>,
-    /// A sentence for each record, with its evidence.
+    /// A log message for each record, with its evidence.
     pub log: Vec<String>,
     pub has_restored: bool,
-    /// The controller does not hear a demoted broker that others reach. Another controller could notify it.
+    /// The controller has no contact with a demoted broker that other brokers can reach. Another controller
+    /// could notify it.
     pub is_cut_off: bool,
 }
 
-/// The state of one controller.
+/// The active controller's demotion state.
 pub struct Demotions {
     began_at: Mono,
     reports: BTreeMap<NodeId, Received>,
@@ -97,7 +100,7 @@ impl Demotions {
         Demotions { began_at: now, reports: BTreeMap::new(), histories: BTreeMap::new() }
     }
 
-    /// Takes a report's measurements. Returns `false` if a later report has overtaken it.
+    /// Stores a report's measurements. Returns `false` if a newer report has already arrived.
     pub fn receive(&mut self, now: Mono, node: NodeId, report: &Report) -> bool {
         let order = (report.state.epoch, report.sequence);
         let is_new = self.reports.get(&node).is_none_or(|last| last.order < order);
@@ -107,7 +110,8 @@ impl Demotions {
         is_new
     }
 
-    /// Brings the verdicts up to date. `heard` has the time since each node's last fetch from this controller.
+    /// Brings the verdicts up to date. `heard` has the time since each node's last fetch from this
+    /// controller.
     pub fn step(
         &mut self,
         now: Mono,
@@ -148,7 +152,7 @@ impl Demotions {
                 let history = self.histories.entry(suspect.clone()).or_insert(begin);
                 let finding =
                     findings.get(suspect).filter(|finding| history.has_lasted(now, suspect, finding));
-                // Fencing has taken over, and ends as soon as the broker is back.
+                // Fencing supersedes the demotion, and ends as soon as the broker returns.
                 let is_fenced = |old: &Verdict| {
                     old.symptom() == Symptom::Silent && !suspect.nodes().all(|node| image.is_active(node))
                 };
@@ -161,7 +165,8 @@ impl Demotions {
 }
 
 impl Outcome {
-    /// Adds a change. New figures alone are none.
+    /// Adds the record and log message for a changed verdict. New measurements alone do not count as a
+    /// change.
     fn add(
         &mut self,
         health: HealthView<'_>,
@@ -190,7 +195,8 @@ impl History {
         suspect.peer.is_none() || finding.symptom == Symptom::Silent || now.since(since) >= LINK_DELAY
     }
 
-    /// The end of a silence is unmistakable, so it needs less time to prove itself.
+    /// Returns how long a suspect must stay healthy to be restored. The time is shorter for one that was
+    /// unresponsive, because its recovery is unambiguous.
     fn recovery_time(&self, symptom: Symptom, settings: DemotionSettings) -> Duration {
         planted!("health/never-restores", return Duration::MAX;);
         settings.recovery * (1 << self.relapses) / if symptom == Symptom::Silent { 4 } else { 1 }

@@ -8,18 +8,19 @@ use crate::health::{
     verdict::{Suspect, Symptom},
 };
 
-/// A suspect is an outlier if its delay is so many times that of its peers.
+/// A suspect is an outlier if its delay is at least this multiple of its peers' delay.
 pub const OUTLIER_FACTOR: u32 = 3;
 
-/// Every node fetches the metadata twice a second. One that has not for so long is not heard by the controller.
+/// The time without a metadata fetch after which the controller considers a node out of contact. Every node
+/// fetches twice a second.
 pub(super) const UNHEARD_AFTER: Duration = Duration::from_millis(1_500);
 
-/// What is known about an active broker.
+/// The observations about one active broker.
 pub(super) struct Evidence<'a> {
     pub(super) latencies: &'a Latencies,
     /// Stale measurements are used for comparison, but never cause a demotion.
     pub(super) is_recent: bool,
-    /// Whether the controller hears from it. A new controller does not know that yet.
+    /// Whether the broker is in contact with the controller, or `None` if a new controller does not know yet.
     pub(super) is_heard: Option<bool>,
 }
 
@@ -71,7 +72,7 @@ impl Diagnosis<'_> {
                     .filter_map(|peer| Some((Suspect::link(node, *peer), self.of_link(node, *peer)?))),
             );
         }
-        // Comparing is the costly part, and under overload every broker is a suspect.
+        // Cache the comparisons: they are expensive, and under overload every broker is a suspect.
         let mut compared = BTreeMap::new();
         let finding = |(suspect, (symptom, delay_ms)): (Suspect, _)| {
             let peers_ms =
@@ -81,7 +82,7 @@ impl Diagnosis<'_> {
         found.into_iter().map(finding).collect()
     }
 
-    /// Whether another broker reaches one that the controller does not hear.
+    /// Whether `node` is out of contact with the controller but responds to another broker.
     pub(super) fn is_cut_from_controller(&self, node: i32) -> bool {
         self.brokers.get(&node).is_some_and(|evidence| evidence.is_heard == Some(false))
             && self.others(node).any(|other| self.seen_by(other, node).responds)
@@ -102,8 +103,8 @@ impl Diagnosis<'_> {
 
     fn of_link(&self, one: i32, other: i32) -> Option<(Symptom, u32)> {
         let [there, back] = [self.seen_by(one, other), self.seen_by(other, one)];
-        // A broker pings more often once it has seen a delay. Until both ends do, their other links are no fair comparison,
-        // unless the end that does finds all of its other links well.
+        // A broker pings more often once it has seen a delay. Until both ends do, their other links are not
+        // comparable, unless the end that saw the delay finds all of its other links healthy.
         let confirms = |observer: i32, node: i32| {
             let Evidence { latencies, is_heard, .. } = &self.brokers[&observer];
             *is_heard == Some(false)
@@ -143,7 +144,8 @@ impl Diagnosis<'_> {
         }
     }
 
-    /// To a starved process, every disk seems slow.
+    /// Returns the broker's slow disks. Scheduling delay is subtracted, because every disk seems slow to a
+    /// starved process.
     fn of_disks(&self, node: i32) -> impl Iterator<Item = (Suspect, (Symptom, u32))> {
         let Evidence { latencies, is_recent, .. } = &self.brokers[&node];
         let is_slow = move |disk: &Latency| {
@@ -154,7 +156,8 @@ impl Diagnosis<'_> {
         slow.map(move |(id, disk)| (Suspect::disk(node, id), (Symptom::SlowDisk, disk.usual_ms)))
     }
 
-    /// The upper median of the other brokers' delays, of whatever kind. So only a minority can be outliers.
+    /// Returns the upper median of the other brokers' delays of any kind, so that only a minority can be
+    /// outliers.
     fn peers_ms(&self, suspect: &Suspect) -> Option<u32> {
         let peers = self.brokers.iter().filter(|(node, _)| suspect.nodes().all(|own| own != **node));
         let mut delays = Vec::from_iter(peers.map(|(&node, Evidence { latencies, .. })| {

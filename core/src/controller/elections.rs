@@ -1,4 +1,4 @@
-//! Elections that somebody asks for, and the in-sync sets that leaders propose.
+//! Requested leader elections, and in-sync set changes proposed by partition leaders.
 
 use super::{
     Image, Refusal, TopicImage,
@@ -13,25 +13,26 @@ use crate::{
     types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, Uuid},
 };
 
-/// A leader's proposal of who is in sync (AlterPartition).
+/// A leader's proposal for a new in-sync set (`AlterPartition`).
 #[derive(Clone, Debug)]
 pub struct Proposal {
     /// The topic.
     pub topic: Uuid,
-    /// The partition's number.
+    /// The partition index.
     pub index: PartitionIndex,
-    /// The leader epoch that it leads in.
+    /// The sender's leader epoch.
     pub leader_epoch: LeaderEpoch,
-    /// The partition epoch that it knows.
+    /// The partition epoch on which the proposal is based.
     pub partition_epoch: PartitionEpoch,
     /// The proposed in-sync set: each replica with its broker epoch, -1 where that is not known.
     pub in_sync: Vec<(i32, BrokerEpoch)>,
 }
 
-/// Judges a proposal of the broker `from`, in Kafka's order; `None` where it changes nothing.
+/// Validates a proposal from broker `from`, with the checks in Kafka's order. Returns the record to append,
+/// or `None` if nothing changes.
 ///
 /// # Errors
-/// Kafka's code.
+/// The proposal is rejected, with the error code that Kafka uses.
 pub fn propose(
     image: &Image,
     from: NodeId,
@@ -65,8 +66,8 @@ pub fn propose(
     if !is_held || !in_sync.contains(&from.0) || distinct.len() < in_sync.len() {
         return Err(ErrorCode::InvalidRequest);
     }
-    // A fenced broker joins no in-sync set (KIP-841), nor does one with a stale broker epoch (KIP-903). Nor does
-    // a replica that would hold up the others.
+    // A replica cannot join the in-sync set if its broker is fenced (KIP-841), its broker epoch is stale
+    // (KIP-903), or it would delay writes.
     let is_eligible = |(node, epoch): &(i32, BrokerEpoch)| {
         image.broker(NodeId(*node)).is_some_and(|b| {
             let (is_active, is_present) = (b.is_active(), *epoch == BrokerEpoch::NONE || *epoch == b.epoch);
@@ -84,17 +85,18 @@ pub fn propose(
     change.in_sync = in_sync;
     change.is_unclean_allowed = unclean;
     match change.decide() {
-        // The new replica was left out again. Without a new partition epoch, the leader would wait for it indefinitely.
+        // The new replica was left out again. Without a new partition epoch, the leader would wait for it
+        // indefinitely.
         None if is_change => Err(ErrorCode::IneligibleReplica),
         record => Ok(record),
     }
 }
 
-/// Decides about a proposal as [`propose`] does, and returns the record to append beside the result.
+/// Validates a proposal with [`propose`], and returns the record to append together with the result.
 ///
-/// A proposal that is refused for an ineligible replica raises the partition epoch. Its leader stops waiting for that replica,
-/// but an earlier send of the same proposal may still be in the network. It must be stale if it arrives when the replica is
-/// eligible again.
+/// Rejecting a proposal for an ineligible replica increments the partition epoch. The leader stops waiting
+/// for that replica, but a duplicate of the proposal may still be in flight. The new epoch makes the
+/// duplicate stale, in case it arrives when the replica is eligible again.
 pub fn decide(
     image: &Image,
     from: NodeId,
@@ -119,10 +121,10 @@ pub fn decide(
     }
 }
 
-/// Elects a leader for a partition because somebody asks for it.
+/// Runs a requested leader election for one partition.
 ///
 /// # Errors
-/// There is nothing to elect, or nobody.
+/// The partition does not exist, needs no election, or has no suitable replica.
 pub fn elect(
     image: &Image,
     topic: &str,
@@ -160,7 +162,7 @@ pub fn elect(
     }
 }
 
-/// Lets preferred leaders lead again where they can.
+/// Returns the records that move leadership back to the preferred replicas where possible.
 pub fn rebalance(image: &Image) -> Vec<Record> {
     let elect = |topic: &TopicImage, index: usize| {
         let p = &topic.partitions[index];

@@ -1,4 +1,4 @@
-//! Features: what the whole cluster does in one way or another, until an operator changes that (KIP-584).
+//! Cluster-wide feature levels, which an operator can change (KIP-584).
 
 use super::{
     Image, Refusal,
@@ -8,7 +8,7 @@ use super::{
 };
 use crate::errors::ErrorCode;
 
-/// A change of a feature's level that somebody asks for.
+/// A requested change of a feature's level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeatureChange {
     /// The feature.
@@ -19,7 +19,7 @@ pub struct FeatureChange {
     pub may_lower: bool,
 }
 
-/// Changes features, all or none.
+/// Changes feature levels atomically.
 ///
 /// # Errors
 /// A feature or a level is not known, or a level would be lower than before.

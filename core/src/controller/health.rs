@@ -1,7 +1,7 @@
-//! The part of the metadata that has the log directories, the verdicts about sick brokers, and the losses.
+//! The health metadata: log directories, verdicts about unhealthy brokers, and data loss conditions.
 //!
-//! Like ACLs and links, it is stored in configuration records with resource types of its own. Their values are
-//! protobuf in base64.
+//! Like ACLs and links, it is stored in configuration records with resource types of its own. Their values
+//! are protobuf in base64.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -23,13 +23,13 @@ const PLACEMENT: i32 = 3_001;
 const VERDICT: i32 = 3_002;
 const CONDITION: i32 = 3_003;
 
-/// Cloning is cheap.
+/// The health state in an image. Cloning is cheap.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Health {
     pub(super) brokers: Arc<BTreeMap<NodeId, BrokerState>>,
     pub(super) placements: Arc<BTreeMap<(NodeId, Uuid), Arc<TopicPlacement>>>,
     pub(super) verdicts: Arc<BTreeMap<Suspect, Verdict>>,
-    /// By id and subject.
+    /// The stored conditions, keyed by id and subject.
     pub(super) conditions: Arc<BTreeMap<(String, String), Condition>>,
 }
 
@@ -103,7 +103,7 @@ pub fn is_about_health(record: &Config) -> bool {
     is_about_brokers(record) || record.resource_type == CONDITION
 }
 
-/// Whether it describes the present brokers, and so means nothing in a restored cluster.
+/// Whether `record` describes the current brokers, and so does not apply to a restored cluster.
 pub fn is_about_brokers(record: &Config) -> bool {
     matches!(record.resource_type, BROKER_STATE | PLACEMENT | VERDICT)
 }

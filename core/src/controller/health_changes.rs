@@ -1,4 +1,4 @@
-//! Stores what brokers report about their health, and removes the losses that an operator acknowledges.
+//! Stores the brokers' health reports, and removes the data loss conditions that an operator acknowledges.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use crate::{
     types::{NodeId, Uuid},
 };
 
-/// Returns the records for what is new in a report.
+/// Returns the records for the parts of `report` that differ from the stored state.
 pub fn store(image: &Image, node: NodeId, report: &Report) -> Vec<Record> {
     let mut records = Vec::new();
     if image.health.brokers.get(&node) != Some(&report.state) {
@@ -43,17 +43,17 @@ fn place(image: &Image, node: NodeId, placement: &Placement) -> Vec<Record> {
         .collect()
 }
 
-/// Removes what is stored about a broker that is unregistered.
+/// Removes the health state of a broker that is being unregistered.
 pub(super) fn forget(image: &Image, node: NodeId) -> Vec<Record> {
     let mut records = place(image, node, &Placement::default());
     records.extend(image.health.brokers.contains_key(&node).then(|| state_record(node, None)));
     records
 }
 
-/// Finds the losses with this id, and with this subject if one is given.
+/// Finds the data loss conditions with this id, and with this subject if one is given.
 ///
 /// # Errors
-/// There is none.
+/// No condition matches, or the format version does not track health.
 pub fn losses<'a>(image: &'a Image, id: &str, subject: Option<&str>) -> Result<Vec<&'a Condition>, Refusal> {
     let health = HealthView::of(image);
     if !health.is_tracked() {

@@ -1,4 +1,4 @@
-//! Reads the health in an image. What belongs to an earlier process of a broker is left out.
+//! A read-only view of an image's health state. Entries from earlier broker epochs are ignored.
 
 use super::{image::Image, records::Feature};
 use crate::{
@@ -19,7 +19,8 @@ impl<'a> HealthView<'a> {
         HealthView(image)
     }
 
-    /// Whether the metadata has the health at all. A controller of an earlier release would not keep it current.
+    /// Whether the format version tracks health. A controller of an earlier release would not keep it
+    /// current.
     pub fn is_tracked(self) -> bool {
         self.0.feature(Feature::VERSION) >= Feature::VERSION_HEALTH
     }
@@ -41,7 +42,7 @@ impl<'a> HealthView<'a> {
         self.broker(node)?.directories.iter().find(|dir| dir.id == id)
     }
 
-    /// The epoch that a current verdict about the suspect has.
+    /// Returns the broker epoch that a verdict about `suspect` must have to be current.
     pub(super) fn epoch_of(self, suspect: &Suspect) -> Option<i64> {
         suspect.nodes().try_fold(-1, |latest, node| Some(self.0.broker(NodeId(node))?.epoch.0.max(latest)))
     }
@@ -79,7 +80,7 @@ impl<'a> HealthView<'a> {
         verdict.condition(suspect, directory.map_or("", |dir| &dir.path))
     }
 
-    /// The losses, and the conditions of the balancer.
+    /// Returns the stored data loss and balancer conditions.
     pub fn stored(self) -> impl Iterator<Item = &'a Condition> {
         self.0.health.conditions.values()
     }
@@ -90,7 +91,8 @@ impl<'a> HealthView<'a> {
         for broker in self.0.brokers() {
             let Some(mut state) = self.broker(broker.node).cloned() else { continue };
             if broker.is_fenced {
-                // It may have stopped long ago. Only a bad disk can be the reason why it is fenced.
+                // The report may be stale, because the broker may have stopped long ago. Keep only bad disks,
+                // which can explain the fencing.
                 state.directories.retain(|dir| dir.state().is_offline() || dir.state() == DirState::Full);
                 state.conditions.clear();
             }

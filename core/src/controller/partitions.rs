@@ -1,21 +1,25 @@
-//! How a partition changes: who leads it, who is in sync, who else has everything committed.
+//! Changes to a partition's leader, in-sync replicas and eligible leader replicas.
 //!
-//! Every change goes through [`Change::decide`], so that the rules stand in one place:
+//! Every change goes through [`Change::decide`], which enforces these rules:
 //!
-//! - A leader is in sync and active. If nobody in sync is active, an active replica that is eligible leads
-//!   (KIP-966): it has everything committed, since nothing commits while fewer than `min.insync.replicas` are in sync.
-//!   Anybody else leads only in an unclean election, which loses records, and which the topic or an operator asks for.
-//! - A replica that could not open its copy leads nothing, whoever asks, until it is in sync again or its broker has
-//!   registered anew and can.
-//! - Whoever leaves the in-sync set while too few stay becomes eligible, unless its copy is in doubt.
-//! - A replica whose broker was started with another log directory is not eligible, but its own directory is remembered for
-//!   as long as the replica would be. The replica is eligible again once its broker is active with that directory.
-//! - A replica that would hold up writes leads only if no better one can, and leaves the in-sync set if enough stay. Its disk
-//!   may be full or slow, or its broker or link may be demoted.
-//! - A reassignment is over once all that it adds are in sync; one that leaves fewer replicas, once all that stay are.
+//! - The leader is an active in-sync replica. If there is none, an active eligible replica is elected
+//!   (KIP-966). It has all committed records, because nothing commits while fewer than `min.insync.replicas`
+//!   are in sync. Any other replica can lead only after an unclean election, which loses records and must be
+//!   enabled for the topic or requested by an operator.
+//! - A replica whose log could not be opened is never elected, even on request, until it is in sync again or
+//!   its broker re-registers and can open the log.
+//! - A replica that leaves the in-sync set becomes eligible if too few remain, unless it is suspect (it may
+//!   lack committed records).
+//! - A replica whose broker restarts with a different log directory is not eligible. The original directory
+//!   is remembered for as long as the replica would have been eligible, and the replica is eligible again
+//!   once its broker is active with that directory.
+//! - A replica that would delay writes leads only if no better one can, and leaves the in-sync set if enough
+//!   remain. This applies if its disk is full or slow, or its broker or link is demoted.
+//! - A reassignment completes once all added replicas are in sync. If it lowers the replication factor, all
+//!   remaining replicas must be in sync.
 //!
-//! Eligible replicas stay so until enough are in sync by the latest value of `min.insync.replicas`. If a new partition begins with
-//! too few in sync, all its other replicas are eligible.
+//! Replicas remain eligible until the in-sync set reaches the current `min.insync.replicas`. If a new
+//! partition starts with too few in sync, all its other replicas are eligible.
 
 use std::collections::BTreeSet;
 
@@ -31,31 +35,31 @@ use crate::types::{NodeId, PartitionId};
 /// How a leader is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Election {
-    /// The leader stays if it can; an unclean election only if the topic allows it.
+    /// Keeps the current leader if possible. The election can be unclean only if the topic allows it.
     Online,
-    /// The first replica, if it can.
+    /// Elects the first replica if possible.
     Preferred,
-    /// Any active replica that can open its copy, if no other can.
+    /// Falls back to any active replica that can open its log, if no clean election is possible.
     Unclean,
-    /// The same. The copy on this node goes further than those of the others.
+    /// Like `Unclean`, but prefers this node, which has the most up-to-date log.
     UncleanBy(i32),
 }
 
 impl Election {
-    /// Whether a replica may lead that lacks what was committed.
+    /// Whether the election may choose a replica that lacks committed records.
     pub fn is_unclean(self) -> bool {
         matches!(self, Election::Unclean | Election::UncleanBy(_))
     }
 }
 
-/// A broker's doubt about its copy of a partition.
+/// Whether a broker reports its replica of a partition as suspect, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doubt {
-    /// The copy is not in doubt.
+    /// The replica is not suspect.
     None,
-    /// The copy may lack committed records.
+    /// The replica may lack committed records.
     Lacking,
-    /// The copy cannot be opened.
+    /// The replica's log cannot be opened.
     Damaged,
 }
 
@@ -65,7 +69,7 @@ pub struct Change<'a> {
     topic: &'a TopicImage,
     index: usize,
     now: &'a PartitionImage,
-    /// Replicas in sync from now on.
+    /// The new in-sync set.
     pub in_sync: Vec<i32>,
     /// The nodes that hold the partition.
     pub replicas: Vec<i32>,
@@ -73,15 +77,15 @@ pub struct Change<'a> {
     pub adding: Vec<i32>,
     /// Replicas that a reassignment removes.
     pub removing: Vec<i32>,
-    /// Replicas whose copy could not be opened.
+    /// Replicas whose log could not be opened.
     damaged: Vec<i32>,
-    /// Directories that have everything committed, while their brokers run with others.
+    /// Log directories that have all committed records, but whose brokers now run with different directories.
     absent: Vec<AbsentDirectory>,
-    /// A node whose directory was absent, and is there again.
+    /// A node that has returned with its previously absent directory.
     returned: Option<i32>,
-    /// A node whose copy is in doubt: it is not eligible.
+    /// A node whose replica is suspect, and therefore not eligible.
     pub in_doubt: Option<i32>,
-    /// A node that counts as active, or as not, whatever the image says.
+    /// Overrides whether one node counts as active, regardless of the image.
     pub assumed: Option<(i32, bool)>,
     /// How the leader is chosen.
     pub election: Election,
@@ -96,7 +100,7 @@ pub fn allows_unclean(topic: &TopicImage, default: bool) -> bool {
 }
 
 impl<'a> Change<'a> {
-    /// A change of a partition that leaves it as it is.
+    /// Starts an empty change from the partition's current state.
     pub fn of(image: &'a Image, topic: &'a TopicImage, index: usize) -> Change<'a> {
         let now = &topic.partitions[index];
         Change {
@@ -144,7 +148,7 @@ impl<'a> Change<'a> {
         }
         let stays = |node: &i32| !self.removing.contains(node);
         let in_sync: Vec<i32> = self.in_sync.iter().copied().filter(stays).collect();
-        // A replica that goes without a successor may hold one of the few complete copies.
+        // A replica that is removed without a replacement may be one of the few with all committed records.
         let awaited = if self.adding.len() < self.removing.len() { &self.replicas } else { &self.adding };
         let has_all = awaited.iter().filter(|node| stays(node)).all(|node| in_sync.contains(node));
         planted!("controller/completes-moves-early": has_all = true);
@@ -192,7 +196,7 @@ impl<'a> Change<'a> {
         planted!("controller/elects-anybody": may_lose = true);
         let able = replicas.filter(|node| self.is_able(*node));
         let longest = able.clone().find(|node| self.election == Election::UncleanBy(*node));
-        // A node that runs with another directory than before has the least.
+        // Choose a node with a replaced directory last, because it has the fewest records.
         let is_old = |node: &i32| !self.absent.iter().any(|absent| absent.node == *node);
         let old = || self.routing().soundest(able.clone().filter(is_old));
         if may_lose
@@ -204,10 +208,10 @@ impl<'a> Change<'a> {
         (None, self.in_sync.clone(), false)
     }
 
-    /// The record of the change; `None` if nothing changes.
+    /// Applies the module's rules and returns the resulting record, or `None` if nothing changes.
     pub fn decide(mut self) -> Option<Record> {
         self.complete_reassignment();
-        // A replica that is in sync again, or no longer holds the partition, has no damaged copy.
+        // A replica no longer counts as damaged once it is in sync again or has been removed.
         let (in_sync, replicas) = (&self.in_sync, &self.replicas);
         self.damaged.retain(|node| replicas.contains(node) && !in_sync.contains(node));
         let in_doubt = self.in_doubt;
@@ -231,7 +235,7 @@ impl<'a> Change<'a> {
         self.absent.retain(|AbsentDirectory { node, .. }| {
             self.replicas.contains(node) && !in_sync.contains(node) && !eligible.contains(node)
         });
-        // A replica that holds it no more must not be heard any more.
+        // Removing a replica starts a new leader epoch, which fences that replica's requests.
         let has_lost_replica = self.now.replicas.iter().any(|node| !self.replicas.contains(node));
         let leads = leader != self.now.leader.map(|l| l.0) || has_lost_replica || is_unclean;
         let new = |now: &[i32], then: &[i32]| (now != then).then(|| Nodes::from(then));
@@ -257,8 +261,8 @@ impl<'a> Change<'a> {
     }
 }
 
-/// Takes a node out of every in-sync set, because it is gone, stops, or began anew; and gives what it led to others.
-/// `doubts` tells what it says of its copy of a partition.
+/// Removes a node from every in-sync set and elects new leaders for its partitions, because it has failed, is
+/// stopping or has restarted. `doubts` returns the reported state of each of its replicas.
 pub fn leave(
     image: &Image,
     node: NodeId,
@@ -268,8 +272,9 @@ pub fn leave(
     leave_some(image, node, unclean_default, |_| true, doubts, None)
 }
 
-/// Takes a node out of every in-sync set, and what it led from it, because its log directory is not there any longer: its
-/// broker runs with another one, or is out of the cluster. `doubts` tells what the broker says of the copies that it has now.
+/// Removes a node from every in-sync set and leadership because its log directory is gone: the broker runs
+/// with a different one, or was unregistered. `doubts` returns the reported state of the replicas that it has
+/// now.
 pub fn leave_without_directory(
     image: &Image,
     absent: &AbsentDirectory,
@@ -279,7 +284,7 @@ pub fn leave_without_directory(
     leave_some(image, NodeId(absent.node), unclean_default, |_| true, doubts, Some(absent))
 }
 
-/// Takes a node out of the sets of those partitions whose copy there is in doubt: it is neither in sync nor eligible.
+/// Removes a node's suspect replicas from the in-sync and eligible sets.
 pub fn doubt(
     image: &Image,
     node: NodeId,
@@ -299,8 +304,8 @@ pub enum Outage {
     UntilRestart,
 }
 
-/// Takes a node out of the in-sync sets of the partitions in one of its log directories. Its replicas are not in doubt, so they
-/// become eligible where too few stay.
+/// Removes a node from the in-sync sets of the partitions in one of its log directories. The replicas are not
+/// suspect, so they become eligible if too few remain in sync.
 pub fn withdraw(
     image: &Image,
     node: NodeId,
@@ -320,7 +325,7 @@ pub fn withdraw(
         {
             return None;
         }
-        // In a new leader epoch, the replica has to fetch again before its leader takes it back.
+        // Start a new leader epoch, so that the replica must fetch again before the leader adds it back.
         change.leader = change.leader.or(partition.leader.map(|leader| leader.0));
         Some(Record::PartitionChange(change))
     };
@@ -340,7 +345,7 @@ fn leave_some(
     for topic in image.topics() {
         for (index, partition) in topic.partitions.iter().enumerate() {
             let said = doubts(topic, index as i32);
-            // A copy in another directory lacks what the absent one has.
+            // A replica in a different directory lacks the records of the absent one.
             let doubt = if said == Doubt::None && absent.is_some() { Doubt::Lacking } else { said };
             if !leaves(doubt) {
                 continue;
@@ -378,8 +383,8 @@ fn leave_some(
     records
 }
 
-/// Gives leaders to partitions that have none, now that a node is active, and trusts its log directory again where that was
-/// absent.
+/// Elects leaders for leaderless partitions now that `node` is active. If it has returned with an absent log
+/// directory, those replicas become eligible again.
 pub fn join(image: &Image, node: NodeId, unclean_default: bool) -> Vec<Record> {
     let (mut records, broker) = (Vec::new(), image.broker(node));
     for topic in image.topics() {
@@ -399,7 +404,7 @@ pub fn join(image: &Image, node: NodeId, unclean_default: bool) -> Vec<Record> {
     records
 }
 
-/// Gives leaders to the partitions of a topic that have none, if one that lacks records may lead.
+/// Elects leaders for a topic's leaderless partitions, if the topic allows unclean elections.
 pub fn elect_unclean(image: &Image, topic: &TopicImage) -> Vec<Record> {
     if !allows_unclean(topic, image.default_unclean().unwrap_or(false)) {
         return Vec::new();
@@ -413,7 +418,8 @@ pub fn elect_unclean(image: &Image, topic: &TopicImage) -> Vec<Record> {
     elected.collect()
 }
 
-/// Decides again about every partition that a node is in sync for, now that its disk is full or has room again.
+/// Re-evaluates every partition for which `node` is in sync, after its disk has filled up or regained free
+/// space.
 pub fn follow_room(image: &Image, node: NodeId) -> Vec<Record> {
     let mut records = Vec::new();
     for topic in image.topics() {
@@ -423,7 +429,7 @@ pub fn follow_room(image: &Image, node: NodeId) -> Vec<Record> {
     records
 }
 
-/// Decides again about the partitions that have an impaired replica in sync, or no leader.
+/// Re-evaluates the partitions that have an impaired in-sync replica or no leader.
 #[doc(hidden)]
 pub fn reroute(image: &Image, unclean_default: bool) -> Vec<Record> {
     let mut records = Vec::new();
@@ -441,14 +447,15 @@ pub fn reroute(image: &Image, unclean_default: bool) -> Vec<Record> {
     records
 }
 
-/// Whether a node leads anything.
+/// Whether `node` leads any partition.
 pub fn leads_any(image: &Image, node: NodeId) -> bool {
     image.topics().any(|topic| topic.partitions.iter().any(|p| p.leader == Some(node)))
 }
 
-/// Decides again which replicas are eligible, after `min.insync.replicas` has changed; `image` has the new
-/// value. With too few in sync nothing commits, before or after the change, so eligible replicas keep
-/// everything committed. With enough in sync, records may commit without them.
+/// Recomputes the eligible replicas after a change of `min.insync.replicas`. `image` has the new value.
+///
+/// If too few replicas are in sync both before and after the change, nothing commits, so the eligible
+/// replicas still have all committed records. With enough in sync, records may commit without them.
 pub fn recount_eligible(image: &Image, topic: &TopicImage) -> Vec<Record> {
     planted!("controller/lower-minimum-keeps-eligible", return Vec::new(););
     let is_concerned = |p: &PartitionImage| !p.eligible.is_empty() || !p.absent.is_empty();

@@ -1,4 +1,5 @@
-//! Where replicas go: leaders spread evenly, replicas over racks, and the followers of one leader over all others.
+//! Replica placement. Spreads leaders evenly across brokers, each partition's replicas across racks, and each
+//! leader's followers across all other brokers.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,12 +15,14 @@ pub struct Candidate {
     pub rack: Option<String>,
 }
 
-/// Places `count` partitions with `factor` replicas each. Brokers follow each other so that neighbours are in
-/// different racks; the leader of the `n`-th partition is the `start + n`-th of them, its followers come after it, at
-/// a distance that grows with each round. Replicas of one partition share a rack only when all racks have one.
+/// Assigns `factor` replicas to each of `count` partitions.
+///
+/// The brokers form a ring in which neighbours are in different racks. The leader of partition `n` is at
+/// position `start + n`. Its followers come after it, at a distance that grows with each pass around the
+/// ring. Replicas of a partition share a rack only if every rack already has one.
 ///
 /// # Errors
-/// Fewer brokers are registered than replicas are wanted, or none is active.
+/// Fewer than `factor` brokers are registered, or none is active.
 pub fn place(image: &Image, start: u64, count: usize, factor: usize) -> Result<Vec<Vec<i32>>, Refusal> {
     let candidate = |b: &super::BrokerImage| Candidate { node: b.node.0, rack: b.rack.clone() };
 
@@ -53,7 +56,7 @@ pub fn place(image: &Image, start: u64, count: usize, factor: usize) -> Result<V
     Ok(placed)
 }
 
-/// Brokers such that neighbours are in different racks, as far as that goes.
+/// Orders the brokers so that neighbours are in different racks where possible.
 fn ring(candidates: &[Candidate]) -> Vec<&Candidate> {
     let mut racks: BTreeMap<Option<&str>, VecDeque<&Candidate>> = BTreeMap::new();
     candidates.iter().for_each(|c| racks.entry(c.rack.as_deref()).or_default().push_back(c));
@@ -70,7 +73,7 @@ fn spread(candidates: &[Candidate], start: u64, count: usize, factor: usize) -> 
     let start = (start % ring.len() as u64) as usize;
     let one = |n: usize| {
         let leader = (start + n) % ring.len();
-        // From round to round the followers begin one further on.
+        // Shift the followers by one position on each pass around the ring.
         let shift = n / ring.len();
         let others = ring.len().saturating_sub(1).max(1);
         let mut chosen = vec![ring[leader]];
@@ -126,7 +129,7 @@ mod tests {
                 leaders.iter().all(|c| *c == leaders[0]) && all.iter().all(|c| *c == all[0]),
                 "{n} {factor}"
             );
-            // When a broker is gone, its partitions get leaders on all other brokers.
+            // If a broker fails, its leaderships are spread across all other brokers.
             if 1 < factor {
                 let seconds: BTreeSet<i32> =
                     placed.iter().filter(|r| r[0] == 1).map(|replicas| replicas[1]).collect();

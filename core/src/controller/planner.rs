@@ -1,16 +1,19 @@
 //! Decides which brokers hold and lead each partition. Nothing here talks to a cluster.
 //!
-//! A broker's load has three measures, each relative to the cluster's mean: bytes, replicas, and replicas of the same topic. A
-//! replica moves only if that evens out their sum, or brings its partition into more racks. Leaders are spread in the same way.
+//! A broker's load has three measures, each relative to the cluster's mean: bytes, replicas, and replicas of
+//! the same topic. A replica moves only if that evens out their sum, or brings its partition into more racks.
+//! Leaders are spread in the same way.
 
 use std::{
     cmp::Ordering,
     collections::{BTreeMap, BTreeSet},
 };
 
-/// Below this mean per broker, differences in bytes count for less and less.
+/// A floor for the mean bytes per broker, so that size differences carry less weight in a nearly empty
+/// cluster.
 const MEAN_MIN_BYTES: f64 = 1e6;
-/// A move must gain this share of the partition's own weight, so that small changes in size start no moves.
+/// The minimum gain of a reassignment, as a fraction of the partition's weight, so that small changes in size
+/// do not trigger one.
 const GAIN_MIN: f64 = 0.1;
 const PASSES_MAX: usize = 100;
 
@@ -18,18 +21,18 @@ const PASSES_MAX: usize = 100;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Partition {
-    /// Its topic and index.
+    /// The topic name and partition index.
     pub place: (String, i32),
     /// The size of its largest replica, or 0 if that is unknown.
     pub bytes: u64,
-    /// The brokers that hold it, once a reassignment that is under way has ended.
+    /// The current replicas, or the target replicas if a reassignment is in progress.
     pub before: Vec<i32>,
-    /// The brokers that are to hold it. The first is the preferred leader.
+    /// The planned replicas. The first is the preferred leader.
     pub after: Vec<i32>,
 }
 
 impl Partition {
-    /// A partition that stays where it is.
+    /// Creates a partition with no planned change.
     pub fn new(place: (String, i32), bytes: u64, replicas: Vec<i32>) -> Partition {
         Partition { place, bytes, after: replicas.clone(), before: replicas }
     }
@@ -40,7 +43,7 @@ impl Partition {
     }
 }
 
-/// An assignment of replicas that is being worked out.
+/// A replica assignment under construction.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Plan {
@@ -48,7 +51,8 @@ pub struct Plan {
     pub racks: BTreeMap<i32, Option<String>>,
     /// The brokers that can take replicas.
     pub active: BTreeSet<i32>,
-    /// The bytes that each broker can take, where that is known. Replicas that leave add none, because they are deleted last.
+    /// The free bytes on each broker, where known. Outgoing replicas do not add to this, because they are
+    /// deleted last.
     pub free: BTreeMap<i32, u64>,
     /// All partitions, in order.
     pub partitions: Vec<Partition>,
@@ -92,7 +96,8 @@ impl Loads {
         }
     }
 
-    /// A broker's load, in units of what this partition adds to it. Bytes count for more the larger the partition is.
+    /// A broker's load, in units of what this partition adds to it. Bytes count for more the larger the
+    /// partition is.
     fn on(&self, broker: i32, partition: &Partition) -> f64 {
         let (bytes, replicas) = self.brokers.get(&broker).copied().unwrap_or_default();
         let of_topic =
@@ -124,8 +129,8 @@ impl<'a> Relocation<'a> {
         Relocation { loads: Loads::of(plan, usize::MAX), plan }
     }
 
-    /// Moves a replica to the best broker, and returns its size. `crowding` limits how the number of the partition's other
-    /// replicas in its rack may change.
+    /// Moves a replica to the best broker, and returns its size. `crowding` limits how the number of the
+    /// partition's other replicas in its rack may change.
     pub(super) fn relocate(&mut self, at: usize, from: i32, crowding: Ordering) -> Option<u64> {
         let partition = &self.plan.partitions[at];
         let slot = partition.after.iter().position(|holder| *holder == from)?;
@@ -182,7 +187,7 @@ impl Plan {
         least(free, |broker| (self.in_rack(partition, *broker, leaving), loads.on(*broker, partition)))
     }
 
-    /// The indexes of the partitions of these topics, or of all, largest first.
+    /// Returns the positions of the partitions of `topics`, largest first. An empty list selects all topics.
     fn selected(&self, topics: &[String]) -> Vec<usize> {
         let is_selected = |at: &usize| topics.is_empty() || topics.contains(&self.partitions[*at].place.0);
         let mut all: Vec<usize> = (0..self.partitions.len()).filter(is_selected).collect();
@@ -190,7 +195,7 @@ impl Plan {
         all
     }
 
-    /// Spreads the replicas, and then the preferred leaders, of these topics or of all.
+    /// Balances the replicas of `topics`, and then their preferred leaders. An empty list selects all topics.
     pub fn balance(&mut self, topics: &[String]) {
         let selected = self.selected(topics);
         let steps: [fn(&mut Plan, &mut Loads, usize) -> bool; 2] = [Plan::move_replica, Plan::move_leader];
@@ -254,7 +259,8 @@ impl Plan {
         ))
     }
 
-    /// Gives each partition of these topics `count` replicas. Replicas on inactive brokers go first, preferred leaders last.
+    /// Sets the replication factor of `topics` to `count`. Replicas on inactive brokers are removed first,
+    /// and preferred leaders last.
     ///
     /// # Errors
     /// Too few brokers are active, or have the space.

@@ -1,7 +1,7 @@
-//! Reassignment: a partition moves to other nodes while it is served (KIP-455).
+//! Partition reassignment, which moves replicas to other nodes while the partition stays online (KIP-455).
 //!
-//! While it moves, the partition is held by its new nodes and by those that it leaves; [`super::partitions`] ends the
-//! move once all new ones are in sync.
+//! During a reassignment the partition has both its old and its new replicas. [`super::partitions`] completes
+//! the reassignment once all new replicas are in sync.
 
 use super::{Image, PartitionImage, Refusal, TopicImage, partitions::Change, records::Record, refuse};
 use crate::{
@@ -9,18 +9,18 @@ use crate::{
     types::{NodeId, PartitionIndex},
 };
 
-/// Where a partition stands in a move.
+/// A reassignment in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Move {
     /// The nodes that hold the partition now.
     pub replicas: Vec<i32>,
-    /// Replicas that the move adds.
+    /// The replicas being added.
     pub adding: Vec<i32>,
-    /// Replicas that the move removes.
+    /// The replicas being removed.
     pub removing: Vec<i32>,
 }
 
-/// The move that a partition is in, if it is in one.
+/// Returns the partition's reassignment, if one is in progress.
 pub fn current(partition: &PartitionImage) -> Option<Move> {
     let (adding, removing) = (partition.adding.clone(), partition.removing.clone());
     let is_moving = !adding.is_empty() || !removing.is_empty();
@@ -43,10 +43,10 @@ fn find<'a>(
     }
 }
 
-/// Moves a partition to `target`, or with `None` gives up the move that it is in.
+/// Reassigns a partition to `target`, or cancels its reassignment if `target` is `None`.
 ///
 /// # Errors
-/// The partition does not exist or does not move, or it cannot be there.
+/// The partition does not exist, there is no reassignment to cancel, or the resulting assignment is invalid.
 pub fn reassign(
     image: &Image,
     topic: &str,
@@ -63,7 +63,7 @@ pub fn reassign(
     }
 }
 
-/// Returns the replicas of a partition without those that a move is adding.
+/// Returns the partition's replicas, excluding those that a reassignment is adding.
 fn settled(partition: &PartitionImage) -> Vec<i32> {
     partition.replicas.iter().copied().filter(|node| !partition.adding.contains(node)).collect()
 }
@@ -117,7 +117,7 @@ fn cancel(image: &Image, topic: &TopicImage, at: usize) -> Result<Option<Record>
     move_to_new_replicas(partition, change)
 }
 
-/// Decides for the replicas of a change, unless too few of them have what is committed.
+/// Applies the replica set in `change`, unless that would leave too few replicas with all committed records.
 fn move_to_new_replicas(
     partition: &PartitionImage,
     mut change: Change<'_>,

@@ -1,9 +1,9 @@
-//! The metadata of a cluster that begins with copies of another cluster's log directories.
+//! Builds the metadata of a cluster that is restored from copies of another cluster's log directories.
 //!
-//! Copies that were taken one after the other from running nodes differ: each has its own moment. So nobody counts as in
-//! sync. The replica with the longest log of the latest leader epoch leads first; it has everything that any copy holds and
-//! that was committed, by the rule by which Raft elects (§5.4.1). The others follow it. Its directory counts as absent until
-//! its node registers with it: a node that starts without it has nothing.
+//! Running nodes are copied at different times, so no replica counts as in sync. The first leader is the
+//! replica with the longest log in the latest leader epoch, and the others follow it. By Raft's election rule
+//! (§5.4.1), it has every committed record that is in any of the copies. Its directory counts as absent until
+//! the node registers with it, because a node that starts without that directory has no records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::{
     types::{BrokerEpoch, ClusterId, LeaderEpoch, PartitionId, PartitionIndex, ProducerId, Uuid},
 };
 
-/// Producer ids that were handed out after the metadata was copied, at the most.
+/// The assumed maximum number of producer ids allocated after the metadata was copied.
 pub const PRODUCER_IDS_BETWEEN: i64 = 1_000_000;
 
 /// The first id that the new cluster gives to a producer.
@@ -24,34 +24,36 @@ pub fn restored_producer_id(image: &Image) -> ProducerId {
     ProducerId(image.next_producer_id() + PRODUCER_IDS_BETWEEN)
 }
 
-/// The largest drawn step over producer ids.
+/// The upper bound of the random number of producer ids to skip.
 const SKIPPED_MAX: u64 = 1 << 40;
 
-/// Passes over the producer ids that a cluster may have given out after this metadata was copied. A producer that lives through a
-/// restore keeps its id, and its records would pass for repetitions of another's with that id. The step is drawn, because one backup
-/// may be restored twice.
+/// Skips the producer ids that may have been allocated after this metadata was copied.
+///
+/// A producer that outlives a restore keeps its id. If another producer got the same id, their records could
+/// be mistaken for duplicates. The number skipped is random, because one backup may be restored twice.
 pub fn skip_producer_ids(image: &Image, random: u64) -> Record {
     Record::ProducerIds(ProducerIds { next: restored_producer_id(image).0 + (random % SKIPPED_MAX) as i64 })
 }
 
-/// The log end of each copy of a partition, by partition and node.
+/// The log end of each copied replica, by partition and node.
 pub type Copies = BTreeMap<PartitionId, BTreeMap<i32, LogEnd>>;
 
 /// The identity of a restored cluster.
 pub struct NewCluster {
     /// The cluster's id.
     pub id: ClusterId,
-    /// Tells it from other clusters with that id.
+    /// Distinguishes the cluster from others with the same id.
     pub founder: Uuid,
-    /// The broker epoch that marks the restored directories. Every registration in the new cluster has a later one.
+    /// The broker epoch that marks the restored directories. Every registration in the new cluster has a
+    /// later one.
     pub epoch: BrokerEpoch,
 }
 
-/// Returns the metadata of a new cluster of some nodes, and the partitions that none of them holds a copy of: they begin
-/// empty.
+/// Returns the metadata for a new cluster of `nodes`, and the partitions that start empty because none of the
+/// nodes has a copy.
 ///
-/// Topics, their settings and the defaults stay. Registrations of brokers go, so that no node of the new cluster learns
-/// an address of the old one.
+/// Topics, their settings and the defaults are preserved. Broker registrations are dropped, so that the new
+/// cluster never learns the old cluster's addresses.
 pub fn restore(
     image: &Image,
     cluster: &NewCluster,
@@ -94,7 +96,7 @@ pub fn restore(
     (restored, missing)
 }
 
-/// A partition as it stands before any broker of the new cluster has registered.
+/// Returns a partition's initial state, before any broker of the new cluster has registered.
 fn begin(
     partition: Partition,
     nodes: &BTreeSet<i32>,
@@ -106,7 +108,7 @@ fn begin(
         held.iter().filter(|(_, end)| Some(**end) == best).map(|(node, _)| *node).collect();
     let is_whole = partition.replicas.iter().all(|node| nodes.contains(node));
     let mut replicas: Vec<i32> = partition.replicas.into_iter().filter(|node| nodes.contains(node)).collect();
-    // The copy of a node that was about to get the partition, or to lose it, may be the best one.
+    // The most complete log may be on a node that a reassignment was adding or removing.
     replicas.extend(holders.iter().filter(|node| !replicas.contains(node)).copied().collect::<Vec<_>>());
     if replicas.is_empty() {
         replicas.extend(nodes.first());
@@ -120,15 +122,15 @@ fn begin(
     };
     Partition {
         in_sync: Vec::new(),
-        // An empty log has everything that a partition without copies has.
+        // If no node has a copy, there are no records to lose, so an empty replica is eligible.
         eligible: if holders.is_empty() { vec![replicas[0]] } else { Vec::new() },
-        // A move goes on if all of its nodes are there.
+        // A reassignment continues only if all of its nodes are in the new cluster.
         adding: if is_whole { partition.adding } else { Vec::new() },
         removing: if is_whole { partition.removing } else { Vec::new() },
         damaged: Vec::new(),
         absent: holders.iter().map(awaited).collect(),
         leader: -1,
-        // The first leader begins the next epoch: no copy has records of it.
+        // The first election increments this, giving an epoch that appears in none of the copied logs.
         leader_epoch: partition.leader_epoch.max(latest.0),
         partition_epoch: partition.partition_epoch + 1,
         topic_id: partition.topic_id,

@@ -1,7 +1,8 @@
-//! Chooses the leader and the in-sync replicas of a partition so that writes avoid bad brokers, disks and links.
+//! Chooses the leader and the in-sync replicas of a partition so that writes avoid bad brokers, disks and
+//! links.
 //!
 //! These rules only choose among replicas that have all committed records, and never leave fewer than
-//! `min.insync.replicas`. Wrong or outdated health can therefore cost time, but no records.
+//! `min.insync.replicas`. Wrong or stale health data can therefore cause delays, but not data loss.
 
 use super::{
     health_view::HealthView,
@@ -16,16 +17,16 @@ use crate::{
     types::{NodeId, PartitionId, PartitionIndex, is_internal},
 };
 
-/// How much a replica holds up writes.
+/// How severely a replica delays writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Impairment {
     None,
     Slow,
-    /// It takes no records, but can be read.
+    /// The replica rejects writes but serves reads.
     Full,
-    /// It does not respond at present.
+    /// The replica is currently unresponsive.
     Blocked,
-    /// Its directory stays offline until its broker restarts.
+    /// The replica's directory is offline until its broker restarts.
     Offline,
 }
 
@@ -38,7 +39,7 @@ pub struct Routing<'a> {
 }
 
 impl<'a> Routing<'a> {
-    /// `index` must be that of a partition of the topic.
+    /// Creates the rules for partition `index`, which must exist in `topic`.
     pub fn of(image: &'a Image, topic: &'a TopicImage, index: usize) -> Routing<'a> {
         Routing { image, topic, index }
     }
@@ -88,12 +89,12 @@ impl<'a> Routing<'a> {
         self.replicas().filter(|other| self.of_link(node, *other) != Impairment::None).count()
     }
 
-    /// Whether a replica, or its link to another one, holds up writes.
+    /// Whether a replica, or its link to another one, delays writes.
     pub fn is_impaired(self, node: i32) -> bool {
         self.of_replica(node) != Impairment::None || self.bad_links(node) > 0
     }
 
-    /// Whether a replica must leave the leadership to others, even if there is none at present.
+    /// Whether a replica is barred from leading, even if that leaves the partition without a leader.
     pub fn cannot_lead(self, node: i32) -> bool {
         self.replicas().count() > 1 && self.of_replica(node) == Impairment::Offline
     }
@@ -103,7 +104,7 @@ impl<'a> Routing<'a> {
         nodes.min_by_key(|node| self.of_replica(*node))
     }
 
-    /// The first of the candidates under which writes are least held up.
+    /// Returns the candidate that would delay writes least as the leader. Ties go to the earliest.
     pub(super) fn leader(
         self,
         mut candidates: impl Iterator<Item = i32>,
@@ -133,7 +134,8 @@ impl<'a> Routing<'a> {
         }
     }
 
-    /// Whether a replica that has caught up may join the in-sync set. A slow one may if there are too few without it.
+    /// Whether a replica that has caught up may join the in-sync set. A slow one may if there are too few
+    /// without it.
     pub fn may_join(self, node: i32) -> bool {
         let partition = &self.topic.partitions[self.index];
         let Some(NodeId(leader)) = partition.leader else { return false };

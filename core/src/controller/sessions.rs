@@ -1,27 +1,31 @@
-//! Sessions of brokers: which ones send heartbeats, since when, and from where. The log has none of this.
+//! Broker sessions: the time and connection of each broker's last heartbeat. This state is not stored in the
+//! metadata log.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use super::{BrokerImage, Image, clocks::ahead_of_median};
 use crate::types::{BrokerEpoch, Mono, NodeId, Timestamp, Uuid};
 
-/// How long a broker has for its next heartbeat after its connection was lost, beside [`GRACE_ROUND_TRIPS`].
+/// The grace period for a broker's next heartbeat after its connection is lost, in addition to
+/// [`GRACE_ROUND_TRIPS`].
 pub const LOST_CONNECTION_GRACE: Duration = Duration::from_millis(60);
-/// A new connection takes a round trip, what both sides know another, the heartbeat a third; one is to spare.
+/// The round trips in the grace period: one each for connecting, version negotiation and the heartbeat, and
+/// one spare.
 const GRACE_ROUND_TRIPS: u32 = 4;
-/// The part of a session that the moment never exceeds: a request that had to wait for a commit tells no round trip.
+/// The grace period is capped at the session timeout divided by this, because a request that waited for a
+/// commit overstates the round-trip time.
 const GRACE_SHARE: u32 = 9;
-/// The round trip of a broker whose release does not send it.
+/// The round-trip time assumed for a broker whose release does not report it.
 const ROUND_TRIP_OTHERWISE: Duration = Duration::from_millis(50);
 
-/// A broker that is heard of.
+/// A broker's heartbeat request.
 #[derive(Clone, Copy, Debug)]
 pub struct Heartbeat {
     /// The broker's id.
     pub node: NodeId,
     /// The broker epoch.
     pub epoch: BrokerEpoch,
-    /// How far it has the metadata.
+    /// The metadata offset that the broker has reached.
     pub metadata_offset: i64,
     /// The broker wants to be, or to stay, fenced.
     pub wants_fence: bool,
@@ -31,34 +35,35 @@ pub struct Heartbeat {
     pub is_disk_full: bool,
     /// The broker's wall clock, if its release sends it.
     pub wall: Option<Timestamp>,
-    /// How far its wall clock has jumped ahead, in milliseconds, as far as it does not believe that.
+    /// The size of the forward jump in the broker's wall clock that the broker does not trust, in
+    /// milliseconds.
     pub doubted_ms: i64,
-    /// How long its last request to the controller took, if its release sends it.
+    /// The duration of the broker's last request to the controller, if its release reports it.
     pub round_trip: Option<Duration>,
-    /// The newest kind of metadata record that the broker reads; 0 for releases that do not say.
+    /// The newest kind of metadata record that the broker supports, or 0 if its release does not report it.
     pub newest_kind: i32,
-    /// The connection on which the heartbeat came, 0 within the controller's own process.
+    /// The id of the heartbeat's connection, or 0 within the controller's own process.
     pub connection: u64,
 }
 
-/// The last heartbeat of a broker, or its registration.
+/// A broker's state as of its last heartbeat or registration.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(super) struct Session {
     pub(super) epoch: BrokerEpoch,
     pub(super) deadline: Mono,
     /// `None` until this controller has heard from the broker itself.
     heard_at: Option<Mono>,
-    /// The connection on which that was.
+    /// The connection of the last heartbeat or registration.
     connection: u64,
     round_trip: Duration,
     metadata_offset: i64,
     /// The offset up to which all other active brokers must have the metadata before this one may stop.
     pub(super) stops_after: Option<i64>,
-    /// How far its wall clock was ahead of this controller's monotonic one when the last heartbeat came.
+    /// How far the broker's wall clock was ahead of this controller's monotonic clock at the last heartbeat.
     wall_ahead_ms: Option<i64>,
-    /// How much of that it does not believe.
+    /// The part of `wall_ahead_ms` that is due to a clock jump which the broker does not trust.
     doubted_ms: i64,
-    /// Another process that asked for this broker's id, and when it did first.
+    /// Another process that tried to register with this broker's id, and the time of its first attempt.
     rival: Option<(Uuid, Mono)>,
 }
 
@@ -79,18 +84,18 @@ impl Session {
     }
 }
 
-/// Whether the process that registered with an id before still runs.
+/// Whether the process that previously registered a broker id is still running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Earlier {
     /// The process has ended, as far as the controller can know.
     Ended,
     /// The process may have ended, or its next heartbeat is not due yet.
     Unknown,
-    /// The process has sent a heartbeat since the other process asked.
+    /// The process has sent a heartbeat since the other process tried to register.
     Lives,
 }
 
-/// The sessions of all brokers. They begin again with each controller.
+/// The sessions of all brokers. They restart when the controller changes.
 #[derive(Clone, Debug, Hash)]
 pub struct Sessions {
     timeout: Duration,
@@ -98,22 +103,24 @@ pub struct Sessions {
 }
 
 impl Sessions {
-    /// Gives every broker of the image the time of a session for its first heartbeat.
+    /// Starts a session for every broker in `image`, with a full `timeout` for its first heartbeat.
     pub fn new(image: &Image, timeout: Duration, now: Mono) -> Sessions {
         let begin = |b: &BrokerImage| (b.node, Session::new(b.epoch, now + timeout));
         Sessions { timeout, brokers: image.brokers().map(begin).collect() }
     }
 
-    /// Ends the session of the controller before this one: its connection was lost long enough ago for others to elect
-    /// another.
+    /// Expires the broker session of the previous controller. It needs no grace period, because its
+    /// connection has been down for the length of an election.
     pub fn is_gone(&mut self, node: NodeId, now: Mono) {
         if let Some(session) = self.brokers.get_mut(&node) {
             session.deadline = now;
         }
     }
 
-    /// Gives a broker a moment for another heartbeat after a connection of it was lost. Only the connection of the last
-    /// heartbeat counts: a broker that has opened another may close the one before, or the network may drop that late.
+    /// Shortens a broker's session to a grace period after its connection is lost.
+    ///
+    /// Only the connection of the last heartbeat counts. After a reconnect, the broker may close the old
+    /// connection, or the network may drop it late.
     pub fn lost(&mut self, node: NodeId, connection: u64, now: Mono) {
         if let Some(session) = self.brokers.get_mut(&node).filter(|s| s.connection == connection) {
             let grace = LOST_CONNECTION_GRACE + session.round_trip * GRACE_ROUND_TRIPS;
@@ -121,13 +128,13 @@ impl Sessions {
         }
     }
 
-    /// When the next active broker is to be fenced unless it sends a heartbeat.
+    /// Returns the earliest time at which the session of an unfenced broker expires.
     pub fn deadline(&self, image: &Image) -> Mono {
         let active = image.brokers().filter(|b| !b.is_fenced).map(|b| b.node);
         active.filter_map(|node| Some(self.brokers.get(&node)?.deadline)).min().unwrap_or(Mono::NEVER)
     }
 
-    /// Brokers that are to be fenced.
+    /// Returns the unfenced brokers whose sessions have expired.
     pub fn overdue(&self, image: &Image, now: Mono) -> Vec<NodeId> {
         let is_overdue = |node: &NodeId| self.brokers.get(node).is_none_or(|session| session.deadline <= now);
         image.brokers().filter(|b| !b.is_fenced).map(|b| b.node).filter(is_overdue).collect()
@@ -139,8 +146,8 @@ impl Sessions {
         self.brokers.insert(node, Session { heard_at: Some(now), connection, ..session });
     }
 
-    /// Notes the connection on which a broker asks. Returns whether the broker has used a later one since: then its request
-    /// was on the way for long, and what it says may not be so any more.
+    /// Records the connection of a broker's request. Returns whether the broker has already used a newer
+    /// connection, in which case the request was delayed and may be stale.
     pub(super) fn is_overtaken(&mut self, node: NodeId, connection: u64) -> bool {
         let Some(session) = self.brokers.get_mut(&node) else { return false };
         let is_overtaken = connection < session.connection;
@@ -148,7 +155,7 @@ impl Sessions {
         is_overtaken
     }
 
-    /// Takes a heartbeat; returns the session.
+    /// Records a heartbeat and returns the renewed session.
     pub(super) fn hear(&mut self, beat: &Heartbeat, now: Mono) -> &mut Session {
         let session = self.brokers.entry(beat.node).or_insert(Session::new(beat.epoch, now));
         if session.epoch != beat.epoch {
@@ -164,12 +171,13 @@ impl Sessions {
         session
     }
 
-    /// Judges the process that a broker's id belongs to, when another asks for the id.
+    /// Determines whether the process registered as `node` is still running, when process `other` tries to
+    /// register with the same id.
     ///
-    /// The end of a process ends its connection, which [`Sessions::lost`] tells. A machine that lost its power ends none:
-    /// two heartbeats at the least are missing after half of the session. A new controller that has had no
-    /// heartbeat yet waits for one for a whole session, unless `is_successor` says that the other process has taken the
-    /// earlier one's place.
+    /// A process that exits closes its connection, which is reported through [`Sessions::lost`]. A power loss
+    /// closes no connection, so the process also counts as ended after half a session timeout, when it has
+    /// missed at least two heartbeats. A new controller waits a full session for the first heartbeat, unless
+    /// `is_successor` indicates that `other` has replaced the earlier process.
     pub(super) fn earlier(&mut self, node: NodeId, other: Uuid, is_successor: bool, now: Mono) -> Earlier {
         let timeout = self.timeout;
         let Some(session) = self.brokers.get_mut(&node) else { return Earlier::Ended };
@@ -188,21 +196,22 @@ impl Sessions {
         if session.heard_at.is_some_and(|at| asked_at < at) { Earlier::Lives } else { Earlier::Unknown }
     }
 
-    /// Returns how far a broker's wall clock is ahead of the median of all brokers that sent a heartbeat within their
-    /// session.
+    /// Returns how far a broker's wall clock is ahead of the median of all brokers that sent a heartbeat
+    /// within their session.
     pub(super) fn clock_skew_ms(&self, node: NodeId, now: Mono) -> Option<i64> {
         let own = self.brokers.get(&node)?.wall_ahead_ms?;
         let alive = self.brokers.values().filter(|session| now < session.deadline);
         ahead_of_median(own, alive.filter_map(|session| session.wall_ahead_ms).collect())
     }
 
-    /// Returns the least that another broker doubts of its clock, of those that sent one within their session.
+    /// Returns the smallest untrusted clock jump among the other brokers that have a live session and report
+    /// their clock.
     pub(super) fn doubted_ms(&self, node: NodeId, now: Mono) -> Option<i64> {
         let others = self.brokers.iter().filter(|(other, session)| **other != node && now < session.deadline);
         others.filter(|(_, s)| s.wall_ahead_ms.is_some()).map(|(_, session)| session.doubted_ms).min()
     }
 
-    /// How far all active brokers have the metadata, but for one.
+    /// Returns the lowest metadata offset among the active brokers other than `but`.
     pub(super) fn known_to_others(&self, image: &Image, but: NodeId) -> i64 {
         let others = image.brokers().filter(|b| b.is_active() && b.node != but);
         others.map(|b| self.brokers.get(&b.node).map_or(-1, |s| s.metadata_offset)).min().unwrap_or(i64::MAX)

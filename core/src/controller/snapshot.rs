@@ -1,7 +1,7 @@
 //! Snapshots of the metadata log: the image and the voters up to an offset, in one file of batches (KIP-630).
 //!
-//! The file is named by the offset at which it ends and by the epoch of the record before. It begins with a header and
-//! ends with a footer; one without is not whole.
+//! The file name consists of the end offset and the epoch of the last record covered. A complete snapshot
+//! starts with a header and ends with a footer.
 
 use bytes::{Bytes, BytesMut};
 
@@ -18,9 +18,9 @@ use crate::{
     types::{LeaderEpoch, Offset, Timestamp},
 };
 
-/// How large a batch of a snapshot becomes, in bytes.
+/// The target size of a batch in a snapshot, in bytes.
 const BATCH_BYTES: usize = 256 * 1024;
-/// How the names of snapshots end.
+/// The suffix of snapshot file names.
 const ENDING: &str = ".checkpoint";
 
 /// The name of a snapshot's file.
@@ -35,7 +35,7 @@ pub fn parse_file_name(name: &str) -> Option<LogEnd> {
     (file_name(id) == name).then_some(id)
 }
 
-/// The bytes of a snapshot; `last` is the time of the last record that it covers.
+/// Encodes a snapshot. `last` is the timestamp of the last record that it covers.
 pub fn write(image: &Image, members: &Membership, id: LogEnd, last: Timestamp) -> Bytes {
     let mut out = BytesMut::new();
     let mut next = Offset(0);
@@ -70,7 +70,7 @@ pub fn write(image: &Image, members: &Membership, id: LogEnd, last: Timestamp) -
     out.freeze()
 }
 
-/// Whether a snapshot consists of whole batches whose checksums hold.
+/// Whether a snapshot consists of complete batches with valid checksums.
 pub fn is_intact(bytes: &[u8]) -> bool {
     let intact = batches(bytes).map_while(|(_, batch)| batch.size().filter(|_| batch.is_intact()));
     !bytes.is_empty() && intact.sum::<usize>() == bytes.len()
@@ -79,11 +79,12 @@ pub fn is_intact(bytes: &[u8]) -> bool {
 /// Reads a snapshot: the image, the voters, and the time of the last record that it covers.
 ///
 /// # Errors
-/// The snapshot is not whole, or has records that this release does not know.
+/// The snapshot is truncated or corrupt, or has records that this release does not know.
 pub fn read(bytes: &[u8], id: LogEnd) -> Result<(Image, Membership, Timestamp), String> {
     let (mut image, mut voters) = (Image::default(), VoterHistory::default());
     let (mut last, mut is_whole, mut read_to) = (None, false, 0);
-    // The records of a snapshot lie at offsets of its own: what they say holds from its end on.
+    // Offsets within a snapshot are unrelated to the log's, so treat its records as written at the last
+    // offset that it covers.
     let at = id.offset + -1;
     for (start, batch) in batches(bytes) {
         if !batch.is_intact() || is_whole {

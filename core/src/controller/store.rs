@@ -1,4 +1,5 @@
-//! What the metadata knows of the object store, and the changes that brokers ask for after comparing the two.
+//! Metadata about the object store, and the changes that brokers request after comparing it with the store's
+//! contents.
 
 use std::collections::BTreeMap;
 
@@ -23,9 +24,9 @@ const STALE_PRODUCERS: &str = "stale.producers.below";
 /// The store that a cluster uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Binding {
-    /// A random id, which the store has too.
+    /// A random id, which is also recorded in the store.
     pub store: Uuid,
-    /// The generation in which the cluster owns it.
+    /// The generation in which the cluster owns the store.
     pub generation: u32,
     /// That cluster's founder. Metadata from a file backup still has the original's binding.
     pub founder: Uuid,
@@ -60,18 +61,20 @@ fn field(name: &str, value: String) -> Record {
     })
 }
 
-/// Lower producer ids were assigned before a log last continued from the store. That log may know later epochs of them than
-/// their coordinator, if the coordinator's disk is as old as the log's was.
+/// Returns the bound below which producer ids were assigned before a log last resumed from the store.
+///
+/// That log may have later epochs for those producers than their coordinator does, if the coordinator's disk
+/// is as stale as the log's was.
 pub fn stale_producers_below(image: &Image) -> Option<i64> {
     image.store_fields().get(STALE_PRODUCERS)?.parse().ok()
 }
 
-/// Whether all nodes know bindings and changes.
+/// Whether all nodes support `Binding` and `Change`.
 pub fn is_tracked(image: &Image) -> bool {
     image.feature(Feature::VERSION) >= Feature::VERSION_HEALTH
 }
 
-/// A broker's request. It has one of the fields.
+/// A broker's request. Exactly one field is set.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Change {
     #[prost(message, optional, tag = "1")]

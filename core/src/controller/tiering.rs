@@ -1,6 +1,7 @@
 //! Which topics may be tiered.
 //!
-//! The metadata does not say which brokers have an object store, so the active controller's own settings stand for the cluster's.
+//! The metadata does not record which brokers have an object store, so the active controller's settings are
+//! assumed to apply to the whole cluster.
 
 use std::collections::BTreeMap;
 
@@ -46,11 +47,11 @@ pub(super) fn check_topic(
     Ok(())
 }
 
-/// Checks the `records` that change the settings of `subject` against the rules of tiered storage. `node` has the controller's
-/// settings.
+/// Checks the `records` that change the settings of `subject` against the rules of tiered storage. `node` has
+/// the controller's settings.
 ///
 /// # Errors
-/// `INVALID_CONFIG`, with a sentence that says what to change.
+/// `INVALID_CONFIG`, with a message that explains what to change.
 pub fn check_tiering(
     image: &Image,
     subject: Subject<'_>,
@@ -81,7 +82,8 @@ pub fn check_tiering(
     }
 }
 
-/// Returns the records that raise a partition's leader epoch above `used`, which its manifest has. Its leader stays.
+/// Returns the records that raise a partition's leader epoch above `used`, the epoch in its manifest. The
+/// leader does not change.
 pub fn raise_leader_epoch(image: &Image, id: PartitionId, used: LeaderEpoch) -> Vec<Record> {
     let Some(topic) = image.topic_by_id(id.topic) else { return Vec::new() };
     let Some(partition) = topic.partition(id.index) else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! Topics: made, deleted, given more partitions; and the producer ids.
+//! Creates and deletes topics, adds partitions, and allocates producer ids.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,16 +18,16 @@ use crate::{
 
 pub use crate::types::METADATA_TOPIC;
 
-/// A topic that a client asks for.
+/// A request to create a topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewTopic {
     /// The topic's name, unchecked.
     pub name: String,
-    /// How many partitions; -1 is the broker's default.
+    /// The partition count, or -1 for the broker's default.
     pub partitions: i32,
-    /// How many replicas; -1 is the broker's default.
+    /// The replication factor, or -1 for the broker's default.
     pub replication_factor: i16,
-    /// Replicas by partition, where the client places them.
+    /// The replicas of each partition, if the client assigns them manually.
     pub assignments: Vec<(i32, Vec<i32>)>,
     /// Settings.
     pub configs: Vec<(String, Option<String>)>,
@@ -42,9 +42,10 @@ pub struct TopicDefaults {
     pub replication_factor: i16,
 }
 
-/// Decides about new topics with their ids, each by itself, as the cluster stands before any of them is made:
-/// names that collide with each other only are both made, as Kafka does. Returns the records, and what came
-/// of each.
+/// Validates new topics with their ids. Returns the records that create them, and a result for each topic.
+///
+/// Each topic is checked against the image from before the request. As in Kafka, two topics whose names
+/// collide only with each other are therefore both created.
 pub fn create_topics(
     image: &Image,
     new: &[(NewTopic, Uuid)],
@@ -53,7 +54,8 @@ pub fn create_topics(
     create_topics_with(image, new, defaults, &config::BrokerConfig::default())
 }
 
-/// Does the same for a controller with the settings `node`, which decide whether a topic may be tiered.
+/// Like `create_topics`, with the controller's settings in `node`, which determine whether a topic may be
+/// tiered.
 pub fn create_topics_with(
     image: &Image,
     new: &[(NewTopic, Uuid)],
@@ -75,7 +77,7 @@ pub fn create_topics_with(
     (records, outcomes)
 }
 
-/// The topics by their names in metrics; of two that share one, the first.
+/// Maps each topic's name in metrics to its real name. On a collision, the first topic wins.
 fn names_in_metrics(image: &Image) -> BTreeMap<String, &TopicName> {
     let mut taken = BTreeMap::new();
     for topic in image.topics() {
@@ -107,7 +109,7 @@ fn create_topic(
             format!("Topic '{name}' collides with existing topic: {other}"),
         );
     }
-    // Of several values for one key, the last counts.
+    // If a key is repeated, the last value wins.
     let canonical = |(name, value): &(String, Option<String>)| {
         (name.clone(), value.as_ref().map(|value| config::canonical_topic_value(name, value)))
     };
@@ -133,7 +135,7 @@ fn create_topic(
     };
     let mut records = vec![Record::Topic(records::Topic { id: id.0.to_vec(), name: new.name.clone() })];
     let default_policy = if new.name == SHARE_STATE_TOPIC { "delete" } else { "compact" };
-    // Without it, retention would remove offsets and transactions that are still needed.
+    // Without this policy, retention would remove offsets and transactions that are still needed.
     let policy = (is_internal(&new.name) && !given.contains_key(POLICY))
         .then(|| (POLICY.to_owned(), Some(default_policy.to_owned())));
     records.extend(configs.into_iter().chain(policy).map(|(name, value)| {
@@ -145,9 +147,11 @@ fn create_topic(
     Ok(records)
 }
 
-/// A new partition of a topic with this id and these settings: all of its nodes that are active are in sync, for there is
-/// nothing yet. A node whose disk is full would hold up the others. If too few are in sync to commit anything, the others are
-/// eligible: they have all that is committed, which is nothing.
+/// Returns the record for a new partition of a topic with this id and these settings.
+///
+/// The log is empty, so all active replicas start in sync. Those on full disks are left out if possible,
+/// because they would block writes. If too few are in sync to commit, the rest are eligible, since they
+/// trivially have all committed records.
 fn partition(
     image: &Image,
     topic: Uuid,
@@ -180,7 +184,8 @@ fn partition(
     }))
 }
 
-/// Where the partitions of a topic begin among the brokers: drawn, but the same whenever it is asked.
+/// Returns the starting position for a topic's replica placement. It comes from the topic id, so it is random
+/// but stable.
 fn start_of(id: Uuid) -> u64 {
     u64::from_be_bytes(*id.0.last_chunk().expect("an id has 16 bytes"))
 }
@@ -206,7 +211,7 @@ fn computed_assignment(
             "Number of partitions was set to an invalid non-positive value.",
         );
     }
-    // Too few brokers are told before too many partitions.
+    // The error for too few brokers takes precedence over the one for too many partitions.
     place(image, 0, 1, factor as usize)?;
     check_count(image, count as usize)?;
     place(image, start_of(id), count as usize, factor as usize)
@@ -298,16 +303,16 @@ fn check_replicas(image: &Image, nodes: &[i32]) -> Result<(), Refusal> {
     }
 }
 
-/// Decides about deleting a topic.
+/// Returns the records that delete a topic.
 pub fn delete_topic(topic: &TopicImage) -> Vec<Record> {
     vec![Record::RemoveTopic(records::RemoveTopic { id: topic.id.0.to_vec() })]
 }
 
-/// Decides about more partitions for a topic: `count` in all, with the new ones' replicas where the client
-/// places them.
+/// Returns the records that grow a topic to `count` partitions. `assignments` has the replicas of the new
+/// partitions, if the client assigns them manually.
 ///
 /// # Errors
-/// Kafka's code and a sentence.
+/// The request is rejected, with Kafka's error code and a message.
 pub fn create_partitions(
     image: &Image,
     name: &str,
@@ -332,7 +337,7 @@ pub(super) fn add_partitions(
     assignments: Option<&[Vec<i32>]>,
 ) -> Result<Vec<Record>, Refusal> {
     let Some(topic) = image.topic(name) else {
-        // Kafka gives no sentence here.
+        // Kafka returns no error message here.
         return refuse(ErrorCode::UnknownTopicOrPartition, "");
     };
     if is_internal(name) {
@@ -353,7 +358,7 @@ pub(super) fn add_partitions(
     }
     let added = (count - have) as usize;
     check_count(image, added)?;
-    // A partition that moves has its old replicas and its new ones.
+    // During a reassignment, `replicas` includes both the old and the new replicas.
     let factor = topic.partitions.first().map_or(1, |p| p.replicas.len().saturating_sub(p.removing.len()));
     let replicas: Vec<Vec<i32>> = match assignments {
         None => place(image, start_of(topic.id).wrapping_add(have as u64), added, factor)?,
@@ -374,7 +379,7 @@ pub(super) fn add_partitions(
         .collect()
 }
 
-/// Takes the next block of producer ids: the first of them, and the record.
+/// Allocates the next block of producer ids. Returns the first id and the record to append.
 pub fn allocate_producer_ids(image: &Image) -> (ProducerId, Record) {
     let first = image.next_producer_id();
     (ProducerId(first), Record::ProducerIds(records::ProducerIds { next: first + PRODUCER_ID_BLOCK }))

@@ -1,15 +1,17 @@
-//! The feature `ottla.version`: the formats that all nodes of a cluster read. An upgrade ends when it is raised.
+//! The feature `ottla.version`, which specifies the formats that all nodes of a cluster support. Raising it
+//! finalizes an upgrade.
 //!
 //! | level | formats |
 //! |---|---|
 //! | 1 | those of the first release |
-//! | 2 | compacted segments, transactions, records of features and of settings at run time |
-//! | 3 | the journal of a log directory, replicas in several log directories, encrypted credentials of links, validation of schema ids |
+//! | 2 | compacted segments, transactions, records for features and dynamic settings |
+//! | 3 | per-directory journal, multiple log directories, encrypted link credentials, schema id validation |
 //! | 4 | share groups, their settings and their state |
 //! | 5 | tiered topics, whose logs lack the segments below their local start |
 //! | 6 | parity blocks in the journal, and its marker file; the health of brokers in the metadata |
 //!
-//! A release stops at the record of a level that it does not know, before it serves anything of that level.
+//! A node stops when it replays a level that its release does not support, before it serves any data in that
+//! format.
 
 use super::{
     BrokerImage, Image, Refusal,
@@ -18,18 +20,18 @@ use super::{
 };
 use crate::errors::ErrorCode;
 
-/// Returns the record that raises the level to the newest, unless the metadata has it.
+/// Returns the record that raises the level to the newest, or `None` if it is already there.
 ///
 /// # Errors
-/// A broker runs an earlier release. The sentence says that `what` has to wait for it.
+/// A broker runs an earlier release. The message names `what` as the blocked change.
 pub fn finalize(image: &Image, what: &str) -> Result<Option<Record>, Refusal> {
     raise(image, Feature::VERSION_MAX, what)
 }
 
-/// Returns the record that raises the level to `level`, unless the metadata has that or a higher one.
+/// Returns the record that raises the level to `level`, or `None` if it is already at least that high.
 ///
 /// # Errors
-/// A broker cannot read that level. The sentence says that `what` has to wait for it.
+/// A broker does not support `level`. The message names `what` as the blocked change.
 pub fn raise(image: &Image, level: i16, what: &str) -> Result<Option<Record>, Refusal> {
     if image.has_feature(Feature::VERSION) && level <= image.feature(Feature::VERSION) {
         return Ok(None);
@@ -45,7 +47,8 @@ pub fn raise(image: &Image, level: i16, what: &str) -> Result<Option<Record>, Re
     Ok(Some(Record::Feature(Feature { name, level, epoch: image.features_epoch() + 1 })))
 }
 
-/// Refuses a topic's setting that a release without level 3 would ignore, as long as a node may still run one.
+/// Refuses a topic's setting that a release without level 3 would ignore, as long as a node may still run
+/// one.
 pub(super) fn check_topic_setting(image: &Image, name: &str, value: &str) -> Result<(), Refusal> {
     let validates = ottla_base::topic_settings::is_schema_validation(name) && value == "true";
     if validates && image.feature(Feature::VERSION) < Feature::VERSION_JOURNAL {
@@ -60,7 +63,7 @@ pub(super) fn check_topic_setting(image: &Image, name: &str, value: &str) -> Res
 /// Checks that share groups are enabled.
 ///
 /// # Errors
-/// `UNSUPPORTED_VERSION`, with a sentence that says how to enable them.
+/// `UNSUPPORTED_VERSION`, with a message that explains how to enable them.
 pub fn check_share_groups(image: &Image) -> Result<(), Refusal> {
     check_share_format(image, ErrorCode::UnsupportedVersion)?;
     if image.feature(Feature::SHARE) == 0 {
@@ -79,7 +82,7 @@ pub(super) fn check_share_format(image: &Image, code: ErrorCode) -> Result<(), R
     Ok(())
 }
 
-/// The highest level that a broker reads; see [`NEWEST_KIND`](super::records::NEWEST_KIND).
+/// The highest level that a broker supports; see [`NEWEST_KIND`](super::records::NEWEST_KIND).
 fn highest_level(broker: &BrokerImage) -> i16 {
     match broker.newest_kind {
         ..14 => 1,
@@ -102,7 +105,8 @@ pub fn exceeds(records: &[Record], level: i16) -> bool {
     records.iter().any(|record| matches!(record, Record::Feature(feature) if is_above(feature)))
 }
 
-/// Puts the record of level 2 before records that need it.
+/// Prepends the record that raises the level to 2, which `records` require, unless the level is already that
+/// high.
 pub(super) fn finalized(image: &Image, what: &str, records: Vec<Record>) -> Result<Vec<Record>, Refusal> {
     let level = if records.is_empty() { None } else { raise(image, Feature::VERSION_TRANSACTIONS, what)? };
     Ok(level.into_iter().chain(records).collect())

@@ -1,5 +1,6 @@
-//! The control records of the metadata log and of its snapshots, in Kafka's formats (LeaderChangeMessage, VotersRecord,
-//! KRaftVersionRecord, SnapshotHeaderRecord and SnapshotFooterRecord; KIP-595, KIP-630, KIP-853).
+//! The control records of the metadata log and of its snapshots, in Kafka's formats (LeaderChangeMessage,
+//! VotersRecord, KRaftVersionRecord, SnapshotHeaderRecord and SnapshotFooterRecord; KIP-595, KIP-630,
+//! KIP-853).
 
 use bytes::BytesMut;
 
@@ -15,7 +16,7 @@ use crate::{
 /// A control record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Control {
-    /// An epoch begins.
+    /// The start of a leader's epoch.
     LeaderChange {
         /// The leader of the epoch.
         leader: NodeId,

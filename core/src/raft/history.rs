@@ -6,7 +6,7 @@ use crate::types::Offset;
 /// The voters at each offset of a log, and the offset at which the quorum was formed.
 #[derive(Clone, Debug, Default)]
 pub struct VoterHistory {
-    /// The membership below the first entry.
+    /// The membership before the first entry of `sets`.
     first: Membership,
     sets: Vec<(Offset, VoterSet)>,
     formed_at: Option<Offset>,

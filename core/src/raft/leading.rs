@@ -1,4 +1,5 @@
-//! The Raft leader's duties: tracking the voters' progress, checking the quorum and advancing the high watermark.
+//! The Raft leader's duties: tracking the voters' progress, checking the quorum and advancing the high
+//! watermark.
 
 use super::{Effect, Progress, Raft, ReplicaKey, Role, majority};
 use crate::{
@@ -30,8 +31,8 @@ impl Raft {
         self.commit(effects);
     }
 
-    /// Returns when the leader loses its quorum unless more fetches arrive. It needs recent contact with a majority,
-    /// counting itself if it is a voter.
+    /// Returns when the leader loses its quorum unless more fetches arrive. It needs recent contact with a
+    /// majority, counting itself if it is a voter.
     pub(super) fn quorum_deadline(&self) -> Mono {
         let Role::Leader { voters, .. } = &self.role else { return Mono::NEVER };
         let needed = majority(self.members.voters.len()) - usize::from(self.is_voter());
@@ -61,8 +62,8 @@ impl Raft {
         self.detach(now, u64::MAX, effects);
     }
 
-    /// Commits the entries that are durable on a majority of voters, once they include one from the leader's own epoch.
-    /// Until the quorum is formed, all voters are required.
+    /// Commits the entries that are durable on a majority of voters, once they include one from the leader's
+    /// own epoch. Until the quorum is formed, all voters are required.
     pub(super) fn commit(&mut self, effects: &mut Vec<Effect>) {
         let Role::Leader { epoch_start: Some(start), .. } = self.role else { return };
         let committed = self.durable_on(self.needed()).filter(|end| start < *end);

@@ -5,9 +5,11 @@ use std::time::Duration;
 /// The configured timeouts of the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Timing {
-    /// `controller.quorum.election.timeout.ms`. A node waits between one and two times this long for a leader.
+    /// `controller.quorum.election.timeout.ms`. A node waits between one and two times this long for a
+    /// leader.
     pub election_timeout: Duration,
-    /// `controller.quorum.fetch.timeout.ms`. A follower starts an election after this long without a successful fetch.
+    /// `controller.quorum.fetch.timeout.ms`. A follower starts an election after this long without a
+    /// successful fetch.
     pub fetch_timeout: Duration,
 }
 
@@ -29,8 +31,9 @@ impl Timing {
         with_jitter(self.election_timeout.max(backoff), random)
     }
 
-    /// Returns the backoff after one more epoch without a commit. It exceeds the election timeout from the third such epoch
-    /// on, so that voters whose disks need longer than that for a vote still elect a leader.
+    /// Returns the backoff after one more epoch without a commit. It exceeds the election timeout from the
+    /// third such epoch on, so that a leader is elected even if persisting a vote takes longer than that
+    /// timeout.
     pub(super) fn next_backoff(&self, backoff: Duration) -> Duration {
         (2 * backoff).clamp(self.election_timeout / 2, 16 * self.election_timeout)
     }
@@ -44,7 +47,8 @@ impl Timing {
         with_jitter(self.election_timeout / 50, random)
     }
 
-    /// How long a leader goes without fetches from a majority before it steps down: 1.5 fetch timeouts (KAFKA-15489).
+    /// How long a leader goes without fetches from a majority before it steps down: 1.5 fetch timeouts
+    /// (KAFKA-15489).
     pub(super) fn check_quorum(&self) -> Duration {
         self.fetch_timeout * 3 / 2
     }
@@ -54,7 +58,8 @@ impl Timing {
         self.fetch_timeout / 2
     }
 
-    /// How long a successor waits after the leader resigns. The first runs at once, and the others in order of rank.
+    /// How long a successor waits after the leader resigns. The first runs at once, and the others in order
+    /// of rank.
     pub(super) fn successor(&self, rank: Option<usize>, random: u64) -> Duration {
         match rank {
             Some(rank) => self.election_timeout / 4 * rank.min(8) as u32,

@@ -1,15 +1,16 @@
 //! The voter set, in which a voter is identified by its node id and directory id (KIP-853).
 //!
-//! A node that loses its disk also loses its votes and acknowledged entries, so it must count as a different voter. The
-//! log therefore records each voter's directory id. A new cluster knows only the configured node ids, and its quorum is
-//! *formed* in two steps:
+//! A node that loses its disk also loses its votes and acknowledged entries, so it must count as a different
+//! voter. The log therefore records each voter's directory id. A new cluster knows only the configured node
+//! ids, and its quorum is *formed* in two steps:
 //!
-//! 1. Once all voters have fetched, the leader appends the voter set with their directory ids. Until step 2, elections
-//!    and commits require all voters.
-//! 2. Once all voters have that record, the leader appends a record that marks the quorum as formed. From then on, a
-//!    majority is enough.
+//! 1. Once all voters have fetched, the leader appends the voter set with their directory ids. Until step 2,
+//!    elections and commits require all voters.
+//! 2. Once all voters have that record, the leader appends a record that marks the quorum as formed. From
+//!    then on, a majority is enough.
 //!
-//! Every voter and candidate therefore knows all the directory ids, unless it has never been part of the quorum.
+//! Every voter and candidate therefore knows all the directory ids, unless it has never been part of the
+//! quorum.
 
 use std::collections::BTreeMap;
 
@@ -81,7 +82,7 @@ impl VoterSet {
         self.0.iter().map(|(node, voter)| (*node, voter))
     }
 
-    /// Returns the nodes of the voters, ascending.
+    /// Returns the voters' node ids in ascending order.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
         self.0.keys().copied()
     }
@@ -107,8 +108,8 @@ impl VoterSet {
         voters
     }
 
-    /// Whether the sets differ by at most one replica, so that every majority of one overlaps every majority of the
-    /// other.
+    /// Whether the sets differ by at most one replica, so that every majority of one overlaps every majority
+    /// of the other.
     pub fn differs_by_at_most_one(&self, other: &VoterSet) -> bool {
         let key = |(node, voter): (NodeId, &Voter)| ReplicaKey { node, directory: voter.directory };
         let lacks = |a: &VoterSet, b: &VoterSet| a.iter().map(key).filter(|replica| !b.has(*replica)).count();
