@@ -1,39 +1,41 @@
-//! Shards: state machines whose durable state is the replay of a partition's log.
+//! Shards: state machines whose durable state is rebuilt by replaying a partition's log.
 //!
-//! A shard decides; its driver does. A request is handled against the state and answered with records and
-//! replies. The driver appends the records, replays each into the shard as soon as it is appended, and lets the
-//! replies go once everything that was appended before them is committed. If an append fails, or the
-//! partition's leadership is lost, the shard is dropped, and a new one is made by replay. So the next request
-//! sees what the last one decided, and nobody is told of what could still be lost.
+//! A shard makes decisions, and its driver performs the I/O. The shard handles a request against its state,
+//! and emits records and replies. The driver appends the records and immediately replays them into the shard,
+//! so the next request sees their effect. It sends the replies only once everything appended before them is
+//! committed, so no client observes state that could still be lost.
+//!
+//! If an append fails or the broker loses the partition's leadership, the shard is dropped, and a new one is
+//! built by replay.
 
 use crate::{
     log::retention_clock::Expiry,
     types::{Mono, Offset, ProducerId, Timestamp},
 };
 
-/// The driver's name for a request that is owed a reply.
+/// The driver's id for a request that is waiting for a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// The time of a step: timers run by the monotonic clock, what is stored has the wall clock's.
+/// The time of a step. Timers use the monotonic clock, and stored timestamps use the wall clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Now {
     /// The monotonic clock.
     pub mono: Mono,
     /// The wall clock.
     pub wall: Timestamp,
-    /// The time by which offsets and transactional ids expire.
+    /// The time used to expire offsets and transactional ids.
     pub expiry: Expiry,
 }
 
 /// The result of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision<Record, Reply> {
-    /// To be appended, in order, as one batch, and replayed.
+    /// The records to append in order and then replay. They form one batch if they fit.
     pub records: Vec<Record>,
-    /// To be sent once everything appended so far is committed, these records included.
+    /// The replies to send once everything appended so far is committed, including these records.
     pub replies: Vec<(Ticket, Reply)>,
-    /// The transaction that the records belong to: they count once it is committed.
+    /// The transaction that the records belong to. They take effect when it commits.
     pub within: Option<Within>,
 }
 
@@ -44,7 +46,8 @@ pub struct Within {
     pub producer: ProducerId,
     /// The producer's epoch.
     pub epoch: i16,
-    /// Proves that the transaction was verified and has not ended since; `None` if the log knows that it is open.
+    /// Proves that the transaction was verified and has not ended since; `None` if the log knows that it is
+    /// open.
     pub guard: Option<u64>,
 }
 
@@ -54,18 +57,18 @@ impl<Record, Reply> Default for Decision<Record, Reply> {
     }
 }
 
-/// A record as a log holds it.
+/// A record that can be stored in a shard's log.
 pub trait LogRecord: Sized {
     /// Returns the record's key and value.
     fn encode(&self) -> (Option<Vec<u8>>, Option<Vec<u8>>);
 
-    /// Reads a record; `None` if it is of a kind that this release does not know, and may pass over.
+    /// Decodes a record. Returns `None` for a kind that this release does not know and may skip.
     ///
     /// # Errors
     /// The record's bytes do not match its kind and version.
     fn decode(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<Self>, String>;
 
-    /// Gives `tell` a remark for the trace of a simulation, if the record is worth one.
+    /// Calls `tell` with an annotation for the simulation trace, if the record has one.
     fn remark(&self, tell: impl FnOnce(std::fmt::Arguments<'_>)) {
         let _ = tell;
     }
@@ -74,7 +77,7 @@ pub trait LogRecord: Sized {
 /// The decision of a shard, with its own types of records and replies.
 pub type Decided<S> = Decision<<S as Shard>::Record, <S as Shard>::Reply>;
 
-/// A state machine over a log. It reads no clock and draws nothing: times and ids are given to it.
+/// A state machine over a log. It is deterministic: the caller supplies all times and generated ids.
 pub trait Shard {
     /// A request to the shard.
     type Request;
@@ -83,10 +86,11 @@ pub trait Shard {
     /// A record of the shard's log.
     type Record;
 
-    /// Whether a request is answered without a record: it is served while nothing can be appended, too.
+    /// Whether the request is read-only. Such requests are served even while appends are not possible.
     fn only_reads(&self, request: &Self::Request) -> bool;
 
-    /// Notes a request that is refused, as nothing can be appended now: a member that sent it is alive.
+    /// Called for a request that is rejected because appends are not possible now. The request still shows
+    /// that its sender is alive.
     fn put_off(&mut self, now: Now, request: &Self::Request);
 
     /// Handles a request. Its reply may come with a later step.
@@ -94,39 +98,40 @@ pub trait Shard {
     where
         Self: Sized;
 
-    /// Takes a sentence for the broker's log, if the last step is worth one.
+    /// Takes the message for the broker's log, if the last step produced one.
     fn take_news(&mut self) -> Option<String> {
         None
     }
 
-    /// When [`Shard::alarm`] is due; [`Mono::NEVER`] if nothing waits for time.
+    /// Returns when to call [`Shard::alarm`] next, or [`Mono::NEVER`] if no timer is set.
     fn next_alarm(&self) -> Mono;
 
-    /// Does what is due.
+    /// Handles expired timers.
     fn alarm(&mut self, now: Now, out: &mut Decided<Self>)
     where
         Self: Sized;
 
-    /// Notes that the records that are replayed next are at `offset` or later, and that a batch begins there. A shard whose
-    /// log is not compacted learns from this which part of the log it still needs.
+    /// Notes that the records that are replayed next are at `offset` or later, and that a batch begins there.
+    /// A shard whose log is not compacted learns from this which part of the log it still needs.
     fn replays_from(&mut self, offset: Offset) {
         let _ = offset;
     }
 
-    /// Takes in a record of the log: the only way in which durable state changes. A step may have taken in its own records
-    /// before they are appended: the same record again changes nothing.
+    /// Applies a log record. This is the only way in which durable state changes. It must be idempotent,
+    /// because a step may already have applied its own records before they were appended.
     fn replay(&mut self, record: &Self::Record);
 
-    /// Takes in a record that counts once its producer's transaction is committed.
+    /// Applies a transactional record, which takes effect when its producer's transaction commits.
     fn replay_within(&mut self, producer: ProducerId, record: &Self::Record) {
         let _ = (producer, record);
     }
 
-    /// A producer's transaction has ended: its records count from now on, or never.
+    /// Called when a producer's transaction ends. Its records take effect on a commit, and are discarded on
+    /// an abort.
     fn transaction_ended(&mut self, producer: ProducerId, is_committed: bool) {
         let _ = (producer, is_committed);
     }
 
-    /// The whole log has been replayed: what is not durable (sessions, timers) begins now.
+    /// Called once the whole log has been replayed, to initialize volatile state such as sessions and timers.
     fn loaded(&mut self, now: Now);
 }

@@ -1,7 +1,8 @@
 //! Holds back new commit markers while a restore point reads the ends of partitions.
 //!
-//! A hold has two phases. Once the gate is *closed*, newly decided commits wait. Once no commit is partly written, it is *sealed*.
-//! A commit that begins to write its markers after that breaks the seal, so the point's validity does not depend on any clock.
+//! A hold has two phases. Once the gate is *closed*, newly decided commits wait. Once no commit is partly
+//! written, it is *sealed*. A commit that begins to write its markers after that breaks the seal, so the
+//! point's validity does not depend on any clock.
 
 use std::collections::BTreeSet;
 
@@ -61,7 +62,8 @@ impl CommitGate {
         hold.is_some_and(|hold| hold.is_sealed)
     }
 
-    /// Seals a round's hold if no commit is being written. The caller has seen that all decided commits wait.
+    /// Seals a round's hold if no commit is being written. The caller must have checked that all decided
+    /// commits are waiting at the gate.
     pub(super) fn seal(&self, round: i64) -> bool {
         let mut state = self.state.lock();
         let is_quiet = state.writing == 0;

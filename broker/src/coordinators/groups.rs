@@ -1,4 +1,4 @@
-//! The coordinators of groups, over `__consumer_offsets`.
+//! Runs the group coordinators on the partitions of `__consumer_offsets`.
 
 use std::{
     collections::BTreeMap,
@@ -38,14 +38,14 @@ use crate::{
     },
 };
 
-/// Coordinators that forget a topic before other tasks get their turn.
+/// How many coordinators delete a topic's offsets before the task yields.
 const SHARDS_AT_ONCE: u32 = 8;
 
 /// A coordinator of the groups of one partition.
 pub(crate) type GroupDriver<E> = ShardDriver<E, Coordinator>;
 
 impl<E: Env> GroupDriver<E> {
-    /// Asks about a classic, consumer or streams group.
+    /// Sends a request for a classic, consumer or streams group.
     ///
     /// # Errors
     /// As [`ShardDriver::ask`].
@@ -53,7 +53,7 @@ impl<E: Env> GroupDriver<E> {
         self.ask_base_with(|_| request).await
     }
 
-    /// The same; the request is made when it is its turn.
+    /// Like `ask_base`, but builds the request under the shard's lock.
     ///
     /// # Errors
     /// As [`ShardDriver::ask`].
@@ -68,26 +68,28 @@ impl<E: Env> GroupDriver<E> {
     }
 }
 
-/// The coordinators of groups that this broker runs.
+/// The group coordinators that this broker runs.
 pub(crate) struct Groups<E: Env> {
     common: Common<E>,
     coordinators: Coordinators<E, Coordinator>,
-    /// Notified when share groups may have work that nobody does: a coordinator has loaded, or the topics have changed.
+    /// Notified when share groups may have work without a running task: after a coordinator has loaded, or
+    /// the topics have changed.
     pub(crate) may_have_work: Arc<Notify>,
-    /// Offsets that a copy has beyond the ends of its logs are being corrected: nobody is to go on there.
+    /// Set while committed offsets beyond the log ends are being corrected after a restore from a backup.
+    /// Consumers must not resume from those offsets.
     is_settling: AtomicBool,
 }
 
-/// Counts of events in the groups of a broker, since its present coordinators began.
+/// Group event counters of a broker, since its current coordinators started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GroupStats {
-    /// Generations that began.
+    /// The number of new generations and target assignment epochs.
     pub rebalances: u64,
-    /// Members that were given up.
+    /// The number of members that were evicted after a timeout.
     pub evictions: u64,
-    /// Requests of members that were not who they said.
+    /// The number of requests that were rejected for an unknown or stale member identity.
     pub fenced: u64,
-    /// Coordinators that replayed a log with records.
+    /// The number of coordinators that have replayed a non-empty log.
     pub loads: u64,
 }
 
@@ -101,7 +103,7 @@ impl std::ops::AddAssign for GroupStats {
 }
 
 impl<E: Env> Groups<E> {
-    /// None yet.
+    /// Creates the set with no coordinator running yet.
     pub(crate) fn new(common: &Common<E>) -> Arc<Groups<E>> {
         let (settings, replicas) = (common.settings.clone(), common.replicas.clone());
         let may_have_work = Arc::new(Notify::new());
@@ -129,12 +131,12 @@ impl<E: Env> Groups<E> {
         Arc::new(Groups { common: common.clone(), coordinators, may_have_work, is_settling: false.into() })
     }
 
-    /// Notes whether offsets are being corrected.
+    /// Sets whether offsets are being corrected.
     pub(crate) fn settles(&self, is_settling: bool) {
         self.is_settling.store(is_settling, Ordering::Relaxed);
     }
 
-    /// The names of the assignors that members may want.
+    /// Returns the names of the assignors that members may request.
     pub(crate) fn assignors(&self) -> Vec<&'static str> {
         let settings = self.common.settings.latest();
         settings.groups.config.consumer.assignors.iter().map(|assignor| assignor.name()).collect()
@@ -145,7 +147,7 @@ impl<E: Env> Groups<E> {
         self.coordinators.running()
     }
 
-    /// Returns the sum of the counts of the present coordinators.
+    /// Sums the counters of the running coordinators.
     pub(crate) fn stats(&self) -> GroupStats {
         let mut stats = GroupStats::default();
         for driver in self.coordinators.running() {
@@ -166,15 +168,16 @@ impl<E: Env> Groups<E> {
         self.coordinators.verify(Coordinator::stores_the_same_as).await
     }
 
-    /// Starts the coordinators of all partitions, where the topic exists: their logs are replayed.
+    /// Starts and returns the coordinators of all partitions that this broker leads, if the topic exists. New
+    /// coordinators replay their logs.
     pub(crate) fn start_all(&self) -> Vec<Arc<GroupDriver<E>>> {
         self.coordinators.start_all()
     }
 
-    /// The coordinator of a group.
+    /// Returns the coordinator of a group.
     ///
     /// # Errors
-    /// The topic does not exist yet, another broker has the partition, or offsets are being corrected.
+    /// The topic does not exist yet, another broker leads the partition, or offsets are being corrected.
     pub(crate) fn coordinator(&self, group: &str) -> Result<Arc<GroupDriver<E>>, Unanswered> {
         match self.is_settling.load(Ordering::Relaxed) && !self.common.channel.reach.is_deposed() {
             true => Err(Unanswered::Loading),
@@ -182,7 +185,7 @@ impl<E: Env> Groups<E> {
         }
     }
 
-    /// Gives a coordinator the settings that change at run time, and logs if it refuses new groups.
+    /// Applies the dynamic settings to a coordinator, and logs a warning if it has reached its group limit.
     fn prepare(&self, driver: &GroupDriver<E>) {
         let (settings, mut is_full) = (self.common.settings.latest(), false);
         driver.configure(|coordinator| {
@@ -200,10 +203,11 @@ impl<E: Env> Groups<E> {
         }
     }
 
-    /// The coordinator of a group, once it is certain that it has everything that was committed before `since`.
+    /// Returns the coordinator of a group, after confirming that it has everything that was committed before
+    /// `since`.
     ///
     /// # Errors
-    /// As [`Groups::coordinator`], or the other replicas do not confirm it.
+    /// As [`Groups::coordinator`], or the other replicas do not confirm its leadership.
     pub(crate) async fn confirmed(
         &self,
         group: &str,
@@ -214,10 +218,10 @@ impl<E: Env> Groups<E> {
         Ok(driver)
     }
 
-    /// Ends a producer's transaction in a partition of offsets.
+    /// Appends a transaction marker to a partition of `__consumer_offsets`.
     ///
     /// # Errors
-    /// The coordinator is not served here now, or the marker is out of date.
+    /// The coordinator is not active on this broker, or the marker is stale.
     pub(crate) fn end_transaction(
         &self,
         index: PartitionIndex,
@@ -227,26 +231,29 @@ impl<E: Env> Groups<E> {
         driver.end_transaction(ending)
     }
 
-    /// Begins the coordinators of partitions that this broker leads now, and ends those of others.
+    /// Starts the coordinators of the changed partitions that this broker now leads, and stops those of the
+    /// others.
     pub(crate) fn settle(&self, changed: &[Arc<Partition<E>>]) {
         self.coordinators.settle(changed);
     }
 
-    /// The setting that keeps the topic from being made, in words, if it is needed and not there.
+    /// Returns a message that names the setting which prevents the topic's creation, if the topic is needed
+    /// and missing.
     pub(crate) fn unmade(&self) -> Option<String> {
         self.coordinators.unmade()
     }
 
-    /// Makes the topic if it is not there.
+    /// Creates the internal topic if it does not exist.
     ///
     /// # Errors
-    /// The reason why the topic cannot be made.
+    /// The reason why the topic cannot be created.
     pub(crate) async fn ensure_topic(&self) -> Result<(), String> {
         let settings = self.common.settings.latest();
         self.coordinators.ensure_topic(&settings.groups.topic).await
     }
 
-    /// Brings offsets back to the ends of the logs: those of a copy may have been copied later than the records.
+    /// Lowers committed offsets to the log end offsets after a restore. The offsets may have been backed up
+    /// later than the records.
     pub(crate) async fn correct_offsets(self: Arc<Self>) {
         let Common { env, replicas, stopping, .. } = &self.common;
         let mut ends = BTreeMap::new();
@@ -261,7 +268,8 @@ impl<E: Env> Groups<E> {
                     Ok(driver) => driver.ask_base(Request::LogsEnd(ends.clone())).await,
                     Err(why) => Err(why),
                 };
-                // Before the controller has let this broker in it leads nothing, and then the log is read.
+                // Retry, because this broker leads no partition until the controller admits it, and the
+                // coordinator must then load its log.
                 if !matches!(asked, Err(Unanswered::Moved | Unanswered::Loading)) {
                     break;
                 }
@@ -274,7 +282,7 @@ impl<E: Env> Groups<E> {
     /// Deletes the offsets that groups have committed for a deleted topic.
     pub(crate) async fn forget_topic(self: Arc<Self>, topic: String, id: Uuid) {
         for (n, driver) in (1u32..).zip(self.start_all()) {
-            // Thousands of topics may go at once, each with such a task.
+            // Yield, because thousands of topics may be deleted at once, each with its own task.
             if n.is_multiple_of(SHARDS_AT_ONCE) {
                 self.common.env.yield_now().await;
             }
@@ -285,8 +293,8 @@ impl<E: Env> Groups<E> {
     }
 }
 
-/// A broker that ended between a topic's deletion and the end of what was committed for it left that: a new topic
-/// of the same name must not begin there.
+/// Deletes the committed offsets of topics that no longer exist. They are left behind if a broker stops
+/// between deleting a topic and deleting its offsets, and must not apply to a new topic with the same name.
 async fn forget_deleted<E: Env>(replicas: Arc<ReplicaManager<E>>, driver: Arc<GroupDriver<E>>) {
     let topics = driver.look(|coordinator| coordinator.base().committed_topics()).unwrap_or_default();
     for topic in topics.into_iter().filter(|topic| replicas.partition_count(topic) == 0) {

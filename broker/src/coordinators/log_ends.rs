@@ -1,4 +1,4 @@
-//! The ends of partitions, from their leaders: for the start and the lag of share groups.
+//! Fetches log start and end offsets from partition leaders, for the start offsets and lag of share groups.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -31,14 +31,14 @@ use ottla_net::{
 use crate::storage::time_search::find_timestamp;
 use crate::{common::peers::ConnectionPurpose, controller::Common};
 
-/// How long a leader has for each response.
+/// The timeout of each request to a leader.
 const WITHIN: Duration = Duration::from_secs(2);
 
-/// An end of a partition's log.
+/// The start or end offset of a partition's log.
 #[derive(Clone, Copy)]
 pub(super) struct End {
     pub(super) offset: Offset,
-    /// The leader epoch that the offset belongs to, if the leader has named it.
+    /// The leader epoch that the offset belongs to, if the leader reported it.
     pub(super) epoch: Option<LeaderEpoch>,
 }
 
@@ -47,14 +47,14 @@ pub(super) type Ends = BTreeMap<PartitionId, Result<End, ErrorCode>>;
 /// The partitions of one leader, by their topic's name, with the topic's id.
 type Led = BTreeMap<Str, (Uuid, Vec<PartitionIndex>)>;
 
-/// What an end is needed for.
+/// The purpose of a lookup, which determines the offset that it returns.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
     /// The high watermark, for a report.
     Lag,
-    /// The log's start, for a report.
+    /// The log start offset, for a report.
     Retained,
-    /// The start of a group: the high watermark, or the last stable offset.
+    /// A group's start offset: the high watermark, or the last stable offset.
     Start { is_read_committed: bool },
 }
 
@@ -104,7 +104,8 @@ async fn ask_leader<E: Env>(
     used: Use,
 ) -> Result<Ends, ClientError> {
     let (channel, purpose) = (&common.channel, ConnectionPurpose::LogEnds);
-    // ListOffsets names topics. A leader that still has an earlier topic of that name would make the group skip records.
+    // ListOffsets identifies topics by name, so check their ids first. A leader that still has an earlier
+    // topic of that name would make the group skip records.
     if matches!(used, Use::Start { .. }) {
         let mut request = MetadataRequest { allow_auto_topic_creation: false, ..Default::default() };
         let topics =
@@ -153,8 +154,8 @@ async fn ask_leader<E: Env>(
     Ok(ends)
 }
 
-/// Returns where a partition that ends at `present` ended at an earlier time, in an earlier or the same leader epoch. Timestamps
-/// decide only within that epoch, because producers choose them.
+/// Returns the end offset that a partition had at `time` in leader epoch `epoch`, given its current end
+/// `present`. The end of that epoch bounds the timestamp search, because producers choose the timestamps.
 pub(super) async fn end_at<E: Env>(
     common: &Common<E>,
     id: PartitionId,
@@ -178,7 +179,7 @@ pub(super) async fn end_at<E: Env>(
     Ok(End { offset: bounds.into_iter().flatten().fold(present.offset, Offset::min), ..present })
 }
 
-/// Asks a leader for the end of an epoch, and for the first record from a time on.
+/// Asks a leader for the end offset of `epoch`, and for the first offset at or after `time`.
 async fn ask_bounds<E: Env>(
     common: &Common<E>,
     leader: NodeId,

@@ -1,7 +1,7 @@
-//! The markers that end transactions, on their way to the leaders of the partitions.
+//! Sends transaction markers to the partition leaders.
 //!
-//! Another broker gets one request at a time. Markers that come while it is under way go together with the next one: however
-//! many transactions end, each costs a share of one commit and not a commit of its own.
+//! At most one request is in flight to each broker. Markers that arrive in the meantime are batched into the
+//! next request, so concurrent transactions share one log commit instead of each waiting for its own.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -34,7 +34,7 @@ use crate::{
     storage::partition::transactions::TransactionEnd,
 };
 
-/// How long a marker may take until it is committed.
+/// The timeout for committing a marker.
 const WITHIN: Duration = Duration::from_secs(5);
 /// The largest number of markers in one request.
 const MARKERS_MAX: usize = 1_000;
@@ -42,34 +42,35 @@ const MARKERS_MAX: usize = 1_000;
 /// A partition, by topic and number.
 type Place = (String, PartitionIndex);
 
-/// A marker that waits for its request.
+/// A marker that is queued for the next request.
 struct Waiting {
     ending: TransactionEnd,
     partitions: Partitions,
-    /// Gets the partitions that have the marker.
+    /// Receives the partitions to which the marker was written.
     written: oneshot::Sender<Vec<Place>>,
 }
 
-/// Writes markers, here and through other brokers.
+/// Writes markers to local and remote partitions.
 pub(crate) struct Markers<E: Env> {
     common: Common<E>,
     groups: Arc<Groups<E>>,
-    /// The markers that wait, by the broker that leads their partitions; one that has an entry is being asked.
+    /// The queued markers, by partition leader. A broker has an entry while a task is sending requests to it.
     waiting: Mutex<BTreeMap<NodeId, VecDeque<Waiting>>>,
 }
 
-/// Whether a partition no longer needs a marker: it has it, or a later epoch of the producer, which began once it had.
+/// Whether a partition no longer needs the marker. Either the write succeeded, or the partition has a later
+/// producer epoch, which can only have started after the marker was written.
 fn is_over(result: Result<(), ErrorCode>) -> bool {
     matches!(result, Ok(()) | Err(ErrorCode::InvalidProducerEpoch))
 }
 
 impl<E: Env> Markers<E> {
-    /// None yet.
+    /// Creates a writer with empty queues.
     pub(super) fn new(common: &Common<E>, groups: Arc<Groups<E>>) -> Arc<Markers<E>> {
         Arc::new(Markers { common: common.clone(), groups, waiting: Mutex::default() })
     }
 
-    /// Writes a marker to the partitions' leaders; returns the partitions that have theirs.
+    /// Sends a marker to the partitions' leaders. Returns the partitions that no longer need it.
     pub(super) async fn write(
         self: &Arc<Self>,
         partitions: &Partitions,
@@ -83,7 +84,7 @@ impl<E: Env> Markers<E> {
             for index in indexes {
                 let place = (topic.clone(), *index);
                 match known.get(index.0 as usize).map(|partition| partition.leader) {
-                    // A topic that was deleted needs no marker. Its name may be another one's now, with fewer partitions.
+                    // A deleted topic needs no marker. It may also have been recreated with fewer partitions.
                     None => done.push(place),
                     Some(Some(leader)) if leader == own => here.push(place),
                     Some(Some(leader)) => {
@@ -149,7 +150,7 @@ impl<E: Env> Markers<E> {
         results
     }
 
-    /// Lets a marker go with the next request to a broker.
+    /// Queues a marker for the next request to `leader`.
     fn enqueue(
         self: &Arc<Self>,
         leader: NodeId,
@@ -172,7 +173,8 @@ impl<E: Env> Markers<E> {
         receiver
     }
 
-    /// Takes the markers of the next request to a broker; `None` if nothing waits, which ends the requests to that broker.
+    /// Dequeues the markers for the next request to `leader`. Returns `None` if the queue is empty, which
+    /// ends the sending task.
     fn next(&self, leader: NodeId) -> Option<Vec<Waiting>> {
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
         let of_leader = waiting.get_mut(&leader)?;
@@ -184,7 +186,8 @@ impl<E: Env> Markers<E> {
     }
 
     async fn send(&self, leader: NodeId, markers: Vec<Waiting>) {
-        // These may have waited for a request that has timed out. Their coordinators try the present leaders next.
+        // These markers may have been queued behind a request that timed out. If the broker is gone, drop
+        // them: their coordinators retry with the current leaders.
         let is_gone = self.common.channel.quorum.image().broker(leader).is_none_or(|broker| broker.is_fenced);
         if is_gone {
             return;
@@ -211,7 +214,7 @@ impl<E: Env> Markers<E> {
             &request,
             2 * WITHIN,
         );
-        // A marker without an answer is written again.
+        // If there is no response, the coordinators retry the markers.
         let Ok::<WriteTxnMarkersResponse, _>(answer) = asked.await else { return };
         for (waiting, result) in markers.into_iter().zip(&answer.markers) {
             let written = result.topics.iter().flat_map(|topic| {
@@ -223,7 +226,7 @@ impl<E: Env> Markers<E> {
                     topic.partitions.iter().filter(move |partition| is_over(result(partition.error_code)));
                 done.map(|partition| (topic.name.to_string(), PartitionIndex(partition.partition_index)))
             });
-            // The task that asked may have ended.
+            // The requesting task may have ended.
             let _ = waiting.written.send(written.collect());
         }
     }

@@ -1,4 +1,5 @@
-//! Coordinators: state machines over the partitions of internal topics. The leader of a partition runs its shard.
+//! Coordinators: state machines over the partitions of internal topics. The leader of a partition runs its
+//! shard.
 
 mod commit_gate;
 pub(crate) mod groups;
@@ -24,31 +25,31 @@ use ottla_core::{env::Env, group::partition_of, types::PartitionIndex};
 use self::shard::{Drivable, ShardDriver, Unanswered};
 use crate::{common::NO_PANIC, controller::Common, storage::partition::Partition};
 
-/// The work of a shard once it has replayed a log with records.
+/// Work to run after a shard has replayed a non-empty log.
 type AfterLoad = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 type OnLoaded<E, S> = dyn Fn(Arc<ShardDriver<E, S>>) -> AfterLoad + Send + Sync;
 
-/// The shards that run, by the number of their partition.
+/// The running shards, by partition index.
 type Drivers<E, S> = BTreeMap<PartitionIndex, Arc<ShardDriver<E, S>>>;
 
 /// The coordinators of one topic that this broker runs.
 pub(crate) struct Coordinators<E: Env, S: Drivable> {
     common: Common<E>,
     topic: &'static str,
-    /// How long a reply waits for the commit of what was decided before it.
+    /// How long a reply waits for the records before it to be committed.
     commit_timeout: Duration,
-    /// Makes a shard that has no state yet.
+    /// Creates an empty shard.
     begin: Box<dyn Fn() -> S + Send + Sync>,
-    /// Runs once a shard has replayed a log with records.
+    /// Runs after a shard has replayed a non-empty log.
     loaded: Box<OnLoaded<E, S>>,
     drivers: Mutex<Drivers<E, S>>,
-    /// The setting that kept the topic from being made when it was needed last, in words.
+    /// A message that names the setting which last prevented the topic's creation.
     unmade: Mutex<Option<String>>,
 }
 
 impl<E: Env, S: Drivable> Coordinators<E, S> {
-    /// No shards yet.
+    /// Creates the set with no shard running yet.
     pub(crate) fn new(
         common: &Common<E>,
         topic: &'static str,
@@ -61,12 +62,12 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         Coordinators { common, topic, commit_timeout, begin, loaded, drivers, unmade }
     }
 
-    /// How many partitions the topic has; none before it is there.
+    /// Returns the topic's partition count, or 0 if it does not exist yet.
     pub(crate) fn count(&self) -> i32 {
         self.common.replicas.partition_count(self.topic) as i32
     }
 
-    /// Compares each shard with the replay of its log; `is_equal` compares two.
+    /// Compares each shard with a fresh replay of its log, using `is_equal`.
     ///
     /// # Errors
     /// A shard differs from its log.
@@ -85,15 +86,15 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         (0..self.count()).filter_map(|index| self.at(PartitionIndex(index)).ok()).collect()
     }
 
-    /// The shards of this broker, whether they serve yet or not.
+    /// Returns this broker's shards, including those that are still loading.
     pub(crate) fn running(&self) -> Vec<Arc<ShardDriver<E, S>>> {
         self.drivers.lock().expect(NO_PANIC).values().cloned().collect()
     }
 
-    /// The shard that has a key.
+    /// Returns the shard that owns `key`.
     ///
     /// # Errors
-    /// The topic does not exist yet, or another broker has the partition.
+    /// The topic does not exist yet, or another broker leads the partition.
     pub(crate) fn of(&self, key: &str) -> Result<Arc<ShardDriver<E, S>>, Unanswered> {
         let count = self.count();
         if count == 0 || self.common.channel.reach.is_deposed() {
@@ -102,15 +103,16 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         self.at(PartitionIndex(partition_of(key, count)))
     }
 
-    /// The shard of a partition.
+    /// Returns the shard of a partition, and starts it if necessary.
     ///
     /// # Errors
-    /// Another broker has the partition.
+    /// Another broker leads the partition.
     pub(crate) fn at(&self, index: PartitionIndex) -> Result<Arc<ShardDriver<E, S>>, Unanswered> {
         self.find(index, &mut self.drivers.lock().expect(NO_PANIC))
     }
 
-    /// The same under the lock: a slow caller must not end the shard of a later epoch.
+    /// Like `at`, with the lock already held. The leader epoch is read under the lock, so that a slow caller
+    /// cannot stop the shard of a later epoch.
     fn find(
         &self,
         index: PartitionIndex,
@@ -131,7 +133,7 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         Ok(driver)
     }
 
-    /// Begins the shards of partitions that this broker leads now, and ends those of others.
+    /// Starts the shards of the changed partitions that this broker now leads, and stops those of the others.
     pub(crate) fn settle(&self, changed: &[Arc<Partition<E>>]) {
         for partition in changed.iter().filter(|p| p.topic.as_str() == self.topic) {
             let mut drivers = self.drivers.lock().expect(NO_PANIC);

@@ -1,7 +1,8 @@
-//! Ids for producers: a broker takes them from the controller in blocks.
+//! Allocates producer ids, which a broker obtains from the controller in blocks.
 //!
-//! After a restore, ids lie far from those that the original gave out, so that no producer is taken for an earlier one. A node that is
-//! the only controller steps over ids after each restart, because a snapshot of its volume looks like the original.
+//! After a restore, ids start far from those that the original cluster issued, so that no producer is
+//! mistaken for an earlier one. A node that is the only controller skips ids after each restart, because a
+//! snapshot of its volume is indistinguishable from the original.
 
 use std::{ops::Range, sync::Arc};
 
@@ -9,24 +10,24 @@ use ottla_core::{env::Env, errors::ErrorCode, types::ProducerId};
 
 use crate::controller::Channel;
 
-/// The ids that this broker may give.
+/// The producer ids that this broker may issue.
 pub(crate) struct ProducerIds<E: Env> {
     channel: Arc<Channel<E>>,
     block: tokio::sync::Mutex<Range<i64>>,
 }
 
 impl<E: Env> ProducerIds<E> {
-    /// None yet.
+    /// Creates an allocator that has no block yet.
     pub(crate) fn new(channel: Arc<Channel<E>>) -> ProducerIds<E> {
         ProducerIds { channel, block: tokio::sync::Mutex::new(0..0) }
     }
 
-    /// An id that no other producer has.
+    /// Returns an unused producer id.
     ///
     /// # Errors
-    /// The controller does not give a block: COORDINATOR_LOAD_IN_PROGRESS, whatever the reason is. It is the one code at
-    /// which every client asks the same broker again; at COORDINATOR_NOT_AVAILABLE Java's producers look for a
-    /// coordinator that a producer without transactions does not have.
+    /// `COORDINATOR_LOAD_IN_PROGRESS` if the controller does not provide a block, for any reason. It is the
+    /// only code on which every client retries with the same broker. On `COORDINATOR_NOT_AVAILABLE`, Java
+    /// producers look for a coordinator, which a non-transactional producer does not have.
     pub(crate) async fn next(&self) -> Result<ProducerId, ErrorCode> {
         let mut block = self.block.lock().await;
         if block.is_empty() {

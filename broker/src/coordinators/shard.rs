@@ -1,12 +1,12 @@
-//! The driver of shards: it appends what a shard decides to the shard's partition, and lets a reply go once
-//! everything that the shard had decided by then is committed.
+//! The shard driver. It appends a shard's records to its partition, and sends each reply once all records
+//! emitted up to that point are committed.
 //!
 //! ```text
 //! ask ──► handle ──► append ──► replay ──► wait for the high watermark ──► reply
 //! ```
 //!
-//! From handling to replay a request has the shard to itself, so the next one sees what it decided. A shard whose
-//! append fails is dropped: what it held is no more than the replay of its log.
+//! A request holds the shard's lock from handling to replay, so the next request sees its effects. If an
+//! append fails, the shard is dropped. That is safe, because its durable state can be rebuilt from the log.
 
 use std::{
     collections::BTreeMap,
@@ -62,15 +62,15 @@ pub(crate) struct ShardDriver<E: Env, S: Shard> {
     env: E,
     clock: Arc<ComparedClock>,
     partition: Arc<Partition<E>>,
-    /// The leader epoch in which it is this broker's to drive.
+    /// The leader epoch in which this broker runs the shard.
     epoch: LeaderEpoch,
     state: Mutex<State<S>>,
-    /// Told when an alarm is due earlier than the task knows that waits for it.
+    /// Wakes the alarm task when the next alarm moves to an earlier time, or the shard is stopped.
     earlier: Notify,
     stopping: CancellationToken,
-    /// How long a reply waits for the commit of what was decided before it.
+    /// How long a reply waits for the records before it to be committed.
     commit_timeout: Duration,
-    /// How often a log with records was replayed.
+    /// The number of times that a non-empty log was replayed.
     loads: AtomicU64,
     /// No other coordinator has committed anything before this time, in nanoseconds of [`Mono`].
     confirmed_at: AtomicU64,
@@ -80,9 +80,10 @@ enum State<S: Shard> {
     /// The log is being replayed.
     Loading,
     Active(Active<S>),
-    /// The shard has ended: an append failed, or another broker leads. The log still has its state.
+    /// The shard has stopped, because an append failed or the leadership changed. Its state can be rebuilt
+    /// from the log.
     Ended,
-    /// The log failed, or holds what this release cannot read.
+    /// The log is corrupt, or contains records that this release cannot read.
     Failed,
 }
 
@@ -90,39 +91,39 @@ struct Active<S: Shard> {
     shard: S,
     waiting: BTreeMap<Ticket, oneshot::Sender<Decree<S::Reply>>>,
     tickets: u64,
-    /// The alarm that the task waits for.
+    /// The time until which the alarm task sleeps.
     armed: Mono,
 }
 
-/// A reply, and what must be committed before it is told.
+/// A pending reply, and the append that must be committed before it is sent.
 struct Decree<R> {
     reply: R,
     after: Appended,
 }
 
-/// Bytes of a log that are replayed at once: a core takes some milliseconds for them.
+/// How many bytes of the log are replayed between yields. This takes a few milliseconds of CPU time.
 const PIECE_BYTES: u64 = 256 * 1024;
-/// How often the log tells how far a load is.
+/// The interval between progress messages during a load.
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
-/// The pause after an alarm that could not be carried out.
+/// The backoff after an alarm that could not be handled.
 const ALARM_BACKOFF: Duration = Duration::from_millis(100);
 
-/// Why a shard does not answer a request.
+/// Why a shard could not serve a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unanswered {
     /// The shard's log is still being replayed, or its leader is not confirmed yet.
     Loading,
     /// Another broker leads the partition, or the log failed here.
     Moved,
-    /// Too few replicas are in sync to append what would be decided, or the disk is full.
+    /// Records cannot be appended, because too few replicas are in sync or the disk is full.
     TooFewInSync,
-    /// The decision was appended, and was not committed in time: it may still be.
+    /// The records were appended but not committed in time. They may still be committed later.
     Late,
-    /// The transaction that the decision belongs to has ended.
+    /// The transaction that the records belong to has ended.
     Refused(ErrorCode),
 }
 
-/// Whether a batch was refused for its transaction: the log is as it was.
+/// Whether a batch was rejected because of its transaction's state. Such a batch leaves the log unchanged.
 fn is_of_transaction(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::InvalidTxnState | ErrorCode::InvalidProducerEpoch)
 }
@@ -142,7 +143,8 @@ impl fmt::Display for Unanswered {
 }
 
 impl<E: Env, S: Drivable> ShardDriver<E, S> {
-    /// A driver of the partition's shard, for as long as this broker leads the partition in `epoch`.
+    /// Creates a driver for the partition's shard. It is valid while this broker leads the partition in
+    /// `epoch`.
     pub(super) fn new(
         common: &Common<E>,
         partition: Arc<Partition<E>>,
@@ -163,7 +165,8 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         })
     }
 
-    /// Replays the partition's log into `shard`, and then serves. Once a log that was not empty is loaded, `loaded` runs.
+    /// Replays the partition's log into `shard`, and then serves requests. Runs `loaded` after loading a
+    /// non-empty log.
     pub(super) fn start(self: Arc<Self>, shard: S, loaded: impl FnOnce(Arc<Self>) -> AfterLoad) {
         let is_empty = self.partition.own_end().is_ok_and(|end| end.base == end.end);
         if is_empty {
@@ -171,7 +174,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             self.env.clone().spawn("shard-alarms", self.run_alarms());
         } else {
             let (env, after) = (self.env.clone(), loaded(self.clone()));
-            // Logs are read beside each other, and not on the first core, which carries votes and heartbeats.
+            // Load logs in parallel, but avoid the first core, which handles votes and heartbeats.
             let core = 1 + self.partition.index.0 as usize % (env.cores() - 1).max(1);
             env.spawn_on(core, "load-shard", async move {
                 self.load(shard).await;
@@ -181,7 +184,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         }
     }
 
-    /// The leader epoch that it was started in.
+    /// Returns the leader epoch in which the shard was started.
     pub(crate) fn epoch(&self) -> LeaderEpoch {
         self.epoch
     }
@@ -201,31 +204,31 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         self.confirmed_at.fetch_max(at.0, Ordering::Relaxed);
     }
 
-    /// Ends the shard: another broker leads the partition, or this one in another epoch. Waiting requests are answered.
+    /// Stops the shard after the partition's leader or leader epoch has changed. Parked requests fail.
     pub(crate) fn end(&self) {
         *self.lock() = State::Ended;
         self.earlier.notify_one();
     }
 
-    /// Whether it is over, so that another one may begin with its log.
+    /// Whether the shard has stopped, so that a new one may be loaded from its log.
     pub(crate) fn is_over(&self) -> bool {
         matches!(*self.lock(), State::Ended)
     }
 
-    /// The partition whose log it drives.
+    /// Returns the shard's partition.
     pub(crate) fn partition(&self) -> &Arc<Partition<E>> {
         &self.partition
     }
 
-    /// Asks the shard, and waits for its reply.
+    /// Sends a request to the shard, and waits for the reply.
     ///
     /// # Errors
-    /// As [`Unanswered`] says; also if the broker stops.
+    /// See [`Unanswered`]. The call also fails if the broker is stopping.
     pub(crate) async fn ask(&self, request: S::Request) -> Result<S::Reply, Unanswered> {
         self.ask_with(|_| request).await
     }
 
-    /// The same; the request is made when it is its turn.
+    /// Like `ask`, but builds the request under the shard's lock.
     ///
     /// # Errors
     /// As [`ShardDriver::ask`].
@@ -260,11 +263,11 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         Ok(reply)
     }
 
-    /// Ends a producer's transaction in this log, and in the shard. Returns the marker's place, or where the log ends if the
-    /// marker came before.
+    /// Appends a transaction marker and applies it to the shard. Returns the marker's position, or the log
+    /// end if the marker is a duplicate.
     ///
     /// # Errors
-    /// The shard is not served here now, or the marker is out of date.
+    /// The shard is not active on this broker, or the marker is stale.
     pub(crate) fn end_transaction(&self, ending: &TransactionEnd) -> Result<Appended, ErrorCode> {
         let mut state = self.lock();
         let active = match &mut *state {
@@ -277,7 +280,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         Ok(appended)
     }
 
-    /// How often a log with records was replayed.
+    /// Returns the number of times that a non-empty log was replayed.
     pub(crate) fn loads(&self) -> u64 {
         self.loads.load(Ordering::Relaxed)
     }
@@ -289,7 +292,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         }
     }
 
-    /// Looks at the shard as it is, committed or not. For metrics and checks.
+    /// Inspects the shard's current state, including uncommitted changes. For metrics and checks.
     pub(crate) fn look<T>(&self, look: impl FnOnce(&S) -> T) -> Option<T> {
         match &*self.lock() {
             State::Active(active) => Some(look(&active.shard)),
@@ -297,8 +300,8 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         }
     }
 
-    /// Lets `compare` look at the shard beside the replay of its log into `fresh`, at a moment when all of it is
-    /// committed. `None` while there is no shard.
+    /// Waits until the whole log is committed, replays it into `fresh`, and calls `compare` with the active
+    /// shard and `fresh`. Returns `None` if the shard is not active or the log cannot be read.
     pub(crate) async fn replayed<T>(&self, mut fresh: S, compare: impl FnOnce(&S, &S) -> T) -> Option<T> {
         loop {
             let end = self.partition.own_end().ok()?;
@@ -313,8 +316,8 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         }
     }
 
-    /// Replays a piece of the log from an offset on, which follows what was replayed; says whether there is more. The outer
-    /// error is a read that has failed, the inner one a record that nobody can read.
+    /// Replays the next chunk of the log, starting at `from`, and advances `from`. Returns whether more
+    /// remains. The outer error is a failed read, and the inner error is a record that cannot be decoded.
     fn read_into(&self, shard: &mut S, from: &mut Offset) -> Result<Result<bool, String>, ErrorCode> {
         let mut unreadable = Ok(());
         let positions = self.partition.positions()?;
@@ -335,8 +338,8 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         Now { mono: self.env.now(), wall: self.clock.wall(&self.env), expiry: self.clock.expiry() }
     }
 
-    /// One step of the shard, to the end of its append. `act` is told whether records can be appended: while too few
-    /// replicas are in sync it must not decide anything.
+    /// Runs one step of the shard, and appends its records. The flag passed to `act` says whether appends are
+    /// possible. While too few replicas are in sync, `act` must not emit records.
     fn step(
         &self,
         act: impl FnOnce(&mut Active<S>, Now, bool, &mut Decided<S>) -> Result<(), Unanswered>,
@@ -387,7 +390,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             self.env.remark(format_args!("coordinator: decides: {news}"));
         }
         for (ticket, reply) in decision.replies {
-            // A client that no longer waits was told nothing, and may ask again.
+            // If the client has stopped waiting, the reply is dropped, and the client may retry.
             if let Some(waiter) = active.waiting.remove(&ticket) {
                 let _ = waiter.send(Decree { reply, after });
             }
@@ -400,8 +403,8 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         Ok(())
     }
 
-    /// Appends the records, one batch if they fit; returns where they begin, and what must be committed for all of them
-    /// to be.
+    /// Appends the records, as one batch if they fit. Returns their base offset, and the end offset that must
+    /// be committed to cover all of them.
     fn append(&self, decided: &[S::Record], within: Option<Within>) -> Result<Appended, ErrorCode> {
         if decided.is_empty() {
             return self.partition.own_end();
@@ -442,13 +445,14 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         shard.loaded(self.now());
         let armed = shard.next_alarm();
         let mut state = self.lock();
-        // The shard may have been ended while it was loaded.
+        // The shard may have been stopped while it was loading.
         if matches!(*state, State::Loading) {
             *state = State::Active(Active { shard, waiting: BTreeMap::new(), tickets: 0, armed });
         }
     }
 
-    /// Replays the log up to its local end: all of that is this leader's to commit.
+    /// Replays the log up to the local log end offset. This leader will commit all those records, so it waits
+    /// for that first.
     async fn load(&self, mut shard: S) {
         let own_end = self.partition.own_end();
         planted!("shard/loads-to-a-stale-high-watermark": own_end = own_end.map(|own| Appended { end: self.partition.last_high_watermark(), ..own }));
@@ -470,15 +474,15 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             }
             self.partition.load(from, PIECE_BYTES).await;
             match self.read_into(&mut shard, &mut from) {
-                // Heartbeats and clients of this core come in between.
+                // Yield to the heartbeats and client requests on this core.
                 Ok(Ok(true)) => self.env.yield_now().await,
                 Ok(read) => break read.map(|_| ()),
-                // Another broker leads, or this copy is given up.
+                // Another broker leads the partition, this replica is offline, or the broker is stopping.
                 Err(code) if self.partition.positions().is_err() || self.stopping.is_cancelled() => {
                     tracing::info!("{}-{} is not loaded: {code}", self.partition.topic, self.partition.index);
                     return self.end();
                 }
-                // A disk that fails for a moment must not end the coordinator.
+                // Retry, because a transient disk error must not stop the coordinator.
                 Err(_) => self.env.sleep(READ_PAUSE).await,
             }
         };
@@ -520,11 +524,12 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
                         Ok(())
                     });
                     if rung.is_err() {
-                        // The shard has ended, which the next look sees, or nothing can be appended now.
+                        // Either the shard has stopped, which the next iteration detects, or appends are not
+                        // possible now.
                         let pause = self.env.sleep(ALARM_BACKOFF);
                         self.stopping.run_until_cancelled(pause).await;
                     }
-                    // Several alarms may be due: others run in between.
+                    // Several alarms may be due, so let other tasks run between them.
                     self.env.yield_now().await;
                 }
             }

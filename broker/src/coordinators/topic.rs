@@ -1,4 +1,4 @@
-//! Making the topics of coordinators when they are first needed.
+//! Creates the coordinators' internal topics on first use.
 
 use std::time::Duration;
 
@@ -14,8 +14,9 @@ use super::{Coordinators, shard::Drivable};
 use crate::common::{NO_PANIC, settings::InternalTopic};
 
 impl<E: Env, S: Drivable> Coordinators<E, S> {
-    /// How many copies the topic gets: as many as the setting says or, where nobody has set it, no more than this cluster
-    /// will have brokers. Who begins before the others have come does not settle for fewer.
+    /// Returns the topic's replication factor. An explicit setting is used as is, and the default is capped
+    /// at the expected number of brokers. A broker that starts before the others therefore does not choose
+    /// too few replicas.
     fn copies(&self, topic: &InternalTopic) -> i16 {
         let (defaults, quorum) = (self.common.settings.latest().topic_defaults, &self.common.channel.quorum);
         let (name, wanted) = (topic.name, topic.copies);
@@ -25,7 +26,8 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         let voters = &quorum.members().voters;
         let expected = quorum.image().brokers().count().max(voters.len()) as i16;
         let is_alone = expected == 1 && voters.has(quorum.replica());
-        // Elsewhere more brokers are to come if topics get more copies.
+        // Unless this is a single node, a higher default replication factor means that more brokers are
+        // expected.
         let copies = if is_alone { 1 } else { defaults.replication_factor };
         let count = wanted.min(expected.max(copies));
         if count < wanted && !is_alone {
@@ -39,16 +41,17 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         count
     }
 
-    /// The setting that keeps the topic from being made, in words, if it is needed and not there.
+    /// Returns a message that names the setting which prevents the topic's creation, if the topic is needed
+    /// and missing.
     pub(crate) fn unmade(&self) -> Option<String> {
         let unmade = self.unmade.lock().expect(NO_PANIC).clone();
         unmade.filter(|_| self.count() == 0)
     }
 
-    /// Makes the topic if it is not there.
+    /// Creates the internal topic if it does not exist.
     ///
     /// # Errors
-    /// The reason why the topic cannot be made.
+    /// The reason why the topic cannot be created.
     pub(crate) async fn ensure_topic(&self, topic: &InternalTopic) -> Result<(), String> {
         let (env, name) = (&self.common.env, topic.name);
         if 0 < self.count() {
@@ -91,7 +94,8 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
                 Err(why)
             }
             Some(Err(Refusal { code: ErrorCode::TopicAlreadyExists, .. }) | Ok(())) => {
-                // Where another broker is the controller, it may take a moment to get here.
+                // If another node is the controller, the new topic may take a moment to reach this broker's
+                // metadata.
                 let known = async {
                     while self.count() == 0 {
                         env.sleep(Duration::from_millis(5)).await;

@@ -1,12 +1,13 @@
-//! The coordinators of transactions, over `__transaction_state`: what producers ask of them, and the markers that end each
-//! transaction where it has written.
+//! Runs the transaction coordinators on the partitions of `__transaction_state`. Routes producers' requests
+//! to them, and writes markers to the partitions of each transaction that ends.
 //!
 //! ```text
-//! EndTxn ──► Prepare, committed ──► the producer is answered
+//! EndTxn ──► Prepare, committed ──► response to the producer
 //!                    └──► a marker to each partition ──► Complete
 //! ```
 //!
-//! A coordinator that ends between two steps leaves the Prepare state in its log: its next life writes the markers again.
+//! A coordinator that stops between two steps leaves the Prepare state in its log, and its successor writes
+//! the markers again.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -53,26 +54,28 @@ use crate::{
     storage::partition::{Partition, transactions::TransactionEnd},
 };
 
-/// The version from which on a write adds its partition itself, and each transaction has an epoch of its own.
+/// The first transaction version in which a write adds its partition implicitly and each transaction bumps
+/// the epoch.
 pub(crate) const IMPLICIT: i16 = 2;
-/// The pauses between two tries to write markers, or to begin while the markers of the transaction before are written.
+/// The backoff schedule for writing markers, and for starting a transaction while the previous one's markers
+/// are being written.
 const PAUSES_MS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
-/// How long another broker has for its answer.
+/// The timeout of a request to another broker.
 const WITHIN: Duration = Duration::from_secs(5);
 
 /// A coordinator of the transactional ids of one partition.
 type Driver<E> = ShardDriver<E, TransactionCoordinator>;
 
-/// How a decided transaction came to light.
+/// How a prepared transaction was discovered.
 #[derive(Clone, Copy)]
 enum Found {
-    /// A request has decided it, and has no answer yet.
+    /// A request has just decided it, and the response has not been sent yet.
     ByRequest,
-    /// A sweep has seen it: it may be complete by now.
+    /// A sweep found it, so it may have completed since.
     BySweep,
 }
 
-/// The coordinators of transactions that this broker runs.
+/// The transaction coordinators that this broker runs.
 pub(crate) struct Transactions<E: Env> {
     common: Common<E>,
     coordinators: Coordinators<E, TransactionCoordinator>,
@@ -81,14 +84,14 @@ pub(crate) struct Transactions<E: Env> {
     /// Transactions whose markers are being written.
     ending: Mutex<BTreeSet<Speaker>>,
     pub(crate) gate: CommitGate,
-    /// Told when a coordinator was loaded: it may have found transactions whose markers are missing.
+    /// Notified when a coordinator has loaded, because it may have transactions whose markers are missing.
     loaded: Arc<Notify>,
-    /// The logs are a copy, and no id has its new producer yet.
+    /// Set after a restore from a backup, while the transactional ids are getting new producer ids.
     is_settling: AtomicBool,
 }
 
 impl<E: Env> Transactions<E> {
-    /// None yet.
+    /// Creates the set with no coordinator running yet.
     pub(crate) fn new(
         common: &Common<E>,
         groups: Arc<Groups<E>>,
@@ -121,7 +124,7 @@ impl<E: Env> Transactions<E> {
         })
     }
 
-    /// Whether clients are told to wait, until [`Transactions::renew`] is done.
+    /// Sets whether clients must wait for [`Transactions::renew`] to finish.
     pub(crate) fn settles(&self, is_settling: bool) {
         self.is_settling.store(is_settling, Ordering::Relaxed);
     }
@@ -134,14 +137,16 @@ impl<E: Env> Transactions<E> {
         }
     }
 
-    /// Gives each transactional id a producer that no log knows: those of a copy may know later epochs than their coordinator.
+    /// Gives each transactional id an unused producer id after a restore. The restored partitions may contain
+    /// later producer epochs than the coordinator's log.
     pub(crate) async fn renew(self: Arc<Self>) {
         let Common { env, replicas, stopping, .. } = &self.common;
         for index in 0..self.coordinators.count() {
             while !stopping.is_cancelled()
                 && replicas.find(TRANSACTIONS_TOPIC, PartitionIndex(index)).is_some()
             {
-                // Before the controller has let this broker in it leads nothing, and then the log is read.
+                // Retry, because this broker leads no partition until the controller admits it, and the
+                // coordinator must then load its log.
                 if !matches!(
                     self.renew_at(PartitionIndex(index)).await,
                     Err(Unanswered::Moved | Unanswered::Loading)
@@ -165,7 +170,8 @@ impl<E: Env> Transactions<E> {
         driver.ask(Request::Renew(producers)).await.map(drop)
     }
 
-    /// Gives a starting producer a new id, if a log may have later epochs of its old one and would fence it for ever.
+    /// Gives an initializing producer a new producer id if a partition may contain later epochs of its old
+    /// id, which would fence it permanently.
     pub(crate) async fn renew_if_stale(&self, id: &str) -> Result<(), Unanswered> {
         let Some(limit) = store::stale_producers_below(&self.common.channel.quorum.image()) else {
             return Ok(());
@@ -181,17 +187,20 @@ impl<E: Env> Transactions<E> {
         Ok(())
     }
 
-    /// Begins the coordinators of partitions that this broker leads now, and ends those of others.
+    /// Starts the coordinators of the changed partitions that this broker now leads, and stops those of the
+    /// others.
     pub(crate) fn settle(&self, changed: &[Arc<Partition<E>>]) {
         self.coordinators.settle(changed);
     }
 
-    /// The coordinators of this broker, where the topic exists.
+    /// Starts and returns the coordinators of all partitions that this broker leads, if the topic exists. New
+    /// coordinators replay their logs.
     pub(crate) fn start_all(&self) -> Vec<Arc<Driver<E>>> {
         self.coordinators.start_all()
     }
 
-    /// The setting that keeps the topic from being made, in words, if it is needed and not there.
+    /// Returns a message that names the setting which prevents the topic's creation, if the topic is needed
+    /// and missing.
     pub(crate) fn unmade(&self) -> Option<String> {
         self.coordinators.unmade()
     }
@@ -201,10 +210,10 @@ impl<E: Env> Transactions<E> {
         !self.common.channel.quorum.image().is_finalized()
     }
 
-    /// Makes the topic if it is not there.
+    /// Creates the internal topic if it does not exist.
     ///
     /// # Errors
-    /// The reason why the topic cannot be made.
+    /// The reason why the topic cannot be created.
     pub(crate) async fn ensure_topic(&self) -> Result<(), String> {
         // A broker of the first release would write no markers, and serve aborted records.
         if self.awaits_upgrade()
@@ -217,16 +226,17 @@ impl<E: Env> Transactions<E> {
         self.coordinators.ensure_topic(&self.common.settings.latest().transactions.topic).await
     }
 
-    /// Asks the coordinator of a transactional id.
+    /// Sends a request to the coordinator of a transactional id.
     ///
     /// # Errors
-    /// The coordinator is elsewhere, or cannot answer now.
+    /// The coordinator is on another broker, or is unavailable.
     pub(crate) async fn ask(&self, id: &str, request: Request) -> Result<Answer, Unanswered> {
         self.ask_driver(&*self.of(id)?, request).await
     }
 
-    /// Before it returns an error that is fatal to a producer, this confirms that the coordinator has no successor. The
-    /// producer may have continued there, so that the state here is stale.
+    /// Sends a request to `driver`. Before returning an error that is fatal to a producer, confirms that the
+    /// coordinator has no successor. The producer may have continued with a successor, which would make the
+    /// state here stale.
     async fn ask_driver(&self, driver: &Driver<E>, request: Request) -> Result<Answer, Unanswered> {
         use ErrorCode::{InvalidProducerIdMapping, InvalidTxnState, ProducerFenced};
         let since = self.common.env.now();
@@ -244,11 +254,12 @@ impl<E: Env> Transactions<E> {
         Ok(answer)
     }
 
-    /// Asks for the identity of a producer: how it begins, or how it goes on once its transaction has ended. `make` puts an id
-    /// into the request that no producer has, where one is needed.
+    /// Sends InitProducerId or EndTxn, and returns the producer id and epoch to use next. `make` builds the
+    /// request, and is called again with an unused producer id if the coordinator needs one.
     ///
     /// # Errors
-    /// Outside, the coordinator cannot answer now; inside, it refuses.
+    /// The outer error means that the coordinator is unavailable, and the inner error that it rejected the
+    /// request.
     pub(crate) async fn identify(
         self: &Arc<Self>,
         id: &str,
@@ -280,11 +291,11 @@ impl<E: Env> Transactions<E> {
         }
     }
 
-    /// Asks the coordinator of a transaction, wherever it is, whether a write to these partitions belongs to it; with `adds` it
-    /// does from now on. Returns the partitions that do not.
+    /// Verifies with the local or remote coordinator that `partitions` belong to the producer's transaction,
+    /// or adds them if `adds` is set. Returns the partitions that do not belong to it.
     ///
     /// # Errors
-    /// Kafka's code: the coordinator refuses, or cannot be asked now.
+    /// The Kafka error code, if the coordinator rejects the request or is unavailable.
     pub(crate) async fn admit(
         &self,
         speaker: &Speaker,
@@ -293,7 +304,7 @@ impl<E: Env> Transactions<E> {
     ) -> Result<Partitions, ErrorCode> {
         for pause_ms in PAUSES_MS {
             match self.try_to_admit(speaker, partitions, adds).await {
-                // The markers of the transaction before are on their way.
+                // The previous transaction's markers are still being written.
                 Err(ErrorCode::ConcurrentTransactions) => {
                     self.common.env.sleep(Duration::from_millis(pause_ms)).await
                 }
@@ -372,14 +383,16 @@ impl<E: Env> Transactions<E> {
         Ok(missing)
     }
 
-    /// Writes the markers of a transaction whose outcome is committed, and completes it; nobody waits for that.
+    /// Spawns a background task that writes the markers of a transaction and completes it. The Prepare record
+    /// must already be committed.
     fn carry_out(self: &Arc<Self>, driver: &Arc<Driver<E>>, prepared: Prepared, found: Found) {
         if !self.ending.lock().expect(NO_PANIC).insert(prepared.speaker.clone()) {
             return;
         }
         let (this, driver) = (self.clone(), driver.clone());
         self.common.env.spawn("end-transaction", async move {
-            // What a sweep has found may be partly written, so a restore point needs it to finish.
+            // A transaction that a sweep found may already have some markers. It bypasses the gate, because a
+            // restore point needs it to finish.
             let is_new = matches!(found, Found::ByRequest);
             let has_waited = is_new
                 && prepared.is_committed
@@ -392,8 +405,9 @@ impl<E: Env> Transactions<E> {
         });
     }
 
-    /// Asks again, now that no other task can complete the transaction. All transactions of a producer may have one epoch, so the
-    /// markers of one that is complete would end the next.
+    /// Ends the transaction only if it is still prepared, checked now that no other task can complete it. A
+    /// producer may use one epoch for all its transactions, so repeating the markers of a completed
+    /// transaction would end the next one.
     async fn end_if_prepared(self: &Arc<Self>, driver: &Driver<E>, speaker: &Speaker) {
         if let Ok(Answer::Described(Some(known))) = driver.ask(Request::Describe(speaker.id.clone())).await
             && let Some(prepared) =
@@ -426,13 +440,15 @@ impl<E: Env> Transactions<E> {
         }
         env.race("a transaction has its markers, and is not complete").await;
         let complete = || driver.ask(Request::Complete(prepared.speaker.clone()));
-        // One that is late was appended: a second one could complete the producer's next transaction, without its markers.
+        // Do not retry after `Late`: that record was appended, and a second request could complete the
+        // producer's next transaction without its markers.
         while let Err(Unanswered::TooFewInSync) = complete().await {
             env.sleep(Duration::from_millis(PAUSES_MS[tries])).await;
         }
     }
 
-    /// Holds back new commits for at most `longest`, and waits a third of that for those that are partly written.
+    /// Holds back new commits for at most `longest`, and waits a third of that for those that are partly
+    /// written.
     ///
     /// # Errors
     /// The reason why some commit may still be partly written.
@@ -468,11 +484,11 @@ impl<E: Env> Transactions<E> {
                 }
             }
         }
-        // A coordinator that has ended may have stopped between two markers.
+        // A coordinator that has stopped may have written only some of a transaction's markers.
         Ok(is_quiet && self.gate.seal(round) && drivers.iter().all(|driver| !driver.is_over()))
     }
 
-    /// Aborts what is open for too long, and goes on with what an earlier coordinator has decided.
+    /// Periodically aborts timed-out transactions, and finishes those that an earlier coordinator prepared.
     pub(crate) async fn run(self: Arc<Self>) {
         let Common { env, stopping, settings, .. } = &self.common;
         while !stopping.is_cancelled() {
@@ -481,7 +497,8 @@ impl<E: Env> Transactions<E> {
             if self.is_settling.load(Ordering::Relaxed) {
                 continue;
             }
-            // One that has ended for want of a descriptor, say, begins again.
+            // This also restarts a coordinator that has stopped, for example because file descriptors ran
+            // out.
             for driver in self.coordinators.start_all() {
                 for request in [Request::Sweep, Request::Prepared] {
                     let aborts = request == Request::Sweep;

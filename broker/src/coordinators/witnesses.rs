@@ -1,8 +1,9 @@
-//! The proof that a coordinator has not been replaced, for a response that appends nothing.
+//! Confirms that a coordinator is still the leader, for responses that append nothing.
 //!
-//! The commit of an append is such a proof. A read has none: a broker that is cut off from the others may not know that
-//! another one has committed newer offsets. So the coordinator asks the replicas in sync for the partition's leader epoch. A
-//! successor comes from among them, and knows its epoch before it commits anything.
+//! Committing an append proves leadership, but a read does not: a partitioned broker may not know that
+//! another broker has committed newer offsets. The coordinator therefore asks the in-sync replicas for the
+//! partition's leader epoch. A successor is elected from among them, and knows its epoch before it commits
+//! anything.
 
 use ottla_core::{env::Env, types::Mono};
 use ottla_net::{
@@ -16,19 +17,21 @@ use ottla_net::{
 use super::shard::{Drivable, ShardDriver, Unanswered};
 use crate::{common::peers::ConnectionPurpose, controller::Common};
 
-/// The answer while nothing is proved either way. At any other code of OffsetFetch, librdkafka or Java's consumer gives up.
+/// The error while leadership is neither confirmed nor refuted. On any other OffsetFetch error code,
+/// librdkafka or the Java consumer stops retrying.
 const UNCONFIRMED: Unanswered = Unanswered::Loading;
 
 /// Confirms that no other coordinator has committed anything before `since`.
 ///
 /// # Errors
-/// A replica in sync knows a later leader or does not answer, or the replicas that are not in sync could commit alone.
+/// An in-sync replica knows a later leader or does not respond, or the out-of-sync replicas could commit on
+/// their own.
 pub(super) async fn confirm<E: Env, S: Drivable>(
     common: &Common<E>,
     driver: &ShardDriver<E, S>,
     since: Mono,
 ) -> Result<(), Unanswered> {
-    // A request for many groups asks once.
+    // A request for many groups needs only one confirmation.
     if driver.is_confirmed(since) {
         return Ok(());
     }

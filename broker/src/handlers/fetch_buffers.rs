@@ -1,4 +1,4 @@
-//! The buffers that a connection reuses from fetch to fetch: the request, its partitions, their answers.
+//! The buffers that a connection reuses across fetches: the request, its partitions and their responses.
 
 use std::sync::Arc;
 
@@ -16,28 +16,29 @@ use crate::{
     storage::partition::{Partition, subscriptions::Changes},
 };
 
-/// The answer for one partition.
+/// The response for one partition.
 pub(super) struct Answer<E: Env> {
     pub(super) error: ErrorCode,
     pub(super) high_watermark: i64,
-    /// Up to where every transaction has ended.
+    /// The last stable offset, below which every transaction has ended.
     pub(super) last_stable: i64,
     pub(super) log_start: i64,
     pub(super) records: Option<Records<E>>,
-    /// The partition that they are of.
+    /// The partition that `records` come from.
     pub(super) partition: Option<Arc<Partition<E>>>,
-    /// Where the epoch ends that the client fetched last, if its log goes on differently (KIP-595).
+    /// The diverging epoch and its end offset, if the fetcher's log has diverged from this one (KIP-595).
     pub(super) diverging: Option<(LeaderEpoch, Offset)>,
-    /// Aborted transactions are null under read_uncommitted, but empty where there is no partition.
+    /// Whether the list of aborted transactions is encoded as null. It is null under `read_uncommitted`, but
+    /// empty if the partition does not exist.
     pub(super) aborted_null: bool,
-    /// The next stable batch exceeds a positive byte limit. Kafka then sends null aborted transactions under read_committed
-    /// too, whereas a limit of zero gives an empty list.
+    /// The next stable batch exceeds a positive byte limit. Kafka then sends null aborted transactions under
+    /// `read_committed` too, whereas a limit of zero gives an empty list.
     pub(super) is_batch_too_large: bool,
-    /// The aborted transactions that have records among them: their producers, and where they begin.
+    /// The producer id and first offset of each aborted transaction that overlaps `records`.
     pub(super) aborted: Vec<(i64, i64)>,
     /// The leader and its epoch, if another broker leads the partition (KIP-951).
     pub(super) leader: Option<(i32, i32)>,
-    /// The follower from which the consumer is to read (KIP-392).
+    /// The preferred read replica for the consumer (KIP-392).
     pub(super) nearer: Option<NodeId>,
 }
 
@@ -61,18 +62,19 @@ impl<E: Env> Answer<E> {
         answer
     }
 
-    /// Whether the client has to ask elsewhere, or for another offset.
+    /// Whether the client must fetch from another broker or at another offset.
     pub(super) fn redirects(&self) -> bool {
         !self.error.is_none() || self.diverging.is_some() || self.nearer.is_some()
     }
 
-    /// Whether a consumer has nothing to read or to learn until the partition reports a change.
+    /// Whether a consumer is caught up, so that there is nothing to send until the partition reports a
+    /// change.
     pub(super) fn is_at_end(&self, fetched: &FetchPartition, is_stable: bool) -> bool {
         !self.redirects()
             && fetched.fetch_offset == if is_stable { self.last_stable } else { self.high_watermark }
     }
 
-    /// Whether there is no such partition.
+    /// Whether the partition does not exist, or the client is not authorized to read it.
     pub(super) fn is_absent(&self) -> bool {
         matches!(
             self.error,
@@ -86,7 +88,7 @@ impl<E: Env> Answer<E> {
         self.records.as_ref().map_or(0, Records::sent_len)
     }
 
-    /// Returns the high watermark and the log's start, as a session remembers them.
+    /// Returns the high watermark and log start offset for the fetch session to cache.
     pub(super) fn told(&self) -> Option<Told> {
         self.error
             .is_none()
@@ -97,9 +99,9 @@ impl<E: Env> Answer<E> {
 /// See [`FetchBuffers::tracked`].
 pub(super) struct TrackedSession {
     pub(super) id: i32,
-    /// Where its partitions report their changes.
+    /// Collects change notifications from the session's partitions.
     pub(super) changes: Arc<Changes>,
-    /// The number of its partitions, quiet ones included.
+    /// The number of partitions in the session, including idle ones.
     pub(super) partitions: usize,
 }
 
@@ -108,18 +110,19 @@ pub(crate) struct FetchBuffers<E: Env> {
     pub(super) request: FetchRequest,
     /// The fetched partitions, in the order in which they are served.
     pub(super) partitions: Vec<FetchPartition>,
-    /// One answer for each of them.
+    /// One response for each entry of `partitions`.
     pub(super) answers: Vec<Answer<E>>,
     /// The indexes of the partitions that the response lists.
     pub(super) listed: Vec<usize>,
-    /// The session of an incremental fetch that leaves out quiet partitions.
+    /// The session of an incremental fetch that skips idle partitions.
     pub(super) tracked: Option<TrackedSession>,
-    /// Where the partitions of any other fetch report their changes, and those that have done so since the last look, in order.
+    /// Collects change notifications for a fetch without a tracked session. `changed` holds the partitions
+    /// that have changed since the last check, sorted.
     pub(super) own_changes: Arc<Changes>,
     pub(super) changed: Vec<PartitionId>,
-    /// The indexes of a tracked fetch's partitions that are not quiet.
+    /// The indexes of a tracked fetch's partitions that are not idle.
     pub(super) unsettled: Vec<usize>,
-    /// These outlast a request.
+    /// Background loads of cold records, which outlive a request.
     pub(super) loads: Loads,
 }
 
@@ -141,7 +144,7 @@ impl<E: Env> Default for FetchBuffers<E> {
 }
 
 impl<E: Env> FetchBuffers<E> {
-    /// Lets go of what belongs to the request that was answered: its frame, its files.
+    /// Releases the completed request's frame and files.
     pub(super) fn clear(&mut self) {
         self.partitions.clear();
         self.answers.clear();
@@ -153,7 +156,7 @@ impl<E: Env> FetchBuffers<E> {
         self.request.forgotten_topics_data.clear();
     }
 
-    /// Takes the partitions of the request, each once with its last entry.
+    /// Collects the request's partitions. If a partition is listed more than once, its last entry wins.
     pub(super) fn take_partitions(&mut self) {
         for topic in &self.request.topics {
             self.partitions.extend(topic.partitions.iter().map(|p| FetchPartition {
@@ -203,7 +206,8 @@ impl<E: Env> FetchBuffers<E> {
         self.changed.sort_unstable();
     }
 
-    /// Finds the partitions that are not quiet after this response, which is to a consumer unless it is to a `follower`.
+    /// Finds the partitions that are not idle after this response. `follower` is `None` for a consumer's
+    /// fetch.
     pub(super) fn find_unsettled(&mut self, follower: Option<NodeId>) {
         let (partitions, answers) = (&self.partitions, &self.answers);
         let is_quiet = |at: &usize| {
@@ -236,7 +240,7 @@ impl<E: Env> FetchBuffers<E> {
     }
 }
 
-/// Whether somebody fetches who says that it is a broker.
+/// Whether the sender of the fetch claims to be a broker.
 pub(super) fn is_of_a_replica(request: &FetchRequest) -> bool {
     0 <= request.replica_id || 0 <= request.replica_state.replica_id
 }

@@ -1,5 +1,5 @@
-//! Loads cold records for a follower in the background. Its fetch does not wait for them, because producers wait for the other
-//! partitions of the same fetch.
+//! Loads cold records for a follower in the background. Its fetch does not wait for them, because producers
+//! wait for the other partitions of the same fetch.
 
 use std::{
     sync::{Arc, OnceLock},
@@ -14,13 +14,14 @@ use tokio::sync::Notify;
 
 use crate::storage::partition::Partition;
 
-/// The partitions that are loaded for one connection at a time.
+/// The maximum number of partitions that one connection loads concurrently.
 const LOADS_MAX: usize = 8;
 /// A finished load that was not fetched releases its slot this long after it began.
 const KEPT_FOR: Duration = Duration::from_secs(5);
-/// A load counts as repeated if the one before it has ended within this time.
+/// A load counts as a repeat if the previous one finished within this time.
 const FRESH_FOR: Duration = Duration::from_millis(500);
-/// Records that are evicted again at once after so many loads are read anyway, or the follower would never get them.
+/// If records are evicted right after this many loads in a row, they are read directly. Otherwise the
+/// follower would never get them.
 const REPEATS_MAX: u8 = 3;
 
 struct Load {
@@ -42,7 +43,8 @@ impl Load {
 pub(super) struct Loads(Vec<Load>);
 
 impl Loads {
-    /// Whether the partition can be read without waiting. If not, `signal` is notified when another look is worthwhile.
+    /// Whether the partition can be read without waiting. If not, `signal` is notified when the caller should
+    /// check again.
     pub(super) fn is_ready<E: Env>(
         &mut self,
         env: &E,
@@ -57,7 +59,8 @@ impl Loads {
             if !is_done(&self.0[at]) {
                 return false;
             }
-            // A checkpoint may have dropped the segment's index from memory since the load, so the cache is probed again.
+            // A checkpoint may have dropped the segment's index from memory since the load, so the cache is
+            // probed again.
             let load = self.0.swap_remove(at);
             repeats = if load.is_fresh(from, env.now()) { load.repeats + 1 } else { 0 };
         }

@@ -25,7 +25,7 @@ impl GroupCoordinator {
         ErrorCode::None
     }
 
-    /// Whether nobody is in a group.
+    /// Whether the group has no members.
     pub(super) fn is_empty(&self, name: &str) -> bool {
         match self.groups.get(name) {
             Some(Live::Classic(group)) => group.state() == State::Empty,
@@ -35,12 +35,12 @@ impl GroupCoordinator {
         }
     }
 
-    /// Whether nobody is in a group, or about to come.
+    /// Whether the group has neither members nor pending members.
     pub(super) fn is_idle(&self, name: &str) -> bool {
         self.is_empty(name) && self.classic(name).is_none_or(ClassicGroup::is_empty)
     }
 
-    /// A group that is empty is no more.
+    /// Deletes an empty group: cancels its timer and emits its tombstones.
     pub(super) fn forget(&mut self, name: &str, out: &mut Out<'_>) {
         if let Some(group) = self.groups.remove(name) {
             self.alarms.remove(&(group.alarm(), name.to_owned()));

@@ -1,4 +1,4 @@
-//! The coordinator's assignors: they share partitions out to members (KIP-848, "Server-side assignors").
+//! Server-side assignors, which distribute partitions among members (KIP-848, "Server-side assignors").
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,19 +8,21 @@ use std::{
 
 use crate::types::{PartitionId, PartitionIndex, Uuid};
 
-/// Partitions, by the ids of their topics.
+/// A set of partitions, identified by topic id and index.
 pub type Places = BTreeSet<PartitionId>;
 
-/// An assignor.
+/// A partition assignment strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Assignor {
-    /// Partitions as even as they can be, and each where it was if that is as even.
+    /// Balances partitions as evenly as possible. A partition stays with its previous owner if that is
+    /// equally balanced.
     Uniform,
-    /// Of each topic a run of partitions to each of its readers, so that topics of one shape are read alike.
+    /// Assigns each subscriber a contiguous range of each topic's partitions, so that co-partitioned topics
+    /// are assigned alike.
     Range,
 }
 
-/// The assignors, the one that members get if they do not say first.
+/// All assignors. The first is the default for members that request none.
 pub const ASSIGNORS: [Assignor; 2] = [Assignor::Uniform, Assignor::Range];
 
 /// A member, as an assignor sees it.
@@ -30,16 +32,16 @@ pub struct Reader {
     pub id: String,
     /// The member's `group.instance.id`.
     pub instance: Option<String>,
-    /// The topics that it names, of those that are there.
+    /// The existing topics that the member subscribes to by name.
     pub named: Arc<BTreeSet<Uuid>>,
-    /// The topics that its regular expression matches.
+    /// The topics that match the member's regular expression.
     pub matching: Arc<BTreeSet<Uuid>>,
-    /// The partitions that the member had.
+    /// The member's previous target assignment.
     pub had: Places,
 }
 
 impl Reader {
-    /// Whether it reads a topic.
+    /// Whether the member subscribes to `topic`.
     pub fn reads(&self, topic: &Uuid) -> bool {
         self.named.contains(topic) || self.matching.contains(topic)
     }
@@ -54,13 +56,13 @@ impl Assignor {
         }
     }
 
-    /// The assignor of a name.
+    /// Looks up an assignor by name.
     pub fn of(name: &str) -> Option<Assignor> {
         ASSIGNORS.into_iter().find(|assignor| assignor.name() == name)
     }
 
-    /// Gives each partition of the topics to one of those who read its topic; returns what each reader gets, in
-    /// their order. `topics` has how many partitions each has.
+    /// Assigns each partition to one subscriber of its topic, and returns the assignments in the order of
+    /// `readers`. `topics` holds each topic's partition count.
     pub fn assign(self, readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
         match self {
             Assignor::Uniform => uniform(readers, topics),
@@ -69,18 +71,19 @@ impl Assignor {
     }
 }
 
-/// Topics with the same readers.
+/// Topics that have the same subscribers.
 struct Pool {
-    /// The readers, as numbers.
+    /// The subscribers, as indexes into `readers`.
     of: Vec<usize>,
     topics: Vec<Uuid>,
 }
 
-/// Topics by who reads them: there is one pool, if all read the same.
+/// Groups topics by their subscribers. If all members have the same subscription, there is a single pool.
 fn pools(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Pool> {
-    // Few expressions match many topics for many readers: they are counted as one.
+    // A few regular expressions can match many topics for many members, so members that share an expression
+    // are processed together.
     let mut matching: Vec<(&BTreeSet<Uuid>, Vec<usize>)> = Vec::new();
-    // By their places in memory, in the order of the readers: equal in every run.
+    // The sets are looked up by address, but numbered in member order, so the result is deterministic.
     let mut places: BTreeMap<*const BTreeSet<Uuid>, usize> = BTreeMap::new();
     let mut named: BTreeMap<Uuid, Vec<usize>> = BTreeMap::new();
     for (number, reader) in readers.iter().enumerate() {
@@ -105,7 +108,7 @@ fn pools(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Pool> {
     alike.into_iter().map(pool).filter(|pool| !pool.of.is_empty()).collect()
 }
 
-/// The share of the `number`th of `count` readers in `partitions`.
+/// Returns the range of partitions for the subscriber at index `number`, out of `count` subscribers.
 fn share(partitions: i32, count: usize, number: usize) -> Range<i32> {
     let (partitions, longer) = (partitions as usize, partitions as usize % count);
     let each = partitions / count;
@@ -116,14 +119,14 @@ fn share(partitions: i32, count: usize, number: usize) -> Range<i32> {
 fn range(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
     let mut given = vec![Places::new(); readers.len()];
     for Pool { mut of, topics: pool } in pools(readers, topics) {
-        // Static members keep their place whatever their id is.
+        // Sort static members by instance id, so that they keep their range when their member id changes.
         of.sort_by_key(|number| {
             let reader = &readers[*number];
             (reader.instance.is_none(), reader.instance.as_ref().unwrap_or(&reader.id))
         });
         for topic in pool {
             let count = topics[&topic];
-            // If the topic has fewer partitions than readers, the last readers get none.
+            // If the topic has fewer partitions than subscribers, the last subscribers get none.
             for (place, number) in of.iter().enumerate().take(count as usize) {
                 given[*number].extend(
                     share(count, of.len(), place)
@@ -135,7 +138,7 @@ fn range(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
     given
 }
 
-/// Readers by how much they have.
+/// Pairs of partition count and member index, least loaded member first.
 type Loads = BTreeSet<(usize, usize)>;
 
 fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
@@ -148,7 +151,7 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
         };
         given.extend(reader.had.iter().filter(is_there).filter(|place| taken.insert(**place)));
     }
-    // Pools of few readers first: whoever may choose makes up for it.
+    // Assign the pools with the fewest subscribers first. The less constrained pools then even out the load.
     pools.sort_by_key(|pool| pool.of.len());
     for pool in &pools {
         let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
@@ -161,17 +164,17 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
             loads.insert((load + 1, number));
         }
     }
-    // Each move makes the sum of squares smaller: this ends.
+    // This terminates, because each move reduces the sum of the squared loads.
     while 0 < pools.iter().map(|pool| even_out(pool, &mut given)).filter(|moved| *moved).count() {}
     given
 }
 
-/// Moves partitions of a pool from those who have most to those who have least, until nobody who has some has two
-/// more than another; returns whether it moved any.
+/// Moves a pool's partitions from the most loaded to the least loaded members, until no owner of one has two
+/// partitions more than another subscriber. Returns whether any partition moved.
 fn even_out(pool: &Pool, given: &mut [Places]) -> bool {
     let topics: BTreeSet<&Uuid> = pool.topics.iter().collect();
     let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
-    // The pool's partitions of each reader that gives some. The last ones go first: the rest stay in order.
+    // Each donor's partitions in this pool. They are taken from the end, so the rest stay in order.
     let mut stocks: BTreeMap<usize, Vec<PartitionId>> = BTreeMap::new();
     let mut moved = false;
     while let Some((most, rich)) = loads.pop_last() {
@@ -180,7 +183,7 @@ fn even_out(pool: &Pool, given: &mut [Places]) -> bool {
             break;
         }
         let of_pool = || given[rich].iter().filter(|place| topics.contains(&place.topic)).copied().collect();
-        // A reader without partitions of the pool has nothing to give here.
+        // A member with no partition in this pool cannot donate one.
         let Some(place) = stocks.entry(rich).or_insert_with(of_pool).pop() else { continue };
         given[rich].remove(&place);
         given[poor].insert(place);
@@ -243,7 +246,7 @@ mod tests {
         let subscription = (prop::collection::btree_set(0u8..6, 0..5), 0usize..4);
         let subscriptions = prop::collection::vec(subscription, 1..7);
         (subscriptions, topics).prop_map(|(subscriptions, topics): (_, BTreeMap<u8, i32>)| {
-            // Expressions that match nothing, even numbers, all.
+            // Regular expressions that match no topic, the even-numbered topics, or all topics.
             let matching = |kind: usize| -> BTreeSet<Uuid> {
                 let matches = |t: &&u8| kind == 3 || kind == 2 && t.is_multiple_of(2);
                 topics.keys().filter(matches).map(|t| id(*t)).collect()
@@ -270,7 +273,7 @@ mod tests {
             }
             readers.iter_mut().zip(&given).for_each(|(reader, given)| reader.had = given.clone());
             prop_assert_eq!(&Assignor::Uniform.assign(&readers, &topics), &given);
-            // Where all read the same, whoever stays keeps what it has when another goes.
+            // With identical subscriptions, the remaining members keep their partitions when a member leaves.
             readers.remove(gone % readers.len());
             let again = Assignor::Uniform.assign(&readers, &topics);
             check(&readers, &topics, &again)?;

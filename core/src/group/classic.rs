@@ -1,16 +1,17 @@
-//! A group of the classic protocol: its members join, the leader assigns, all fetch what they got
-//! (KIP-62, KIP-134, KIP-345, KIP-394, KIP-429, KIP-559, KIP-814).
+//! The classic group protocol: members join, the leader computes the assignment, and each member fetches its
+//! part (KIP-62, KIP-134, KIP-345, KIP-394, KIP-429, KIP-559, KIP-814).
 //!
-//! | in state            | on                                         | becomes             |
-//! |---------------------|--------------------------------------------|---------------------|
-//! | Empty               | a member joins: a delay begins             | PreparingRebalance  |
-//! | PreparingRebalance  | all have joined, or the time is over: those| CompletingRebalance |
-//! |                     | who did not are gone; a generation begins  | (Empty if none left)|
-//! | CompletingRebalance | the leader brings the assignment           | Stable              |
-//! | CompletingRebalance,| a member joins, leaves, is silent, or has  | PreparingRebalance  |
-//! | Stable              | not synced in time                         |                     |
+//! | State                       | Event                                             | Next state          |
+//! |-----------------------------|---------------------------------------------------|---------------------|
+//! | Empty                       | a member joins; the initial delay starts          | PreparingRebalance  |
+//! | PreparingRebalance          | all members join, or the rebalance times out      | CompletingRebalance |
+//! | CompletingRebalance         | the leader sends the assignment                   | Stable              |
+//! | CompletingRebalance, Stable | a member joins, leaves, expires or syncs too late | PreparingRebalance  |
 //!
-//! Joins and syncs are parked: their replies come with the step that completes them.
+//! When the join phase ends, dynamic members that have not rejoined are removed and a new generation starts.
+//! If no member is left, the group becomes Empty.
+//!
+//! JoinGroup and SyncGroup requests are parked. Their responses are emitted by the step that completes them.
 
 mod join;
 
@@ -33,14 +34,15 @@ use crate::{
     types::{Mono, Timestamp},
 };
 
-/// The first rebalance of a group waits for more members, in steps, but not for ever.
+/// The initial rebalance delay. It is extended in steps while new members arrive, up to the rebalance
+/// timeout.
 #[derive(Clone, Copy, Debug, Hash)]
 struct Delay {
     left_ms: u64,
     somebody_came: bool,
 }
 
-/// A group.
+/// A group that uses the classic protocol.
 #[derive(Clone, Debug, Hash)]
 pub struct ClassicGroup {
     name: String,
@@ -52,13 +54,13 @@ pub struct ClassicGroup {
     leader: Option<String>,
     members: BTreeMap<String, Member>,
     instances: BTreeMap<String, String>,
-    /// Ids that were given out and have not joined, with the time at which they are forgotten.
+    /// Pending members: ids that were issued but have not been used to join yet, with their expiry times.
     pending: BTreeMap<String, Mono>,
     /// Members of this generation that have not synced.
     unsynced: BTreeSet<String>,
-    /// When the state ends by time.
+    /// The deadline of the join phase.
     until: Mono,
-    /// When members that have not synced are given up.
+    /// The deadline at which members that have not synced are removed.
     sync_until: Mono,
     delay: Option<Delay>,
     arrivals: u64,
@@ -73,14 +75,15 @@ fn positive(ms: i32) -> u64 {
     u64::try_from(ms).unwrap_or(0)
 }
 
-/// How long a member may wait in a first join whose connection may be gone.
+/// How long a new member may wait in its first join. The wait is bounded because its connection may have
+/// closed.
 const NEW_MEMBER_JOIN_MAX_MS: u64 = 5 * 60 * 1000;
 
-/// Shortest time between two looks for static members that have not come back.
+/// The minimum interval between two checks for static members that have not rejoined.
 const AGAIN_MIN_MS: u64 = 1_000;
 
 impl ClassicGroup {
-    /// A group that nobody has joined yet.
+    /// Creates an empty group.
     pub fn new(name: &str, now: Now) -> ClassicGroup {
         ClassicGroup {
             name: name.to_owned(),
@@ -102,7 +105,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The group as it was stored; its members have their whole time again.
+    /// Restores a group from its stored state. Each member starts with a full session timeout.
     pub fn restore(name: &str, stored: &StoredGroup, now: Now) -> ClassicGroup {
         let mut group = ClassicGroup::new(name, now);
         group.state = if stored.members.is_empty() { State::Empty } else { State::Stable };
@@ -122,7 +125,7 @@ impl ClassicGroup {
                 instance: member.instance.clone(),
                 client_id: member.client_id.clone(),
                 client_host: member.client_host.clone(),
-                // The oldest records know only one time-out.
+                // Version 0 records have no rebalance timeout, so the session timeout applies.
                 rebalance_timeout_ms: match member.rebalance_timeout_ms {
                     -1 => member.session_timeout_ms,
                     timeout_ms => timeout_ms,
@@ -149,7 +152,7 @@ impl ClassicGroup {
         group
     }
 
-    /// Refuses all waiting joins and syncs, as the group changes its protocol: its members must join again.
+    /// Fails all parked joins and syncs, because the group is changing protocol. Its members must rejoin.
     pub(super) fn dismiss(&mut self, out: &mut Out<'_>) {
         for (id, member) in &mut self.members {
             if let Some(ticket) = member.joining.take() {
@@ -161,14 +164,15 @@ impl ClassicGroup {
         }
     }
 
-    /// A member that was just taken over speaks these protocols.
+    /// Sets the supported protocols of a member that was just converted from a consumer group.
     pub(super) fn speaks_all(&mut self, id: &str, protocols: Vec<(String, Bytes)>) {
         if let Some(member) = self.members.get_mut(id) {
             member.protocols = protocols;
         }
     }
 
-    /// Stores a group that was just converted from the consumer protocol, and rebalances it unless it is stable.
+    /// Stores a group that was just converted from the consumer protocol, and rebalances it unless it is
+    /// stable.
     pub(super) fn begin_again(&mut self, config: &GroupConfig, now: Now, out: &mut Out<'_>) {
         out.decision.records.push(self.record());
         if self.state != State::Stable {
@@ -181,12 +185,12 @@ impl ClassicGroup {
         self.state
     }
 
-    /// Since when it is in its state.
+    /// Returns the time of the last state change.
     pub fn since(&self) -> Timestamp {
         self.since
     }
 
-    /// The topics that its consumers' metadata name; `None` where they cannot be known.
+    /// Returns the subscribed topics from the members' metadata, or `None` if they cannot be determined.
     pub fn subscribed_topics(&self) -> Option<BTreeSet<String>> {
         if self.protocol_type.as_deref() != Some("consumer") {
             return None;
@@ -205,7 +209,7 @@ impl ClassicGroup {
         self.generation
     }
 
-    /// The type of protocol, if anybody ever joined.
+    /// Returns the protocol type, or `None` if no member has ever joined.
     pub fn protocol_type(&self) -> Option<&str> {
         self.protocol_type.as_deref()
     }
@@ -220,12 +224,12 @@ impl ClassicGroup {
         self.members.iter().map(|(id, member)| (id.as_str(), member))
     }
 
-    /// Whether nobody is there or about to come.
+    /// Whether the group has neither members nor pending members.
     pub fn is_empty(&self) -> bool {
         self.state == State::Empty && self.pending.is_empty()
     }
 
-    /// When [`ClassicGroup::wake`] has something to do, or earlier.
+    /// Returns when to call [`ClassicGroup::wake`] next. This may be earlier than the next deadline.
     pub fn alarm(&self) -> Mono {
         self.alarm
     }
@@ -234,7 +238,7 @@ impl ClassicGroup {
         self.alarm = self.alarm.min(at);
     }
 
-    /// By how many members each protocol is spoken.
+    /// Counts the members that support each protocol.
     fn speakers(&self) -> BTreeMap<&str, usize> {
         let mut speakers = BTreeMap::new();
         for member in self.members.values() {
@@ -244,7 +248,7 @@ impl ClassicGroup {
         speakers
     }
 
-    /// Whether a member is who it says.
+    /// Checks that the member exists and, if it is static, still owns its instance id.
     fn identify(&self, member: &str, instance: Option<&str>) -> Result<(), ErrorCode> {
         if let Some(instance) = instance {
             match self.instances.get(instance) {
@@ -256,26 +260,27 @@ impl ClassicGroup {
         if self.members.contains_key(member) { Ok(()) } else { Err(ErrorCode::UnknownMemberId) }
     }
 
-    /// Returns the group's members in the order in which they came.
+    /// Returns the group's members in the order in which they joined.
     fn in_order(&self) -> impl Iterator<Item = (&String, &Member)> {
         let mut members: Vec<_> = self.members.iter().collect();
         members.sort_by_key(|(_, member)| member.arrival);
         members.into_iter()
     }
 
-    /// The longest that any member may take to join again.
+    /// Returns the group's rebalance timeout, which is the largest of its members' timeouts.
     fn rebalance_timeout_ms(&self) -> u64 {
         self.members.values().map(|m| positive(m.rebalance_timeout_ms)).max().unwrap_or(0)
     }
 
-    /// Begins a rebalance, or goes on with the one that there is.
+    /// Starts a rebalance. If one is already being prepared, tries to complete its join phase.
     fn rebalance(&mut self, config: &GroupConfig, now: Now, out: &mut Out<'_>) {
         if self.state == State::PreparingRebalance {
             return self.complete_if_all_joined(now, out);
         }
         for (_, member) in self.members.iter_mut() {
             if let Some(ticket) = member.syncing.take() {
-                // The waiting member was alive: its session time-out begins with this answer.
+                // The member counted as alive while it waited, so its session timeout restarts with this
+                // response.
                 member.due = after(now, positive(member.session_timeout_ms));
                 out.reply(ticket, Synced::refused(ErrorCode::RebalanceInProgress));
             }
@@ -310,14 +315,14 @@ impl ClassicGroup {
         }
     }
 
-    /// The joining is over: a generation begins.
+    /// Ends the join phase and starts a new generation.
     fn complete_join(&mut self, now: Now, out: &mut Out<'_>) {
         self.delay = None;
-        // A static member may come back within its session.
+        // Static members are not removed here, because they may return within their session timeout.
         let missing = |m: &Member| m.joining.is_none() && m.instance.is_none();
         self.members.retain(|_, member| !missing(member));
         if !self.members.is_empty() && self.members.values().all(|m| m.joining.is_none()) {
-            // Wait for at least AGAIN_MIN_MS, even if the members ask for less.
+            // Wait for at least `AGAIN_MIN_MS`, even if the members' rebalance timeouts are shorter.
             self.until = after(now, self.rebalance_timeout_ms().max(AGAIN_MIN_MS));
             return self.arm(self.until);
         }
@@ -360,7 +365,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The protocol that most members prefer among those that all speak; the name decides between equals.
+    /// Selects the protocol that most members prefer among those that all support. Ties are broken by name.
     fn choose(&self) -> Option<String> {
         let (speakers, all) = (self.speakers(), self.members.len());
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
@@ -374,7 +379,8 @@ impl ClassicGroup {
         best.map(|(name, _)| name.to_owned())
     }
 
-    /// A member wants its assignment; the leader brings all.
+    /// Handles SyncGroup, by which a member fetches its assignment. The leader's request carries the
+    /// assignments of all members.
     pub fn sync(&mut self, now: Now, ticket: Ticket, sync: Sync, out: &mut Out<'_>) {
         let differs = |said: &Option<String>, is: &Option<String>| {
             said.as_ref().is_some_and(|said| Some(said) != is.as_ref())
@@ -416,7 +422,7 @@ impl ClassicGroup {
         let kept = self.members.values().map(|m| m.bytes() - m.assignment.len());
         let bytes = assignments.iter().map(|(_, assignment)| assignment.len()).chain(kept).sum::<usize>();
         if GROUP_MAX_BYTES < bytes {
-            // The assignments are too large to keep. Refuse all waiting syncs: the members begin again.
+            // The assignments are too large to store. Fail all parked syncs, so that the members start over.
             for member in self.members.values_mut() {
                 if let Some(ticket) = member.syncing.take() {
                     out.reply(ticket, Synced::refused(ErrorCode::UnknownServerError));
@@ -451,20 +457,20 @@ impl ClassicGroup {
         }
     }
 
-    /// A member is heard of.
+    /// Renews a member's session.
     fn hear(&mut self, now: Now, id: &str) {
         if let Some(member) = self.members.get_mut(id) {
-            // The alarm stays: it only comes to see that nothing is due yet.
+            // An earlier timer stays armed. That is harmless: when it fires, nothing is due yet.
             member.due = after(now, positive(member.session_timeout_ms));
             let due = member.due;
             self.arm(due);
         }
     }
 
-    /// A member lives.
+    /// Handles a heartbeat, which renews the member's session.
     ///
     /// # Errors
-    /// The member is unknown, of another generation, or is to join again.
+    /// The member is unknown or fenced, has the wrong generation, or must rejoin.
     pub fn heartbeat(&mut self, now: Now, who: &Identity) -> Result<(), ErrorCode> {
         self.identify(&who.member, who.instance.as_deref())?;
         if self.state == State::Empty {
@@ -477,10 +483,11 @@ impl ClassicGroup {
         if self.state == State::PreparingRebalance { Err(ErrorCode::RebalanceInProgress) } else { Ok(()) }
     }
 
-    /// Whether a member may commit offsets.
+    /// Checks whether a member may commit offsets.
     ///
     /// # Errors
-    /// As [`ClassicGroup::heartbeat`]; while the leader assigns, nobody may.
+    /// The member fails the identity or generation check of [`ClassicGroup::heartbeat`], or the group is
+    /// waiting for the leader's assignment.
     pub fn may_commit(&mut self, now: Now, who: &Identity) -> Result<(), ErrorCode> {
         if who.generation < 0 && self.state == State::Empty {
             return Ok(());
@@ -491,7 +498,7 @@ impl ClassicGroup {
                 return Err(ErrorCode::IllegalGeneration);
             }
         } else {
-            // A group that has members takes offsets from them alone.
+            // A non-empty group accepts commits only from its members.
             return Err(ErrorCode::UnknownMemberId);
         }
         match self.state {
@@ -504,7 +511,7 @@ impl ClassicGroup {
         }
     }
 
-    /// A member leaves; a static one may be named by its instance alone.
+    /// Removes a member that leaves. A static member may be identified by its instance id alone.
     ///
     /// # Errors
     /// The member is unknown or fenced.
@@ -527,7 +534,7 @@ impl ClassicGroup {
         Ok(())
     }
 
-    /// After members have left: what remains goes on.
+    /// Rebalances the remaining members after others have left.
     pub fn left(&mut self, config: &GroupConfig, now: Now, out: &mut Out<'_>) {
         match self.state {
             State::Stable | State::CompletingRebalance | State::PreparingRebalance => {
@@ -554,7 +561,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Does what is due by time; returns how many members were given up.
+    /// Handles expired deadlines. Returns the number of evicted members.
     pub fn wake(&mut self, config: &GroupConfig, now: Now, out: &mut Out<'_>) -> usize {
         self.pending.retain(|_, due| now.mono < *due);
         let mut gone: BTreeSet<String> = self
@@ -582,7 +589,8 @@ impl ClassicGroup {
         gone.len()
     }
 
-    /// The time to join is over; the first one may be longer if somebody came meanwhile.
+    /// Handles the deadline of the join phase. The initial delay may be extended if a member joined during
+    /// it.
     fn time_is_over(&mut self, config: &GroupConfig, now: Now, out: &mut Out<'_>) {
         if let Some(Delay { left_ms: 1.., somebody_came: true }) = self.delay {
             let left_ms = self.delay.map_or(0, |d| d.left_ms);

@@ -1,4 +1,4 @@
-//! Committed offsets: who may commit and fetch them, and when they end.
+//! Offset requests: validation of commits and fetches, and deletion and expiry of offsets.
 
 use std::{collections::BTreeSet, ops::Bound};
 
@@ -13,13 +13,14 @@ use super::{
 };
 use crate::{errors::ErrorCode, limits::GROUP_ANSWER_MAX_BYTES, planted, shard::Now, types::PartitionIndex};
 
-/// The size of a fetched offset in an answer without its metadata, in bytes.
+/// The size of one offset in an OffsetFetch response, excluding its metadata, in bytes.
 const FETCHED_BYTES: usize = 32;
 
 impl GroupCoordinator {
     pub(super) fn commit(&mut self, now: Now, commit: Commit, out: &mut Out<'_>) -> Answer {
         let (name, who) = (&commit.group, &commit.who);
-        // A group that nobody joined takes offsets of those who are in none.
+        // A consumer that is not a group member may commit too. That creates the group, so the group limit
+        // applies.
         if who.generation < 0 && !self.groups.contains_key(name) && self.is_full() {
             return Answer::Commit(vec![ErrorCode::PolicyViolation; commit.offsets.len()]);
         }
@@ -29,18 +30,19 @@ impl GroupCoordinator {
         }
         let metadata_max_bytes = self.config.metadata_max_bytes;
         let fits = |offset: &CommittedOffset| {
-            // Each unit takes a byte or more: most texts need not be counted.
+            // A UTF-16 unit takes at least one byte, so most strings pass without counting their units.
             let metadata = &offset.metadata;
             metadata.len() <= metadata_max_bytes || metadata.encode_utf16().count() <= metadata_max_bytes
         };
-        // Clients of before KIP-447 do not say who they are: the transaction is fenced, not the member.
+        // Clients older than KIP-447 send no member identity. They are fenced by their transaction instead.
         let is_nobody = who.generation < 0 && who.member.is_empty() && who.instance.is_none();
         let allowed = match self.groups.get(name) {
             Some(_) if commit.within.is_some() && is_nobody => Some(Ok(())),
             Some(Live::Consumers(_)) => self.consumers(name).map(|stored| stored.may_commit(&commit, fits)),
             Some(Live::Streams(_)) => self.streams(name).map(|stored| stored.may_commit(&commit)),
             Some(Live::Classic(_)) => self.with(name, |_, group| match group.may_commit(now, who) {
-                // The generation fences a transaction; producers do not know this code.
+                // The generation check is enough to fence a transactional commit, and producers do not handle
+                // this error code.
                 Err(ErrorCode::RebalanceInProgress) if commit.within.is_some() => Ok(()),
                 judged => judged,
             }),
@@ -82,7 +84,7 @@ impl GroupCoordinator {
         let committed = self.offsets.of(&name).unwrap_or(&none);
         let mut found = Vec::new();
         let mut take = |topic: String, index: PartitionIndex, offset: Option<&CommittedOffset>| {
-            // A partition that is asked for several times counts each time.
+            // A partition that is requested several times counts each time.
             bytes += FETCHED_BYTES + offset.map_or(0, |o| o.metadata.len());
             let is_open = is_stable && self.open.has(&name, &topic, index);
             planted!("group/first-open-offset-is-stable": is_open = is_open && offset.is_some());
@@ -117,7 +119,7 @@ impl GroupCoordinator {
         if live.is_some_and(|g| g.protocol_type() != Some("consumer")) {
             return Answer::DeleteOffsets(ErrorCode::NonEmptyGroup, Vec::new());
         }
-        // Where it cannot be known what they read, they may read everything.
+        // If the subscriptions cannot be determined, treat every topic as subscribed.
         let read = match (self.consumers(name), live) {
             (Some(stored), _) => Some(stored.topics()),
             (None, Some(group)) => group.subscribed_topics(),
@@ -132,7 +134,7 @@ impl GroupCoordinator {
             }
             codes.push(ErrorCode::None);
             let is_committed = self.offsets.of(name).is_some_and(|c| c.contains_key(place));
-            // The tombstone ends what is open for the partition too.
+            // The tombstone also discards the partition's pending transactional offsets.
             let is_known = is_committed || self.open.has(name, &place.0, place.1);
             if is_known && gone.insert(place) {
                 let (topic, partition) = place.clone();
@@ -143,8 +145,8 @@ impl GroupCoordinator {
         Answer::DeleteOffsets(ErrorCode::None, codes)
     }
 
-    /// Ends offsets whose time is over, and groups that have nothing left: of one group, so that no step is long.
-    /// The next step goes on behind it.
+    /// Runs the expiry check on the next group: deletes its expired offsets, and the group itself if nothing
+    /// is left. Each step checks only one group, to keep steps short.
     pub(super) fn check(&mut self, now: Now, out: &mut Out<'_>) {
         let behind = self.checked.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let mut following = self.groups.range::<str, _>((behind, Bound::Unbounded));
@@ -157,8 +159,8 @@ impl GroupCoordinator {
         self.checked = Some(name);
     }
 
-    /// KIP-211: offsets of a group that ended live on for a while, and those of a topic that a working group no
-    /// longer reads.
+    /// Deletes a group's expired offsets (KIP-211). The retention period applies to the offsets of an empty
+    /// group, and to those of topics that an active group no longer subscribes to.
     pub(super) fn expire(&mut self, name: &str, now: Now, out: &mut Out<'_>) {
         let (mut base, mut read) = (None, BTreeSet::new());
         match self.groups.get(name) {
@@ -178,7 +180,7 @@ impl GroupCoordinator {
             }
             None => return,
         }
-        // A tombstone would end the offset of an open transaction, too.
+        // Skip partitions with a pending transactional offset, because a tombstone would discard that too.
         let keeps = |topic: &str, index| read.contains(topic) || self.open.has(name, topic, index);
         let ended = self.offsets.expired(name, base, keeps, self.config.retention_ms, now.expiry);
         let left = self.offsets.of(name).map_or(0, |c| c.len()) - ended.len();

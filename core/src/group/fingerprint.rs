@@ -4,7 +4,8 @@ use std::hash::{Hash, Hasher};
 
 use super::{GroupCoordinator, Live, Stored};
 
-/// Covers everything that a later decision can depend on, except the settings. Counts and log messages are left out.
+/// Covers everything that a later decision can depend on, except the settings. Counts and log messages are
+/// left out.
 impl Hash for GroupCoordinator {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let GroupCoordinator {

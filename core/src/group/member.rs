@@ -1,24 +1,24 @@
-//! The members of a classic group, and the states that it goes through with them.
+//! The members and states of a classic group.
 
 use bytes::Bytes;
 
 use crate::{shard::Ticket, types::Mono};
 
-/// The state, by Kafka's names.
+/// The state of a classic group, named as in Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum State {
     /// The group has no members.
     Empty,
-    /// Members join.
+    /// The group is waiting for members to join.
     PreparingRebalance,
-    /// The leader assigns.
+    /// The group is waiting for the leader's assignment.
     CompletingRebalance,
-    /// All work.
+    /// The assignment for this generation is in effect.
     Stable,
 }
 
 impl State {
-    /// As tools show it.
+    /// Returns the name that admin tools show.
     pub fn name(self) -> &'static str {
         match self {
             State::Empty => "Empty",
@@ -32,7 +32,7 @@ impl State {
 /// The size of a protocol in memory without its name and its metadata, in bytes.
 pub(super) const PROTOCOL_BYTES: usize = size_of::<(String, Bytes)>();
 
-/// A member.
+/// A member of a classic group.
 #[derive(Clone, Debug, Hash)]
 pub struct Member {
     /// The member's `group.instance.id`.
@@ -48,11 +48,11 @@ pub struct Member {
     pub assignment: Bytes,
     pub(super) joining: Option<Ticket>,
     pub(super) syncing: Option<Ticket>,
-    /// The member still waits for the answer to its first join.
+    /// Whether the member is still waiting for the response to its first join.
     pub(super) is_new: bool,
-    /// When it is given up, unless it is heard of.
+    /// When the member's session expires, unless it is renewed.
     pub(super) due: Mono,
-    /// The member's place in the order in which members came.
+    /// The member's position in the join order.
     pub(super) arrival: u64,
 }
 
@@ -71,7 +71,8 @@ impl Member {
         size_of::<Member>() + names + protocols.sum::<usize>() + self.assignment.len()
     }
 
-    /// Whether silence ends it: one that waits for an answer of ours is not silent.
+    /// Whether the member's session can expire. A member that is waiting for a join or sync response counts
+    /// as alive, unless it is new.
     pub(super) fn can_expire(&self) -> bool {
         self.is_new || self.joining.is_none() && self.syncing.is_none()
     }

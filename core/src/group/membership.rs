@@ -1,4 +1,4 @@
-//! How members of groups of both protocols are heard of.
+//! Routes join, sync, heartbeat and leave requests to classic and consumer groups.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::{
 };
 
 impl GroupCoordinator {
-    /// Whether this coordinator has its share of `ottla.groups.max`.
+    /// Whether this coordinator has reached its share of `ottla.groups.max`.
     pub fn is_full(&self) -> bool {
         self.config.groups_max <= self.groups.len() + self.share_groups
     }
@@ -169,7 +169,7 @@ impl GroupCoordinator {
         Answer::Leave(ErrorCode::None, codes)
     }
 
-    /// A member of the consumer protocol is heard of. Its group begins with it.
+    /// Handles ConsumerGroupHeartbeat. The first member's heartbeat creates the group.
     pub(super) fn consumer_heartbeat(
         &mut self,
         now: Now,
@@ -196,7 +196,7 @@ impl GroupCoordinator {
             Some(Live::Streams(_)) => {
                 Some(Refused::not_found(format!("Group {name} is not a consumer group.")))
             }
-            // Ids that were given out and not used are nobody's.
+            // Pending member ids do not count as members, so only the state matters.
             Some(Live::Classic(group)) if group.state() != State::Empty => {
                 Some(self.upgrade(now, name, beat, out))
             }
@@ -216,8 +216,8 @@ impl GroupCoordinator {
         answer
     }
 
-    /// The first member of a group of the consumer protocol; `prepare` puts in who is there already. If it is refused, what
-    /// was there stays as it was.
+    /// Creates a consumer group from its first heartbeat. `prepare` adds the existing members of an upgraded
+    /// group. If the heartbeat is rejected, any existing group is left unchanged.
     pub(super) fn begin_consumers(
         &mut self,
         now: Now,
@@ -240,7 +240,7 @@ impl GroupCoordinator {
         prepare(&mut group);
         let beaten = group.heartbeat(beat)?;
         out.decision.records.append(&mut records);
-        // Refuse the requests that wait in the old group. An empty group has none.
+        // Fail the requests that are parked in the old group. An empty group has none.
         if let Some(Live::Classic(group)) = self.groups.get_mut(name) {
             group.dismiss(out);
         }

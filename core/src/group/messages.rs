@@ -1,4 +1,4 @@
-//! The requests to a group coordinator, and its answers.
+//! The requests and responses of the group coordinator.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +27,7 @@ pub enum Request {
     Join(String, Join),
     /// SyncGroup.
     Sync(String, Sync),
-    /// Heartbeat, and the topics that are there.
+    /// Heartbeat, with the current cluster metadata.
     Heartbeat(String, Identity, Arc<Image>),
     /// LeaveGroup: members by id and instance.
     Leave(String, Vec<(String, Option<String>)>),
@@ -51,10 +51,11 @@ pub enum Request {
     Delete(String),
     /// ListGroups.
     List,
-    /// A topic was deleted: what was committed for it ends, but not what was committed for another one of its name. Without an
-    /// id there is no other.
+    /// Deletes the committed offsets of a deleted topic, but not those of another topic with the same name.
+    /// The id is `None` if there is no such other topic.
     TopicDeleted(String, Option<Uuid>),
-    /// The logs of these partitions end there, as their copies lack what came later: no offset lies beyond.
+    /// The log end offsets of partitions that were restored from a backup and may lack later records.
+    /// Committed offsets beyond them are lowered to the log end.
     LogsEnd(BTreeMap<(String, PartitionIndex), i64>),
 }
 
@@ -76,9 +77,9 @@ pub struct Commit {
     pub group: String,
     /// The member that commits.
     pub who: Identity,
-    /// By topic and partition.
+    /// The offsets to commit, by topic and partition.
     pub offsets: Vec<(String, PartitionIndex, CommittedOffset)>,
-    /// The client knows the errors of member epochs (from version 9 on, KIP-848).
+    /// Whether the client supports member epoch errors (version 9 and later, KIP-848).
     pub knows_epochs: bool,
     /// The transaction that the offsets are committed with (TxnOffsetCommit).
     pub within: Option<Within>,
@@ -89,47 +90,47 @@ pub struct Commit {
 pub struct Fetch {
     /// The group.
     pub group: String,
-    /// The member that asks, if it says so (from version 9 on, KIP-848).
+    /// The sender's member id, if it provides one (version 9 and later, KIP-848).
     pub member: Option<String>,
     /// The member's epoch; -1 for none.
     pub epoch: i32,
-    /// By topic and partition; everything if there are none.
+    /// The requested partitions, or `None` for all that have a committed offset.
     pub places: Option<Vec<(String, PartitionIndex)>>,
-    /// Offsets that an open transaction may replace are refused (KIP-447).
+    /// Whether to return an error for offsets that an open transaction may replace (KIP-447).
     pub is_stable: bool,
 }
 
-/// What is told of a partition that was asked for: its committed offset, if there is one.
+/// The result for one requested partition: its committed offset, if it has one.
 pub type Fetched = (String, PartitionIndex, Result<Option<CommittedOffset>, ErrorCode>);
 
-/// An answer of a group coordinator.
+/// A response from the group coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// To a join.
+    /// The JoinGroup response.
     Join(Joined),
-    /// To a sync.
+    /// The SyncGroup response.
     Sync(Synced),
-    /// To a heartbeat.
+    /// The Heartbeat response.
     Heartbeat(ErrorCode),
-    /// To members that leave: of the whole, and of each.
+    /// The LeaveGroup response: the top-level error code, and one for each member.
     Leave(ErrorCode, Vec<ErrorCode>),
-    /// To a commit, for each partition.
+    /// The OffsetCommit response: an error code for each partition.
     Commit(Vec<ErrorCode>),
     /// Committed offsets by topic and partition.
     Offsets(Result<Vec<Fetched>, ErrorCode>),
-    /// To a deletion of offsets: of the whole, and of each partition.
+    /// The OffsetDelete response: the top-level error code, and one for each partition.
     DeleteOffsets(ErrorCode, Vec<ErrorCode>),
-    /// A group of the classic protocol; if there is none, whether there is one of the other protocol.
+    /// The description of a classic group. The error is `true` if the group exists but has another type.
     Group(Result<Box<Description>, bool>),
-    /// To ConsumerGroupHeartbeat.
+    /// The ConsumerGroupHeartbeat response.
     Consumer(Result<Beaten, Refused>),
-    /// A group of the consumer protocol, or why there is none.
+    /// The ConsumerGroupDescribe response.
     Consumers(Result<Box<ConsumerDescription>, Refused>),
-    /// To StreamsGroupHeartbeat.
+    /// The StreamsGroupHeartbeat response.
     Streams(Result<Box<streams::Beaten>, Refused>),
-    /// A streams group, or why there is none.
+    /// The StreamsGroupDescribe response.
     StreamsGroup(Result<Box<streams::Description>, Refused>),
-    /// To a deletion.
+    /// The DeleteGroups response.
     Delete(ErrorCode),
     /// All groups.
     Groups(Vec<Listed>),
@@ -137,12 +138,12 @@ pub enum Answer {
     Done,
 }
 
-/// A group as tools list it.
+/// A group in a ListGroups response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
     /// The group's name.
     pub group: String,
-    /// The type of its protocol; empty for one that only commits.
+    /// The protocol type. Empty for a group that is used only to commit offsets.
     pub protocol_type: String,
     /// The name of the group's state.
     pub state: &'static str,
@@ -150,12 +151,12 @@ pub struct Listed {
     pub kind: &'static str,
 }
 
-/// A group as tools describe it.
+/// A classic group in a DescribeGroups response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Description {
     /// The group's state.
     pub state: State,
-    /// The type of its protocol.
+    /// The protocol type.
     pub protocol_type: String,
     /// The protocol that was chosen.
     pub protocol: String,
@@ -163,14 +164,14 @@ pub struct Description {
     pub members: Vec<Described>,
 }
 
-/// A group of the consumer protocol as tools describe it.
+/// A group in a ConsumerGroupDescribe response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerDescription {
     /// The name of the group's state.
     pub state: &'static str,
     /// The group's epoch.
     pub epoch: i32,
-    /// The epoch of its targets.
+    /// The epoch of the target assignment.
     pub target_epoch: i32,
     /// The assignor's name.
     pub assignor: &'static str,
@@ -178,7 +179,7 @@ pub struct ConsumerDescription {
     pub members: Vec<ConsumerMember>,
 }
 
-/// A member of such a group.
+/// A member in a ConsumerGroupDescribe response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerMember {
     /// The member's id.
@@ -187,13 +188,13 @@ pub struct ConsumerMember {
     pub subscription: Subscription,
     /// The member's epoch.
     pub epoch: i32,
-    /// The partitions that the member holds, those that it has to give back included.
+    /// The partitions that the member owns, including those pending revocation.
     pub held: Places,
     /// The member's target assignment.
     pub target: Places,
 }
 
-/// A member as tools describe it.
+/// A member in a DescribeGroups response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Described {
     /// The member's id.
@@ -204,7 +205,7 @@ pub struct Described {
     pub client_id: String,
     /// The client's host.
     pub client_host: String,
-    /// The member's metadata; empty until all members have their assignments.
+    /// The member's metadata. Empty unless the group is stable.
     pub metadata: Bytes,
     /// The member's assignment; empty until the leader has assigned once.
     pub assignment: Bytes,
@@ -217,25 +218,26 @@ pub struct Join {
     pub member: String,
     /// The member's `group.instance.id`.
     pub instance: Option<String>,
-    /// The id that the member gets if it has none: drawn by the caller.
+    /// The id to assign if the member has none. The caller generates it.
     pub new_id: String,
     /// The client's `client.id`.
     pub client_id: String,
     /// The client's host.
     pub client_host: String,
-    /// How long the member may be silent.
+    /// How long the member may go without a heartbeat.
     pub session_timeout_ms: i32,
-    /// How long the member may take to join again.
+    /// How long the member may take to rejoin during a rebalance.
     pub rebalance_timeout_ms: i32,
     /// `consumer` for consumers.
     pub protocol_type: String,
-    /// The protocols that the member speaks, best first, each with its metadata.
+    /// The protocols that the member supports, in order of preference, each with its metadata.
     pub protocols: Vec<(String, Bytes)>,
-    /// The client joins again with the id that it is given (from version 4 on, KIP-394).
+    /// Whether the client handles `MEMBER_ID_REQUIRED` by rejoining with the assigned id (version 4 and
+    /// later, KIP-394).
     pub knows_member_ids: bool,
-    /// The client can be told that nothing is to be assigned (from version 9 on, KIP-814).
+    /// Whether the client supports `skip_assignment` (version 9 and later, KIP-814).
     pub skips_assignment: bool,
-    /// The topics that are there.
+    /// The current cluster metadata.
     pub image: Arc<Image>,
 }
 
@@ -246,20 +248,20 @@ impl Join {
     }
 }
 
-/// The answer to a join.
+/// A JoinGroup response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Joined {
-    /// None, or why not.
+    /// The error code.
     pub code: ErrorCode,
     /// The generation; -1 if there is none.
     pub generation: i32,
-    /// The type of protocol.
+    /// The protocol type.
     pub protocol_type: Option<String>,
     /// The protocol that was chosen.
     pub protocol: Option<String>,
-    /// The member that assigns.
+    /// The id of the group leader, which computes the assignment.
     pub leader: String,
-    /// The leader has nothing to assign.
+    /// Whether the leader must skip computing the assignment.
     pub skip_assignment: bool,
     /// The member's own id.
     pub member: String,
@@ -268,7 +270,7 @@ pub struct Joined {
 }
 
 impl Joined {
-    /// A refusal.
+    /// Creates an error response.
     pub fn refused(code: ErrorCode, member: &str) -> Joined {
         Joined {
             code,
@@ -292,22 +294,22 @@ pub struct Sync {
     pub member: String,
     /// The member's `group.instance.id`.
     pub instance: Option<String>,
-    /// The type of protocol, from version 5 on.
+    /// The protocol type (version 5 and later).
     pub protocol_type: Option<String>,
-    /// The protocol, from version 5 on.
+    /// The protocol name (version 5 and later).
     pub protocol: Option<String>,
     /// The leader's assignments by member.
     pub assignments: Vec<(String, Bytes)>,
-    /// The topics that are there.
+    /// The current cluster metadata.
     pub image: Arc<Image>,
 }
 
-/// A member's assignment.
+/// A SyncGroup response, which carries the member's assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Synced {
-    /// None, or why not.
+    /// The error code.
     pub code: ErrorCode,
-    /// The type of protocol.
+    /// The protocol type.
     pub protocol_type: Option<String>,
     /// The protocol.
     pub protocol: Option<String>,
@@ -316,7 +318,7 @@ pub struct Synced {
 }
 
 impl Synced {
-    /// A refusal.
+    /// Creates an error response.
     pub fn refused(code: ErrorCode) -> Synced {
         Synced { code, protocol_type: None, protocol: None, assignment: Bytes::new() }
     }
@@ -339,7 +341,7 @@ impl From<Synced> for Answer {
 pub struct Heartbeat {
     /// The member's id.
     pub member: String,
-    /// The member's epoch; 0 to join, -1 to leave, -2 to leave for a while.
+    /// The member's epoch: 0 to join, -1 to leave, or -2 for a static member to leave temporarily.
     pub epoch: i32,
     /// The member's `group.instance.id`.
     pub instance: Option<String>,
@@ -349,23 +351,23 @@ pub struct Heartbeat {
     pub client_id: String,
     /// The client's host.
     pub client_host: String,
-    /// How long the member may take to give partitions back; -1 as before.
+    /// How long the member may take to revoke partitions, or -1 if unchanged.
     pub rebalance_timeout_ms: i32,
-    /// The topics that the member names; `None` as before.
+    /// The subscribed topic names, or `None` if unchanged.
     pub topics: Option<BTreeSet<String>>,
-    /// The member's regular expression, none if empty; `None` as before.
+    /// The subscribed regular expression, or `None` if unchanged. An empty string clears it.
     pub regex: Option<String>,
-    /// The assignor that the member wants; `None` as before.
+    /// The requested assignor, or `None` if unchanged.
     pub assignor: Option<String>,
-    /// The partitions that the member has; `None` as before.
+    /// The partitions that the member owns, or `None` if unchanged.
     pub owned: Option<Places>,
     /// The properties that only a member of the classic protocol has; `None` for others.
     pub classic: Option<Classic>,
-    /// The topics that are there.
+    /// The current cluster metadata.
     pub image: Arc<Image>,
 }
 
-/// The answer to a heartbeat.
+/// A ConsumerGroupHeartbeat response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Beaten {
     /// The member's id.
@@ -374,16 +376,16 @@ pub struct Beaten {
     pub epoch: i32,
     /// The time until the next heartbeat, in milliseconds; 0 if the member left.
     pub interval_ms: i32,
-    /// All partitions that the member may read, if it must be told.
+    /// The member's full assignment, or `None` if it does not need to be sent.
     pub assignment: Option<Places>,
 }
 
-/// The reason why a request of the consumer protocol is refused.
+/// An error response of the consumer protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refused {
-    /// The code.
+    /// The error code.
     pub code: ErrorCode,
-    /// A sentence.
+    /// The error message.
     pub why: String,
 }
 

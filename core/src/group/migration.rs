@@ -1,5 +1,6 @@
-//! Groups that become ones of the other protocol while they have members (KIP-848): of the consumer protocol when its
-//! first member comes, of the classic protocol when its last one goes and others stay.
+//! Online migration between the group protocols (KIP-848). A classic group is upgraded when the first
+//! consumer protocol member joins. It is downgraded when the last such member leaves and classic members
+//! remain.
 
 use super::{
     GroupConfig, GroupCoordinator, Live, Out,
@@ -16,17 +17,17 @@ use super::{
 };
 use crate::{controller::Image, shard::Now, types::Timestamp};
 
-/// A group of the consumer protocol, before something became of its members.
+/// A summary of a consumer group before a step that may change its membership.
 #[derive(Clone, Copy)]
 pub(super) struct Before {
     epoch: i32,
     members: usize,
     has_consumers: bool,
-    /// The group was loaded and had no metadata yet, so a downgrade may have been put off.
+    /// The group was loaded and had no metadata yet, so a downgrade may have been deferred.
     lacks_metadata: bool,
 }
 
-/// A member of a group of the classic protocol, as one of the consumer protocol.
+/// A classic member, converted for a consumer group.
 struct Moved {
     id: String,
     subscription: Subscription,
@@ -54,7 +55,7 @@ fn moved(id: &str, member: &Member, image: &Image) -> Option<Moved> {
     Some(Moved { id: id.to_owned(), subscription, has })
 }
 
-/// The members of a group that can become one of the consumer protocol; `None` if it cannot.
+/// Returns the converted members of a classic group, or `None` if the group cannot be upgraded.
 fn upgradable(group: &ClassicGroup, config: &GroupConfig, image: &Image) -> Option<Vec<Moved>> {
     let is_allowed = config.consumer.migration.upgrades
         && group.protocol_type() == Some(CONSUMER)
@@ -64,8 +65,8 @@ fn upgradable(group: &ClassicGroup, config: &GroupConfig, image: &Image) -> Opti
 }
 
 impl GroupCoordinator {
-    /// A member of the consumer protocol comes to a group of the classic protocol that has members. If it is refused,
-    /// the group stays what it was.
+    /// Upgrades a non-empty classic group when a consumer protocol member joins. If the heartbeat is
+    /// rejected, the group is left unchanged.
     pub(super) fn upgrade(
         &mut self,
         now: Now,
@@ -84,7 +85,7 @@ impl GroupCoordinator {
         self.begin_consumers(now, name, beat, |group| group.take_over(epoch, members), out)
     }
 
-    /// A group of the consumer protocol, before something becomes of its members.
+    /// Captures the state of a consumer group before a step that may change its membership.
     pub(super) fn before(&self, name: &str) -> Option<Before> {
         let stored = self.consumers(name)?;
         let (epoch, members) = (stored.epoch, stored.members.len());
@@ -92,13 +93,14 @@ impl GroupCoordinator {
         Some(Before { epoch, members, has_consumers, lacks_metadata: self.lacks_metadata(name) })
     }
 
-    /// Whether no request has brought the metadata to a group of the consumer protocol since it was loaded.
+    /// Whether a consumer group has not received cluster metadata with any request since it was loaded.
     pub(super) fn lacks_metadata(&self, name: &str) -> bool {
         matches!(self.groups.get(name), Some(Live::Consumers(live)) if live.image.is_none())
     }
 
-    /// Lets a group whose last member of the consumer protocol has gone be one of the classic protocol; its generation is
-    /// the epoch in which that member was there. One that was too large then becomes one when another member goes.
+    /// Downgrades a consumer group once its last consumer protocol member has left. The generation is the
+    /// last epoch that included that member. If the group is too large for a classic group, the downgrade is
+    /// retried when another member leaves.
     pub(super) fn downgrade(&mut self, now: Now, name: &str, before: Before, out: &mut Out<'_>) {
         let (Some(stored), Some(Live::Consumers(live))) = (self.consumers(name), self.groups.get(name))
         else {
@@ -108,9 +110,11 @@ impl GroupCoordinator {
             && stored.is_all_classic()
             && (before.has_consumers || stored.members.len() < before.members || before.lacks_metadata)
             && stored.members.len() <= self.config.size_max;
-        // Classic assignments name their topics. Without the metadata they would be empty, while the members go on reading.
+        // Classic assignments identify topics by name. Without the metadata they would be empty, although the
+        // members are still consuming.
         let Some(image) = live.image.as_ref().filter(|_| is_allowed) else { return };
-        // A static member may have replaced the last consumer without changing any assignment. Then no rebalance is needed.
+        // A static member may have replaced the last consumer without changing any assignment. Then no
+        // rebalance is needed.
         let has_target = |id: &String| {
             stored.current(id).epoch == before.epoch
                 && stored.current(id).state == stored::MemberState::Stable
@@ -133,7 +137,7 @@ impl GroupCoordinator {
     }
 }
 
-/// A group of members of the classic protocol, as it would be stored in that protocol.
+/// Converts a consumer group with only classic members to the stored form of a classic group.
 fn as_classic(stored: &stored::Stored, image: &Image) -> StoredGroup {
     let spoken = stored.spoken_by_all().unwrap_or_default();
     let first = stored.members.values().find_map(|member| member.classic.as_ref());
@@ -160,7 +164,8 @@ fn as_classic(stored: &stored::Stored, image: &Image) -> StoredGroup {
         protocol_type: CONSUMER.to_owned(),
         generation: stored.epoch,
         protocol: protocol.clone(),
-        // Until its members have joined again, nobody has all.
+        // The assignments may be incomplete until the members rejoin. A group without a leader rebalances
+        // when it is restored.
         leader: None,
         since: Timestamp(0),
         members: stored.members.iter().map(member).collect(),
@@ -168,12 +173,12 @@ fn as_classic(stored: &stored::Stored, image: &Image) -> StoredGroup {
 }
 
 impl consumer::Group<'_> {
-    /// Takes over the members of a group of the classic protocol, with what they have got there.
+    /// Imports the members of a classic group, with their assignments.
     fn take_over(&mut self, epoch: i32, members: impl Iterator<Item = (String, Subscription, Places)>) {
         let mut taken = Places::new();
         self.change(Change::Epoch(Some((epoch, 0))));
         for (id, subscription, mut has) in members {
-            // Of two that say that they have a partition, one has it.
+            // If two members claim a partition, the first keeps it.
             has.retain(|place| taken.insert(*place));
             self.change(Change::Member(id.clone(), Some(subscription)));
             self.change(Change::Target(id.clone(), Some(has.clone())));
@@ -182,7 +187,8 @@ impl consumer::Group<'_> {
             self.change(Change::Current(id.clone(), Some(current)));
             self.hears_of_classic(&id);
         }
-        // The members made these targets. The time 0 lets the coordinator make others at once.
+        // These targets come from the classic group. The timestamp 0 lets the coordinator replace them
+        // immediately.
         self.change(Change::TargetEpoch(Some((epoch, Timestamp(0)))));
     }
 }

@@ -1,10 +1,11 @@
-//! The group coordinator: consumers that share topics, and the offsets that they have committed.
+//! The group coordinator, which manages group membership and committed offsets.
 //!
-//! The coordinator is a shard of a partition of `__consumer_offsets`. The state in [`records`] is durable:
-//! the replay of the log. Waiting joins, sessions and timers are not: they begin anew with a coordinator.
+//! The coordinator is the shard of one partition of `__consumer_offsets`. The state in [`records`] is
+//! durable, and is rebuilt by replaying the log. Parked joins, sessions and timers are volatile, and are
+//! reset when a coordinator loads.
 //!
-//! A group loses a silent member in `wake` (`classic.rs`, `consumer/mod.rs`). The scripts in `core/tests/group` show requests
-//! and responses line by line.
+//! Members whose sessions expire are evicted in `wake` (`classic.rs`, `consumer/mod.rs`). The scripts in
+//! `core/tests/group` show requests and responses line by line.
 
 mod admin;
 pub mod assignor;
@@ -39,17 +40,18 @@ use crate::{
     types::{Mono, PartitionIndex, ProducerId, Uuid},
 };
 
-/// The partition of `__consumer_offsets` that has a group: Java's hash of its name, as every tool computes it.
+/// Returns the partition of `__consumer_offsets` that stores a group. Uses Java's string hash of the name, as
+/// all Kafka tools do.
 pub fn partition_of(group: &str, partitions: i32) -> i32 {
     let hash = group.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
-    // The one number without a positive counterpart counts as zero.
+    // `i32::MIN` has no absolute value, and maps to zero.
     hash.checked_abs().unwrap_or(0) % partitions
 }
 
 /// The settings of a coordinator.
 #[derive(Clone, Debug)]
 pub struct GroupConfig {
-    /// How many groups this coordinator takes.
+    /// The maximum number of groups in this coordinator.
     pub groups_max: usize,
     /// `group.max.size`.
     pub size_max: usize,
@@ -72,15 +74,15 @@ pub struct GroupConfig {
 /// The durable state of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stored {
-    /// Of one of the classic protocol.
+    /// A classic group.
     Classic(StoredGroup),
-    /// Of one of the consumer protocol.
+    /// A consumer group.
     Consumers(Box<stored::Stored>),
-    /// Of a streams group.
+    /// A streams group.
     Streams(Box<streams::stored::Stored>),
 }
 
-/// A group as it works.
+/// The volatile state of a group.
 #[derive(Clone, Debug)]
 enum Live {
     Classic(Box<ClassicGroup>),
@@ -98,9 +100,9 @@ impl Live {
     }
 }
 
-/// Where the parts of a coordinator leave what they decide.
+/// Collects the output of a coordinator step.
 pub struct Out<'a> {
-    /// The decision.
+    /// The records and responses emitted so far.
     pub decision: &'a mut Decision<Record, Answer>,
 }
 
@@ -110,23 +112,24 @@ impl Out<'_> {
     }
 }
 
-/// Counts of events since the start, for metrics and sweeps.
+/// Event counters since the coordinator started, for metrics and simulation sweeps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Generations that began.
+    /// The number of new generations and target assignment epochs.
     pub rebalances: u64,
-    /// Members that were given up.
+    /// The number of members that were evicted after a timeout.
     pub evictions: u64,
-    /// Requests of members that are not who they say.
+    /// The number of requests that were rejected for an unknown or stale member identity.
     pub fenced: u64,
 }
 
-/// A sentence about a group. Its name is a client's text, of any length and with any characters.
+/// Formats a log message about a group. The name is truncated and escaped, because clients can choose any
+/// length and characters.
 pub(crate) fn news(group: &str, what: std::fmt::Arguments<'_>) -> String {
     format!("group {:?}: {what}", &group[..group.floor_char_boundary(255)])
 }
 
-/// A coordinator of some groups.
+/// The coordinator for the groups in one partition of `__consumer_offsets`.
 #[derive(Clone)]
 pub struct GroupCoordinator {
     /// The sender of the current consumer group heartbeat, if ACLs restrict it.
@@ -144,10 +147,10 @@ pub struct GroupCoordinator {
     share_groups: usize,
     alarms: BTreeSet<(Mono, String)>,
     next_check: Mono,
-    /// How far the check that is going on has come.
+    /// The last group that the running expiry check has visited.
     checked: Option<String>,
     counts: Counts,
-    /// The last rebalance or eviction, in words.
+    /// The log message for the latest rebalance or eviction.
     news: Option<String>,
 }
 
@@ -171,7 +174,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// The durable state: equal for every replay of one log.
+    /// Returns the durable state, which is identical for every replay of the same log.
     pub fn durable(&self) -> (&BTreeMap<String, Stored>, &Offsets) {
         (&self.stored, &self.offsets)
     }
@@ -203,7 +206,7 @@ impl GroupCoordinator {
         self.counts
     }
 
-    /// Lets `step` work on a group of the classic protocol, and keeps the list of alarms.
+    /// Runs `step` on a classic group, and updates the group's timer.
     fn with<T>(&mut self, name: &str, step: impl FnOnce(&GroupConfig, &mut ClassicGroup) -> T) -> Option<T> {
         let Some(Live::Classic(group)) = self.groups.get_mut(name) else { return None };
         let (before, generation) = (group.alarm(), group.generation());
@@ -217,12 +220,12 @@ impl GroupCoordinator {
         Some(result)
     }
 
-    /// Names the sender of the next consumer group heartbeat.
+    /// Sets the sender of the next consumer group heartbeat.
     pub fn set_requester(&mut self, requester: &Requester) {
         self.requester = (!requester.is_unrestricted).then(|| requester.clone());
     }
 
-    /// Lets `step` work on a group of the consumer protocol, and keeps the list of alarms.
+    /// Runs `step` on a consumer group, and updates the group's timer.
     fn with_consumers<T>(
         &mut self,
         name: &str,
@@ -262,7 +265,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// A group begins; an alarm of one that had its name ends.
+    /// Installs a new group, and cancels the timer of any previous group with that name.
     fn begin(&mut self, name: &str, live: Live) {
         let after = live.alarm();
         let before = self.groups.insert(name.to_owned(), live).map_or(Mono::NEVER, |group| group.alarm());
@@ -303,7 +306,7 @@ impl Shard for GroupCoordinator {
             | Request::DescribeConsumers(_)
             | Request::DescribeStreams(_)
             | Request::List => true,
-            // In a group of the consumer protocol a heartbeat may begin another epoch, which is stored.
+            // In a consumer group, a classic heartbeat may bump the epoch, which writes a record.
             Request::Heartbeat(group, ..) => !matches!(self.groups.get(group), Some(Live::Consumers(_))),
             Request::Join(..)
             | Request::Sync(..)
@@ -397,7 +400,7 @@ impl Shard for GroupCoordinator {
 
     fn alarm(&mut self, now: Now, decision: &mut Decided<Self>) {
         let out = &mut Out { decision };
-        // One group at a time: a driver appends what was decided before it asks again.
+        // Handle one group at a time. The driver appends its records before it calls again.
         let due = self.alarms.first().filter(|(at, _)| *at <= now.mono).map(|(_, name)| name.clone());
         if let Some(name) = due {
             let gone = match self.groups.get(&name) {
@@ -429,7 +432,7 @@ impl Shard for GroupCoordinator {
                 self.stored.insert(name.clone(), Stored::Classic(group.clone()));
             }
             Record::Group(name, None) => {
-                // A group of the other protocol may have the name by now.
+                // The name may now belong to a group of another type.
                 if matches!(self.stored.get(name), Some(Stored::Classic(_))) {
                     self.stored.remove(name);
                 }

@@ -16,7 +16,7 @@ pub struct Offsets(BTreeMap<String, Committed>);
 pub type Committed = BTreeMap<(String, PartitionIndex), CommittedOffset>;
 
 impl Offsets {
-    /// Takes in what was committed, or that it is gone.
+    /// Applies an offset commit or a tombstone.
     pub fn replay(&mut self, key: &OffsetKey, value: Option<&CommittedOffset>) {
         let place = (key.topic.clone(), key.partition);
         match value {
@@ -44,7 +44,7 @@ impl Offsets {
         self.0.keys().map(String::as_str)
     }
 
-    /// The tombstones that end offsets of a group: those that `ends` accepts.
+    /// Returns tombstones for the group's offsets that match `ends`.
     pub fn tombstones(
         &self,
         group: &str,
@@ -60,7 +60,7 @@ impl Offsets {
             .collect()
     }
 
-    /// The tombstones of all groups' offsets in a topic, as far as `ends` accepts them. Looks at no offset of another topic.
+    /// Returns tombstones for all groups' offsets in `topic` that match `ends`. Does not scan other topics.
     pub fn tombstones_in(&self, topic: &str, ends: impl Fn(&CommittedOffset) -> bool) -> Vec<Record> {
         let (first, last) =
             ((topic.to_owned(), PartitionIndex(i32::MIN)), (topic.to_owned(), PartitionIndex(i32::MAX)));
@@ -75,8 +75,8 @@ impl Offsets {
         records
     }
 
-    /// The records that bring offsets back to the ends of logs that lack what was committed; `end_of` tells where the log of a
-    /// partition ends, if that is known.
+    /// Returns records that lower each committed offset beyond the end of its log to that end. `end_of`
+    /// returns a partition's log end offset, if known.
     pub fn beyond(
         &self,
         end_of: impl Fn(&str, PartitionIndex, &CommittedOffset) -> Option<i64>,
@@ -97,9 +97,10 @@ impl Offsets {
         records
     }
 
-    /// The tombstones of offsets whose time is over (KIP-211): what a client gave them, or the retention since
-    /// `base`, the end of the group, or since their own commit where there is none. Those of partitions that
-    /// `keeps` names live on.
+    /// Returns tombstones for the group's expired offsets (KIP-211), except in partitions that match `keeps`.
+    ///
+    /// An expiry time that the client set takes precedence. Otherwise the retention period runs from `base`,
+    /// the time when the group became empty, or from the commit if `base` is `None`.
     pub fn expired(
         &self,
         group: &str,
@@ -120,28 +121,29 @@ impl Offsets {
     }
 }
 
-/// Offsets that count once their transactions are committed, unless later ones were committed before that.
+/// Pending transactional offsets. Each takes effect when its transaction commits, unless an offset that is
+/// later in the log has been committed by then.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct OpenOffsets {
-    /// By producer, each with its place in the log.
+    /// The offsets by producer, each with a sequence number that gives its order in the log.
     offsets: BTreeMap<ProducerId, BTreeMap<OffsetKey, (u64, CommittedOffset)>>,
     count: u64,
 }
 
 impl OpenOffsets {
-    /// Takes in an offset of an open transaction.
+    /// Adds an offset from an open transaction.
     pub fn add(&mut self, producer: ProducerId, key: &OffsetKey, offset: &CommittedOffset) {
         self.count += 1;
         self.offsets.entry(producer).or_default().insert(key.clone(), (self.count, offset.clone()));
     }
 
-    /// An offset was committed behind those that are open for the same partition: they never count.
+    /// Discards the pending offsets for `key`, because a later record in the log supersedes them.
     pub fn is_followed(&mut self, key: &OffsetKey) {
         crate::planted!("group/open-offset-overrides-a-later-one", return;);
         self.offsets.values_mut().for_each(|offsets| drop(offsets.remove(key)));
     }
 
-    /// Returns the offsets of a producer whose transaction has ended.
+    /// Removes and returns the offsets of a producer whose transaction has ended.
     pub fn end(&mut self, producer: ProducerId, is_committed: bool) -> Vec<(OffsetKey, CommittedOffset)> {
         let mut ended = Vec::new();
         for (key, (place, offset)) in self.offsets.remove(&producer).unwrap_or_default() {
@@ -157,7 +159,8 @@ impl OpenOffsets {
         ended
     }
 
-    /// The tombstones that end open offsets whose partitions have no committed ones: those that `ends` accepts.
+    /// Returns tombstones for the pending offsets that match `ends`, in partitions that have no committed
+    /// offset.
     pub fn tombstones(
         &self,
         committed: &Offsets,
@@ -172,7 +175,7 @@ impl OpenOffsets {
         left.map(|key| Record::Offset(key.clone(), None)).collect()
     }
 
-    /// The groups that have some.
+    /// Returns the groups that have pending offsets.
     pub fn groups(&self) -> impl Iterator<Item = &str> {
         self.offsets.values().flat_map(BTreeMap::keys).map(|key| key.group.as_str())
     }

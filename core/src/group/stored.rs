@@ -8,10 +8,10 @@ use super::assignor::Assignor;
 pub use super::assignor::Places;
 use crate::types::{PartitionId, Timestamp};
 
-/// Partitions, each with the member epoch at which it was given out.
+/// Partitions, each with the member epoch at which it was assigned.
 pub type Held = BTreeMap<PartitionId, i32>;
 
-/// The epoch of a member that left for a while and keeps its place (KIP-345).
+/// The epoch of a static member that has left temporarily and keeps its assignment (KIP-345).
 pub const AWAY: i32 = -2;
 
 /// The properties that a member reports.
@@ -25,13 +25,13 @@ pub struct Subscription {
     pub client_id: String,
     /// The client's host.
     pub client_host: String,
-    /// The topics that the member names.
+    /// The subscribed topic names.
     pub topics: BTreeSet<String>,
-    /// The regular expression of the topics that the member reads: whole names must match. None if empty.
+    /// The subscribed regular expression, which must match a whole topic name. Empty if there is none.
     pub regex: String,
-    /// How long the member may take to give partitions back.
+    /// How long the member may take to revoke partitions.
     pub rebalance_timeout_ms: i32,
-    /// The assignor that the member wants.
+    /// The requested assignor.
     pub assignor: Option<String>,
     /// The properties that only a member of the classic protocol has; `None` for others.
     pub classic: Option<Classic>,
@@ -40,41 +40,41 @@ pub struct Subscription {
 /// The properties that only members of the classic protocol report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Classic {
-    /// How long the member may be silent.
+    /// How long the member may go without a heartbeat.
     pub session_timeout_ms: i32,
-    /// The protocols that the member speaks, best first, each with its metadata.
+    /// The protocols that the member supports, in order of preference, each with its metadata.
     pub protocols: Vec<(String, Bytes)>,
 }
 
-/// Where a member is on its way to its target.
+/// The reconciliation state of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum MemberState {
-    /// The member has all partitions that its epoch gives it.
+    /// The member owns all the partitions that are assigned to it in its epoch.
     #[default]
     Stable,
-    /// The member has partitions to give back before it goes on.
+    /// The member must revoke partitions before it advances to the next epoch.
     Unrevoked,
-    /// The member waits for partitions that others have to give back.
+    /// The member is waiting for partitions that other members must revoke.
     Unreleased,
 }
 
 /// The current assignment of a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Current {
-    /// The member's epoch: 0 if it has just come, [`AWAY`] if it is away.
+    /// The member's epoch: 0 if it has just joined, or [`AWAY`] if it has left temporarily.
     pub epoch: i32,
-    /// The epoch before, from which the member may still ask if the answer was lost.
+    /// The previous epoch, which the member may still send if a response was lost.
     pub previous_epoch: i32,
-    /// Where the member is on its way to its target.
+    /// The member's reconciliation state.
     pub state: MemberState,
     /// The partitions that the member may read.
     pub assigned: Held,
-    /// The partitions that the member has to give back.
+    /// The partitions that the member must revoke.
     pub revoking: Held,
 }
 
 impl Current {
-    /// Whether a partition is in this member's hands.
+    /// Whether the member owns a partition, either assigned or pending revocation.
     pub fn holds(&self, place: &PartitionId) -> bool {
         self.assigned.contains_key(place) || self.revoking.contains_key(place)
     }
@@ -85,20 +85,20 @@ impl Current {
 pub struct Resolved {
     /// The names of the topics.
     pub topics: BTreeSet<String>,
-    /// The version of the image that was searched.
+    /// The metadata version against which the expression was resolved.
     pub version: i64,
-    /// When.
+    /// When the expression was resolved.
     pub at: Timestamp,
 }
 
-/// A part of a group as a record holds it; what is missing is gone.
+/// A change to one part of a group, stored as one record. `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// The group's epoch, and the hash of the topics that it reads.
+    /// The group epoch, and the hash of the subscribed topics.
     Epoch(Option<(i32, i64)>),
     /// A member by its id.
     Member(String, Option<Subscription>),
-    /// The epoch of the assignment that members are to get, and when it was made.
+    /// The epoch of the target assignment, and when it was computed.
     TargetEpoch(Option<(i32, Timestamp)>),
     /// The target assignment of a member.
     Target(String, Option<Places>),
@@ -109,7 +109,7 @@ pub enum Change {
 }
 
 impl Change {
-    /// Whether it says that something is gone.
+    /// Whether the change is a deletion.
     pub fn is_tombstone(&self) -> bool {
         match self {
             Change::Epoch(value) => value.is_none(),
@@ -122,16 +122,16 @@ impl Change {
     }
 }
 
-/// A group as its records make it.
+/// The durable state of a consumer group, built by replaying its records.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Stored {
     /// The group's epoch. Every change of members, of their subscriptions, or of the topics increases it.
     pub epoch: i32,
-    /// The hash of the topics that its members read; 0 if none is there.
+    /// The hash of the subscribed topics, or 0 if none of them exists.
     pub hash: i64,
-    /// The epoch that the targets were made for.
+    /// The group epoch for which the target assignment was computed.
     pub target_epoch: i32,
-    /// When the targets were made; `None` if none were.
+    /// When the target assignment was computed, or `None` if there is none.
     pub target_at: Option<Timestamp>,
     /// The group's members, by id.
     pub members: BTreeMap<String, Subscription>,
@@ -139,13 +139,13 @@ pub struct Stored {
     pub targets: BTreeMap<String, Places>,
     /// The current assignments, by member.
     pub currents: BTreeMap<String, Current>,
-    /// The regular expressions that members name.
+    /// The resolved topics of each subscribed regular expression.
     pub regexes: BTreeMap<String, Resolved>,
-    /// Whether the record of its epoch is there.
+    /// Whether the group epoch record exists.
     has_epoch: bool,
 }
 
-/// The epoch of a group and of its targets before anybody has read anything.
+/// The initial group epoch and target assignment epoch.
 const FIRST_EPOCH: i32 = 1;
 
 impl Default for Stored {
@@ -164,7 +164,7 @@ impl Default for Stored {
     }
 }
 
-/// The current assignment of a member that has just come.
+/// The current assignment of a member that has just joined.
 pub(super) static NOTHING: Current = Current {
     epoch: 0,
     previous_epoch: 0,
@@ -181,7 +181,7 @@ fn put<T: Clone>(map: &mut BTreeMap<String, T>, key: &str, value: Option<&T>) {
 }
 
 impl Stored {
-    /// Takes in a record. A record is a state, not a step: what was taken in twice was taken in once.
+    /// Applies a record. This is idempotent, because a record holds a full value rather than a delta.
     pub fn replay(&mut self, change: &Change) {
         match change {
             Change::Epoch(value) => {
@@ -199,8 +199,11 @@ impl Stored {
         }
     }
 
-    /// Mends a group of which tombstones were missed: a broker that was away for longer than they are kept still has members that
-    /// had left by then. Each instance is left to the member of the latest epoch, and each partition to who got it last.
+    /// Repairs a group whose log is missing tombstones.
+    ///
+    /// A broker that was offline for longer than the tombstone retention still has members that left in the
+    /// meantime. Each instance id goes to the member with the highest epoch, and each partition to the member
+    /// that was assigned it last.
     pub fn mend(&mut self) {
         self.target_epoch = self.target_epoch.min(self.epoch);
         let mut latest: BTreeMap<&str, (i32, &str)> = BTreeMap::new();
@@ -241,12 +244,12 @@ impl Stored {
         }
     }
 
-    /// Whether no record of it is left.
+    /// Whether all of the group's records have been deleted.
     pub fn is_nothing(&self) -> bool {
         *self == Stored::default()
     }
 
-    /// Returns the changes that end the group: a tombstone for each of its records.
+    /// Returns the changes that delete the group: a tombstone for each of its records.
     pub fn tombstones(&self) -> Vec<Change> {
         let members = self.members.keys().flat_map(|id| member_tombstones(id));
         let regexes = self.regexes.keys().map(|regex| Change::Regex(regex.clone(), None));
@@ -261,20 +264,20 @@ impl Stored {
         self.currents.get(id).unwrap_or(&NOTHING)
     }
 
-    /// The topics that a member reads.
+    /// Returns the topics that a member subscribes to, by name or by regular expression.
     pub fn topics_of<'a>(&'a self, member: &'a Subscription) -> impl Iterator<Item = &'a str> {
         let matching = self.regexes.get(&member.regex).into_iter().flat_map(|resolved| &resolved.topics);
         member.topics.iter().chain(matching).map(String::as_str)
     }
 
-    /// The topics that members read.
+    /// Returns the topics that any member subscribes to.
     pub fn topics(&self) -> BTreeSet<String> {
         let named = self.members.values().flat_map(|member| &member.topics);
         let matching = self.regexes.values().flat_map(|resolved| &resolved.topics);
         named.chain(matching).cloned().collect()
     }
 
-    /// The assignor that most members want; the first of `known` if they want none.
+    /// Returns the assignor that most members request, or the first of `known` if they request none.
     ///
     /// # Panics
     /// `known` is empty.
@@ -288,13 +291,13 @@ impl Stored {
         best.map_or(known[0], |(assignor, _)| assignor)
     }
 
-    /// Whether a member has all that it is to get.
+    /// Whether a member has reached its target assignment.
     pub fn has_arrived(&self, id: &str) -> bool {
         let current = self.current(id);
         current.state == MemberState::Stable && current.epoch == self.target_epoch
     }
 
-    /// Returns the group's state, by Kafka's names.
+    /// Returns Kafka's name for the group's state.
     pub fn state(&self) -> &'static str {
         match () {
             () if self.members.is_empty() => "Empty",
@@ -328,7 +331,7 @@ mod tests {
         let heir = Current { assigned: held(&[(0, 5)]), revoking: held(&[(1, 4)]), ..Current::default() };
         stored.replay(&Change::Current("a".into(), Some(ghost)));
         stored.replay(&Change::Current("b".into(), Some(heir.clone())));
-        // One was started again as the same instance.
+        // A static member was restarted, so two members have the same instance id.
         for (id, epoch) in [("c", 5), ("d", 4)] {
             let member = Subscription { instance: Some("i".into()), ..Subscription::default() };
             stored.replay(&Change::Member(id.into(), Some(member)));

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-/// Partitions, topic by topic, by their names.
+/// Partition indexes, grouped by topic name.
 pub type Named = Vec<(String, Vec<i32>)>;
 
 /// The subscription that a consumer sends when it joins.
@@ -14,9 +14,10 @@ pub type Named = Vec<(String, Vec<i32>)>;
 pub struct Subscribed {
     /// The version that the consumer writes, and reads.
     pub version: i16,
-    /// The topics that the consumer reads.
+    /// The subscribed topic names.
     pub topics: BTreeSet<String>,
-    /// The partitions that the consumer still has; none if its assignor takes all of them back first.
+    /// The partitions that the consumer still owns. Empty if its assignor is eager, and so revokes all of
+    /// them first.
     pub owned: Named,
     /// The consumer's rack.
     pub rack: Option<String>,
@@ -75,14 +76,14 @@ impl<'a> Rest<'a> {
     }
 }
 
-/// The topics of a subscription, whatever follows them.
+/// Reads the topics of a subscription, and ignores the fields after them.
 pub fn topics_of(metadata: &[u8]) -> Option<BTreeSet<String>> {
     let mut rest = Rest(metadata);
     rest.i16()?;
     rest.topics()
 }
 
-/// Reads a subscription; one of a later version as far as it is known here.
+/// Reads a subscription. The unknown fields of a later version are ignored.
 pub fn read_subscription(metadata: &[u8]) -> Option<Subscribed> {
     let mut rest = Rest(metadata);
     let version = rest.i16().filter(|version| 0 <= *version)?;
@@ -97,7 +98,7 @@ pub fn read_subscription(metadata: &[u8]) -> Option<Subscribed> {
     Some(Subscribed { version: version.min(LATEST), topics, owned, rack })
 }
 
-/// Reads an assignment; an empty one where nothing was assigned yet.
+/// Reads an assignment. Empty input means that nothing has been assigned yet.
 pub fn read_assignment(assignment: &[u8]) -> Option<Named> {
     if assignment.is_empty() {
         return Some(Named::new());

@@ -1,14 +1,15 @@
-//! The transaction coordinator: who may write within which transaction, and how each one ends (KIP-98, KIP-360, KIP-890).
+//! The transaction coordinator, which tracks each transaction's producer, partitions and outcome (KIP-98,
+//! KIP-360, KIP-890).
 //!
 //! ```text
 //! Empty ──► Ongoing ──► PrepareCommit ──► CompleteCommit ──► Ongoing …
 //!                 └───► PrepareAbort  ──► CompleteAbort  ──► Ongoing …
 //! ```
 //!
-//! The coordinator is a shard of a partition of `__transaction_state`. An outcome is final once its Prepare state is committed:
-//! only then does the driver write the markers, in whichever life of the coordinator, and completes the transaction after the
-//! last of them. Clients of version 2 get another epoch with each transaction, so that what is late of one does not count for the
-//! next.
+//! The coordinator is the shard of one partition of `__transaction_state`. An outcome is final once its
+//! Prepare record is committed. Only then does the driver of this coordinator, or of a successor, write the
+//! markers. It completes the transaction after the last marker. With transaction version 2, each transaction
+//! bumps the producer epoch, so that a delayed request from one transaction cannot affect the next.
 
 mod records;
 
@@ -27,16 +28,17 @@ use crate::{
     types::{Mono, PartitionIndex, ProducerId, Timestamp},
 };
 
-/// Stands for no producer.
+/// The sentinel for an absent producer id.
 pub const NO_PRODUCER: ProducerId = ProducerId(-1);
-/// The last epoch that a client gets of one producer id; the next one is the coordinator's own, to end what is open.
+/// The highest epoch that is given to a client. The next epoch is reserved for the coordinator, to end an
+/// open transaction.
 const EPOCH_LAST: i16 = i16::MAX - 1;
-/// Transactional ids that one sweep looks at whether they have expired.
+/// The maximum number of transactional ids that one sweep checks for expiry.
 const LOOKS_AT_ONCE: usize = 1_000;
-/// The protocol in which each transaction has an epoch of its own (`transaction.version=2`).
+/// The protocol version in which each transaction bumps the epoch (`transaction.version=2`).
 const EPOCH_EACH: i16 = 2;
 
-/// The state of a transactional id, by Kafka's numbers.
+/// The state of a transactional id, numbered as in Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[allow(missing_docs)]
 pub enum Status {
@@ -63,7 +65,7 @@ impl Status {
         Status::ALL.get(usize::try_from(number).ok()?).copied()
     }
 
-    /// Kafka's name.
+    /// Returns Kafka's name for the state.
     pub fn name(self) -> &'static str {
         match self {
             Status::Empty => "Empty",
@@ -75,7 +77,7 @@ impl Status {
         }
     }
 
-    /// The outcome is decided, and markers may be missing.
+    /// Whether the outcome is decided but markers may still be missing.
     fn is_prepared(self) -> bool {
         matches!(self, Status::PrepareCommit | Status::PrepareAbort)
     }
@@ -84,40 +86,42 @@ impl Status {
 /// Partitions by topic.
 pub type Partitions = BTreeMap<String, BTreeSet<PartitionIndex>>;
 
-/// What is known of a transactional id.
+/// The durable state of a transactional id.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Transaction {
     /// The producer's id.
     pub producer: ProducerId,
-    /// The id before it, if its epochs were used up.
+    /// The previous producer id, if its epochs were exhausted.
     pub previous: ProducerId,
-    /// The id that the producer has once the transaction is complete, if the epochs of this one are used up.
+    /// The producer id to use once the transaction is complete, if the current id's epochs are exhausted.
     pub next: ProducerId,
     /// The producer's epoch.
     pub epoch: i16,
-    /// After so long an open transaction is aborted.
+    /// How long a transaction may stay open before it is aborted.
     pub timeout_ms: i32,
-    /// Its state.
+    /// The transaction's state.
     pub status: Status,
     /// The partitions that the transaction writes to.
     pub partitions: Partitions,
-    /// When the state changed last.
+    /// The time of the last state change.
     pub updated: Timestamp,
     /// When the transaction began; -1 before the first.
     pub started: Timestamp,
-    /// The version of the protocol that the client speaks.
+    /// The transaction protocol version that the client uses.
     pub version: i16,
 }
 
 impl Transaction {
-    /// The markers that are due for this id, if the outcome is decided and the transaction is not complete.
+    /// Returns the markers to write, if the outcome is decided but the transaction is not complete.
     pub fn prepared(&self, id: &str) -> Option<Prepared> {
         self.status.is_prepared().then(|| prepared(id, self))
     }
 
-    /// The state of an id in a copy of its log. The logs that it writes to may have been copied later, and know later epochs of its
-    /// producer: they would take its next records for old ones. So the producer goes on as `fresh`, and what is open is aborted
-    /// by the last epoch that there is.
+    /// Returns the state to use after the log was restored from a backup.
+    ///
+    /// The data partitions may have been backed up later and contain higher epochs of this producer, so they
+    /// would reject its next records as stale. The producer therefore continues under the id `fresh`, and an
+    /// open transaction is aborted with the highest possible epoch.
     pub fn renewed(self, fresh: ProducerId) -> Transaction {
         match self.status {
             Status::PrepareCommit => Transaction { next: fresh, ..self },
@@ -132,7 +136,7 @@ impl Transaction {
     }
 }
 
-/// Who speaks for a transactional id.
+/// The identity of a transactional producer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Speaker {
     /// The transactional id.
@@ -152,24 +156,25 @@ pub enum Request {
         id: String,
         /// The longest time that a transaction may be open.
         timeout_ms: i32,
-        /// The identity with which the client wants to go on (KIP-360).
+        /// The producer id and epoch from which the client wants to resume (KIP-360).
         known: Option<(ProducerId, i16)>,
-        /// An id that no producer has, if the answer was [`Answer::NeedsProducer`].
+        /// An unused producer id, supplied on the retry after [`Answer::NeedsProducer`].
         fresh: Option<ProducerId>,
     },
-    /// AddPartitionsToTxn and AddOffsetsToTxn, and a write that adds its partition itself.
+    /// AddPartitionsToTxn, AddOffsetsToTxn, or a write that adds its partition implicitly.
     Add(Speaker, Partitions, i16),
-    /// Whether partitions belong to the transaction: which of them do not.
+    /// Verifies that partitions belong to the transaction. The response lists those that do not.
     Verify(Speaker, Partitions),
-    /// EndTxn: whether it commits, the version of the protocol, and an id as above.
+    /// EndTxn: the producer, whether to commit, the protocol version, and an unused producer id as in
+    /// `Begin`.
     End(Speaker, bool, i16, Option<ProducerId>),
-    /// Aborts what is open for too long, and forgets ids that nobody uses.
+    /// Aborts timed-out transactions and deletes expired transactional ids.
     Sweep,
-    /// The transactions whose outcome is decided, and whose markers may be missing.
+    /// Lists the transactions whose outcome is decided but whose markers may be missing.
     Prepared,
-    /// All markers of a transaction are written.
+    /// Completes a transaction after all its markers have been written.
     Complete(Speaker),
-    /// The log is a copy: these ids go on with producers that nobody knows.
+    /// Gives these transactional ids unused producer ids, after the log was restored from a backup.
     Renew(BTreeMap<String, ProducerId>),
     /// DescribeTransactions.
     Describe(String),
@@ -177,35 +182,35 @@ pub enum Request {
     List,
 }
 
-/// A transaction whose outcome is decided: its markers are to be written.
+/// A transaction whose outcome is decided and whose markers must be written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prepared {
     /// The transactional id, and the producer with the epoch of the markers.
     pub speaker: Speaker,
-    /// Whether it is committed.
+    /// Whether the outcome is a commit.
     pub is_committed: bool,
-    /// Where it has written.
+    /// The partitions that need a marker.
     pub partitions: Partitions,
     /// The version of the protocol.
     pub version: i16,
 }
 
-/// An answer of the coordinator.
+/// A response from the coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// The identity of the producer from now on; and a transaction that was decided on the way.
+    /// The producer id and epoch to use from now on, and the transaction that the request decided, if any.
     Identity(Result<(ProducerId, i16), ErrorCode>, Option<Prepared>),
-    /// The request is to be made again with an id that no producer has.
+    /// The caller must retry the request with an unused producer id.
     NeedsProducer,
     /// Whether the partitions were added.
     Added(Result<(), ErrorCode>),
     /// The partitions that do not belong to the transaction.
     Missing(Result<Partitions, ErrorCode>),
-    /// Transactions whose markers are to be written.
+    /// Transactions whose markers must be written.
     Prepared(Vec<Prepared>),
     /// The request was carried out.
     Done,
-    /// A transactional id.
+    /// The state of a transactional id, if it exists.
     Described(Option<Box<Transaction>>),
     /// All transactional ids, without their partitions.
     Listed(Vec<(String, Transaction)>),
@@ -218,25 +223,26 @@ pub struct TransactionConfig {
     pub timeout_max_ms: i32,
     /// `transactional.id.expiration.ms`.
     pub expiration_ms: i64,
-    /// How many transactional ids this coordinator takes; a long one counts for several.
+    /// The maximum number of transactional ids in this coordinator. A long id counts as several.
     pub ids_max: usize,
 }
 
-/// A coordinator of some transactional ids.
+/// The coordinator for the transactional ids in one partition of `__transaction_state`.
 #[derive(Clone, Hash)]
 pub struct TransactionCoordinator {
     config: TransactionConfig,
     /// Durable: all ids.
     stored: BTreeMap<String, Transaction>,
-    /// The sum of their weights.
+    /// The total weight of the stored ids.
     weight: usize,
-    /// The epoch from which a producer may still go on: it has missed an answer, or its transaction has timed out.
+    /// The earlier epoch from which each producer may still resume, because it missed a response or its
+    /// transaction timed out.
     replaced: BTreeMap<String, i16>,
-    /// When each open transaction is aborted.
+    /// When each open transaction times out.
     timers: BTreeMap<String, Mono>,
-    /// The same, in order.
+    /// The entries of `timers`, ordered by deadline.
     due: BTreeSet<(Mono, String)>,
-    /// How far the search for expired ids has come.
+    /// The last id that the running expiry scan has visited.
     checked: Option<String>,
 }
 
@@ -254,7 +260,7 @@ impl TransactionCoordinator {
         }
     }
 
-    /// The durable state: equal for every replay of one log.
+    /// Returns the durable state, which is identical for every replay of the same log.
     pub fn durable(&self) -> &BTreeMap<String, Transaction> {
         &self.stored
     }
@@ -297,12 +303,12 @@ impl TransactionCoordinator {
         }
         let may_go_on =
             |(producer, epoch)| producer == before.producer && self.replaced.get(&id) == Some(&epoch);
-        // No client gets the coordinator's own epoch: it goes on under another id.
+        // The reserved epoch is never given to a client, so the client resumes under a new producer id.
         let is_current =
             |known| known == (before.producer, before.epoch) || EPOCH_LAST < before.epoch && may_go_on(known);
         if let Some((producer, epoch)) = known.filter(|known| !is_current(*known)) {
             let is_again = may_go_on((producer, epoch));
-            // The epochs of the id before were used up.
+            // The epochs of the previous producer id were exhausted.
             let is_rotated = producer == before.previous && epoch == EPOCH_LAST && before.epoch == 0;
             return match is_again || is_rotated {
                 true if before.status != Status::Ongoing => {
@@ -312,7 +318,7 @@ impl TransactionCoordinator {
             };
         }
         if before.status == Status::Ongoing {
-            // The client asks again until the transaction of the producer before it is over.
+            // The client retries until the previous producer's transaction has been aborted.
             let prepared = self.abort(now, &id, out);
             if known.is_none() {
                 self.replaced.remove(&id);
@@ -323,7 +329,7 @@ impl TransactionCoordinator {
             Transaction { timeout_ms, status: Status::Empty, updated: now.wall, ..before.clone() };
         if EPOCH_LAST <= before.epoch {
             let Some(fresh) = fresh else { return Answer::NeedsProducer };
-            // A producer that was replaced must not find its successor by the old id.
+            // A fenced producer must not be able to obtain its successor's identity with the old producer id.
             let previous = if known.is_some() { before.producer } else { NO_PRODUCER };
             (after.previous, after.producer, after.epoch) = (previous, fresh, 0);
         } else {
@@ -340,8 +346,9 @@ impl TransactionCoordinator {
         Answer::Identity(Ok(identity), None)
     }
 
-    /// Aborts an open transaction that its producer has not ended, and raises the epoch. Unless another producer has begun by then,
-    /// this one gets the new epoch by InitProducerId (KIP-360), or in version 2 by an abort of its own.
+    /// Aborts an open transaction that its producer has not ended, and bumps the epoch. Unless another
+    /// producer has initialized the id by then, this producer can obtain the new epoch with InitProducerId
+    /// (KIP-360) or, in version 2, by sending an abort itself.
     fn abort(&mut self, now: Now, id: &str, out: &mut Decided<Self>) -> Prepared {
         let before = &self.stored[id];
         let epoch = before.epoch.saturating_add(1);
@@ -356,11 +363,12 @@ impl TransactionCoordinator {
         prepared
     }
 
-    /// The state of the id that somebody speaks for.
+    /// Returns the state of a transactional id, after validating the caller's producer id and epoch.
     fn find(&self, speaker: &Speaker) -> Result<&Transaction, ErrorCode> {
         let known = self.stored.get(&speaker.id).ok_or(ErrorCode::InvalidProducerIdMapping)?;
         if known.status.is_prepared() && (known.next, 0) == (speaker.producer, speaker.epoch) {
-            // The producer has its next identity already, and the transaction before is about to have all markers.
+            // The producer already has its next producer id, but the previous transaction's markers are still
+            // being written.
             return Err(ErrorCode::ConcurrentTransactions);
         }
         if known.producer != speaker.producer {
@@ -438,13 +446,14 @@ impl TransactionCoordinator {
             return refused(ErrorCode::InvalidProducerIdMapping);
         };
         let has_own_epoch = EPOCH_EACH <= version;
-        // The answer to an earlier call was lost: the producer does not know its new epoch, or its new id, yet.
+        // Detect a retry after a lost response: the producer does not know its new epoch or producer id yet.
         let is_bumped = speaker.producer == before.producer
             && speaker.epoch.checked_add(1) == Some(before.epoch)
             && (before.epoch <= EPOCH_LAST || before.status.is_prepared());
         let is_rotated =
             speaker.producer == before.previous && speaker.epoch == EPOCH_LAST && before.epoch == 0;
-        // In the other states it was not this producer's end that raised the epoch: another producer has the id.
+        // In `Empty` and `Ongoing`, the epoch was not bumped by this producer's EndTxn: another producer has
+        // taken over the transactional id.
         let has_ended = !matches!(before.status, Status::Empty | Status::Ongoing);
         planted!("transaction/revives-the-replaced": has_ended = before.status != Status::Ongoing);
         let is_again = has_own_epoch && has_ended && (is_bumped || is_rotated);
@@ -458,7 +467,7 @@ impl TransactionCoordinator {
             Status::PrepareCommit | Status::PrepareAbort => {
                 let is_same = is_same(before.status == Status::PrepareCommit);
                 let is_known = is_same && (is_again || !has_own_epoch);
-                // The producer gives up its next transaction, whose writes have waited for these markers.
+                // The producer is aborting its next transaction, whose writes were waiting for these markers.
                 let aborts_next = has_own_epoch && !is_again && !commits;
                 return refused(match is_known || aborts_next {
                     true => ErrorCode::ConcurrentTransactions,
@@ -515,7 +524,7 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Aborts what is open for too long, and forgets some of the ids that nobody has used for long.
+    /// Aborts timed-out transactions, and checks the next batch of transactional ids for expiry.
     fn sweep(&mut self, now: Now, out: &mut Decided<Self>) -> Vec<Prepared> {
         let mut aborted = Vec::new();
         while let Some((_, id)) = self.due.first().filter(|(at, _)| *at <= now.mono).cloned() {
@@ -535,7 +544,7 @@ impl TransactionCoordinator {
         aborted
     }
 
-    /// The transaction of an id is aborted then, if it is still open; never, if there is no time.
+    /// Sets the time at which an open transaction is aborted. `None` cancels the timer.
     fn is_due(&mut self, id: &str, at: Option<Mono>) {
         if let Some(before) = self.timers.remove(id) {
             self.due.remove(&(before, id.to_owned()));
@@ -547,7 +556,7 @@ impl TransactionCoordinator {
     }
 }
 
-/// For how many ids an id counts, by the memory that it takes.
+/// Returns how much an id counts towards `ids_max`, based on the memory that it uses.
 fn weight(id: &str) -> usize {
     1 + id.len() / TRANSACTIONAL_ID_BYTES
 }
@@ -642,7 +651,7 @@ impl Shard for TransactionCoordinator {
         out.replies.push((ticket, answer));
     }
 
-    /// Nothing waits for time here: whoever writes the markers asks for what is due ([`Request::Sweep`]).
+    /// This shard has no alarms. The task that writes the markers polls for timeouts with [`Request::Sweep`].
     fn next_alarm(&self) -> Mono {
         Mono::NEVER
     }

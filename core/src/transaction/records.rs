@@ -1,5 +1,5 @@
-//! The records of `__transaction_state`, in Kafka's format: a key is its type and the transactional id, a value its version and
-//! its fields (KIP-98, KIP-890).
+//! The records of `__transaction_state`, in Kafka's format: a key is its type and the transactional id, a
+//! value its version and its fields (KIP-98, KIP-890).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,12 +19,12 @@ const PREVIOUS_PRODUCER: u64 = 0;
 const NEXT_PRODUCER: u64 = 1;
 const CLIENT_VERSION: u64 = 2;
 
-/// The state of a transactional id; a value that is missing is a tombstone.
+/// The state of a transactional id. A value of `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     /// The transactional id.
     pub id: String,
-    /// Its state.
+    /// The transaction's state.
     pub value: Option<Transaction>,
 }
 
@@ -94,7 +94,7 @@ fn decode(value: &[u8]) -> Option<Transaction> {
     let (producer, epoch) = (ProducerId(fields.i64()?), fields.i16()?);
     let (timeout_ms, status) = (fields.i32()?, Status::of(fields.i8()?)?);
     let mut partitions = BTreeMap::new();
-    // Null where there are none.
+    // The array is null if there are no partitions.
     for _ in 0..fields.length(false)?.unwrap_or(0) {
         let topic = fields.string()?;
         let indexes: Option<BTreeSet<PartitionIndex>> =
@@ -159,7 +159,7 @@ mod tests {
         }
     }
 
-    /// Kafka writes version 0 where brokers of before 4.0 may read it.
+    /// Kafka writes version 0 while brokers older than 4.0 may read the log.
     #[test]
     fn the_first_version_is_read_too() {
         let mut value = vec![0, 0];

@@ -1,4 +1,4 @@
-//! The starts of a group with `share.auto.offset.reset=latest`.
+//! Chooses the start offsets of a group with `share.auto.offset.reset=latest`.
 
 use std::collections::BTreeSet;
 
@@ -22,25 +22,25 @@ use crate::{
     coordinators::log_ends::{Use, log_ends},
 };
 
-/// What the leaders have said about the partitions that start at their end.
+/// The results of asking the leaders about partitions that start at their end offset.
 #[derive(Default)]
 pub(super) struct Latest {
-    /// The ends that were found, for the group coordinator to store.
+    /// The end offsets that were found, for the group coordinator to store.
     pub(super) progress: Progress,
     /// The partitions that this node may not describe. Their leaders choose the start.
     pub(super) unauthorized: BTreeSet<PartitionId>,
-    /// Why some other end is unknown.
+    /// The error for any other partition whose end offset is unknown.
     pub(super) failure: Option<String>,
 }
 
-/// The partitions whose end is not chosen yet.
+/// Returns the partitions that start at an end offset which is not known yet.
 pub(super) fn unchosen(work: &Work) -> Vec<PartitionId> {
     let open =
         work.initialize.iter().filter(|(_, due)| matches!(due.start, Start::Latest | Start::Since(..)));
     open.map(|(partition, _)| *partition).collect()
 }
 
-/// Asks the leaders for the ends that are not chosen yet.
+/// Asks the leaders for the end offsets that are not known yet.
 pub(super) async fn look_up<E: Env>(common: &Common<E>, group: &str, work: &Work) -> Latest {
     let (partitions, mut latest) = (unchosen(work), Latest::default());
     if partitions.is_empty() {
@@ -72,12 +72,13 @@ pub(super) async fn look_up<E: Env>(common: &Common<E>, group: &str, work: &Work
 }
 
 impl Latest {
-    /// Has the partitions whose ends are unknown start where they ended at `time`, when the metadata was `image`.
+    /// Defers the partitions whose end offsets are unknown. Each will start at the end offset that it had at
+    /// `time`, in its leader epoch from `image`.
     pub(super) fn postpone_unknown(&mut self, work: &Work, image: &Image, time: Timestamp) {
         if image.feature(Feature::VERSION) < Feature::VERSION_SAFE_QUEUES {
             return;
         }
-        // Of several choices for a partition, the first counts.
+        // If a partition has several entries, the first takes effect.
         for (id, due) in work
             .initialize
             .iter()

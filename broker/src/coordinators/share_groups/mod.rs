@@ -1,10 +1,13 @@
 //! The link between the two coordinators of a share group.
 //!
 //! ```text
-//! the group coordinator commits work ──► a task does it in the share coordinator ──► the group coordinator marks it done
+//! the group coordinator commits work
+//!   ──► a task does it in the share coordinator
+//!   ──► the group coordinator marks it done
 //! ```
 //!
-//! A group has a task only while it has work. Every step can be repeated, so the next coordinator simply starts the task again.
+//! A group has a task only while it has work. Every step can be repeated, so the next coordinator simply
+//! starts the task again.
 
 mod latest;
 pub(crate) mod positions;
@@ -31,10 +34,10 @@ use self::{positions::Position, round::Rounds};
 use super::{groups::Groups, shard::Unanswered, share_state::StateClient};
 use crate::{common::NO_PANIC, controller::Common};
 
-/// The first and the longest pause between two attempts.
+/// The initial and the maximum backoff between attempts.
 const PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
 
-/// What an attempt has left to do.
+/// The work that remains after an attempt.
 type Remaining = Result<Arc<Work>, Unanswered>;
 
 /// Initializes and deletes the state of the share groups that this broker coordinates.
@@ -42,7 +45,7 @@ pub(crate) struct ShareGroups<E: Env> {
     common: Common<E>,
     groups: Arc<Groups<E>>,
     states: Arc<StateClient<E>>,
-    /// Those who wait for a group's next attempt. A group with an entry has a task.
+    /// The waiters for each group's next attempt. A group has an entry while its task is running.
     waiting: Mutex<BTreeMap<String, Vec<oneshot::Sender<Remaining>>>>,
 }
 
@@ -74,7 +77,8 @@ impl<E: Env> ShareGroups<E> {
         drop(self.next_attempt(group));
     }
 
-    /// Waits for up to `within` until an attempt leaves work that `is_done` accepts. The work goes on after `false`.
+    /// Waits for up to `within` until the work that remains after an attempt satisfies `is_done`. If this
+    /// returns `false`, the work continues in the background.
     pub(crate) async fn wait(
         self: &Arc<Self>,
         group: &str,
@@ -91,11 +95,12 @@ impl<E: Env> ShareGroups<E> {
         }
     }
 
-    /// Commits the starts of a new subscription in the group coordinator, so that its member gets what is produced after the
-    /// response, whichever task initializes the partitions. Then waits for an attempt at that, for up to `within` in all.
+    /// Commits the start offsets of a new subscription in the group coordinator. The member then receives all
+    /// records produced after the response, whichever task initializes the partitions. Then waits for one
+    /// attempt at the initialization, for up to `within` in total.
     ///
     /// # Errors
-    /// The starts may not be committed, so the member must not be told that it has subscribed.
+    /// The start offsets may not be committed, so the subscription must not be acknowledged.
     pub(crate) async fn subscribe(self: &Arc<Self>, group: &str, within: Duration) -> Result<(), Unanswered> {
         let Common { env, metrics, .. } = &self.common;
         let began = env.now();
@@ -124,7 +129,7 @@ impl<E: Env> ShareGroups<E> {
         self.advance(group, found.progress).await
     }
 
-    /// Returns the start and the lag of each share partition, in order.
+    /// Returns the start offset and the lag of each share partition, in order.
     pub(crate) async fn positions(&self, keys: &[ShareKey]) -> Vec<Result<Position, ErrorCode>> {
         positions::positions(&self.common, &self.states, keys).await
     }
@@ -153,7 +158,7 @@ impl<E: Env> ShareGroups<E> {
                 Err(why) => *why == Unanswered::Moved,
             };
             for waiter in waiters {
-                // It may have given up.
+                // The waiter may have timed out.
                 let _ = waiter.send(remaining.clone());
             }
             if is_done {
@@ -170,7 +175,8 @@ impl<E: Env> ShareGroups<E> {
         }
     }
 
-    /// Returns those who wait for the next attempt; `None` if there is no reason for one, which ends the task.
+    /// Takes the waiters for the next attempt. Returns `None` if there is neither work nor a waiter, which
+    /// ends the task.
     fn take_waiters(&self, group: &str, is_done: bool) -> Option<Vec<oneshot::Sender<Remaining>>> {
         let mut waiting = self.waiting.lock().expect(NO_PANIC);
         let waiters = std::mem::take(waiting.get_mut(group)?);
@@ -182,7 +188,8 @@ impl<E: Env> ShareGroups<E> {
     }
 
     async fn attempt(&self, group: &str, rounds: &mut Rounds<'_, E>) -> Remaining {
-        // Like every answer, this one waits for its commit. So no state epoch is used that a successor could give out again.
+        // Like every response, this one waits until its records are committed. So no state epoch is used that
+        // a successor could issue again.
         let mut work = self.advance(group, Progress::default()).await?;
         if work.is_empty() {
             return Ok(work);

@@ -1,4 +1,4 @@
-//! How far a share group is in its partitions.
+//! The start offsets and lag of a share group.
 
 use ottla_core::{
     env::Env,
@@ -18,7 +18,7 @@ use crate::{
 /// A group's position in a partition.
 pub(crate) struct Position {
     pub(crate) summary: Summary,
-    /// The number of unfinished offsets that the log still has; `None` while the group has no start.
+    /// The number of unfinished offsets still in the log, or `None` while the group has no start offset.
     pub(crate) lag: Option<i64>,
 }
 
@@ -40,9 +40,10 @@ pub(super) async fn positions<E: Env>(
     }
     started.sort();
     started.dedup();
-    // The ends are read last, so that they are not before the starts.
+    // Read the end offsets after the group's start offsets, so that no end is before its start.
     let ends = log_ends(common, &started, Use::Lag).await;
-    // The stored start follows a trim only when the leader has the queue in memory. A leader that has failed is not asked again.
+    // The stored start offset follows the log start offset only while the leader has the queue in memory, so
+    // fetch the log start too. Skip leaders that have just failed.
     started.retain(|partition| ends[partition].is_ok());
     let log_starts = log_ends(common, &started, Use::Retained).await;
     let (mut positions, mut reads, mut trimmed) = (Vec::with_capacity(keys.len()), Vec::new(), Vec::new());
@@ -52,7 +53,8 @@ pub(super) async fn positions<E: Env>(
             Ok(Reply::Summary(summary)) => match summary.start {
                 Some(start) => ends[&key.partition].and_then(|end| {
                     let (first, end) = (start.max(log_starts[&key.partition]?.offset), end.offset);
-                    // Only the ranges say which finished records are left. A read in the last reader's epoch fences no leader.
+                    // Only the full state shows which finished records are still in the log. Reading it with
+                    // the last reader's epoch fences no leader.
                     if start < first && summary.finished.is_some_and(|finished| 0 < finished) {
                         reads.push((key.clone(), Call::Read(summary.leader_epoch.unwrap_or_default())));
                         trimmed.push((at, first, end));
@@ -73,7 +75,8 @@ pub(super) async fn positions<E: Env>(
             {
                 position.lag = Some(unfinished(&state, first, end));
             }
-            // The coordinator has failed, or the state has changed hands meanwhile. Clients retry at this code.
+            // The coordinator has failed, or the state's epoch has changed in the meantime. Clients retry on
+            // this code.
             (position, _) => *position = Err(ErrorCode::CoordinatorNotAvailable),
         }
     }

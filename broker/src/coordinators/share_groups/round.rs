@@ -29,7 +29,8 @@ pub(super) struct Rounds<'a, E: Env> {
     common: &'a Common<E>,
     states: &'a StateClient<E>,
     group: Arc<str>,
-    /// For each reset, by partition and state epoch: the epoch of the first leader that was asked, if its log has the new start.
+    /// For each reset, by partition and state epoch: the epoch of the first leader that was asked, if its log
+    /// reaches the new start offset.
     resets: BTreeMap<(PartitionId, i32), Option<LeaderEpoch>>,
     /// Why the last attempt left something undone.
     pub(super) failure: Option<String>,
@@ -59,7 +60,8 @@ impl<'a, E: Env> Rounds<'a, E> {
         ShareKey { group: self.group.clone(), partition }
     }
 
-    /// Finds the logs that the new starts refer to. A reset does not wait for a partition without a leader.
+    /// Looks up the leader epochs that the new start offsets refer to. A reset does not wait for a partition
+    /// without a leader.
     async fn look_up_resets(&mut self, work: &Work) {
         let mut starts = BTreeMap::new();
         for (partition, due) in &work.initialize {
@@ -109,7 +111,8 @@ impl<'a, E: Env> Rounds<'a, E> {
                 Start::Latest | Start::Since(..) if !unauthorized.contains(partition) => continue,
                 _ => (None, None),
             };
-            // Work from a backup may name an epoch that the restored partition has not reached. That would fence its leader.
+            // Work from a backup may name an epoch that the restored partition has not reached. That would
+            // fence its leader.
             let current = image.partition(partition.topic, partition.index).map(|found| found.leader_epoch);
             let leader_epoch = leader_epoch.filter(|epoch| Some(*epoch) <= current);
             calls.push((self.key(*partition), Call::Initialize { state_epoch, start, leader_epoch }));
@@ -120,7 +123,8 @@ impl<'a, E: Env> Rounds<'a, E> {
             let entry = (partition, due.state_epoch);
             match outcome.map_err(|refusal| (refusal.code, refusal)) {
                 Ok(_) => progress.initialized.push(entry),
-                // There is a position already, such as that of an earlier coordinator's attempt. Only a reset replaces it.
+                // There is a position already, such as that of an earlier coordinator's attempt. Only a reset
+                // replaces it.
                 Err((ErrorCode::FencedStateEpoch, _))
                     if matches!(
                         due.start,

@@ -1,4 +1,4 @@
-//! The response of a fetch, written in place.
+//! Encodes a Fetch response directly into the output buffer.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ use crate::{
     remote::read::Records,
 };
 
-/// Writes the response; long ranges are left in their files.
+/// Encodes the response. Large record ranges are attached as file ranges instead of being copied.
 pub(super) fn encode<E: Env>(
     buffers: &FetchBuffers<E>,
     r: &Request,
@@ -59,7 +59,7 @@ pub(super) fn encode<E: Env>(
         Writer::new(&mut reply.out, 12 <= v).no_tags();
     }
     let mut w = Writer::new(&mut reply.out, 12 <= v);
-    // Brokers know where each other are.
+    // Followers need no leader endpoints, because brokers know each other's addresses.
     if v < 16 || is_of_a_replica(request) {
         w.no_tags();
     } else {
@@ -69,7 +69,7 @@ pub(super) fn encode<E: Env>(
     reply.seal(start, in_files);
 }
 
-/// Writes one partition; returns how many bytes of it are attached.
+/// Encodes one partition. Returns the number of bytes that are attached instead of copied.
 fn encode_partition<E: Env>(reply: &mut Reply<E>, v: i16, key: &FetchKey, answer: &Answer<E>) -> u64 {
     let mut w = Writer::new(&mut reply.out, 12 <= v);
     w.i32(key.index.0);

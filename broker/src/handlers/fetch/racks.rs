@@ -1,4 +1,5 @@
-//! Consumers read from a replica in their own rack (KIP-392): the leader names it, and it serves what it knows to be committed.
+//! Lets consumers fetch from a replica in their own rack (KIP-392). The leader selects the replica, which
+//! serves the records that it knows to be committed.
 
 use ottla_core::{
     controller::Image,
@@ -10,13 +11,14 @@ use ottla_core::{
 pub(super) enum Source {
     /// The leader.
     Leader,
-    /// This broker, which follows.
+    /// This broker, as a follower.
     Here,
-    /// This follower, to which the leader sends the consumer.
+    /// The preferred read replica, to which the leader redirects the consumer.
     Nearer(NodeId),
 }
 
-/// Chooses the replica for a consumer in `rack` that asks `node`. Only replicas in sync serve: any other may be far behind.
+/// Selects the replica for a consumer in `rack` that fetches from `node`. Only in-sync replicas are eligible,
+/// because others may be far behind.
 pub(super) fn source(image: &Image, node: NodeId, id: PartitionId, rack: &str) -> Source {
     let Some(partition) = image.partition(id.topic, id.index) else { return Source::Leader };
     let is_near = |node: &NodeId| image.broker(*node).is_some_and(|b| b.rack.as_deref() == Some(rack));

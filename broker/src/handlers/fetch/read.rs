@@ -23,17 +23,18 @@ use crate::{
     },
 };
 
-/// Another broker that fetches, or says that it is one.
+/// The sender of a fetch that claims to be a broker.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Replica {
     pub(super) node: i32,
     broker_epoch: BrokerEpoch,
-    /// The fetch names a broker epoch. It came on the listener of brokers, or the epoch is the node's own: while
-    /// `inter.broker.listener.name` is changed node by node, some use another listener.
+    /// Whether the fetch carries a broker epoch, and either arrived on the inter-broker listener or has the
+    /// node's registered epoch. The second case covers a rolling change of `inter.broker.listener.name`,
+    /// during which some nodes use another listener.
     pub(super) is_trusted: bool,
     /// The principal may not act as this node.
     pub(super) is_denied: bool,
-    /// The broker epoch in which the node is registered, as far as this one knows.
+    /// The node's registered broker epoch, according to this broker's metadata.
     known_epoch: Option<BrokerEpoch>,
 }
 
@@ -105,12 +106,12 @@ fn read_as_follower<E: Env>(
     match partition.follower_fetch(&fetch, max_bytes, first) {
         Ok(Fetched::Records(positions, slice)) => Ok(answered(positions, slice.map(Records::Local), None)),
         Ok(Fetched::Diverges(positions, epoch, end)) => Ok(answered(positions, None, Some((epoch, end)))),
-        // Send the log's positions too: the follower needs them to know where it can go on.
+        // Include the log's offsets, which the follower needs to decide where to resume.
         Err(error @ ErrorCode::OffsetOutOfRange) => {
             let positions = partition.positions()?;
             Ok(Answer { error, ..answered(positions, None, None) })
         }
-        // A follower has no use for the last stable offset, so that field carries the local start.
+        // A follower does not use the last stable offset, so that field carries the local log start offset.
         Err(error @ ErrorCode::OffsetMovedToTieredStorage) => {
             let positions = partition.positions()?;
             Ok(Answer { error, last_stable: positions.local_start.0, ..answered(positions, None, None) })
@@ -119,11 +120,11 @@ fn read_as_follower<E: Env>(
     }
 }
 
-/// How one fetch reads for a consumer.
+/// The parameters of a consumer's reads within one fetch.
 pub(super) struct Consumer<'a, E: Env> {
     pub(super) reads: &'a Arc<Reads<E>>,
     pub(super) mode: ReadMode,
-    /// Notified when remote records have been loaded. Until then their partition has an empty answer.
+    /// Notified when remote records have been loaded. Until then, their partition's response is empty.
     pub(super) signal: &'a Arc<Notify>,
 }
 
@@ -144,7 +145,7 @@ pub(super) fn read<E: Env>(
         return check_epoch(p.leader_epoch.max(-1), read.positions.epoch).map(|()| records(read, request));
     }
     let positions = partition.positions()?;
-    // Any negative epoch is none.
+    // Any negative epoch means that the client sent none.
     check_epoch(p.leader_epoch.max(-1), positions.epoch)?;
     match replica {
         Some(replica) if replica.is_trusted => {

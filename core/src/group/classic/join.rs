@@ -1,4 +1,4 @@
-//! How members come into a group, and come back.
+//! JoinGroup handling for classic groups: new, rejoining and static members.
 
 use bytes::Bytes;
 
@@ -16,11 +16,11 @@ use crate::{
 };
 
 impl ClassicGroup {
-    /// A member joins, for the first time or again.
+    /// Handles JoinGroup from a new or rejoining member.
     pub fn join(&mut self, config: &GroupConfig, now: Now, ticket: Ticket, join: Join, out: &mut Out<'_>) {
         let member = join.member.clone();
         let done = |code: ErrorCode, out: &mut Out| out.reply(ticket, Joined::refused(code, &member));
-        // Refuse the join alone: a member that is in the group stays in it, as it was.
+        // Reject only this request. An existing member stays in the group unchanged.
         if GROUP_MAX_BYTES < self.would_keep(&join) || PROTOCOLS_MAX < join.protocols.len() {
             return out.reply(ticket, Joined::refused(ErrorCode::GroupMaxSizeReached, ""));
         }
@@ -39,7 +39,7 @@ impl ClassicGroup {
             return self.join_anew(config, now, ticket, join, out);
         }
         if self.pending.contains_key(&member) {
-            // Ids are given out to members without an instance.
+            // Pending member ids are issued only to dynamic members.
             if join.instance.is_some() {
                 return done(ErrorCode::UnknownMemberId, out);
             }
@@ -52,9 +52,9 @@ impl ClassicGroup {
         let is_leader = self.leader.as_ref() == Some(&member);
         match self.state {
             State::PreparingRebalance => self.join_again(config, now, ticket, &member, join, out),
-            // The member has missed the answer to its join: send it again.
+            // The member missed the response to its join, so send it again.
             State::CompletingRebalance if matches => out.reply(ticket, self.joined(&member, is_leader)),
-            // A leader that joins again wants a rebalance.
+            // An unchanged follower needs no rebalance, but a leader that rejoins is requesting one.
             State::Stable if matches && !is_leader => out.reply(ticket, self.joined(&member, false)),
             State::CompletingRebalance | State::Stable => {
                 self.join_again(config, now, ticket, &member, join, out);
@@ -83,7 +83,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Whether the group and a member have a protocol in common.
+    /// Whether the joining member supports a protocol that all current members support.
     fn speaks(&self, join: &Join) -> bool {
         if join.protocol_type.is_empty() || join.protocols.is_empty() {
             return false;
@@ -165,7 +165,7 @@ impl ClassicGroup {
         out: &mut Out<'_>,
     ) {
         let member = self.members.get_mut(id).expect("it was identified");
-        // Of two joins of one member only the later one is still waited for.
+        // A member's new join supersedes the one that is still parked.
         if let Some(earlier) = member.joining.replace(ticket) {
             out.reply(earlier, Joined::refused(ErrorCode::RebalanceInProgress, id));
         }
@@ -175,7 +175,7 @@ impl ClassicGroup {
         self.rebalance(config, now, out);
     }
 
-    /// A static member is back under a new id: the old one is fenced.
+    /// Replaces a static member that has rejoined under a new member id, and fences the old id.
     fn replace(
         &mut self,
         config: &GroupConfig,
@@ -220,7 +220,8 @@ impl ClassicGroup {
         crate::planted!("group/static-rejoin-is-not-stored", out.decision.records.pop(););
         let mut joined = self.joined(&id, was_leader && skips);
         joined.skip_assignment = was_leader && skips;
-        // A client that cannot skip is told of the leader that was: it does not assign.
+        // This client does not support `skip_assignment`. Report the old id as the leader, so that the client
+        // does not compute an assignment.
         if was_leader && !skips {
             joined.leader = old.to_owned();
         }

@@ -1,8 +1,8 @@
-//! Members of the classic protocol in a group of the consumer protocol: they join, sync and beat as they always do, and
-//! the coordinator decides for them as for all others (KIP-848, online migration).
+//! Classic members in a consumer group (KIP-848, online migration). They send JoinGroup, SyncGroup and
+//! Heartbeat as usual, but the coordinator computes their assignments, as it does for all other members.
 //!
-//! A join is answered at once, with the member's epoch as the generation and nobody as the leader. A heartbeat tells a
-//! member to join again when there is something for it to give back or to take.
+//! A join gets an immediate response, with the member epoch as the generation and no leader. A heartbeat
+//! response asks the member to rejoin when it has partitions to revoke or to acquire.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -19,10 +19,10 @@ use crate::{
     types::{Mono, PartitionId, PartitionIndex},
 };
 
-/// The type of protocol of consumers.
+/// The protocol type that consumers use.
 pub(in crate::group) const CONSUMER: &str = "consumer";
 
-/// The partitions of names, as far as there are such topics.
+/// Resolves topic names to ids. Skips topics and partitions that do not exist.
 pub(in crate::group) fn places_of(named: &Named, image: &Image) -> Places {
     let mut places = Places::new();
     for (topic, partitions) in named {
@@ -34,7 +34,7 @@ pub(in crate::group) fn places_of(named: &Named, image: &Image) -> Places {
     places
 }
 
-/// The names of partitions, as far as there are such topics.
+/// Groups partitions by topic name. Skips topics that do not exist.
 pub(in crate::group) fn names_of<'a>(places: impl Iterator<Item = &'a PartitionId>, image: &Image) -> Named {
     let mut named = Named::new();
     for place in places {
@@ -48,12 +48,12 @@ pub(in crate::group) fn names_of<'a>(places: impl Iterator<Item = &'a PartitionI
 }
 
 impl Stored {
-    /// Whether all of its members are of the classic protocol, and there are some.
+    /// Whether the group is non-empty and all its members use the classic protocol.
     pub fn is_all_classic(&self) -> bool {
         !self.members.is_empty() && self.members.values().all(|member| member.classic.is_some())
     }
 
-    /// The protocols that all of its members of the classic protocol speak; `None` if it has no such member.
+    /// Returns the protocols that all classic members support, or `None` if there is no classic member.
     pub(in crate::group) fn spoken_by_all(&self) -> Option<BTreeSet<&str>> {
         let mut classics = self.members.values().filter_map(|member| member.classic.as_ref());
         let first = classics.next()?;
@@ -65,7 +65,7 @@ impl Stored {
         Some(common)
     }
 
-    /// Whether its members of the classic protocol all speak one of these.
+    /// Whether one of `protocols` is supported by all classic members.
     fn speak(&self, protocols: &[(String, bytes::Bytes)]) -> bool {
         match self.spoken_by_all() {
             None => !protocols.is_empty(),
@@ -75,7 +75,7 @@ impl Stored {
 }
 
 impl Group<'_> {
-    /// A member of the classic protocol joins, or joins again.
+    /// Handles JoinGroup from a new or rejoining classic member.
     pub(in crate::group) fn join(&mut self, join: &Join, image: &Arc<Image>) -> Result<Joined, ErrorCode> {
         let is_known = self.stored.members.contains_key(&join.member);
         let is_same_instance = join.instance.as_ref().is_some_and(|i| self.live.instances.contains_key(i));
@@ -118,7 +118,7 @@ impl Group<'_> {
         };
         let had_to_give_back = !self.stored.current(id).revoking.is_empty();
         self.step(&beat).map_err(|refused| refused.code)?;
-        // The join ends the member's deadline, but not a deadline for giving partitions back.
+        // The join clears the member's deadline to rejoin, but not a revocation deadline.
         if !had_to_give_back && self.stored.current(id).revoking.is_empty() {
             self.live.revocations.remove(id);
         }
@@ -144,7 +144,7 @@ impl Group<'_> {
         }
     }
 
-    /// A member has its rebalance time-out to sync, or to join again.
+    /// Gives the member its rebalance timeout to sync or rejoin, unless it already has a deadline.
     fn must_act(&mut self, id: &str) {
         let timeout_ms = super::positive(self.stored.members[id].rebalance_timeout_ms);
         let until = after(self.now, timeout_ms);
@@ -152,7 +152,7 @@ impl Group<'_> {
         self.live.alarm = self.live.alarm.min(until);
     }
 
-    /// Whether a member of the classic protocol is who it says, and in its generation.
+    /// Validates a classic member's id, instance id and generation.
     fn identify(&self, who: &Identity) -> Result<(), ErrorCode> {
         if let Some(instance) = &who.instance {
             self.check_owner(instance, &who.member)?;
@@ -167,7 +167,7 @@ impl Group<'_> {
         }
     }
 
-    /// Whether joining again would take a member further.
+    /// Whether rejoining would move the member closer to its target assignment.
     fn has_further_to_go(&self, id: &str) -> bool {
         let current = self.stored.current(id);
         let nothing = Places::new();
@@ -181,7 +181,7 @@ impl Group<'_> {
         }
     }
 
-    /// A member has its whole session again.
+    /// Renews a member's session.
     pub(in crate::group) fn hears_of_classic(&mut self, id: &str) {
         let until = self.session_end(id);
         self.live.hears_of(id, until);
@@ -194,7 +194,7 @@ impl Group<'_> {
         }
     }
 
-    /// When the silence of a member ends it.
+    /// Returns when the member's session expires if it is renewed now.
     pub(super) fn session_end(&self, id: &str) -> Mono {
         let classic = self.stored.members.get(id).and_then(|member| member.classic.as_ref());
         let own = classic.map(|classic| super::positive(classic.session_timeout_ms));
@@ -202,7 +202,7 @@ impl Group<'_> {
         after(self.now, own.unwrap_or(self.config.consumer.session_ms))
     }
 
-    /// A member of the classic protocol is heard of.
+    /// Handles Heartbeat from a classic member.
     pub(in crate::group) fn beat(&mut self, who: &Identity, image: &Arc<Image>) -> Result<(), ErrorCode> {
         self.identify(who)?;
         self.hears_of_classic(&who.member);
@@ -216,7 +216,7 @@ impl Group<'_> {
         Err(ErrorCode::RebalanceInProgress)
     }
 
-    /// A member of the classic protocol wants what it has got.
+    /// Handles SyncGroup from a classic member, and returns its current assignment.
     pub(in crate::group) fn sync(&mut self, sync: &Sync, image: &Image) -> Result<Synced, ErrorCode> {
         let who = Identity {
             member: sync.member.clone(),
@@ -252,7 +252,7 @@ impl Group<'_> {
 }
 
 impl Refused {
-    /// The refusal of a member that is in no group of this protocol.
+    /// Returns `GROUP_ID_NOT_FOUND`, for a request whose group does not exist or has another type.
     pub(in crate::group) fn not_found<T>(why: String) -> Result<T, Refused> {
         Refused::new(ErrorCode::GroupIdNotFound, why)
     }

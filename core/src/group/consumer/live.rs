@@ -1,4 +1,4 @@
-//! The state of a group that is not durable: sessions, deadlines for giving partitions back, and indexes.
+//! The volatile state of a consumer group: sessions, revocation deadlines and indexes.
 
 use std::{
     collections::BTreeMap,
@@ -18,41 +18,44 @@ use crate::{
     types::{Mono, PartitionId},
 };
 
-/// How often each text is there.
+/// Reference counts by string.
 type Counted = BTreeMap<String, usize>;
 
-/// The state of a group that is not durable.
+/// The volatile state of a consumer group.
 #[derive(Clone, Debug)]
 pub struct Live {
-    /// When each member is given up, unless it is heard of.
+    /// When each member's session expires, unless a heartbeat renews it.
     pub(super) sessions: BTreeMap<String, Mono>,
-    /// When each member must have given back what it is to give back.
+    /// The deadline by which each member must have revoked its partitions or, for a classic member, have
+    /// rejoined or synced.
     pub(super) revocations: BTreeMap<String, Mono>,
-    /// The version of the topics for which the hash was made; `None` if it was not.
+    /// The topic metadata version for which the hash was last computed, if any.
     pub(super) seen: Option<u64>,
-    /// The version of the topics in which regular expressions were searched, and when they may be again.
+    /// The topic metadata version against which the regular expressions were resolved, and the earliest time
+    /// for the next refresh.
     pub(super) searched: (Option<u64>, Mono),
-    /// The ACLs with which they were searched.
+    /// The ACLs under which the regular expressions were resolved.
     pub(super) searched_acls: Weak<Acls>,
-    /// The member that last subscribed by an expression, once there is one; the inner `None` is unrestricted. Expressions match
-    /// only the topics that it may describe.
+    /// The member that most recently subscribed with a regular expression, if any. Expressions match only
+    /// topics that this member may describe. The inner `None` means that it is unrestricted.
     pub(super) subscriber: Option<Option<Box<Requester>>>,
     /// The memory that the members' subscriptions take, in bytes.
     pub(super) bytes: usize,
-    /// The topics that members name.
+    /// The topics that members subscribe to by name.
     pub(super) names: Counted,
-    /// The regular expressions that members name.
+    /// The regular expressions that members subscribe to.
     pub(super) regexes: Counted,
-    /// Static members by their instances.
+    /// The member ids of static members, by instance id.
     pub(super) instances: BTreeMap<String, String>,
-    /// The partitions that are in anybody's hands.
+    /// The partitions that any member owns, including those pending revocation.
     pub(super) held: Places,
-    /// The topics as they were when a member was last heard of.
+    /// The cluster metadata as of the latest request from a member.
     pub(in crate::group) image: Option<Arc<Image>>,
     pub(super) alarm: Mono,
 }
 
-/// The metadata counts by the version of its topics, so hashes are comparable only while ACLs and settings stay the same.
+/// Only the topics version of the metadata is hashed, so hashes are comparable only while ACLs and settings
+/// stay the same.
 impl Hash for Live {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Live {
@@ -77,7 +80,7 @@ impl Hash for Live {
 }
 
 impl Live {
-    /// A group that was just made.
+    /// Creates the state of a new group.
     pub(in crate::group) fn new() -> Live {
         Live {
             sessions: BTreeMap::new(),
@@ -96,7 +99,7 @@ impl Live {
         }
     }
 
-    /// A group that was loaded: its members have their whole time again.
+    /// Rebuilds the state of a loaded group. All session and revocation timeouts restart.
     pub(in crate::group) fn restore(stored: &Stored, config: &ConsumerConfig, now: Now) -> Live {
         let mut live = Live::new();
         for (id, member) in &stored.members {
@@ -119,7 +122,7 @@ impl Live {
         live
     }
 
-    /// Keeps up with a change that is about to be made.
+    /// Updates the indexes for `change`. Must be called before the change is applied to `stored`.
     pub(super) fn follow(&mut self, stored: &Stored, change: &Change) {
         match change {
             Change::Member(id, member) => {
@@ -172,7 +175,7 @@ impl Live {
         }
     }
 
-    /// When something is due, or earlier.
+    /// Returns when the group's timer fires. This may be earlier than the next deadline.
     pub(in crate::group) fn alarm(&self) -> Mono {
         self.alarm
     }
@@ -192,7 +195,7 @@ impl Live {
         self.alarm = self.alarm.min(until);
     }
 
-    /// Forgets the times of a member.
+    /// Clears a member's session and revocation deadlines.
     pub(super) fn forget(&mut self, id: &str) {
         self.sessions.remove(id);
         self.revocations.remove(id);
@@ -219,7 +222,8 @@ pub(super) fn bytes(id: &str, member: &Subscription) -> usize {
     let spoken = member.classic.iter().flat_map(|classic| &classic.protocols);
     let spoken = spoken.map(|(name, metadata)| PROTOCOL_BYTES + name.len() + metadata.len());
     let given = [&member.instance, &member.rack, &member.assignor].into_iter().flatten().map(text);
-    // The id stands beside its subscription, its target, what it has and its times.
+    // The id is stored several times: with the subscription, the target and current assignments, and the
+    // deadlines.
     let fixed = size_of::<Subscription>() + size_of::<Current>() + 6 * (size_of::<String>() + id.len());
     fixed
         + names

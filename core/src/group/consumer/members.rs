@@ -1,4 +1,4 @@
-//! How members of a group come, go, and prove who they are.
+//! Consumer group membership: joining, leaving, and validating a member's identity and epoch.
 
 use super::{Group, live::bytes};
 use crate::{
@@ -13,19 +13,19 @@ use crate::{
     types::{PartitionId, PartitionIndex},
 };
 
-/// As whom a member is heard of.
+/// How the sender of a heartbeat relates to the group.
 enum Admission<'a> {
-    /// One that is in the group.
+    /// An existing member.
     Known,
-    /// One that is not yet.
+    /// A new member.
     New,
-    /// The next one of a static member that is away.
+    /// A static member that replaces the previous owner of its instance id.
     Replaces(&'a str),
 }
 
 impl Group<'_> {
-    /// Lets a member in, or knows it, and takes in what it says of itself; returns whether it reads other topics than
-    /// before.
+    /// Adds or validates the sender of a heartbeat, and stores the properties that it reports. Returns
+    /// whether its subscription changed.
     pub(super) fn admit(&mut self, beat: &Heartbeat) -> Result<bool, Refused> {
         let admission = self.recognise(beat)?;
         if matches!(admission, Admission::Known) && says_nothing(beat, &self.stored.members[&beat.member]) {
@@ -47,7 +47,8 @@ impl Group<'_> {
         };
         if let Some(id) = &replaced {
             if *id != beat.member {
-                // The sender may have been another member until now: free the partitions of that one.
+                // The sender may already be in the group as a different member. Release that member's
+                // partitions.
                 self.remove(&beat.member);
             }
             self.replace(id, &beat.member);
@@ -74,12 +75,14 @@ impl Group<'_> {
         };
         let owner = self.member_of(instance);
         match (owner, beat.epoch) {
-            // A member that sent its id is the owner, as the join has checked. A new member takes over.
+            // A classic member that sent its id owns the instance, which `join` has checked. A new member
+            // replaces the owner.
             (Some(owner), 0) if beat.classic.is_some() => Ok(match owner == beat.member {
                 true => Admission::Known,
                 false => Admission::Replaces(owner),
             }),
-            // A consumer of the classic protocol does not say that its instance stops: the next one takes over at once.
+            // A classic static member does not report that it stops, so its successor replaces it
+            // immediately.
             (Some(owner), 0) if self.stored.members[owner].classic.is_some() => {
                 Ok(match owner == beat.member {
                     true => Admission::Known,
@@ -99,7 +102,7 @@ impl Group<'_> {
         }
     }
 
-    /// The member of an instance.
+    /// Returns the id of the member that owns `instance`.
     fn member_of(&self, instance: &str) -> Option<&str> {
         self.live.instances.get(instance).map(String::as_str)
     }
@@ -119,8 +122,8 @@ impl Group<'_> {
         }
     }
 
-    /// A member is in the epoch that it was told, or in the one before, if the answer was lost and it has no more
-    /// than it may have.
+    /// Checks the member epoch of a heartbeat. The previous epoch is accepted too, because a response may
+    /// have been lost, but only if the member owns nothing outside its current assignment.
     fn check_epoch(&self, beat: &Heartbeat) -> Result<(), Refused> {
         let current = self.stored.current(&beat.member);
         let has_missed_the_answer = || {
@@ -142,7 +145,8 @@ impl Group<'_> {
         )
     }
 
-    /// Refuses a new member or a subscription that the group cannot take in.
+    /// Rejects a new member or a subscription that exceeds the group's limits or has an invalid regular
+    /// expression.
     fn check(
         &self,
         said: &Subscription,
@@ -189,7 +193,7 @@ impl Group<'_> {
         Ok(())
     }
 
-    /// The next member of a static one takes over what that had.
+    /// Transfers a static member's subscription and assignments to its successor.
     fn replace(&mut self, old: &str, new: &str) {
         let member = self.stored.members[old].clone();
         let target = self.stored.targets.get(old).cloned();
@@ -205,14 +209,15 @@ impl Group<'_> {
         self.change(Change::Current(new.to_owned(), Some(Current { assigned, ..Current::default() })));
     }
 
-    /// Ends what was found for a regular expression that nobody names any more.
+    /// Deletes the resolved topics of a regular expression once no member subscribes to it.
     fn forget_regex(&mut self, regex: &str) {
         if self.stored.regexes.contains_key(regex) && !self.live.regexes.contains_key(regex) {
             self.change(Change::Regex(regex.to_owned(), None));
         }
     }
 
-    /// A member leaves, or a static one leaves for a while.
+    /// Handles a heartbeat by which a member leaves. A static member may leave temporarily and keep its
+    /// assignment.
     pub(in crate::group) fn leave(&mut self, beat: &Heartbeat) -> Result<Beaten, Refused> {
         let id = &beat.member;
         match &beat.instance {
@@ -234,8 +239,8 @@ impl Group<'_> {
         Ok(Beaten { member: id.clone(), epoch: beat.epoch, interval_ms: 0, assignment: None })
     }
 
-    /// An administrator lets members go, by their ids or their instances (LeaveGroup). One that is named twice is
-    /// known both times.
+    /// Removes members by member id or instance id at an administrator's request (LeaveGroup). If a member is
+    /// listed twice, both entries succeed.
     pub(in crate::group) fn expel(&mut self, members: &[(String, Option<String>)]) -> Vec<ErrorCode> {
         let find = |(id, instance): &(String, Option<String>)| {
             let known = match instance {
@@ -253,7 +258,7 @@ impl Group<'_> {
         found.into_iter().map(|found| found.err().unwrap_or(ErrorCode::None)).collect()
     }
 
-    /// A member is no more: what it had is free.
+    /// Removes a member, releases its partitions and bumps the group epoch.
     pub(super) fn remove(&mut self, id: &str) {
         let Some(member) = self.stored.members.get(id) else { return };
         let regex = member.regex.clone();
@@ -262,15 +267,19 @@ impl Group<'_> {
         self.forget_regex(&regex);
         self.change(Change::Epoch(Some((self.stored.epoch + 1, self.stored.hash))));
         if self.stored.members.is_empty() {
-            // An empty group stays for days, and each would keep the metadata of its last moment.
+            // Empty groups are retained for days, and each would otherwise pin an old metadata image in
+            // memory.
             self.live.image = None;
         }
     }
 }
 
 impl Stored {
-    /// Whether who asks may commit: a member in its epoch, or in an earlier one if all that it commits was its own by
-    /// then (KIP-1251); or anybody, if nobody is in the group. What does not fit is refused later.
+    /// Checks whether the caller may commit offsets.
+    ///
+    /// A member may commit in its current epoch, or in an earlier epoch if it already owned all the committed
+    /// partitions then (KIP-1251). A non-member may commit only if the group is empty. Offsets that fail
+    /// `fits` are ignored here and rejected later.
     pub fn may_commit(
         &self,
         commit: &Commit,
@@ -291,7 +300,7 @@ impl Stored {
         let current = self.current(member);
         let was_mine = |(_, partition, offset): &(String, PartitionIndex, CommittedOffset)| {
             let place = PartitionId { topic: offset.topic_id, index: *partition };
-            // A partition that the member has not given back yet is still its own.
+            // The member still owns a partition that is pending revocation.
             let since = current.assigned.get(&place).or_else(|| current.revoking.get(&place));
             !fits(offset) || since.is_some_and(|since| since <= epoch)
         };
@@ -302,7 +311,8 @@ impl Stored {
         }
     }
 
-    /// Whether who asks may fetch offsets: a member in its epoch, or somebody who does not say that it is one.
+    /// Checks whether the caller may fetch offsets. It must either be a member in its current epoch, or send
+    /// no member identity.
     pub fn may_fetch(&self, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
         match member {
             None if epoch < 0 => Ok(()),
@@ -315,7 +325,7 @@ impl Stored {
     }
 }
 
-/// Whether a heartbeat is nothing but a sign of life.
+/// Whether the heartbeat reports no member properties that need to be stored.
 fn says_nothing(beat: &Heartbeat, known: &Subscription) -> bool {
     let is_said = beat.classic != known.classic
         || beat.topics.is_some()
@@ -327,7 +337,7 @@ fn says_nothing(beat: &Heartbeat, known: &Subscription) -> bool {
     !is_said && beat.rebalance_timeout_ms == -1 && is_known_instance && is_same_client
 }
 
-/// Returns the properties of a member after a heartbeat: those that the heartbeat leaves out stay as before.
+/// Returns a member's properties after a heartbeat. Fields that the heartbeat omits are unchanged.
 fn said(known: &Subscription, beat: &Heartbeat) -> Subscription {
     let or = |said: &Option<String>, known: &Option<String>| said.clone().or_else(|| known.clone());
     Subscription {

@@ -1,13 +1,15 @@
-//! A group of the consumer protocol (KIP-848): its members say what they read and what they have, the coordinator
-//! decides who is to get what, and each member goes there by itself, heartbeat by heartbeat.
+//! The consumer group protocol (KIP-848). Members report their subscriptions and owned partitions, the
+//! coordinator computes a target assignment, and each member converges on it independently through its
+//! heartbeats.
 //!
 //! ```text
 //! members, subscriptions, topics ──► group epoch ──► target assignment ──► each member's current assignment
 //! ```
 //!
-//! A change on the left makes a new group epoch. The coordinator makes targets for it, not more often than
-//! the settings say, and [`reconcile`] moves each member towards its target. All of that is in records.
-//! Sessions and the deadlines for giving partitions back are not: they begin anew with a coordinator.
+//! A change on the left bumps the group epoch. The coordinator computes a target assignment for the new
+//! epoch, at most once per assignment interval, and [`reconcile`] moves each member towards its target. All
+//! of this state is stored in records. Sessions and revocation deadlines are volatile, and restart when a
+//! coordinator loads the group.
 
 pub(super) mod classics;
 mod live;
@@ -38,7 +40,7 @@ use crate::{
     types::{Mono, PartitionId, Uuid},
 };
 
-/// The settings of groups of this protocol.
+/// The broker's settings for consumer groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerConfig {
     /// `group.consumer.session.timeout.ms`.
@@ -47,7 +49,7 @@ pub struct ConsumerConfig {
     pub heartbeat_ms: i32,
     /// `group.consumer.max.size`.
     pub size_max: usize,
-    /// `group.consumer.assignors`, the one that members get if they do not say first.
+    /// `group.consumer.assignors`. The first is the default for members that request none.
     pub assignors: Vec<Assignor>,
     /// `group.consumer.assignment.interval.ms`: shortest time between two target assignments of a group.
     pub assignment_interval_ms: i64,
@@ -55,12 +57,13 @@ pub struct ConsumerConfig {
     pub migration: Migration,
 }
 
-/// The groups that change to the other protocol while they have members.
+/// The directions in which a non-empty group may change protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Migration {
-    /// One of the classic protocol, when a member of the consumer protocol comes.
+    /// A classic group becomes a consumer group when a consumer protocol member joins.
     pub upgrades: bool,
-    /// One of the consumer protocol, when the last such member goes and others stay.
+    /// A consumer group becomes a classic group when its last consumer protocol member leaves and classic
+    /// members remain.
     pub downgrades: bool,
 }
 
@@ -91,7 +94,7 @@ fn positive(ms: i32) -> u64 {
     u64::try_from(ms).unwrap_or(0)
 }
 
-/// A group that a step works on.
+/// A consumer group, borrowed for one step.
 pub(super) struct Group<'a> {
     pub(super) name: &'a str,
     pub(super) stored: &'a mut Stored,
@@ -100,19 +103,19 @@ pub(super) struct Group<'a> {
     /// The sender of the current request, if ACLs restrict it.
     pub(super) requester: Option<&'a Requester>,
     pub(super) now: Now,
-    /// The records that the step has made so far.
+    /// The records that the step has emitted so far.
     pub(super) records: &'a mut Vec<Record>,
 }
 
 impl Group<'_> {
-    /// Changes the durable state: what follows in this step sees it, and it is a record of the step.
+    /// Applies a change to the durable state, so that the rest of the step sees it, and emits it as a record.
     pub(super) fn change(&mut self, change: Change) {
         self.live.follow(self.stored, &change);
         self.stored.replay(&change);
         self.records.push(Record::Consumers(self.name.to_owned(), change));
     }
 
-    /// A member is heard of: it joins, or says how it does.
+    /// Handles a heartbeat from a joining or existing member.
     pub(super) fn heartbeat(&mut self, beat: &Heartbeat) -> Result<Beaten, Refused> {
         let id = &beat.member;
         let before = self.step(beat)?;
@@ -131,12 +134,13 @@ impl Group<'_> {
         })
     }
 
-    /// A setting that the group has of its own.
+    /// Returns the group-level override of `setting`, if any.
     fn own<T: std::str::FromStr>(&self, setting: &str) -> Option<T> {
         self.live.image.as_ref()?.group_configs(self.name).get(setting)?.parse().ok()
     }
 
-    /// Lets a member in, and goes as far with it as it goes; returns what it held before.
+    /// Admits the member, updates the group epoch and target assignment, and reconciles the member. Returns
+    /// its assignment from before the reconciliation.
     fn step(&mut self, beat: &Heartbeat) -> Result<Current, Refused> {
         let id = &beat.member;
         let has_other_topics = self.admit(beat)?;
@@ -155,7 +159,7 @@ impl Group<'_> {
         Ok(before)
     }
 
-    /// Lets the group's epoch grow if members read other topics, or the topics that they read have changed.
+    /// Bumps the group epoch if a subscription or the metadata of a subscribed topic has changed.
     fn advance(&mut self, has_other_topics: bool, image: &Image) {
         let version = image.topics_version();
         let found_others = self.search(image);
@@ -169,11 +173,12 @@ impl Group<'_> {
         self.live.seen = Some(version);
     }
 
-    /// Searches for topics of regular expressions: of a new one at once, of known ones not more often than every few
-    /// seconds; returns whether it found others than before.
+    /// Resolves regular expressions to topics. A new expression is resolved immediately, and known ones at
+    /// most once per `REGEX_REFRESH_MIN_MS`. Returns whether any result changed.
     fn search(&mut self, image: &Image) -> bool {
         let version = image.topics_version();
-        // After a failover, the expressions wait for a member that uses one: any other may be allowed to see more.
+        // After a failover, wait for a member that subscribes with a regular expression. Any other member may
+        // be authorized to see more topics.
         let Some(subscriber) = &self.live.subscriber else { return false };
         let acls = image.access().acls();
         let is_visible = |name: &str| {
@@ -194,7 +199,7 @@ impl Group<'_> {
             if known.is_some() && !is_due {
                 continue;
             }
-            // The expression was valid when it came, but another release may have known more syntax.
+            // The expression was valid when it was stored, but that release may have supported more syntax.
             let Ok(pattern) = Pattern::new(regex) else { continue };
             let names = image.topics().map(|topic| topic.name.as_str());
             let topics =
@@ -213,7 +218,7 @@ impl Group<'_> {
         found_others
     }
 
-    /// The hash of the topics that members read and that are there; 0 if none is.
+    /// Hashes the ids and partition counts of the subscribed topics. Returns 0 if none of them exists.
     fn hash(&self, image: &Image) -> i64 {
         let mut bytes = Vec::new();
         for topic in image.topics() {
@@ -230,9 +235,10 @@ impl Group<'_> {
         }
     }
 
-    /// Makes targets for the group's epoch, if there are none and it is time.
+    /// Computes the target assignment for the group epoch, unless it is up to date or the assignment interval
+    /// has not elapsed.
     fn assign(&mut self, image: &Image) {
-        // A clock that was set back makes nobody wait.
+        // The range starts at zero, so that a clock that was set back does not delay the assignment.
         let interval = self.own("consumer.assignment.interval.ms");
         let interval = 0..interval.unwrap_or(self.config.consumer.assignment_interval_ms);
         let is_early = self.stored.target_at.is_some_and(|at| interval.contains(&(self.now.wall.0 - at.0)));
@@ -304,7 +310,8 @@ impl Group<'_> {
         self.watch_revocation(id, has_more_time);
     }
 
-    /// A member that is to give partitions back has its rebalance time-out for it, and anew for others.
+    /// Gives a member its rebalance timeout to revoke partitions. The timeout restarts when the set of
+    /// partitions to revoke changes.
     fn watch_revocation(&mut self, id: &str, has_more_time: bool) {
         if has_more_time {
             self.live.revocations.remove(id);
@@ -318,7 +325,7 @@ impl Group<'_> {
         self.live.alarm = self.live.alarm.min(until);
     }
 
-    /// Does what is due by time; returns how many members were given up.
+    /// Evicts members whose session or revocation deadline has passed, and returns their number.
     pub(super) fn wake(&mut self) -> usize {
         let now = self.now.mono;
         let due = self.live.sessions.iter().chain(&self.live.revocations);

@@ -1,36 +1,33 @@
-//! One step of a member towards its target (KIP-848, "Reconciliation").
+//! Moves a member one step towards its target assignment (KIP-848, "Reconciliation").
 //!
-//! | in state   | on                                              | becomes                                      |
-//! |------------|-------------------------------------------------|----------------------------------------------|
-//! | Stable,    | a target of a later epoch that takes something  | Unrevoked, in its epoch                      |
-//! | Unreleased | from it                                         |                                              |
-//! | Stable,    | one that takes nothing; all that is new is free | Stable, in the target's epoch                |
-//! | Unreleased |                                                 |                                              |
-//! | Stable,    | one that takes nothing; some is in others' hands| Unreleased, in the target's epoch            |
-//! | Unreleased |                                                 |                                              |
-//! | Unrevoked  | it says that it has given back                  | as if it were Stable, in its epoch           |
-//! | Unrevoked  | it does not say so                              | Unrevoked                                    |
+//! | State              | Event                                               | Next state     | Epoch     |
+//! |--------------------|-----------------------------------------------------|----------------|-----------|
+//! | Stable, Unreleased | a newer target revokes partitions                   | Unrevoked      | unchanged |
+//! | Stable, Unreleased | nothing is revoked; all new partitions are free     | Stable         | target's  |
+//! | Stable, Unreleased | nothing is revoked; others still own new partitions | Unreleased     | target's  |
+//! | Unrevoked          | the member acknowledges the revocation              | as from Stable | likewise  |
+//! | Unrevoked          | the member does not acknowledge it                  | Unrevoked      | unchanged |
 //!
-//! So a partition is in the hands of one member at a time: whoever gets it gets it after the other said that it
-//! stopped, or is gone.
+//! A partition therefore has at most one owner. It is reassigned only after the previous owner has
+//! acknowledged the revocation or has been removed from the group.
 
 use crate::group::stored::{Current, Held, MemberState, Places};
 use crate::types::{PartitionId, Uuid};
 
-/// Where a member is to go.
+/// The inputs to a member's reconciliation.
 pub(super) struct Goal<'a> {
-    /// The epoch of the target.
+    /// The epoch of the target assignment.
     pub(super) epoch: i32,
-    /// The target.
+    /// The member's target assignment.
     pub(super) target: &'a Places,
-    /// The partitions that the member says it has; `None` if it says nothing.
+    /// The partitions that the member reports as owned, or `None` if the heartbeat omits them.
     pub(super) owned: Option<&'a Places>,
     /// Whether the member's subscription has just changed.
     pub(super) has_other_topics: bool,
 }
 
-/// Returns what the member holds after a step. `is_taken` says whether a partition is in another member's
-/// hands, `is_read` whether the member reads a topic.
+/// Returns the member's next assignment. `is_taken` reports whether another member owns a partition, and
+/// `is_read` whether this member subscribes to a topic.
 pub(super) fn step(
     current: &Current,
     goal: &Goal<'_>,
@@ -53,7 +50,7 @@ pub(super) fn step(
     let aim = |place: &PartitionId| goal.target.contains(place) && is_read(&place.topic);
     let (assigned, revoking): (Held, Held) =
         current.assigned.iter().map(|(place, epoch)| (*place, *epoch)).partition(|(place, _)| aim(place));
-    // A member that has just joined reports no partitions, so it has nothing to give back.
+    // A member that has just joined reports no owned partitions, so it has nothing to revoke.
     if !has_given_back(&revoking) {
         return moved(current, epoch, MemberState::Unrevoked, assigned, revoking);
     }
@@ -64,7 +61,8 @@ pub(super) fn step(
     moved(current, goal.epoch, state, assigned.into_iter().chain(given).collect(), Held::new())
 }
 
-/// Takes back at once the partitions that the member no longer reads, even if they are in its target.
+/// Immediately revokes the partitions of topics that the member no longer subscribes to, even if they are
+/// still in its target.
 fn drop_unread(
     current: &Current,
     has_given_back: impl Fn(&Held) -> bool,

@@ -1,4 +1,5 @@
-//! The records of groups of the consumer protocol (KIP-848). All their values are of version 0, which is flexible.
+//! The records of groups of the consumer protocol (KIP-848). All their values are of version 0, which is
+//! flexible.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,13 +16,13 @@ const TARGET_EPOCH: i16 = 6;
 const TARGET: i16 = 7;
 const CURRENT: i16 = 8;
 const REGEX: i16 = 16;
-/// The types of these records' keys. Type 4, the partitions of a group's topics, is no longer written by anybody.
+/// The key types of these records. Type 4, the partition metadata of a group's topics, is obsolete.
 pub(super) const KINDS: [i16; 6] = [EPOCH, MEMBER, TARGET_EPOCH, TARGET, CURRENT, REGEX];
 
 /// The byte before a nullable struct that is not null.
 const IS_THERE: u8 = 1;
 
-/// A partition that is held from an epoch that its record does not name.
+/// The assignment epoch of a partition whose record does not include one.
 const UNKNOWN_EPOCH: i32 = i32::MAX;
 
 pub(crate) fn key(kind: i16, group: &str, rest: Option<&str>) -> Vec<u8> {
@@ -34,7 +35,7 @@ pub(crate) fn key(kind: i16, group: &str, rest: Option<&str>) -> Vec<u8> {
     key
 }
 
-/// The bytes of a value: the version, and what `fields` writes.
+/// Encodes a value: the version, followed by the output of `fields`.
 pub(crate) fn value<T>(of: &Option<T>, fields: impl FnOnce(&T, &mut Vec<u8>)) -> Option<Vec<u8>> {
     of.as_ref().map(|of| {
         let mut out = vec![0, 0];
@@ -96,7 +97,7 @@ pub(crate) fn encode(group: &str, change: &Change) -> (Vec<u8>, Option<Vec<u8>>)
     }
 }
 
-/// An array of topics: the id, the partitions, and what `behind` writes behind them.
+/// Writes an array of topics. Each entry has the topic id, the partitions, and the output of `behind`.
 pub(crate) fn put_by_topic(
     out: &mut Vec<u8>,
     places: impl Iterator<Item = PartitionId>,
@@ -162,7 +163,7 @@ fn put_current(current: &Current, out: &mut Vec<u8>) {
     });
     for held in [&current.assigned, &current.revoking] {
         put_by_topic(out, held.keys().copied(), |(id, partitions), out| {
-            // One tagged field: the epochs at which they were given out (KIP-1251).
+            // One tagged field: the epoch at which each partition was assigned (KIP-1251).
             let mut epochs = Vec::new();
             put_numbers(
                 &mut epochs,
@@ -178,7 +179,7 @@ fn put_current(current: &Current, out: &mut Vec<u8>) {
     no_tags(out);
 }
 
-/// Reads what stands behind the type of a key, and the value.
+/// Decodes the rest of a key after its type, and the value.
 pub(super) fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> Option<(String, Change)> {
     let group = key.string()?;
     let mut fields = match value {
@@ -395,7 +396,7 @@ mod tests {
         }
     }
 
-    /// As Kafka 4.3.1 wrote them.
+    /// The expected bytes were written by Kafka 4.3.1.
     #[test]
     fn keys_and_values_have_kafkas_bytes() {
         let current = Current {

@@ -1,5 +1,5 @@
-//! The records of `__consumer_offsets`, in Kafka's format: a key is its type and its fields, a value its version
-//! and its fields (`coordinator/common` of Apache Kafka's messages; KIP-211, KIP-345, KIP-320).
+//! The records of `__consumer_offsets`, in Kafka's format: a key is its type and its fields, a value its
+//! version and its fields (`coordinator/common` of Apache Kafka's messages; KIP-211, KIP-345, KIP-320).
 
 pub(crate) mod consumers;
 mod streams;
@@ -13,7 +13,7 @@ use crate::{
     types::{PartitionIndex, Timestamp, Uuid},
 };
 
-/// A group as it is stored: who its members are, and what each was assigned.
+/// The stored form of a classic group, with its members and their assignments.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct StoredGroup {
     /// `consumer` for consumers; Connect and others have their own.
@@ -22,9 +22,9 @@ pub struct StoredGroup {
     pub generation: i32,
     /// The protocol that the members chose.
     pub protocol: Option<String>,
-    /// The member that assigns.
+    /// The id of the group leader, which computes the assignment.
     pub leader: Option<String>,
-    /// Since when it is in its state.
+    /// The time of the last state change.
     pub since: Timestamp,
     /// The group's members, in the order of their ids.
     pub members: Vec<StoredMember>,
@@ -41,9 +41,9 @@ pub struct StoredMember {
     pub client_id: String,
     /// The client's host.
     pub client_host: String,
-    /// How long it may take to join again.
+    /// How long the member may take to rejoin during a rebalance.
     pub rebalance_timeout_ms: i32,
-    /// How long it may be silent.
+    /// How long the member may go without a heartbeat.
     pub session_timeout_ms: i32,
     /// The member's metadata for the chosen protocol.
     pub subscription: Bytes,
@@ -60,9 +60,9 @@ pub struct CommittedOffset {
     pub leader_epoch: i32,
     /// Any text that the consumer stores with the offset.
     pub metadata: String,
-    /// When it was committed.
+    /// The commit time.
     pub committed: Timestamp,
-    /// When it ends, if the client said so (OffsetCommit up to version 4).
+    /// The expiry time, if the client set one (OffsetCommit up to version 4).
     pub expires: Option<Timestamp>,
     /// The topic's id; zero if it is not known.
     pub topic_id: Uuid,
@@ -79,7 +79,7 @@ pub struct OffsetKey {
     pub partition: PartitionIndex,
 }
 
-/// A record; a value that is missing is a tombstone.
+/// A record of `__consumer_offsets`. A value of `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
     /// A group of the classic protocol.
@@ -95,17 +95,17 @@ pub enum Record {
 const OFFSET: [i16; 2] = [0, 1];
 const GROUP: i16 = 2;
 const VALUE_VERSION: i16 = 3;
-/// The one version that has the time of an offset's end.
+/// The only value version that has an expiry timestamp.
 const VALUE_VERSION_EXPIRING: i16 = 1;
-/// The first version with compact lengths and tagged fields: the topic's id is one.
+/// The first version with compact lengths and tagged fields. The topic id is a tagged field.
 const VALUE_VERSION_FLEXIBLE: i16 = 4;
 const VALUE_VERSION_MAX: i16 = 4;
 
 impl Record {
-    /// The key and the value of the log's record.
+    /// Encodes the record's key and value.
     ///
     /// # Panics
-    /// A string is longer than 32,767 bytes: none that came by the wire is.
+    /// A string is longer than 32,767 bytes. Strings from requests never are.
     pub fn encode(&self) -> (Vec<u8>, Option<Vec<u8>>) {
         let mut key = Vec::new();
         match self {

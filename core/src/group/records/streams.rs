@@ -168,7 +168,7 @@ fn put_current(current: &Current, out: &mut Vec<u8>) {
     no_tags(out);
 }
 
-/// Reads what follows the type of a key, and the value.
+/// Decodes the rest of a key after its type, and the value.
 pub(super) fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> Option<(String, Change)> {
     let group = key.string()?;
     let fields = &mut match value {

@@ -7,9 +7,9 @@ use super::stored::{Task, Tasks};
 /// A member as the assignor sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate<'a> {
-    /// Its process.
+    /// The member's process id.
     pub process: &'a str,
-    /// Its previous target.
+    /// The member's previous target assignment.
     pub had: &'a Tasks,
 }
 
@@ -38,7 +38,7 @@ struct Process {
 }
 
 impl Process {
-    /// Tasks for each member, in fixed point.
+    /// Returns the number of tasks per member, in fixed point.
     fn load(&self) -> usize {
         (self.tasks.len() << 16) / self.members.len()
     }
@@ -95,7 +95,7 @@ impl Assignment {
     }
 }
 
-/// Returns a target for each member. `tasks` says of each task whether it has state.
+/// Returns a target assignment for each member. `tasks` maps each task to whether it is stateful.
 pub fn assign(members: &[Candidate<'_>], tasks: &BTreeMap<Task, bool>, standbys: usize) -> Vec<Tasks> {
     let (mut names, mut processes) = (BTreeMap::new(), Vec::<Process>::new());
     let (mut ran, mut copied) = (BTreeMap::<&Task, Vec<usize>>::new(), BTreeMap::<&Task, Vec<usize>>::new());

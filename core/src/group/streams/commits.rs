@@ -7,10 +7,11 @@ use crate::{
 };
 
 impl Stored {
-    /// Checks a commit. A member in an earlier epoch may commit for the tasks that it has had ever since (KIP-1251).
+    /// Checks a commit. A member with an earlier epoch may commit for the tasks that it has owned since that
+    /// epoch (KIP-1251).
     ///
     /// # Errors
-    /// The code for all of its partitions.
+    /// The error code, which applies to all partitions of the commit.
     pub fn may_commit(&self, commit: &Commit) -> Result<(), ErrorCode> {
         let Identity { member, generation: epoch, .. } = &commit.who;
         if *epoch < 0 && self.members.is_empty() {

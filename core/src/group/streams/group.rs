@@ -19,12 +19,12 @@ use crate::{
     shard::Now,
 };
 
-/// A group that a step works on.
+/// A streams group, borrowed for one step.
 pub(super) struct Group<'a> {
     pub(super) name: &'a str,
     pub(super) stored: &'a mut Stored,
     pub(super) live: &'a mut Live,
-    /// With the group's own settings, if the step is a heartbeat.
+    /// The settings. They include the group-level overrides if the step is a heartbeat.
     pub(super) config: StreamsConfig,
     pub(super) now: Now,
     pub(super) records: &'a mut Vec<Record>,
@@ -36,7 +36,7 @@ impl Group<'_> {
         self.records.push(Record::Streams(self.name.to_owned(), change));
     }
 
-    /// Handles a heartbeat. One that is refused changes nothing.
+    /// Handles a heartbeat. A rejected heartbeat changes nothing.
     pub(super) fn heartbeat(&mut self, beat: &Heartbeat) -> Result<Beaten, Refused> {
         let id = &beat.member;
         if beat.epoch != 0 && !self.stored.members.contains_key(id) {
@@ -154,7 +154,8 @@ impl Group<'_> {
         }
     }
 
-    /// Computes targets for the group's epoch if there are none. Returns the reason if that is not due yet.
+    /// Computes the target assignment for the group epoch, unless it is up to date. Returns the reason if it
+    /// is delayed.
     fn assign(&mut self) -> Option<&'static str> {
         if self.stored.group_epoch() <= self.stored.target_epoch() {
             return None;
@@ -162,7 +163,7 @@ impl Group<'_> {
         if self.live.delayed_until.is_some() {
             return Some("Assignment delayed due to the configured initial rebalance delay.");
         }
-        // A clock that was set back delays nothing.
+        // The range starts at zero, so that a clock that was set back does not delay the assignment.
         let interval = 0..self.config.assignment_interval_ms;
         if self.stored.target.is_some_and(|(_, at)| interval.contains(&(self.now.wall.0 - at.0))) {
             return Some("Assignment delayed due to the configured assignment interval.");
@@ -222,7 +223,7 @@ impl Group<'_> {
                 format!("The member's topology epoch {own} is behind the group's topology epoch {known}.");
             statuses.push((Status::StaleTopology, why));
         }
-        // Java's client stops processing under this status, so a member with work to do is not told.
+        // The Java client stops processing on this status, so it is sent only to members without tasks.
         statuses.extend(
             delay.filter(|_| current.assigned.is_empty()).map(|why| (Status::AssignmentDelayed, why.into())),
         );
@@ -271,7 +272,7 @@ impl Group<'_> {
         others.chain(self.stored.members.get_key_value(&beat.member)).filter_map(served).collect()
     }
 
-    /// Renews the session of a member, if it is one.
+    /// Renews a member's session. Ignores unknown ids.
     pub(super) fn hears_of(&mut self, id: &str) {
         if self.stored.members.contains_key(id) {
             let until = after(self.now, self.config.session_ms);
@@ -295,7 +296,7 @@ impl Group<'_> {
         }
     }
 
-    /// Does what is due by time. Returns the number of members that were removed.
+    /// Handles expired deadlines. Returns the number of evicted members.
     pub(super) fn wake(&mut self) -> usize {
         let now = self.now.mono;
         let due = self.live.sessions.iter().chain(&self.live.revocations).filter(|(_, at)| **at <= now);
@@ -335,7 +336,7 @@ fn check_tasks(owned: &Tasks, layout: &Layout) -> Result<(), Refused> {
     Ok(())
 }
 
-/// About how much memory the coordinator keeps for a member, in bytes.
+/// Estimates the memory that the coordinator uses for a member, in bytes.
 pub(super) fn bytes(id: &str, member: &Member) -> usize {
     let Member { rack, client_id, client_host, process, endpoint, tags, .. } = member;
     let texts = [client_id, client_host, process]

@@ -5,23 +5,23 @@ use std::{collections::BTreeMap, time::Duration};
 use super::{stored::Stored, topology::Layout};
 use crate::{shard::Now, types::Mono};
 
-/// Deadlines, and what is derived from the records and the topics.
+/// Deadlines, and state that is derived from the records and the topic metadata.
 #[derive(Clone, Debug, Default)]
 pub struct Live {
     /// When each member is removed, unless it sends a heartbeat.
     pub(super) sessions: BTreeMap<String, Mono>,
-    /// When each member must have given its tasks back.
+    /// The deadline by which each member must have revoked its tasks.
     pub(super) revocations: BTreeMap<String, Mono>,
     /// The end of the initial rebalance delay.
     pub(super) delayed_until: Option<Mono>,
     pub(super) derived: Option<Derived>,
-    /// The member that has asked all to shut down.
+    /// The member that requested a shutdown of the application.
     pub(super) shut_down_by: Option<String>,
     pub(super) endpoints_epoch: i32,
     alarm: Option<Mono>,
 }
 
-/// What follows from one version of the cluster's topics.
+/// State that is derived from one version of the topic metadata.
 #[derive(Clone, Debug)]
 pub(super) struct Derived {
     pub(super) topics_version: u64,
@@ -34,9 +34,10 @@ pub(super) fn after(now: Now, ms: i64) -> Mono {
 }
 
 impl Live {
-    /// A group that was loaded. Its members have their whole time again.
+    /// Rebuilds the state of a loaded group. All session and revocation timeouts restart.
     pub(in crate::group) fn restore(stored: &Stored, session_ms: i64, now: Now) -> Live {
-        // Members must not mistake this coordinator's version of the endpoints for that of the last one.
+        // Derive the endpoints epoch from the clock, so that members do not mistake it for the previous
+        // coordinator's.
         let mut live =
             Live { endpoints_epoch: (now.wall.0 & i64::from(i32::MAX >> 1)) as i32, ..Live::default() };
         for id in stored.members.keys().chain(stored.currents.keys()) {
@@ -49,7 +50,7 @@ impl Live {
         live
     }
 
-    /// When something is due, or earlier.
+    /// Returns when the group's timer fires. This may be earlier than the next deadline.
     pub(in crate::group) fn alarm(&self) -> Mono {
         self.alarm.unwrap_or(Mono::NEVER)
     }

@@ -4,8 +4,8 @@
 //! members, topology, topics ──► group epoch ──► target assignment ──► each member's current assignment
 //! ```
 //!
-//! The epochs work as in the [consumer protocol](super::consumer). The unit of work is a task, which one member runs and
-//! others may keep a standby copy of.
+//! The epochs work as in the [consumer protocol](super::consumer). The unit of work is a task, which one
+//! member runs and others may keep a standby copy of.
 
 pub mod assignor;
 mod commits;
@@ -53,7 +53,7 @@ impl Default for StreamsConfig {
 }
 
 impl StreamsConfig {
-    /// The same with the settings that a group has of its own.
+    /// Returns these settings with the group-level overrides applied.
     fn of(self, group: &str, image: &Image) -> StreamsConfig {
         let own = |name: &str| image.group_configs(group).get(name)?.trim().parse::<i32>().ok();
         StreamsConfig {
@@ -83,7 +83,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Lets `step` work on a streams group, and keeps the list of alarms.
+    /// Runs `step` on a streams group, and updates the group's timer.
     fn with_streams<T>(
         &mut self,
         name: &str,
@@ -192,7 +192,7 @@ impl GroupCoordinator {
         }
         let mut stored = Box::<Stored>::default();
         stored.replay(change);
-        // A tombstone must not end a group of another type that has the name by now.
+        // A tombstone must not delete a group of another type that now has the name.
         if !stored.is_nothing() {
             self.stored.insert(name.to_owned(), super::Stored::Streams(stored));
         }

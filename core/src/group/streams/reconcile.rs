@@ -1,4 +1,5 @@
-//! Reconciles a member with its target assignment: tasks are revoked first, and new ones are assigned once they are released.
+//! Reconciles a member with its target assignment: tasks are revoked first, and new ones are assigned once
+//! they are released.
 
 use super::stored::{Current, Stored, Task, Tasks};
 use crate::group::stored::MemberState;
@@ -30,8 +31,8 @@ pub(super) fn step(stored: &Stored, id: &str, owned: Option<&Tasks>) -> Option<C
     let wanted = active.len() + standby.len();
     let process = |id: &str| stored.members.get(id).map(|member| &member.process);
     for (other, theirs) in &stored.currents {
-        // Members of one process share a state directory, which only one of them may use. As in Kafka, a member that has just given
-        // a task back gets it in its other role with the next heartbeat.
+        // Members of one process share a state directory, which only one of them may use. As in Kafka, a
+        // member that has just revoked a task gets it in its other role with the next heartbeat.
         let is_neighbour = process(other) == process(id);
         for held in [&theirs.assigned, &theirs.revoking] {
             for task in held.active.iter().chain(held.standby.iter().filter(|_| is_neighbour)) {

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::controller::Image;
 
-/// A StreamsGroupHeartbeat request. `None` means "as before".
+/// A StreamsGroupHeartbeat request. `None` means that a field is unchanged.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Heartbeat {
     /// The member's id.
@@ -24,11 +24,11 @@ pub struct Heartbeat {
     pub client_id: String,
     /// The client's host.
     pub client_host: String,
-    /// How long the member may take to give tasks back.
+    /// How long the member may take to revoke tasks.
     pub rebalance_timeout_ms: Option<i32>,
     /// The topology, when joining.
     pub topology: Option<Arc<Topology>>,
-    /// The tasks that the member has.
+    /// The tasks that the member owns.
     pub owned: Option<Tasks>,
     /// The instance of the application.
     pub process: Option<String>,
@@ -38,7 +38,7 @@ pub struct Heartbeat {
     pub tags: Option<BTreeMap<String, String>>,
     /// Asks all members to shut down.
     pub shuts_down: bool,
-    /// The topics that exist.
+    /// The current cluster metadata.
     pub image: Arc<Image>,
 }
 
@@ -50,9 +50,9 @@ pub type Partitions = BTreeMap<String, Vec<i32>>;
 pub struct Served {
     /// The host and port.
     pub endpoint: (String, u16),
-    /// Those of active tasks.
+    /// The input partitions of active tasks.
     pub active: Partitions,
-    /// Those of standby tasks.
+    /// The input partitions of standby tasks.
     pub standby: Partitions,
 }
 
@@ -65,7 +65,7 @@ pub struct Beaten {
     pub interval_ms: i32,
     /// The conditions that hold now.
     pub statuses: Vec<(Status, String)>,
-    /// All tasks of the member, if it joins or they have changed.
+    /// All tasks of the member. Sent if it is joining, its tasks have changed, or it reports different ones.
     pub assignment: Option<Tasks>,
     /// The version of the endpoints.
     pub endpoints_epoch: i32,
@@ -75,13 +75,13 @@ pub struct Beaten {
     pub missing: Vec<InternalTopic>,
 }
 
-/// A group as tools describe it.
+/// A group in a StreamsGroupDescribe response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Description {
-    /// Its durable state.
+    /// The group's durable state.
     pub stored: Stored,
-    /// Its partition counts, if a member has been heard since the coordinator started.
+    /// The partition counts, if a member has sent a heartbeat since the coordinator started.
     pub layout: Option<Layout>,
-    /// About how large it is in a response, in bytes.
+    /// The estimated size in a response, in bytes.
     pub bytes: usize,
 }

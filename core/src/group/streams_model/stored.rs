@@ -14,9 +14,9 @@ pub type Task = (String, i32);
 /// Tasks by the role that a member has for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tasks {
-    /// The tasks that it runs.
+    /// The tasks that the member runs.
     pub active: BTreeSet<Task>,
-    /// The tasks of whose state it keeps a copy.
+    /// The tasks whose state the member replicates.
     pub standby: BTreeSet<Task>,
 }
 
@@ -26,7 +26,7 @@ impl Tasks {
         self.active.is_empty() && self.standby.is_empty()
     }
 
-    /// Whether a task is there in any role.
+    /// Whether the task is present in any role.
     pub fn contains(&self, task: &Task) -> bool {
         self.active.contains(task) || self.standby.contains(task)
     }
@@ -35,21 +35,21 @@ impl Tasks {
 /// The properties that a member reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
-    /// Its rack.
+    /// The member's rack.
     pub rack: Option<String>,
     /// The client's `client.id`.
     pub client_id: String,
     /// The client's host.
     pub client_host: String,
-    /// How long it may take to give tasks back.
+    /// How long the member may take to revoke tasks.
     pub rebalance_timeout_ms: i32,
-    /// The epoch of its topology.
+    /// The epoch of the member's topology.
     pub topology_epoch: i32,
     /// The instance of the application. Its members share a state directory.
     pub process: String,
     /// The host and port at which the instance serves queries.
     pub endpoint: Option<(String, u16)>,
-    /// Its `client.tag.*` settings.
+    /// The member's `client.tag.*` settings.
     pub tags: BTreeMap<String, String>,
 }
 
@@ -58,19 +58,19 @@ pub struct Member {
 pub struct Current {
     /// The member's epoch.
     pub epoch: i32,
-    /// The epoch before, which the member may still send if a response was lost.
+    /// The previous epoch, which the member may still send if a response was lost.
     pub previous_epoch: i32,
-    /// Where the member is on its way to its target.
+    /// The member's reconciliation state.
     pub state: MemberState,
-    /// The tasks that it may work on.
+    /// The tasks that are assigned to the member.
     pub assigned: Tasks,
-    /// The tasks that it has to give back.
+    /// The tasks that the member must revoke.
     pub revoking: Tasks,
-    /// The epoch at which it got each active task of both kinds.
+    /// The epoch at which each active task was assigned, including tasks pending revocation.
     pub since: BTreeMap<Task, i32>,
 }
 
-/// The epoch of a group, and the conditions whose change begins the next one.
+/// The group epoch, and the inputs that bump it when they change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Epoch {
     /// The group epoch.
@@ -83,7 +83,7 @@ pub struct Epoch {
     pub standbys: usize,
 }
 
-/// A part of a group as a record holds it. `None` is a tombstone.
+/// A change to one part of a group, stored as one record. `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     /// The group's epoch.
@@ -103,7 +103,7 @@ pub enum Change {
 /// The epoch of a group and of its targets before its first member.
 const FIRST_EPOCH: i32 = 1;
 
-/// A group as its records make it.
+/// The durable state of a streams group, built by replaying its records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Stored {
     /// The group's epoch.
@@ -154,7 +154,7 @@ impl Stored {
         }
     }
 
-    /// Whether no record of it is left.
+    /// Whether all of the group's records have been deleted.
     pub fn is_nothing(&self) -> bool {
         *self == Stored::default()
     }
@@ -193,7 +193,7 @@ impl Stored {
         current.state == MemberState::Stable && current.epoch == self.target_epoch()
     }
 
-    /// The group's state, by Kafka's names.
+    /// Returns Kafka's name for the group's state.
     pub fn state(&self) -> &'static str {
         match () {
             () if self.members.is_empty() => "Empty",

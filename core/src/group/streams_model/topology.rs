@@ -7,9 +7,9 @@ use crate::limits::STREAMS_TASKS_MAX;
 /// The topics that an application reads and writes, as its members describe them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Topology {
-    /// The version that the application gives it.
+    /// The topology's version, which the application sets.
     pub epoch: i32,
-    /// Its parts, by id. Each runs as one task for each partition.
+    /// The subtopologies, by id. Each runs as one task per partition.
     pub subtopologies: BTreeMap<String, Subtopology>,
 }
 
@@ -31,13 +31,13 @@ pub struct Subtopology {
 /// A topic that the broker creates for an application.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InternalTopic {
-    /// Its name.
+    /// The topic's name.
     pub name: String,
-    /// Its partition count, or 0 to derive it.
+    /// The partition count, or 0 to derive it.
     pub partitions: i32,
-    /// Its replication factor, or 0 or -1 for the broker's default.
+    /// The replication factor, or 0 or -1 for the broker's default.
     pub replication_factor: i16,
-    /// Its configuration.
+    /// The topic's configuration.
     pub configs: Vec<(String, String)>,
 }
 
@@ -50,10 +50,10 @@ pub struct Copartitioned {
     pub repartition_sources: Vec<i16>,
 }
 
-/// A condition that a member is told about without leaving the group.
+/// A condition that is reported to a member without removing it from the group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// Its topology is older than the group's.
+    /// The member's topology is older than the group's.
     StaleTopology = 0,
     /// A topic that the topology reads does not exist.
     MissingSourceTopics = 1,
@@ -61,13 +61,13 @@ pub enum Status {
     IncorrectlyPartitionedTopics = 2,
     /// Internal topics are being created.
     MissingInternalTopics = 3,
-    /// A member has asked all to shut down.
+    /// A member has requested a shutdown of the application.
     ShutdownApplication = 4,
     /// The next assignment is not due yet.
     AssignmentDelayed = 5,
 }
 
-/// What a topology amounts to with the topics that exist.
+/// The tasks and internal topics of a topology, derived from the existing topics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Layout {
     /// The number of tasks of each subtopology. Empty if it cannot be derived.
@@ -98,7 +98,7 @@ impl Subtopology {
 }
 
 impl Topology {
-    /// Every topic that it names, with repetitions.
+    /// Returns every topic in the topology, possibly with duplicates.
     pub fn topics(&self) -> impl Iterator<Item = &str> {
         self.subtopologies.values().flat_map(|part| {
             let changelogs = part.changelogs.iter().map(|topic| &topic.name);
@@ -106,7 +106,8 @@ impl Topology {
         })
     }
 
-    /// Derives the numbers of tasks and the internal topics. `existing` returns the partition count of a topic.
+    /// Derives the numbers of tasks and the internal topics. `existing` returns the partition count of a
+    /// topic.
     ///
     /// # Errors
     /// The topology is invalid, whichever topics exist.
@@ -174,7 +175,8 @@ impl Topology {
         Ok(layout)
     }
 
-    /// Gives each repartition topic its own count, or else that of the subtopology that writes it.
+    /// Sets each repartition topic's partition count: the configured count, or else that of the subtopology
+    /// that writes to it.
     fn count_repartitions<'a>(&'a self, counts: &mut Counts<'a>) -> Result<(), String> {
         let read = || self.subtopologies.values().flat_map(|part| &part.repartition_sources);
         counts.extend(
@@ -202,7 +204,8 @@ impl Topology {
     }
 }
 
-/// Gives the repartition topics of a group the count of its other topics. Returns why that is impossible, if it is.
+/// Gives the repartition topics of a copartition group the partition count of its other topics. Returns the
+/// reason if that is impossible.
 fn equalize<'a>(
     part: &'a Subtopology,
     group: &Copartitioned,
