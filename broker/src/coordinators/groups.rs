@@ -270,7 +270,7 @@ impl<E: Env> Groups<E> {
                 };
                 // Retry, because this broker leads no partition until the controller admits it, and the
                 // coordinator must then load its log.
-                if !matches!(asked, Err(Unanswered::Moved | Unanswered::Loading)) {
+                if !matches!(asked, Err(Unanswered::Moved | Unanswered::Loading | Unanswered::TooFewInSync)) {
                     break;
                 }
                 env.sleep(Duration::from_millis(20)).await;

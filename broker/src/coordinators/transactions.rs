@@ -149,7 +149,7 @@ impl<E: Env> Transactions<E> {
                 // coordinator must then load its log.
                 if !matches!(
                     self.renew_at(PartitionIndex(index)).await,
-                    Err(Unanswered::Moved | Unanswered::Loading)
+                    Err(Unanswered::Moved | Unanswered::Loading | Unanswered::TooFewInSync)
                 ) {
                     break;
                 }
@@ -367,6 +367,10 @@ impl<E: Env> Transactions<E> {
         );
         let answer: AddPartitionsToTxnResponse =
             asked.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
+        // A refusal of the whole request names no partition, which must not count as a confirmation of all.
+        if answer.error_code != 0 || answer.results_by_transaction.is_empty() {
+            return Err(ErrorCode::CoordinatorNotAvailable);
+        }
         let mut missing = Partitions::new();
         for topic in answer.results_by_transaction.iter().flat_map(|result| &result.topic_results) {
             for partition in &topic.results_by_partition {

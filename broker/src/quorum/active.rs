@@ -75,6 +75,10 @@ impl<E: Env> Quorum<E> {
             }
         );
         self.taken_in(end, epoch).await?;
+        // After a step-down, the offset may have been reached with another leader's records.
+        if self.controls() != Some(epoch) {
+            return Err(ErrorCode::NotController);
+        }
         if let Some(at) = appended_at {
             self.counts.commits.inc();
             self.counts.commit_ns.inc_by(self.env.now().since(at).as_nanos() as u64);

@@ -4,6 +4,8 @@
 //!
 //! Each layer uses only those before it: `common`, `workloads`, `excuses`, `cluster`, `checks`, `faults`, `run`.
 
+// The proof that a client's future is `Send` reaches through its login into the HTTP library.
+#![recursion_limit = "256"]
 pub mod journal;
 pub mod live;
 pub mod logs;

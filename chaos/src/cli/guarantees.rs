@@ -209,7 +209,7 @@ acknowledged record to process crashes, network partitions, the loss of one disk
 The last case relies on Ottla's default of syncing each record to disk before acknowledging it. If you acknowledge from
 the page cache instead, records can be lost when all in-sync replicas, which may be only two, lose power together.
 
-With these settings, a queue (a share group) skips no record either, and a confirmed acknowledgement survives the same
+With these settings, a queue from [`ottla queue create`](../guides/queues.md) skips no record either, and a confirmed acknowledgement survives the same
 faults. A record can be delivered more than once: after a change of leader if its acknowledgement was not confirmed, and by
 a leader that does not know yet that it was replaced. [Invariants](../internals/invariants.md#queues) lists what is checked.
 

@@ -196,7 +196,10 @@ impl<E: Env> StateShards<E> {
                         Err(why) => Err(why),
                     };
                     // This broker leads nothing before the controller has let it in, and then the shard loads.
-                    if !matches!(asked, Err(Unanswered::Moved | Unanswered::Loading)) {
+                    if !matches!(
+                        asked,
+                        Err(Unanswered::Moved | Unanswered::Loading | Unanswered::TooFewInSync)
+                    ) {
                         break;
                     }
                     env.sleep(Duration::from_millis(20)).await;
