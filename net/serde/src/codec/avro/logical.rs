@@ -46,6 +46,11 @@ pub(super) fn describe(of: &Type) -> Option<String> {
         .or(name(of).map(str::to_owned))
 }
 
+/// Whether a string is what its logical type requires. Java reads a UUID only with its hyphens.
+pub(super) fn fits_string(of: &Type, text: &str) -> bool {
+    name(of) != Some("uuid") || text.len() == 36 && text.parse::<Uuid>().is_ok()
+}
+
 /// Whether the bytes of a type stand for a decimal or a UUID.
 pub(super) fn has_text(of: &Type) -> bool {
     is_decimal(of) || name(of) == Some("uuid") && matches!(of.kind, Kind::Fixed(16))

@@ -226,7 +226,9 @@ impl<'a> Writer<'a> {
             (Kind::Double, _) => {
                 self.float::<f64>(value).map(|float| self.out.extend(float.to_le_bytes()))?
             }
-            (Kind::String, Json::String(text)) => self.with_length(text.as_bytes()),
+            (Kind::String, Json::String(text)) if self.is_default || logical::fits_string(own, text) => {
+                self.with_length(text.as_bytes())
+            }
             (Kind::Bytes, _) => self.with_length(&self.bytes(own, value)?),
             (Kind::Fixed(size), _) => {
                 let bytes = self.bytes(own, value).filter(|bytes| bytes.len() == *size)?;

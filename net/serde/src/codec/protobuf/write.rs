@@ -66,6 +66,10 @@ fn bits(kind: &Kind, value: &Json) -> Option<u64> {
     Some(match kind {
         Kind::Double => number::float::<f64>(text)?.to_bits(),
         Kind::Float => number::float::<f32>(text)?.to_bits().into(),
+        // The enums of proto2 are closed: a reader would drop another number.
+        Kind::Enum(values) if values.parent_file().syntax() == prost_reflect::Syntax::Proto2 => {
+            values.get_value(number::integer(text)?)?.number() as u64
+        }
         Kind::Int32 | Kind::Sfixed32 | Kind::Enum(_) => number::integer::<i32>(text)? as u64,
         Kind::Int64 | Kind::Sfixed64 => number::integer::<i64>(text)? as u64,
         Kind::Uint32 | Kind::Fixed32 => number::integer::<u32>(text)?.into(),

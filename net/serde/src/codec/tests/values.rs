@@ -32,6 +32,7 @@ fn avro_stores_every_digit_or_refuses_the_value() {
         (MONEY, "1000000000000000.01", Some(r#""1000000000000000.01""#)),
         (MONEY, "123456789012345678901234", Some(r#""123456789012345678901234.00""#)),
         (MONEY, "1.0000000000000000001", None),
+        (&logical("string", "uuid"), r#""nope""#, None),
         (&format!(r#"["double",{MONEY}]"#), "1000000000000000.01", Some(r#""1000000000000000.01""#)),
         (r#""long""#, "9007199254740993.0", Some("9007199254740993")),
         (r#""long""#, "1000000000000000.01", None),
@@ -217,4 +218,14 @@ fn the_parser_agrees_with_serde_json() {
         }
         parsed.is_ok()
     });
+}
+
+#[test]
+fn a_closed_enum_refuses_a_number_that_it_lacks() {
+    let copy = |given| {
+        Subject::new(Protobuf, "syntax='proto2'; message M { optional E v = 1; } enum E { A = 1; }")
+            .copy(given)
+    };
+    assert_eq!(copy(r#"{"v":1}"#).unwrap(), r#"{"v":"A"}"#);
+    assert!(copy(r#"{"v":7}"#).is_err());
 }
