@@ -60,6 +60,12 @@ impl BatchBuilder {
         5 + 1 + 10 + 5 + field(key) + field(value) + 5 + headers
     }
 
+    /// Makes room for so many bytes of records, which are then not copied again as the batch grows.
+    #[doc(hidden)]
+    pub fn reserve(&mut self, bytes: usize) {
+        self.records.reserve(bytes);
+    }
+
     /// Adds a record.
     pub fn push(
         &mut self,

@@ -100,7 +100,11 @@ impl State {
         }
         let queue = self.queues.get_mut(topic).expect("it was just made").entry(partition).or_default();
         if let Some(number) = fresh {
-            let builder = BatchBuilder::new(config.codec);
+            let mut builder = BatchBuilder::new(config.codec);
+            // A batch behind a full one is likely to fill up too.
+            if queue.batches.back().is_some_and(|last| is_half_full(config, last)) {
+                builder.reserve(config.batch_bytes);
+            }
             queue.batches.push_back(Batch {
                 number,
                 builder,
