@@ -82,6 +82,10 @@ pub(crate) struct Flow<E: Env> {
     pub(crate) relist: Notify,
     /// Held while the keys of a partition are compared, which takes much memory.
     pub(crate) comparing: tokio::sync::Mutex<()>,
+    /// The problems of copies that lack records.
+    pub(crate) shortfalls: Mutex<Vec<String>>,
+    /// The settings by which each copy keeps less than its source.
+    pub(crate) shorter: Mutex<BTreeMap<Str, Vec<&'static str>>>,
     problems: Mutex<BTreeMap<&'static str, TaskProblems>>,
     /// The topics with state whose retention could not be checked. Each is warned of once.
     unchecked_topics: Mutex<BTreeSet<String>>,
@@ -111,6 +115,8 @@ impl<E: Env> Flow<E> {
             source_cluster,
             relist,
             comparing,
+            shortfalls: Mutex::default(),
+            shorter: Mutex::default(),
             problems,
             unchecked_topics,
         }
@@ -215,7 +221,19 @@ impl<E: Env> Flow<E> {
             .values()
             .filter(|(since, _)| GRACE <= now.since(*since))
             .flat_map(|(_, all)| all.iter().map(|(why, _)| why.clone()))
+            .chain(self.shortfalls.lock().clone())
             .collect()
+    }
+
+    /// Says which copies keep less than their sources, by the operator's choice.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let shorter = self.shorter.lock();
+        let note = |(copy, settings): (&Str, &Vec<&str>)| {
+            format!("{copy} keeps less than its source, by its {}", settings.join(" and "))
+        };
+        let more = (shorter.len() > PROBLEMS_MAX)
+            .then(|| format!("so do {} more copies", shorter.len() - PROBLEMS_MAX));
+        shorter.iter().take(PROBLEMS_MAX).map(note).chain(more).collect()
     }
 
     pub(crate) fn at_source(&self, error: &ClientError) -> String {

@@ -23,9 +23,12 @@ mod mirror;
 #[cfg(feature = "real")]
 #[doc(hidden)]
 pub mod real;
+mod records;
 mod report;
+mod retention;
 mod selection;
 mod settings_sync;
+mod shortfalls;
 mod syncs;
 mod topics;
 mod translation;

@@ -31,31 +31,6 @@ fn unsure<E: Env>(flow: &Flow<E>, error: &ClientError) -> String {
     format!("new topics wait until loops can be ruled out: {}", flow.at_source(error))
 }
 
-/// The topics of the source that follow a link from the target. One topic's origin tells where its link leads.
-async fn linked_from<E: Env>(
-    flow: &Flow<E>,
-    target: &MetadataResponse,
-) -> Result<BTreeSet<Str>, ClientError> {
-    let ids: BTreeMap<&Str, Uuid> =
-        target.topics.iter().filter_map(|topic| Some((topic.name.as_ref()?, topic.topic_id))).collect();
-    let mut linked = BTreeSet::new();
-    for link in flow.source.links().await? {
-        let topics: BTreeSet<Str> = link.partitions.into_keys().map(|(topic, _)| topic).collect();
-        let Some((topic, id)) = topics.iter().find_map(|topic| Some((topic, *ids.get(topic)?))) else {
-            continue;
-        };
-        if flow
-            .source
-            .topic_origin(topic)
-            .await?
-            .is_some_and(|origin| origin.source_id == id && id != Uuid::ZERO)
-        {
-            linked.extend(topics);
-        }
-    }
-    Ok(linked)
-}
-
 impl<'a> Loops<'a> {
     pub(crate) async fn find<E: Env>(
         flow: &Flow<E>,
@@ -91,7 +66,9 @@ impl<'a> Loops<'a> {
                 alias,
             });
         }
-        let linked = match Box::pin(linked_from(flow, target)).await {
+        let ids: BTreeMap<&str, Uuid> =
+            target.topics.iter().filter_map(|topic| Some((topic.name.as_deref()?, topic.topic_id))).collect();
+        let linked = match Box::pin(flow.source.topics_linked_from(&ids)).await {
             Err(e) if e.is_retriable() => {
                 failure = Some(unsure(flow, &e));
                 BTreeSet::new()

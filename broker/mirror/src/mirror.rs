@@ -116,7 +116,7 @@ async fn side_tasks<E: Env>(flow: &Flow<E>) {
         while_leading(flow, "MirrorMaker", Some(MIRROR_MAKER_EVERY), || async {
             Vec::from_iter(mirror_maker(flow).await.ok().flatten())
         }),
-        positions::watch(flow),
+        futures_util::future::join(positions::watch(flow), Box::pin(crate::shortfalls::watch(flow))),
     );
     let offsets = join(syncs::run(flow), checkpoints::run(flow));
     join4(

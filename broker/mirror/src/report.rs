@@ -46,6 +46,9 @@ pub struct FlowStatus {
     pub lag_seconds: f64,
     /// What is wrong, each with its remedy. The flow is healthy if there is nothing.
     pub problems: Vec<String>,
+    /// The copies that are configured to keep less than their sources.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
     /// The time since the offsets of all groups were last translated, unless that is turned off, or the instance that does it
     /// now has not succeeded yet.
     #[serde(default)]
@@ -73,6 +76,9 @@ impl FlowStatus {
         self.lag_records = self.lag_records.saturating_add(part.lag_records);
         self.lag_seconds = self.lag_seconds.max(part.lag_seconds);
         self.offsets_age_seconds = self.offsets_age_seconds.or(part.offsets_age_seconds);
+        if self.notes.is_empty() {
+            self.notes = part.notes;
+        }
         // When a cluster fails, every lane and task says so.
         fn cause(problem: &str) -> &str {
             problem.find("cluster ").map_or(problem, |at| &problem[at..])
@@ -102,7 +108,12 @@ pub(crate) fn own_status<E: Env>(flow: &Flow<E>, only: Option<i32>) -> FlowStatu
         FlowStatus { flow: flow.config().name(), at_ms: flow.env().wall().0, ..Default::default() };
     let translated_at = flow.translated_at.lock().filter(|_| flow.leads.load(Ordering::Relaxed));
     let offsets_age_seconds = translated_at.map(|at| now.since(at).as_secs_f64());
-    status.add(FlowStatus { problems: flow.problems(), offsets_age_seconds, ..Default::default() });
+    status.add(FlowStatus {
+        problems: flow.problems(),
+        notes: flow.notes(),
+        offsets_age_seconds,
+        ..Default::default()
+    });
     for (_, lane) in lanes.into_iter().filter(|(index, _)| only.is_none_or(|only| only == *index)) {
         let (silence, mut problems) = (now.since(lane.at), lane.problems);
         let is_stalled = FRESH_FOR < silence;

@@ -8,7 +8,7 @@ use std::{
 
 use ottla_base::{
     env::Env,
-    topic_settings::{is_local, is_schema_validation},
+    topic_settings::{RETENTION, is_local, is_schema_validation},
 };
 use ottla_client::{
     ClientError, ErrorCode,
@@ -21,6 +21,7 @@ use crate::{
     flow::Flow,
     lane::positions::{Stored, is_of_earlier_topic},
 };
+use crate::{retention::Retention, shortfalls};
 
 /// The most topics whose configuration one request asks for.
 pub(crate) const CONFIGS_AT_ONCE: usize = 200;
@@ -96,7 +97,7 @@ pub(crate) async fn copy_configs<E: Env>(flow: &Flow<E>) -> Vec<String> {
         {
             let copied = match (source, target) {
                 (Ok(source), Ok(target)) => {
-                    copy_config(flow, [name, copy], &source, &target, &mut stored).await
+                    copy_config(flow, [name, copy], &source, &target, &mut stored).await.map(drop)
                 }
                 (Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)), _) => Ok(()),
                 (Err(e), _) => Err(flow.at_source(&e)),
@@ -110,14 +111,49 @@ pub(crate) async fn copy_configs<E: Env>(flow: &Flow<E>) -> Vec<String> {
     problems
 }
 
-async fn copy_config<E: Env>(
+/// Adds the source's inherited settings that the copy needs to keep all that the source keeps.
+async fn add_inherited<E: Env>(
+    flow: &Flow<E>,
+    source: &Retention,
+    shorter: &[&str],
+    present: &BTreeMap<String, String>,
+    wanted: &mut BTreeMap<String, String>,
+) {
+    let config = flow.config();
+    for name in RETENTION
+        .into_iter()
+        .filter(|name| config.extends_retention && !config.excluded_configs.matches(name))
+    {
+        let Some(value) = source.get(name).filter(|_| !wanted.contains_key(name)) else { continue };
+        let is_needed = match present.get(name) {
+            None => shorter.contains(&name),
+            Some(own) if own == value || name == "cleanup.policy" => true,
+            // The copy's own value goes. The topic of the positions shows the default that would take its
+            // place.
+            Some(_) => {
+                let mut defaults =
+                    flow.target.topic_configs(&config.positions_topic).await.unwrap_or_default();
+                defaults.retain(|setting| setting.config_source != DYNAMIC_TOPIC_CONFIG);
+                Retention::of(&defaults).limit(name) < source.limit(name)
+            }
+        };
+        wanted.extend(is_needed.then(|| (name.into(), value.into())));
+    }
+}
+
+/// Returns the settings by which the copy still keeps less than its source.
+pub(crate) async fn copy_config<E: Env>(
     flow: &Flow<E>,
     [topic, copy]: [&str; 2],
     source: &[Setting],
     target: &[Setting],
     stored: &mut Option<Stored<E>>,
-) -> Result<(), String> {
-    let (wanted, present) = (copied_configs(flow.config(), source), settings(flow.config(), target, false));
+) -> Result<Vec<&'static str>, String> {
+    let mut wanted = copied_configs(flow.config(), source);
+    let present = settings(flow.config(), target, false);
+    let [original, own] = [source, target].map(Retention::of);
+    let shorter = own.shorter_than(&original);
+    add_inherited(flow, &original, &shorter, &present, &mut wanted).await;
     // A link has set values that the target's topic only inherits.
     let is_way_back = flow.config().start == Start::TargetEnd;
     let has = |all: &[Setting], name: &str, value: &str| {
@@ -140,22 +176,25 @@ async fn copy_config<E: Env>(
     // The copy of a topic that was created again may be the last replica of the old records. Its lanes report it.
     let may_delete = changes.iter().any(|(name, _)| name.contains("retention") || *name == "cleanup.policy");
     if changes.is_empty() || may_delete && Box::pin(is_of_earlier_topic(flow, stored, topic)).await? {
-        return Ok(());
+        return Ok(shorter);
+    }
+    let (extended, left): (Vec<_>, Vec<_>) =
+        shorter.into_iter().partition(|name| changes.iter().any(|(changed, _)| changed == name));
+    let next = stored.as_ref().map(|stored| stored.next_offsets(topic)).unwrap_or_default();
+    // Afterwards nothing would show that the settings have differed, so this is stored first.
+
+    if let Some(setting) =
+        extended.iter().find(|name| name.starts_with("retention.") || **name == "cleanup.policy")
+    {
+        let was_compacted = *setting == "cleanup.policy" && own.compacts() && !original.compacts();
+        let check = || Box::pin(shortfalls::check(flow, [topic, copy], setting, was_compacted, &next));
+        flow.target
+            .retry_for(crate::flow::GRACE, check)
+            .await
+            .map_err(|e| format!("it cannot be compared with its source: {e}"))?;
     }
     flow.target.alter_topic_configs(copy, &changes).await.map_err(|e| flow.at_target(&e))?;
-    let compacts = |all: &[Setting]| {
-        all.iter().any(|one| {
-            one.name == "cleanup.policy"
-                && one.value.as_ref().is_some_and(|policy| policy.contains("compact"))
-        })
-    };
-    if compacts(target) && !compacts(source) && changes.iter().any(|(name, _)| *name == "cleanup.policy") {
-        tracing::warn!(
-            "{}: {copy} was compacted for longer than its source, and may lack records since that changed. To copy it again, delete it",
-            flow.config().name()
-        );
-    }
-    Ok(())
+    Ok(left)
 }
 
 /// As in MirrorMaker, write permissions are not copied, and no ACL is ever removed from the target.

@@ -7,6 +7,7 @@ use std::{
 };
 
 use ottla_base::env::{Env, until};
+use ottla_client::messages::generated::describe_configs::response::DescribeConfigsResourceResult as Setting;
 use ottla_client::{
     Client, ClientError, Str, Uuid, check, messages::generated::metadata::MetadataResponse, table::NewTopic,
 };
@@ -16,11 +17,12 @@ use crate::{
     loops::Loops,
     settings_sync::{CONFIGS_AT_ONCE, copied_configs},
 };
+use crate::{retention::Retention, settings_sync::copy_config};
 
 /// MirrorMaker's default replication factor for copies.
 const COPY_REPLICAS: i16 = 2;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// How often the copies' size limits are looked up again.
+/// How often the copies' limits and retention are looked up again, unless one request can ask for all.
 const LIMITS_EVERY: Duration = Duration::from_secs(30);
 
 /// Keeps the flow's catalog current. Returns only if the flow must not run, with the reason.
@@ -44,7 +46,8 @@ pub(crate) async fn run<E: Env>(flow: &Flow<E>) -> String {
             }
             Ok((source, target)) => {
                 *flow.source_cluster.lock() = Some(source.cluster_id.as_deref().unwrap_or_default().into());
-                let rereads_limits = limits_at <= env.now();
+                let rereads_limits = limits_at <= env.now()
+                    || flow.topics().is_some_and(|topics| topics.len() <= CONFIGS_AT_ONCE);
                 if rereads_limits {
                     limits_at = env.now() + LIMITS_EVERY;
                 }
@@ -141,15 +144,32 @@ async fn refresh<E: Env>(
     }
     let mut unread: Vec<(&Str, &mut Topic)> =
         topics.iter_mut().filter(|(_, topic)| rereads_limits || topic.batch_max_bytes == 0).collect();
+    let mut stored = None;
     for chunk in unread.chunks_mut(CONFIGS_AT_ONCE) {
-        read_compaction(&flow.source, chunk).await;
+        let sources = read_compaction(&flow.source, chunk).await;
+        let (targets, outcome) = read_limits(&flow.target, chunk).await;
         problems.extend(
-            read_limits(&flow.target, chunk)
-                .await
+            outcome
                 .err()
                 .map(|e| format!("the configuration of a copy cannot be read: {}", flow.at_target(&e))),
         );
+        // This comes before a copy's first records, which a shorter retention could remove at once.
+        for ((name, topic), (source, target)) in chunk.iter().zip(sources.iter().zip(&targets)) {
+            let mut shorter = Retention::of(target).shorter_than(&Retention::of(source));
+            let is_configured_here = (flow.config().sync_configs.is_some()
+                || !existing.contains_key(&topic.target))
+                && flow.others_into(name).all(|other| flow.index < other);
+            if is_configured_here && !shorter.is_empty() {
+                match Box::pin(copy_config(flow, [name, &topic.target], source, target, &mut stored)).await {
+                    Ok(left) => shorter = left,
+                    Err(why) => problems.push(format!("{} keeps less than its source: {why}", topic.target)),
+                }
+            }
+            flow.shorter.lock().insert(topic.target.clone(), shorter);
+        }
     }
+    let copies = BTreeSet::from_iter(topics.values().map(|topic| &topic.target));
+    flow.shorter.lock().retain(|copy, settings| !settings.is_empty() && copies.contains(copy));
     topics.retain(|_, topic| 0 < topic.batch_max_bytes);
     let (name, mut catalog) = (flow.config().name(), flow.catalogs[flow.index].lock());
     if catalog.as_deref() != Some(&topics) {
@@ -191,7 +211,9 @@ async fn prepare<E: Env>(
     prepared.map_err(|e| flow.at_target(&e))
 }
 
-async fn read_compaction<E: Env>(source: &Client<E>, topics: &mut [(&Str, &mut Topic)]) {
+/// Also returns the settings of each topic. Those that cannot be read are empty.
+async fn read_compaction<E: Env>(source: &Client<E>, topics: &mut [(&Str, &mut Topic)]) -> Vec<Vec<Setting>> {
+    let mut all = Vec::new();
     let names: Vec<&str> = topics.iter().map(|(name, _)| &***name).collect();
     let mut results = source.configs_of_topics(&names).await.unwrap_or_default().into_iter();
     for (_, topic) in topics {
@@ -203,26 +225,26 @@ async fn read_compaction<E: Env>(source: &Client<E>, topics: &mut [(&Str, &mut T
             Duration::from_millis(get("delete.retention.ms").and_then(|ms| ms.parse().ok()).unwrap_or(0));
         topic.tombstones_last =
             get("cleanup.policy").is_none_or(|policy| policy.contains("compact")).then_some(lasts);
+        all.push(configs);
     }
+    all
 }
 
+/// Also returns the settings of each copy.
 async fn read_limits<E: Env>(
     target: &Client<E>,
     topics: &mut [(&Str, &mut Topic)],
-) -> Result<(), ClientError> {
+) -> (Vec<Vec<Setting>>, Result<(), ClientError>) {
     let names: Vec<&str> = topics.iter().map(|(_, topic)| &*topic.target).collect();
-    let (results, mut outcome) = (target.configs_of_topics(&names).await?, Ok(()));
-    for ((_, topic), result) in topics.iter_mut().zip(results) {
-        match result {
-            Ok(configs) => {
-                let limit = configs
-                    .iter()
-                    .find(|config| config.name == "max.message.bytes")
-                    .and_then(|config| config.value.as_deref()?.parse().ok());
-                topic.batch_max_bytes = limit.unwrap_or(1 << 20).max(1);
-            }
-            Err(e) => outcome = Err(e),
-        }
+    let results = target.configs_of_topics(&names).await.unwrap_or_else(|e| vec![Err(e)]);
+    for ((_, topic), result) in topics.iter_mut().zip(&results) {
+        let Ok(configs) = result else { continue };
+        let limit = configs
+            .iter()
+            .find(|config| config.name == "max.message.bytes")
+            .and_then(|config| config.value.as_deref()?.parse().ok());
+        topic.batch_max_bytes = limit.unwrap_or(1 << 20).max(1);
     }
-    outcome
+    let failure = results.iter().find_map(|result| result.as_ref().err().cloned());
+    (results.into_iter().map(Result::unwrap_or_default).collect(), failure.map_or(Ok(()), Err))
 }

@@ -122,6 +122,9 @@ impl<'a, E: Env> LinkApis<'a, E> {
                     .is_some_and(|entry| entry.link() == Some(&request.link) && !entry.is_following())
             };
             let topics = list(&source, &is_promoted, request.settings.is_empty()).await?;
+            if !image.links().all().contains_key(&*request.link) {
+                Box::pin(refuse_loop(&source, &image, &topics)).await?;
+            }
             if tests_access {
                 access::check_authorizer(&config, &source).map_err(invalid)?;
                 source.access().await.map_err(invalid)?;
@@ -147,6 +150,28 @@ impl<'a, E: Env> LinkApis<'a, E> {
         .await;
         let comparison = compared.or_else(|(code, why)| refuse(code, why))?;
         Ok(ProbeLinkResponse { comparison, error_message: None, ..Default::default() })
+    }
+}
+
+/// Refuses to follow a topic that follows this cluster's own. Neither cluster would take a write.
+async fn refuse_loop<E: Env>(
+    source: &Source<E>,
+    image: &ottla_core::controller::Image,
+    topics: &[ProbedTopic],
+) -> Result<(), Refusal> {
+    let own: std::collections::BTreeMap<_, _> =
+        topics.iter().filter_map(|topic| Some((&*topic.name, image.topic(&topic.name)?.id))).collect();
+    if own.is_empty() {
+        return Ok(());
+    }
+    // Kafka has no links, and the link's user may be unable to see them.
+    let linked = source.client.topics_linked_from(&own).await.unwrap_or_default();
+    match linked.iter().find(|topic| own.contains_key(&***topic)) {
+        Some(topic) => refuse(
+            ErrorCode::InvalidConfig,
+            format!("The source's topic {topic} follows a link from this cluster: promote it there first."),
+        ),
+        None => Ok(()),
     }
 }
 

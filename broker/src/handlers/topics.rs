@@ -170,7 +170,7 @@ impl<E: Env> TopicApis<'_, E> {
         wanted.retain(|topic| {
             let checked = topic.configs.iter().try_for_each(|config| {
                 let value = config.value.as_deref().unwrap_or_default();
-                crate::schema_ids::check_setting(&settings.config, &config.name, value)
+                crate::schema_ids::check_setting(&settings.config, &topic.name, &config.name, value)
             });
             checked.map_err(|refusal| topics.push(refused(&topic.name, refusal))).is_ok()
         });

@@ -44,12 +44,19 @@ const ROUND_PAUSE: Duration = Duration::from_millis(5);
 /// Refuses a topic's setting that turns validation on, if a node with this configuration cannot validate.
 pub(crate) fn check_setting(
     config: &BrokerConfig,
+    topic: &str,
     name: &str,
     value: &str,
 ) -> Result<(), controller::Refusal> {
     if CONFLUENT_TOPIC.iter().any(|setting| setting.name == name)
         && canonical_topic_value(name, value) == "true"
     {
+        if config.get("schema.registry.topic") == Some(topic) {
+            return refuse(
+                ErrorCode::InvalidConfig,
+                format!("{name}: {topic} stores the schemas, and its own records have no schema id."),
+            );
+        }
         source::check_registry(config)
             .or_else(|why| refuse(ErrorCode::InvalidConfig, format!("{name}: {why}.")))?;
     }

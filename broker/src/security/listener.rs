@@ -121,7 +121,12 @@ impl ListenerSecurity {
         match mechanism {
             Mechanism::Plain => {
                 self.sasl.plain_users = jaas.with_prefix("user_");
-                if self.sasl.plain_users.is_empty() {
+                if self.sasl.plain_users.is_empty() && properties.list("sasl.enabled.mechanisms").len() > 1 {
+                    tracing::warn!(
+                        "the listener {} enables PLAIN without users, so only its other mechanisms can log in",
+                        self.name
+                    );
+                } else if self.sasl.plain_users.is_empty() {
                     return Err(format!(
                         "{JAAS}: PLAIN needs its users here, as options user_NAME=\"PASSWORD\". Or put them in the PlainLoginModule of the KafkaServer entry of a JAAS file, and set KAFKA_OPTS=-Djava.security.auth.login.config=FILE"
                     ));

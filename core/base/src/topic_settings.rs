@@ -14,3 +14,9 @@ pub fn is_schema_validation(name: &str) -> bool {
     let own = name.strip_prefix("confluent.key.").or_else(|| name.strip_prefix("confluent.value."));
     matches!(own, Some("schema.validation" | "subject.name.strategy"))
 }
+
+/// The settings that decide which records a topic keeps. A copy needs them even if its source only inherits
+/// them, because its own cluster may have other defaults.
+#[doc(hidden)]
+pub const RETENTION: [&str; 5] =
+    ["cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "retention.bytes", "retention.ms"];

@@ -200,7 +200,8 @@ impl<E: Env> Client<E> {
         Ok(described)
     }
 
-    async fn describe_classic(&self, group: &str) -> Result<DescribedGroup, ClientError> {
+    #[doc(hidden)]
+    pub async fn describe_classic(&self, group: &str) -> Result<DescribedGroup, ClientError> {
         let request = DescribeGroupsRequest { groups: vec![Str::from(group)], ..Default::default() };
         let mut response: DescribeGroupsResponse =
             self.ask_coordinator(group, UpTo(ApiKey::DescribeGroups, 6), &request).await?;

@@ -50,6 +50,8 @@ pub struct FlowConfig {
     groups: [Filter; 2],
     pub(crate) excluded_configs: Filter,
     pub(crate) copies_defaults: bool,
+    /// A setting that the source's topic inherits is copied if the target's default would keep less.
+    pub(crate) extends_retention: bool,
     copies_heartbeats: bool,
     pub(crate) factors: Factors,
     pub(crate) positions_topic: String,
@@ -171,6 +173,7 @@ impl FlowConfig {
             ],
             excluded_configs: flow.filter("config.properties.exclude", EXCLUDED_CONFIGS)?,
             copies_defaults: flow.choice("use.defaults.from", &["target", "source"])? == 1,
+            extends_retention: flow.choice("use.defaults.from", &["source", "target"])? == 0,
             copies_heartbeats: flow.flag("heartbeats.replication.enabled", true)?,
             factors: Factors {
                 topics: flow.number("replication.factor")?,

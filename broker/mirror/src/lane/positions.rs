@@ -37,6 +37,12 @@ struct SourcePositions {
 }
 
 impl<E: Env> Stored<E> {
+    /// The next offset to copy from each partition of a topic, as of the last read.
+    pub(crate) fn next_offsets(&self, topic: &str) -> BTreeMap<i32, i64> {
+        let own = self.view.positions.range((topic.into(), 0)..=(topic.into(), i32::MAX));
+        own.filter_map(|((_, index), position)| Some((*index, position.as_ref()?.next))).collect()
+    }
+
     pub(crate) fn new(flow: &Flow<E>) -> Stored<E> {
         let config = flow.config();
         Stored {

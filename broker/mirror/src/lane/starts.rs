@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_base::env::Env;
+use ottla_client::ClientError;
 use ottla_client::{Str, Uuid, batches::Place, offsets::LATEST};
 
 use super::common_end::common_end;
+use crate::records;
 use crate::{
     config::Start,
     flow::Flow,
@@ -48,8 +50,22 @@ pub(super) async fn choose<E: Env>(
     };
     for one in all {
         let (end, (topic, index)) = (copy_ends.get(&one.copy).copied(), &one.place);
-        if let Some(position) = one.position {
+        if let Some(mut position) = one.position {
             if !shortened.contains(&one.place) && !is_replaced(&position, one.copy_id, end, start) {
+                let is_of_mirror_maker = position.lineage == Lineage::default()
+                    && position.epoch.is_none()
+                    && position.last.is_none();
+                if is_of_mirror_maker
+                    && Box::pin(lacks_last_record(flow, one, position.next, end.unwrap_or(0)))
+                        .await
+                        .map_err(|e| format!("{topic}-{index} cannot be compared with its copy: {e}"))?
+                {
+                    // The earlier topic's id is unknown. Any other than the present one stops the partition,
+                    // also after a restart.
+                    position.lineage.source_id = one.copy_id;
+                    one.position = Some(position);
+                }
+
                 continue;
             }
             ottla_base::planted!("mirror/inherits-positions", continue;);
@@ -73,6 +89,36 @@ pub(super) async fn choose<E: Env>(
         one.has_records = one.position.is_none() && end != Some(0);
     }
     Ok(())
+}
+
+/// Whether the source's record before a position is missing from a copy that should have it. It is near the
+/// copy's `end`, but MirrorMaker may have written more since it stored the position.
+async fn lacks_last_record<E: Env>(
+    flow: &Flow<E>,
+    one: &Newcomer,
+    next: i64,
+    mut end: i64,
+) -> Result<bool, ClientError> {
+    // That offset may have a marker, or be compacted away. An earlier record then stands in for it.
+    let mut found = None;
+    for from in [next - 1, next - 100, 0] {
+        if found.is_none() {
+            found = records::find(&flow.source, &one.place, from.max(0)..next, None).await?;
+        }
+    }
+    let Some(last) = found else { return Ok(false) };
+    let Some(first) = records::first(&flow.target, &one.copy, 0).await? else { return Ok(false) };
+    let mut window = 100;
+    while end > first.offset {
+        let from = (end - window).max(first.offset);
+        if records::find(&flow.target, &one.copy, from..end, Some(&last)).await?.is_some() {
+            return Ok(false);
+        }
+        end = from;
+        window *= 2;
+    }
+    // Retention may have removed it from the copy.
+    Ok(first.offset == 0 || first.timestamp <= last.timestamp)
 }
 
 /// MirrorMaker and 0.2.0 store no id of the copy, and old brokers have none. Then only the copy's `end` can tell.

@@ -87,6 +87,11 @@ fn show(flows: &[FlowStatus], output: Output) -> Result<(), Failure> {
         )?,
         Output::Json => writeln!(stdout(), "{}", json!(flows))?,
     }
+    for flow in flows.iter().filter(|_| output == Output::Text) {
+        flow.notes
+            .iter()
+            .try_for_each(|note| writeln!(stdout(), "{}: {}", flow.flow, super::printable(note)))?;
+    }
     let problems: Vec<_> = flows
         .iter()
         .flat_map(|flow| flow.problems.iter().map(|why| format!("{}: {why}", flow.flow)))

@@ -130,7 +130,7 @@ impl<E: Env> ConfigApis<'_, E> {
                 if let Record::TopicConfig(change) = record
                     && let Some(value) = &change.value
                 {
-                    crate::schema_ids::check_setting(&settings.config, &change.name, value)?;
+                    crate::schema_ids::check_setting(&settings.config, name, &change.name, value)?;
                 }
                 // A broker's default for groups has the bounds of a group's own value.
                 if let Record::Config(change) = record

@@ -3,6 +3,7 @@
 //! They travel in `ProbeLink`, as a setting named `inquiry`. A new API or field would break programs that match on `ApiKey` or
 //! build the messages. The request names the topic `""`, so that a broker of 0.2.0 refuses it without contacting the source.
 
+use std::collections::BTreeSet;
 use std::{ops::Range, str::FromStr, time::Duration};
 
 use bytes::Bytes;
@@ -218,6 +219,33 @@ impl<E: Env> Client<E> {
             Err(ClientError::Unsupported(_)) => Ok(false),
             response => response.map(|response: ProbeLinkResponse| response.error_code != 0),
         }
+    }
+
+    /// Returns this cluster's topics that follow a link from the cluster whose topics have these ids. One
+    /// topic's origin tells where its link leads.
+    ///
+    /// # Errors
+    /// The cluster is unavailable, or has no links.
+    #[doc(hidden)]
+    pub async fn topics_linked_from(
+        &self,
+        ids: &std::collections::BTreeMap<&str, Uuid>,
+    ) -> Result<BTreeSet<crate::Str>, ClientError> {
+        let mut linked = BTreeSet::new();
+        for link in self.links().await? {
+            let topics = BTreeSet::from_iter(link.partitions.into_keys().map(|(topic, _)| topic));
+            let Some((topic, id)) = topics.iter().find_map(|topic| Some((topic, *ids.get(&**topic)?))) else {
+                continue;
+            };
+            if self
+                .topic_origin(topic)
+                .await?
+                .is_some_and(|origin| origin.source_id == id && id != Uuid::ZERO)
+            {
+                linked.extend(topics);
+            }
+        }
+        Ok(linked)
     }
 
     /// Returns where a topic was copied from, if it was promoted from a link of Ottla 0.3.0 or later.

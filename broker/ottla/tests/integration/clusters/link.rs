@@ -115,3 +115,11 @@ fn a_link_that_cannot_work_is_not_created() {
     assert_eq!(target.run("link status -o json"), "[]\n");
     target.produce("t", "more");
 }
+
+#[test]
+fn a_link_back_is_refused_while_the_first_one_follows() {
+    let (source, target) = linked("t", |source| source.produce("t", "a"));
+    target.has("t", "a");
+    let said = source.refuses(&format!("link create back --source {} --topics t", target.address()));
+    assert!(said.contains("follows a link from this cluster"), "{said}");
+}

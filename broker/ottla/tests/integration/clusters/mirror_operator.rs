@@ -80,3 +80,48 @@ fn a_copy_does_not_get_the_retention_of_a_source_that_was_created_again() {
     assert!(!b.run("topic describe A.t").contains("999000000"));
     b.says("health", "was deleted and created again");
 }
+
+#[test]
+fn a_copy_keeps_what_its_source_keeps_or_its_loss_outlasts_a_restart() {
+    let pair = Mirrored::new("emit.heartbeats.enabled = false");
+    let Mirrored { a, b, .. } = &pair;
+    a.run("cluster alter -c log.retention.ms=999000000");
+    a.run("topic create purged --config retention.ms=3600000");
+    a.create_compacted("table");
+    a.write("table", "k=1");
+    ["inherits", "purged"].iter().for_each(|topic| a.produce(topic, "a b"));
+    let mirror = pair.start(&["--http", ""]);
+    ["A.inherits", "A.purged"].iter().for_each(|copy| b.has(&format!("{copy} --read-committed"), "a b"));
+    b.has_table("A.table", "k=1");
+    assert!(b.run("topic describe A.inherits").contains("999000000"));
+
+    // This stands for the copy's retention, which has acted just before it is raised.
+    b.delete_records("A.purged", 1);
+    a.run("topic alter purged --delete-config retention.ms");
+    a.run("topic alter table --config cleanup.policy=delete --yes");
+    b.says("health", "A.purged may lack records that its source keeps");
+    b.says("topic describe A.purged", "999000000");
+    b.says("health", "A.table may lack");
+    mirror.stop();
+    let _mirror = pair.start(&["--http", "", "--resume", "purged"]);
+    b.says("health", "A.table may lack");
+    b.run("topic delete A.table --yes");
+    b.says("health", "all is well");
+}
+
+#[test]
+fn a_position_of_mirror_maker_counts_only_if_the_copy_has_its_last_record() {
+    let pair = Mirrored::new("emit.heartbeats.enabled = false");
+    let Mirrored { a, b, .. } = &pair;
+    b.run("topic create mm2-offsets.A.internal --config cleanup.policy=compact");
+    for (topic, copied) in [("same", "a b"), ("recreated", "x y")] {
+        a.produce(topic, "a b c");
+        b.produce(&format!("A.{topic}"), copied);
+        let key = format!(r#"["MirrorSourceConnector",{{"cluster":"A","partition":0,"topic":"{topic}"}}]"#);
+        b.write("mm2-offsets.A.internal", &format!(r#"{key}={{"offset":1}}"#));
+    }
+    let _mirror = pair.start(&["--http", ""]);
+    b.has("A.same --read-committed", "a b c");
+    b.says("health", "recreated-0: the source's topic was deleted and created again");
+    b.has("A.recreated", "x y");
+}

@@ -48,6 +48,12 @@ fn only_records_with_a_registered_id_are_accepted_in_every_codec() {
     served.run(&format!("topic create t -c {VALUES} -c confluent.key.schema.validation=true"), "");
     served.run("schema register t-value -", r#""int""#);
     served.run("schema register t-key -", r#""string""#);
+    let said = ottla_harness::refused(&mut ottla_harness::tool(
+        served.at,
+        &["topic", "alter", "_schemas", "-c", VALUES, "--yes"],
+    ))
+    .1;
+    assert!(said.contains("stores the schemas"), "{said}");
     let [value, key, unknown, plain, empty] =
         [&b"\0\0\0\0\x01\x02"[..], b"\0\0\0\0\x02\0", b"\0\0\0\0\x03", b"plain", b""].map(Some);
     let valid = [[key, value, None], [None, value, None], [key, None, None], [None, plain, value]];

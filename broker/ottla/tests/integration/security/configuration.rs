@@ -147,3 +147,8 @@ fn commands_refuse_a_lockout_and_acls_that_match_nothing() {
         assert!(secured.refuses(line).contains(why), "{line}");
     }
 }
+
+#[test]
+fn plain_needs_no_users_beside_another_mechanism() {
+    Secured::start(&["sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"]).run("topic list");
+}
