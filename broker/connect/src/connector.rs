@@ -8,6 +8,7 @@ use ottla_client::{Bytes, assignor::Partitions, consumer::ConsumerRecord, produc
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 
+use crate::comparison::{Comparer, Notes, Round};
 use crate::probe::Prober;
 use crate::{Command, Config, Outcome, Result, Setting, command::Handler, data::Record};
 
@@ -91,6 +92,12 @@ pub trait Sink: Send {
         false
     }
 
+    /// Whether the target is incomplete unless the sink has read its topics from their first record.
+    #[doc(hidden)]
+    fn needs_whole_topics(&self) -> bool {
+        false
+    }
+
     /// The offset of a partition's first record that is only in memory.
     fn first_buffered(&self, _partition: &Partition) -> Option<i64> {
         None
@@ -108,6 +115,14 @@ pub struct SinkBatch<'a> {
     pub rejections: &'a mut dyn Rejections,
     /// What each record was converted from. Transforms may have changed its topic.
     pub(crate) origins: &'a [&'a ConsumerRecord],
+}
+
+impl SinkBatch<'_> {
+    /// The topic from which a record was read, before any transform.
+    #[doc(hidden)]
+    pub fn original_topic(&self, index: usize) -> &str {
+        &self.origins[index].topic
+    }
 }
 
 /// Applies the connector's `errors.tolerance`.
@@ -160,6 +175,7 @@ pub struct Context {
     pub(crate) offsets: BTreeMap<String, Json>,
     pub(crate) topics: Topics,
     pub(crate) warn: Warn,
+    pub(crate) notes: Notes,
     /// Only a sink has one.
     pub(crate) prober: Option<Prober>,
 }
@@ -178,6 +194,18 @@ impl Context {
     /// A topic of which this sink has been assigned a partition, or to which this source has committed records.
     pub fn topic(&self, name: &str) -> Option<TopicInfo> {
         self.topics.lock().get(name).cloned()
+    }
+
+    /// The connector's lasting notes.
+    #[doc(hidden)]
+    pub fn notes(&self) -> &Notes {
+        &self.notes
+    }
+
+    /// For a command: the topics that the source has written to, as they are now.
+    #[doc(hidden)]
+    pub fn used_topics(&self) -> BTreeMap<String, TopicInfo> {
+        self.topics.lock().clone()
     }
 
     /// Shows a warning in the task's status. It replaces an earlier one about the same subject, and `None` removes that.
@@ -210,6 +238,8 @@ pub struct Connector {
     /// The exceptions to that, which change no data.
     pub(crate) harmless_settings: &'static [&'static str],
     pub(crate) commands: BTreeMap<&'static str, Handler>,
+    pub(crate) comparer: Option<Comparer>,
+    pub(crate) survives_reset: fn(&Json) -> bool,
 }
 
 impl Connector {
@@ -248,6 +278,8 @@ impl Connector {
             refuses_unknown_settings: false,
             harmless_settings: &[],
             commands: BTreeMap::new(),
+            comparer: None,
+            survives_reset: |_| false,
         }
     }
 
@@ -280,8 +312,8 @@ impl Connector {
         Connector { offsets_setting: Some(setting), ..self }
     }
 
-    /// Adds the handler of `POST /connectors/NAME/snapshot` or `verify`, if `name` is one of these two. It has to return within
-    /// a minute.
+    /// Adds the handler of `POST /connectors/NAME/snapshot`, `verify` or `repair`, if `name` is one of these.
+    /// It has to return within a minute.
     pub fn with_command<F: Future<Output = Result<Outcome>> + Send + 'static>(
         mut self,
         name: &'static str,
@@ -289,6 +321,21 @@ impl Connector {
     ) -> Connector {
         self.commands.insert(name, Box::new(move |command| run(command).boxed()));
         self
+    }
+
+    /// Chooses the partitions of a source whose offsets a reset leaves alone.
+    #[doc(hidden)]
+    pub fn with_lasting_offsets(self, survives_reset: fn(&Json) -> bool) -> Connector {
+        Connector { survives_reset, ..self }
+    }
+
+    /// Lets a sink compare its copy in the background, beside its first task.
+    #[doc(hidden)]
+    pub fn with_comparison<F: Future<Output = Result<()>> + Send + 'static>(
+        self,
+        run: impl Fn(Round) -> F + Send + Sync + 'static,
+    ) -> Connector {
+        Connector { comparer: Some(Box::new(move |round| run(round).boxed())), ..self }
     }
 
     pub(crate) fn is_source(&self) -> bool {

@@ -13,6 +13,8 @@
 
 mod command;
 mod common_settings;
+#[doc(hidden)]
+pub mod comparison;
 mod connector;
 pub mod connectors;
 pub mod converters;

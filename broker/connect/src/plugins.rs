@@ -152,3 +152,7 @@ impl Plugins {
         }
     }
 }
+
+/// What the refusal of an unknown class ends with.
+pub(crate) const JAVA_HINT: &str = "Java connectors need Kafka Connect, and `ottla connect java-worker` writes its settings \
+    for this cluster: see docs/guides/java-connectors.md";

@@ -57,6 +57,7 @@ pub struct Setting {
     documentation: &'static str,
     importance: &'static str,
     display: Option<Display>,
+    pub(crate) former_name: Option<&'static str>,
 }
 
 impl Setting {
@@ -71,6 +72,7 @@ impl Setting {
             documentation,
             importance: "MEDIUM",
             display: None,
+            former_name: None,
         }
     }
 
@@ -96,6 +98,11 @@ impl Setting {
     /// Removes the default of a choice, so that a plugin can tell whether it was given.
     pub fn without_default(self) -> Setting {
         Setting { default: None, ..self }
+    }
+
+    /// Accepts an earlier name for a connector's setting, in a configuration that lacks the present one.
+    pub fn formerly(self, name: &'static str) -> Setting {
+        Setting { former_name: Some(name), ..self }
     }
 
     /// Gives a number its minimum.
@@ -275,6 +282,19 @@ impl Config {
         self.iter().filter_map(|(name, value)| Some((name.strip_prefix(prefix)?, value))).collect()
     }
 
+    /// Replaces the [former](Setting::formerly) names.
+    pub(crate) fn with_current_names(mut self, settings: &[Setting]) -> Config {
+        for setting in settings {
+            if let Some(former) = setting.former_name
+                && (self.get(&setting.name).is_none() || self.get(&setting.name) == self.get(former))
+                && let Some(value) = self.0.remove(former)
+            {
+                self.0.insert(setting.name.clone(), value);
+            }
+        }
+        self
+    }
+
     /// Adds the defaults that are missing.
     pub fn with_defaults(mut self, settings: &[Setting]) -> Config {
         for (name, default) in settings.iter().filter_map(|setting| Some((&setting.name, setting.default?))) {
@@ -284,10 +304,25 @@ impl Config {
     }
 
     /// Validates the values, and adds the defaults.
-    pub fn checked(self, settings: &[Setting]) -> Result<Config> {
+    pub fn checked(mut self, settings: &[Setting]) -> Result<Config> {
+        self = self.with_current_names(settings);
         match settings.iter().find_map(|setting| setting.check(self.given(&setting.name))) {
             Some(why) => Err(why.into()),
             None => Ok(self.with_defaults(settings)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_former_name_counts_unless_the_present_one_is_given() {
+        let settings = [Setting::new("new", Type::String, "").required().formerly("old")];
+        let read =
+            |pairs: &[(&str, &str)]| Config::from_iter(pairs.iter().copied()).checked(&settings).unwrap();
+        assert_eq!(read(&[("old", "1")]).text("new"), "1");
+        assert_eq!(read(&[("old", "1"), ("new", "2")]).text("new"), "2");
     }
 }

@@ -121,6 +121,15 @@ impl<'a> Unknown<'a> {
                 .max_by_key(|part| part.prefix.len());
             match owner {
                 Some(part) => unknown.check(name, part),
+                None if let Some(new) = connector
+                    .settings
+                    .iter()
+                    .find(|own| own.former_name == Some(name) && own.name.ends_with("list")) =>
+                {
+                    unknown
+                        .refused
+                        .push((name, format!("{name} is the former name of {}: give only one", new.name)))
+                }
                 None if connector.refuses_unknown_settings
                     && !connector.harmless_settings.contains(&name) =>
                 {

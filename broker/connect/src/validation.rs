@@ -2,6 +2,7 @@
 
 use ottla_base::{env::ReadFile, types::TopicName};
 
+use crate::plugins::JAVA_HINT;
 use crate::{
     Config, Connector, Plugins, Setting, Type, WorkerConfig,
     common_settings::{CLASS, CONVERTERS, DEAD_LETTERS, TASKS_MAX, common_settings, converter_of},
@@ -27,6 +28,7 @@ impl<'a> Verdict<'a> {
         given: &Config,
         files: ReadFile<'_>,
     ) -> Verdict<'a> {
+        let given = &given.clone().with_current_names(&connector.settings);
         let resolved = worker.resolver.resolve(given, files);
         let (config, secrets) = resolved.clone().unwrap_or_else(|_| (given.clone(), Default::default()));
         let mut verdict = Verdict { plugins, config, settings: Vec::new() };
@@ -106,9 +108,10 @@ impl<'a> Verdict<'a> {
         for (name, prefix, settings) in named.into_iter().filter(|(name, ..)| config.get(name).is_some()) {
             match settings {
                 Some(settings) => self.define(&prefix, settings),
-                None => {
-                    self.refuse_value(&name, format_args!("Class {} could not be found.", config.text(&name)))
-                }
+                None => self.refuse_value(
+                    &name,
+                    format_args!("Class {} could not be found. {JAVA_HINT}", config.text(&name)),
+                ),
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Recognizes secrets among settings whose types are unknown, such as those of a connector.
 
 /// Words in the name of a secret. `_` and `-` count as `.`.
-const WORDS: [&str; 15] = [
+const WORDS: [&str; 22] = [
     "password",
     "passwd",
     "passphrase",
@@ -17,6 +17,13 @@ const WORDS: [&str; 15] = [
     "private.key",
     "privatekey",
     "access.key",
+    "accesskey",
+    "account.key",
+    "accountkey",
+    "master.key",
+    "credentials.json",
+    "keyfile",
+    "pwd",
 ];
 
 /// Endings of the query parameters that hold a credential.
@@ -42,6 +49,26 @@ pub fn has_credentials(value: &str) -> bool {
 pub fn looks_secret(name: &str, value: &str) -> bool {
     let (name, lower_value) = (name.to_lowercase().replace(['_', '-'], "."), value.to_lowercase());
     has_credentials(value)
-        || ["authorization:", "api-key:"].iter().any(|header| lower_value.contains(header))
+        || name.rsplit('.').next() == Some("pass")
+        || oracle_login(value).is_some()
+        || ["authorization:", "api-key:", "\"private_key\""].iter().any(|header| lower_value.contains(header))
         || WORDS.iter().any(|word| name.contains(word) || lower_value.contains(&format!("{word}=")))
+}
+
+/// The texts to remove from an error that may quote a secret value: all of it, and the passwords within a URL
+/// or a JAAS line.
+#[doc(hidden)]
+pub fn quotable(value: &str) -> impl Iterator<Item = &str> {
+    let options = value.split(['?', '&', ';', ' ']).filter_map(|option| option.split_once('='));
+    let login = value.split_once("://").and_then(|(_, rest)| rest.split_once('@')?.0.split_once(':'));
+    let parts = options
+        .filter(|(name, _)| looks_secret(name, ""))
+        .chain(login.or(oracle_login(value)))
+        .map(|(_, part)| part.trim_matches(['"', '\'']));
+    [value].into_iter().chain(parts).filter(|part| part.len() >= 3)
+}
+
+/// The user and the password in `jdbc:oracle:thin:USER/PASSWORD@HOST`.
+fn oracle_login(value: &str) -> Option<(&str, &str)> {
+    value.strip_prefix("jdbc:oracle:")?.split_once('@')?.0.split_once('/')
 }

@@ -1,5 +1,6 @@
 //! Connects to a server, with TLS as libpq's `sslmode` asks, and explains its errors.
 
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::{error::Error as _, future, io, time::Duration};
 
 use bytes::BytesMut;
@@ -159,6 +160,12 @@ impl Server {
                 format!(": give the role {} BYPASSRLS", self.user)
             }
             "42501" => format!(": grant that to the role {}", self.user),
+            "23503" => ": change events skip foreign keys with target.triggers=auto, if the role may set \
+                        session_replication_role"
+                .into(),
+            "23505" => ": if the source has that constraint too, skip such records and then run \
+                        `ottla connect repair`"
+                .into(),
             "42P10" => ": give the table a primary key on the record's key fields".into(),
             "55006" => ": give each connector its own slot.name".into(),
             _ => String::new(),
@@ -203,7 +210,10 @@ impl Server {
         env.spawn("postgres", async move { drop(closed.run_until_cancelled(connection).await) });
         Ok(Session {
             client,
+            system_id: None,
             server: self.clone(),
+            local_settings: String::new(),
+            is_in_transaction: false.into(),
             timeout,
             sleep: Box::new(move |time| Box::pin(timer.sleep(time))),
             _close,
@@ -212,11 +222,18 @@ impl Server {
 }
 
 pub(crate) type Parameters<'a> = &'a [&'a (dyn ToSql + Sync)];
+pub(crate) type TypedParameters<'a> = &'a [(&'a (dyn ToSql + Sync), Type)];
 
 /// A connection for statements.
 pub(crate) struct Session {
     pub(crate) client: Client,
+    /// The server's system identifier, if it has been read.
+    pub(crate) system_id: Option<i64>,
     server: Server,
+    /// If there are any, each transaction begins with these statements, and none relies on the session. A
+    /// pooler may give each transaction another server connection.
+    local_settings: String,
+    is_in_transaction: AtomicBool,
     timeout: Duration,
     sleep: Box<dyn Fn(Duration) -> BoxFuture<'static, ()> + Send + Sync>,
     _close: DropGuard,
@@ -237,6 +254,69 @@ impl Session {
         until((self.sleep)(self.timeout), call).await.ok_or_else(late)?.map_err(|e| self.server.explain(e))
     }
 
+    /// Applies a setting to all later transactions.
+    pub(crate) fn set_local(&mut self, name: &str, value: &str) {
+        let value = postgres_protocol::escape::escape_literal(value);
+        self.local_settings += if self.local_settings.is_empty() { "SELECT " } else { ", " };
+        self.local_settings += &format!("pg_catalog.set_config('{name}', {value}, true)");
+    }
+
+    /// Begins a transaction whose commit waits until it is on disk, and that reads the catalog as it is after
+    /// each statement.
+    pub(crate) async fn begin(&self) -> Result<()> {
+        self.is_in_transaction.store(true, Relaxed);
+        self.run(&format!(
+            "BEGIN ISOLATION LEVEL READ COMMITTED; {}; SELECT pg_catalog.set_config('synchronous_commit',
+             replace(pg_catalog.current_setting('synchronous_commit'), 'off', 'on'), true)",
+            self.local_settings
+        ))
+        .await
+    }
+
+    /// Ends that transaction with `COMMIT` or `ROLLBACK`.
+    pub(crate) async fn end(&self, how: &str) -> Result<()> {
+        self.is_in_transaction.store(false, Relaxed);
+        self.wait(self.client.batch_execute(how)).await
+    }
+
+    /// Gives a call of one round trip a transaction with the local settings, unless it is in one. All is sent
+    /// at once.
+    async fn with_settings<T>(
+        &self,
+        call: impl Future<Output = Result<T, tokio_postgres::Error>>,
+    ) -> Result<T> {
+        if self.local_settings.is_empty() || self.is_in_transaction.load(Relaxed) {
+            return self.wait(call).await;
+        }
+        let begin = format!("BEGIN; {}", self.local_settings);
+        let all = futures_util::future::join3(
+            self.client.batch_execute(&begin),
+            call,
+            self.client.batch_execute("COMMIT"),
+        );
+        self.wait(Box::pin(async {
+            let (began, result, committed) = all.await;
+            began.and(result).and_then(|value| committed.map(|()| value))
+        }))
+        .await
+    }
+
+    /// Runs a query without a named statement, which a pooler could not follow.
+    pub(crate) async fn query_typed(&self, sql: &str, parameters: TypedParameters<'_>) -> Result<Vec<Row>> {
+        self.with_settings(self.client.query_typed(sql, parameters)).await
+    }
+
+    /// The same for a query whose result is one `bigint`.
+    pub(crate) async fn number(&self, sql: &str) -> Result<u64> {
+        Ok(self.query_typed(sql, &[]).await?.remove(0).get::<_, i64>(0) as u64)
+    }
+
+    /// The same for a statement without a result. Returns how many rows it has changed.
+    pub(crate) async fn execute(&self, sql: &str, parameters: TypedParameters<'_>) -> Result<u64> {
+        self.with_settings(self.client.execute_typed(sql, parameters)).await
+    }
+
+    /// Runs a query as a named statement, and without the local settings.
     pub(crate) async fn query(&self, sql: &str, parameters: Parameters<'_>) -> Result<Vec<Row>> {
         self.wait(self.client.query(sql, parameters)).await
     }
@@ -248,7 +328,7 @@ impl Session {
         array: &(dyn ToSql + Sync),
         kind: Type,
     ) -> Result<Vec<Row>> {
-        self.wait(self.client.query_typed(sql, &[(array, kind)])).await
+        self.query_typed(sql, &[(array, kind)]).await
     }
 
     /// Makes the server print values as `types` parses them.
@@ -261,6 +341,6 @@ impl Session {
     }
 
     pub(crate) async fn run(&self, sql: &str) -> Result<()> {
-        self.wait(self.client.batch_execute(sql)).await
+        self.with_settings(self.client.batch_execute(sql)).await
     }
 }

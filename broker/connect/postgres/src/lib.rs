@@ -22,15 +22,30 @@ mod warnings;
 use ottla_base::env::Env;
 use ottla_connect::Connector;
 
-pub use self::{
-    sink::{jdbc_sinks, sink},
-    verify::{Difference, Finding},
-};
+pub use self::verify::{Difference, Finding};
 
 /// The connector `io.debezium.connector.postgresql.PostgresConnector`.
 pub fn source<E: Env>(env: &E) -> Connector {
     let for_verifying = env.clone();
-    source::connector(env).with_command("verify", move |command| verify::run(for_verifying.clone(), command))
+    let for_repairing = env.clone();
+    source::connector(env)
+        .with_command("verify", move |command| verify::command::run(for_verifying.clone(), command, false))
+        .with_command("repair", move |command| verify::command::run(for_repairing.clone(), command, true))
+}
+
+/// The connector `PostgresSink`.
+pub fn sink<E: Env>(env: &E) -> Connector {
+    with_comparison(env.clone(), sink::sink(env))
+}
+
+/// The same sink under the classes of Debezium's and Confluent's JDBC sinks, with their settings, defaults
+/// and rules for names.
+pub fn jdbc_sinks<E: Env>(env: &E) -> Vec<Connector> {
+    sink::jdbc_sinks(env).into_iter().map(|sink| with_comparison(env.clone(), sink)).collect()
+}
+
+fn with_comparison<E: Env>(env: E, sink: Connector) -> Connector {
+    sink.with_comparison(move |round| verify::background::run(env.clone(), round))
 }
 
 /// A name as it stands in SQL.

@@ -18,6 +18,11 @@ impl Warnings {
         Warnings { context: context.clone(), names: BTreeMap::new() }
     }
 
+    /// Adds a warning that outlasts the task, because a table has missed something.
+    pub(crate) fn add_gap(&self, warning: &str, table: &str) {
+        self.context.notes().add_gap(warning, table, table);
+    }
+
     pub(crate) fn add(&mut self, warning: &'static str, name: &str) {
         let names = self.names.entry(warning).or_default();
         if names.len() < NAMES_MAX && !names.contains(name) {

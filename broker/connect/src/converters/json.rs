@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::BytesMut;
 
 use super::Converter;
+use crate::json::layout::Layout;
 use crate::{
     Config, Error, Result, Setting, Type,
     data::{Bytes, Data, Schema, SchemaCache},
@@ -58,6 +59,7 @@ pub(super) struct JsonConverter {
     fixed: Option<Arc<Schema>>,
     /// For each schema, all that comes before the payload.
     prefixes: SchemaCache<Vec<u8>>,
+    layouts: SchemaCache<Layout>,
     parsed: BTreeMap<String, Arc<Schema>>,
     parsed_max: usize,
     payload: Vec<u8>,
@@ -81,6 +83,7 @@ impl JsonConverter {
                 .transpose()
                 .map_err(|e| format!("schema.content: {e}"))?,
             prefixes: SchemaCache::default(),
+            layouts: SchemaCache::default(),
             parsed: BTreeMap::new(),
             parsed_max: config.number("schemas.cache.size")?,
             payload: Vec::new(),
@@ -110,7 +113,15 @@ impl Converter for JsonConverter {
         }
         let dialect = self.dialect;
         self.payload.clear();
-        dialect.write(data.schema.as_deref(), &data.value, &mut self.payload)?;
+        match &data.schema {
+            Some(schema) => self.layouts.get_or(schema, || Ok(Layout::of(schema)))?.write(
+                dialect,
+                schema,
+                &data.value,
+                &mut self.payload,
+            )?,
+            None => dialect.write(None, &data.value, &mut self.payload)?,
+        }
         let prefix: &[u8] = match &data.schema {
             _ if !self.has_schemas => b"",
             None => b"{\"schema\":null,\"payload\":",

@@ -1,5 +1,6 @@
 //! Values and schemas as JSON. Converters differ only in how they write bytes and decimals, which a [`Dialect`] says.
 
+pub(crate) mod layout;
 mod numbers;
 mod read;
 mod schema;

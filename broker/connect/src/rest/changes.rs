@@ -13,6 +13,7 @@ use super::{
     Api,
     reply::{Call, Refusal, Reply, Settings, empty, json_response, patched},
 };
+use crate::store::{copies::CopyState, notes::Note};
 use crate::{
     Config,
     secrets::HIDDEN,
@@ -188,6 +189,8 @@ impl<E: Env> Api<E> {
         self.fence_if_possible(name, &config, &entry).await;
         // The connector is gone, whether or not this succeeds.
         _ = self.forget_topics(name).await;
+        // Its gaps stay with its offsets, from which a new connector of this name would continue.
+        _ = self.worker.notes(name).remove(|kind| kind == CopyState::KIND).await;
         empty(StatusCode::NO_CONTENT)
     }
 

@@ -11,10 +11,12 @@ use super::{
     offsets::scrub,
     reply::{Call, Refusal, Reply, Settings, ok},
 };
-use crate::{
-    Command, Config, Context, Instance, Outcome, store::configs::Request, tasks::producer_client,
-    transforms::Chain,
+use crate::store::{
+    copies::CopyState,
+    notes::{Gap, Note},
 };
+use crate::tasks::instances;
+use crate::{Command, Config, Instance, Outcome, store::configs::Request, tasks::producer_client};
 
 impl<E: Env> Api<E> {
     fn stored_config(&self, name: &str) -> Result<Arc<Config>, Refusal> {
@@ -23,26 +25,20 @@ impl<E: Env> Api<E> {
 
     async fn instance(&self, name: &str) -> Result<Instance, Refusal> {
         let stored = self.stored_config(name)?;
-        let connector = self.connector_of(&stored)?;
-        let config = self.resolved(&stored)?.0.checked(&connector.settings)?;
-        let offsets = if connector.is_source() {
-            self.source_offsets(name, &config).await?
-        } else {
-            Default::default()
-        };
-        let transforms = Chain::new(&self.worker.plugins, &config)?;
-        let context = Context {
-            prober: None,
-            name: name.into(),
-            config,
-            task: 0,
-            tasks: 1,
-            has_published: false,
-            offsets,
-            topics: Default::default(),
-            warn: Arc::new(|_, _| {}),
-        };
-        Ok(Instance { class: connector.class.clone(), context, transforms })
+        self.connector_of(&stored)?;
+        Ok(instances::instance(&self.worker, name, &stored).await?)
+    }
+
+    /// Forgets a sink's gaps and differences. The next comparison reports those that still exist.
+    pub(super) async fn dismiss(&self, name: &str) -> Reply {
+        if self.connector_of(&*self.stored_config(name)?)?.is_source() {
+            return Err(Refusal::new(
+                400,
+                format_args!("{name} is a source: use `ottla connect snapshot {name} --dismiss`"),
+            ));
+        }
+        self.worker.notes(name).remove(|kind| [Gap::KIND, CopyState::KIND].contains(&kind)).await?;
+        ok(serde_json::json!({"message": "The warnings are dismissed"}))
     }
 
     pub(super) async fn command(&self, name: &str, command: &str, call: &Call<'_>) -> Reply {
@@ -55,7 +51,11 @@ impl<E: Env> Api<E> {
             [name].into_iter().chain(sink_name.as_deref()).fold(refusal, |r, name| self.scrubbed(name, r))
         };
         let outcome = async {
+            self.worker.statuses.refresh().await?;
             let source = self.instance(name).await?;
+            if command == "snapshot" {
+                instances::look_up_topics(&self.worker, &source.context).await?;
+            }
             // A sink that the request names must be usable.
             if let Some(sink) = &sink_name {
                 self.instance(sink).await?;
@@ -103,7 +103,11 @@ impl<E: Env> Api<E> {
             Producer::create(client, ProducerConfig::default())?.post(record).await.await?;
         }
         let mut settings = Settings::new();
+        let definitions = &self.connector_of(stored)?.settings;
+        let stored = stored.clone().with_current_names(definitions);
         for (setting, item) in &outcome.additions {
+            let former = definitions.iter().find(|own| own.name == *setting).and_then(|own| own.former_name);
+            settings.extend(former.map(|former| (former.into(), Json::Null)));
             let list = settings.entry((*setting).into()).or_insert_with(|| stored.text(setting).into());
             *list = format!("{},{item}", list.as_str().unwrap_or_default()).into();
         }

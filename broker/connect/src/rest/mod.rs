@@ -48,7 +48,7 @@ fn methods(path: &[&str]) -> Option<&'static str> {
         ["connectors", _] => "GET,DELETE",
         ["connectors", _, "config"] => "GET,PUT,PATCH",
         ["connectors", _, "offsets"] => "GET,PATCH,DELETE",
-        ["connectors", _, "restart" | "snapshot" | "verify"] => "POST",
+        ["connectors", _, "restart" | "snapshot" | "verify" | "repair" | "dismiss"] => "POST",
         ["connectors", _, "tasks", task, "status"] if task.parse::<i32>().is_ok() => "GET",
         ["connectors", _, "tasks", task, "restart"] if task.parse::<i32>().is_ok() => "POST",
         ["connectors", _, "pause" | "resume" | "stop"]
@@ -142,9 +142,10 @@ impl<E: Env> Api<E> {
                 self.restart(name, Some(task), &call).await
             }
             (_, ["connectors", name, "restart"]) => self.restart(name, None, &call).await,
-            (_, ["connectors", name, command @ ("snapshot" | "verify")]) => {
+            (_, ["connectors", name, command @ ("snapshot" | "verify" | "repair")]) => {
                 self.command(name, command, &call).await
             }
+            (_, ["connectors", name, "dismiss"]) => self.dismiss(name).await,
             (_, ["connectors", name, "pause"]) => self.set_target(name, Target::Paused).await,
             (_, ["connectors", name, "resume"]) => self.set_target(name, Target::Started).await,
             (_, ["connectors", name, "stop"]) => self.set_target(name, Target::Stopped).await,

@@ -11,6 +11,7 @@ use super::{
     Api,
     reply::{Call, Refusal, Reply, ok},
 };
+use crate::tasks::instances;
 use crate::{
     Config, Connector, Error, Partition,
     secrets::Secrets,
@@ -66,11 +67,7 @@ pub(super) fn scrub(value: &mut Json, secrets: &Secrets) {
 
 impl<E: Env> Api<E> {
     pub(super) fn resolved(&self, config: &Config) -> crate::Result<(Config, Secrets)> {
-        self.worker
-            .config
-            .resolver
-            .resolve(config, &|path| self.worker.env.read_config_file(path))
-            .map_err(|(name, why)| Error::task(format_args!("{name}: {why}")))
+        instances::resolved(&self.worker, config)
     }
 
     /// An error of a connector's clients may quote its settings.
@@ -81,19 +78,11 @@ impl<E: Env> Api<E> {
         }
     }
 
-    pub(super) async fn source_offsets(&self, name: &str, config: &Config) -> crate::Result<Offsets> {
-        let mut offsets = Offsets::new();
-        for store in self.worker.offset_stores(config).await? {
-            offsets.extend(store.read(name).await?);
-        }
-        Ok(offsets)
-    }
-
     pub(super) async fn offsets(&self, name: &str) -> Reply {
         let (config, secrets) = self.resolved(&self.find(name).ok_or_else(|| Refusal::not_found(name))?.0)?;
         let mut offsets: Json = if self.worker.connector(&config).is_none_or(Connector::is_source) {
             let entry = |(partition, offset): (String, Json)| json!({"partition": partition.parse::<Json>().ok(), "offset": offset});
-            self.source_offsets(name, &config).await?.into_iter().map(entry).collect()
+            instances::source_offsets(&self.worker, name, &config).await?.into_iter().map(entry).collect()
         } else {
             let (client, _, group) = group_of(&self.worker, name, 0, &config)?;
             let entry = |((topic, index), offset)| json!({"partition": {"kafka_topic": topic, "kafka_partition": index}, "offset": {"kafka_offset": offset}});
@@ -138,6 +127,9 @@ impl<E: Env> Api<E> {
         } else {
             let offsets = given.map(|all| all.iter().map(Given::of_sink).collect()).transpose()?;
             Box::pin(self.alter_sink(name, &config, offsets)).await?;
+            if call.is_none() {
+                self.worker.notes(name).remove(|_| true).await?;
+            }
         }
         ok(
             json!({"message": format!("The offsets for this connector have been {} successfully", if call.is_some() { "altered" } else { "reset" })}),
@@ -173,7 +165,9 @@ impl<E: Env> Api<E> {
         self.worker.configs.refresh().await?;
         self.stopped(name)?;
         // Reading them also shows which partitions of the topic have each.
-        let stored = self.source_offsets(name, config).await?;
+        let mut stored = instances::source_offsets(&self.worker, name, config).await?;
+        let survives = self.connector_of(config)?.survives_reset;
+        stored.retain(|partition, _| !survives(&partition.parse().unwrap_or_default()));
         let offsets =
             offsets.unwrap_or_else(|| stored.into_keys().map(|partition| (partition, Json::Null)).collect());
         // A reader of the store waits for open transactions, so nothing here may wait for it within this one.

@@ -9,6 +9,7 @@ use super::{
     Api,
     reply::{Call, Refusal, Reply, ok, patched},
 };
+use crate::plugins::JAVA_HINT;
 use crate::{
     Config, Connector, Setting, VERSION,
     common_settings::{CLASS, common_settings, converter_of},
@@ -64,7 +65,8 @@ impl<E: Env> Api<E> {
         let why = match (config.get(CLASS), self.worker.connector(config)) {
             (Some(_), Some(connector)) => return Ok(connector),
             (Some(class), None) => format!(
-                "Failed to find any class that implements Connector and which name matches {class}, available connectors are: {}",
+                "Failed to find any class that implements Connector and which name matches {class}, \
+                 available connectors are: {}. {JAVA_HINT}",
                 self.worker.plugins.connectors.names().join(", ")
             ),
             (None, _) => format!(

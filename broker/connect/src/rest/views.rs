@@ -18,6 +18,7 @@ use crate::{
         status::{PAUSED, RUNNING, Status, UNASSIGNED, topic_change},
     },
 };
+use crate::{comparison::BUDGET, store::copies};
 
 impl<E: Env> Api<E> {
     pub(super) fn find(&self, name: &str) -> Option<(Arc<Config>, Entry)> {
@@ -116,7 +117,21 @@ impl<E: Env> Api<E> {
                 Target::Stopped => "STOPPED",
             });
         }
-        Ok(json!({"name": name, "connector": connector, "tasks": tasks, "type": self.kind(&config)}))
+        drop(stored);
+        let mut status =
+            json!({"name": name, "connector": connector, "tasks": tasks, "type": self.kind(&config)});
+        if self.worker.connector(&config).is_some_and(|connector| connector.comparer.is_some()) {
+            let halt = match entry.target {
+                Target::Started => config.is(BUDGET, "0").then_some("comparison.budget.percent is 0"),
+                Target::Paused | Target::Stopped => Some("the sink does not run"),
+            };
+            status["copies"] =
+                copies::view(&self.worker.notes(name), self.worker.statuses.topics_of(name), halt);
+            if let Ok((_, secrets)) = self.resolved(&config) {
+                super::offsets::scrub(&mut status["copies"], &secrets);
+            }
+        }
+        Ok(status)
     }
 
     pub(super) async fn task_status(&self, name: &str, task: &str) -> Reply {

@@ -1,5 +1,6 @@
 //! The states of connectors and tasks, and the topics that each connector has used.
 
+use std::sync::Arc;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -16,10 +17,14 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
+use super::notes::{NoteKey, NoteStore};
 use crate::Result;
 
 /// A connector, or with an index one of its tasks.
 pub(crate) type Unit = (String, Option<usize>);
+
+/// Kafka Connect skips the records with this prefix. A JSON array follows it.
+const NOTE: &str = "ottla-note-";
 
 pub(crate) const RUNNING: &str = "RUNNING";
 pub(crate) const FAILED: &str = "FAILED";
@@ -41,11 +46,19 @@ pub(crate) struct Statuses {
     pub(crate) units: BTreeMap<Unit, Status>,
     /// Pairs of a connector and a topic.
     pub(crate) topics: BTreeSet<(String, String)>,
+    notes: Arc<BTreeMap<NoteKey, Json>>,
 }
 
 impl View for Statuses {
     fn apply(&mut self, record: &ConsumerRecord) {
         let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default());
+        if let Some(key) = key.strip_prefix(NOTE).and_then(|key| serde_json::from_str(key).ok()) {
+            let notes = Arc::make_mut(&mut self.notes);
+            match record.value.as_deref().and_then(|value| serde_json::from_slice(value).ok()) {
+                Some(note) => notes.insert(key, note),
+                None => notes.remove(&key),
+            };
+        }
         if let Some((topic, connector)) =
             key.strip_prefix("status-topic-").and_then(|rest| rest.split_once(":connector-"))
         {
@@ -81,6 +94,7 @@ pub(crate) fn topic_change((connector, topic): &(String, String), found: Option<
 }
 
 pub(crate) struct StatusStore<E: Env> {
+    env: E,
     topic: String,
     producer: Producer<E>,
     state: tokio::sync::Mutex<(TopicReader<E>, Statuses)>,
@@ -100,11 +114,23 @@ impl<E: Env> StatusStore<E> {
         // Workers publish their statuses again when the topic lacks them.
         reading.accepts_recreation = true;
         StatusStore {
+            env: client.env().clone(),
             topic: topic.into(),
             producer: Producer::create(client.clone(), config).expect("the configuration is valid"),
             state: (TopicReader::new(client.clone(), topic, reading), Statuses::default()).into(),
             last: Mutex::default(),
         }
+    }
+
+    /// The topics that a connector has used, as of the last refresh.
+    pub(crate) fn topics_of(&self, name: &str) -> Vec<String> {
+        self.last
+            .lock()
+            .topics
+            .iter()
+            .filter(|(connector, _)| connector == name)
+            .map(|(_, topic)| topic.clone())
+            .collect()
     }
 
     pub(crate) async fn refresh(&self) -> Result<()> {
@@ -128,5 +154,26 @@ impl<E: Env> StatusStore<E> {
             receipt.await?;
         }
         Ok(())
+    }
+}
+
+#[async_trait::async_trait]
+impl<E: Env> NoteStore for StatusStore<E> {
+    fn notes(&self) -> Arc<BTreeMap<NoteKey, Json>> {
+        self.last.lock().notes.clone()
+    }
+
+    async fn store(&self, changes: BTreeMap<NoteKey, Option<Json>>) -> Result<()> {
+        self.write(changes.into_iter().map(|(key, note)| (format!("{NOTE}{}", json!(key)), note)).collect())
+            .await?;
+        self.refresh().await
+    }
+
+    fn used_topics(&self, connector: &str) -> Vec<String> {
+        self.topics_of(connector)
+    }
+
+    fn wall_ms(&self) -> i64 {
+        self.env.wall().0
     }
 }

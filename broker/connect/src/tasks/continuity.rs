@@ -1,46 +1,39 @@
 //! Notices when a sink's topic is recreated, or loses records that the sink has not read.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_base::env::Env;
 use ottla_client::{Client, Str, offsets::EARLIEST};
 
-use super::{
-    Report,
-    topic_info::{ASK_WITHIN, look_up},
-};
+use super::topic_info::{ASK_WITHIN, look_up};
+use crate::store::notes::Notes;
 use crate::{Partition, Result, connector::Topics};
+
+const RECREATED: &str = "these topics were deleted and created again, and are read from their start; what the sink had not \
+    read of the old ones is missing";
+const REMOVED: &str = "records were removed before the sink read them, so its copy is incomplete: repair it or have the source \
+    send them again, and raise the topic's retention. The offsets";
 
 pub(super) struct Continuity<E: Env> {
     client: Client<E>,
     group: String,
-    report: Arc<Report>,
+    notes: Notes,
     topics: Topics,
     /// Where the next record of each partition is expected.
     expected: BTreeMap<Partition, i64>,
     /// The offsets that were removed unread. The last range of each partition is enough to name it.
     lost: BTreeMap<Partition, (i64, i64)>,
-    recreated: BTreeSet<String>,
 }
 
 impl<E: Env> Continuity<E> {
-    pub(super) fn new(
-        client: &Client<E>,
-        group: &str,
-        report: &Arc<Report>,
-        topics: Topics,
-    ) -> Continuity<E> {
+    pub(super) fn new(client: &Client<E>, group: &str, notes: &Notes, topics: Topics) -> Continuity<E> {
         Continuity {
             client: client.clone(),
             group: group.into(),
-            report: report.clone(),
+            notes: notes.clone(),
             topics,
             expected: BTreeMap::new(),
             lost: BTreeMap::new(),
-            recreated: BTreeSet::new(),
         }
     }
 
@@ -52,16 +45,9 @@ impl<E: Env> Continuity<E> {
             let id = info.id.clone();
             if self.topics.lock().insert(name.clone(), info).is_some_and(|earlier| earlier.id != id) {
                 self.expected.retain(|(topic, _), _| *topic != name);
+                self.notes.add_gap(RECREATED, &name, &name);
                 changed.push(name);
             }
-        }
-        if !changed.is_empty() {
-            self.recreated.extend(changed.iter().cloned());
-            let warning = format!(
-                "these topics were deleted and created again, and are read from their start; what the sink had not read of the old ones is missing: {}",
-                Vec::from_iter(self.recreated.iter().cloned()).join(", ")
-            );
-            self.report.warn("recreated", Some(warning));
         }
         Ok(changed)
     }
@@ -82,6 +68,11 @@ impl<E: Env> Continuity<E> {
         self.check_start(&[(partition.clone(), read_to)]).await?;
         self.expected.insert(partition.clone(), read_to);
         Ok(())
+    }
+
+    /// Expects a partition without an offset to begin with its first record ever.
+    pub(super) fn expect_whole(&mut self, partition: Partition) {
+        self.expected.entry(partition).or_insert(0);
     }
 
     /// Notes that everything before `position` has been handed to the sink.
@@ -123,15 +114,11 @@ impl<E: Env> Continuity<E> {
         for ((partition, offset), key) in read_to.iter().zip(&partitions) {
             let Some(start) = starts.get(key).filter(|start| offset < start) else { continue };
             self.lost.insert(partition.clone(), (*offset, start - 1));
-            let ranges = self
-                .lost
-                .iter()
-                .map(|((topic, index), (from, to))| format!("{topic}-{index} ({from} to {to})"));
-            let warning = format!(
-                "records were removed before the sink read them, so its copy is incomplete: have the source send them again, and raise the topic's retention. The offsets: {}",
-                Vec::from_iter(ranges).join(", ")
+            let own = self.lost.iter().filter(|((topic, _), _)| *topic == partition.0);
+            let ranges = Vec::from_iter(
+                own.map(|((topic, index), (from, to))| format!("{topic}-{index} ({from} to {to})")),
             );
-            self.report.warn("trimmed", Some(warning));
+            self.notes.add_gap(REMOVED, &partition.0, &ranges.join(", "));
         }
         Ok(())
     }

@@ -1,9 +1,11 @@
 //! Runs one task, and starts it again after each failure.
 
 mod continuity;
+pub(crate) mod instances;
 mod pipeline;
 mod probe;
 mod report;
+pub(crate) mod rounds;
 mod sink;
 mod source;
 mod tolerance;
@@ -20,6 +22,8 @@ use ottla_base::{
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::{report::Report, sink::group_of, source::producer_client};
+use crate::plugins::JAVA_HINT;
+use crate::store::notes::Notes;
 use crate::{
     Config, Context, Error, Result, Worker, WorkerConfig,
     common_settings::{CLASS, common_settings},
@@ -48,6 +52,8 @@ struct Attempt<'a, E: Env> {
     spec: &'a Spec,
     report: &'a Arc<Report>,
     stop: &'a CancellationToken,
+    /// Changes that one attempt could not store are left to the next.
+    notes: &'a Notes,
     /// With defaults, and with references resolved.
     config: Config,
 }
@@ -66,6 +72,7 @@ impl<E: Env> Attempt<'_, E> {
             offsets,
             topics,
             prober: None,
+            notes: self.notes.clone(),
             warn: Arc::new(move |subject, warning| report.warn(subject, warning)),
         }
     }
@@ -88,24 +95,22 @@ async fn attempt<E: Env>(
     spec: &Spec,
     report: &Arc<Report>,
     stop: &CancellationToken,
+    notes: &Notes,
 ) -> Result<()> {
     let missing = || {
         format!(
-            "this worker has no connector {}: it runs only {}, and Java connectors need Kafka Connect",
+            "this worker has no connector {}: it runs only {}. {JAVA_HINT}",
             spec.config.text(CLASS),
             worker.plugins.connectors.names().join(", ")
         )
     };
     let connector = worker.connector(&spec.config).ok_or_else(missing)?;
-    let (config, secrets) = worker
-        .config
-        .resolver
-        .resolve(&spec.config, &|path| worker.env.read_config_file(path))
-        .map_err(|(name, why)| format!("{name}: {why}"))?;
+    let (config, secrets) = instances::resolved(worker, &spec.config)?;
     report.begin(secrets);
     let config = config.checked(&common_settings(connector.is_source()))?.checked(&connector.settings)?;
     (connector.check)(&config).map_err(|(name, why)| format!("{name}: {why}"))?;
-    let unknown = Unknown::of(&worker.plugins, &worker.config, connector, &spec.config);
+    let given = Config::clone(&spec.config).with_current_names(&connector.settings);
+    let unknown = Unknown::of(&worker.plugins, &worker.config, connector, &given);
     if let Some((_, why)) = unknown.refused.first() {
         return Err(Error::task(why));
     }
@@ -124,7 +129,7 @@ async fn attempt<E: Env>(
             )
         }),
     );
-    let attempt = Attempt { worker, spec, report, stop, config };
+    let attempt = Attempt { worker, spec, report, stop, notes, config };
     match &connector.role {
         Role::Source(start) => Box::pin(source::run(&attempt, start, connector.transaction_timeout)).await,
         Role::Sink(start) => Box::pin(sink::run(&attempt, start)).await,
@@ -154,13 +159,14 @@ pub(crate) async fn supervise<E: Env>(
         Duration::from_millis(number("errors.retry.delay.max.ms").unwrap_or(60_000).max(100) as u64);
     let tolerated = Duration::from_millis(number("errors.retry.timeout").unwrap_or(0).cast_unsigned());
     let (mut failures, mut first_failure) = (0u32, env.now());
+    let notes = worker.notes(&spec.name);
     while !stop.is_cancelled() {
         let overdue = async {
             stop.cancelled().await;
             env.sleep(grace(&worker.config)).await;
         };
         // A connector that panics in a build that unwinds must not look as if it still ran.
-        let run = FutureExt::catch_unwind(AssertUnwindSafe(attempt(worker, spec, report, stop)));
+        let run = FutureExt::catch_unwind(AssertUnwindSafe(attempt(worker, spec, report, stop, &notes)));
         let e = match until(overdue, run).await {
             None | Some(Ok(Ok(()))) => return,
             Some(Ok(Err(e))) => e,

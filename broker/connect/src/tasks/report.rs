@@ -31,6 +31,8 @@ struct State {
     name: Option<&'static str>,
     failure: Option<String>,
     warnings: BTreeMap<String, String>,
+    /// The warnings from the connector's notes.
+    lasting: Vec<String>,
     secrets: Secrets,
     /// Those used since the publisher last asked.
     topics: BTreeSet<Str>,
@@ -69,9 +71,24 @@ impl Report {
             .failure
             .iter()
             .cloned()
-            .chain(state.warnings.values().map(|warning| format!("Warning: {warning}")))
+            .chain(
+                state
+                    .lasting
+                    .iter()
+                    .chain(state.warnings.values())
+                    .map(|warning| format!("Warning: {warning}")),
+            )
             .collect();
         (state.name.unwrap_or(UNASSIGNED), (!lines.is_empty()).then(|| lines.join("\n")))
+    }
+
+    pub(crate) fn set_lasting(&self, warnings: &[String]) {
+        let mut state = self.state.lock();
+        let warnings = Vec::from_iter(warnings.iter().map(|warning| state.fit_for_display(warning)));
+        for new in warnings.iter().filter(|warning| !state.lasting.contains(warning)) {
+            tracing::warn!("task {}: {new}", self.label);
+        }
+        state.lasting = warnings;
     }
 
     pub(crate) fn is_failing(&self) -> bool {

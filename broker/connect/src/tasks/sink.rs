@@ -88,7 +88,7 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
     let (client, settings, group) = group_of(worker, &spec.name, spec.task, config)?;
     let (letters, _) = producer_client(worker, &spec.name, spec.task, config)?;
     let topics = Topics::default();
-    let continuity = Continuity::new(&client, &group, attempt.report, topics.clone());
+    let continuity = Continuity::new(&client, &group, attempt.notes, topics.clone());
     let prepare = async {
         attempt.create_dead_letter_topic(&letters).await?;
         let prober = Some(super::probe::prober(
@@ -126,6 +126,7 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
         client,
         consumer,
         assigned,
+        needs_whole_topics: sink.needs_whole_topics() && !settings.is("auto.offset.reset", "latest"),
         pipeline: Pipeline::new(attempt)?.for_sink(&*sink),
         sink,
         letters: Producer::create(
@@ -138,6 +139,7 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
         commit_at: worker.env.now(),
         continuity,
     };
+    attempt.notes.flush().await?;
     attempt.report.started();
     let outcome = reader.copy(settings.optional("max.poll.records")?.unwrap_or(2_000).max(1)).await;
     until(worker.env.sleep(grace(&worker.config)), Box::pin(reader.leave())).await;
@@ -151,6 +153,7 @@ struct Reader<'a, E: Env> {
     /// The partitions for which the sink has not been asked to resume yet.
     assigned: Arc<Mutex<BTreeSet<Partition>>>,
     sink: Box<dyn Sink>,
+    needs_whole_topics: bool,
     pipeline: Pipeline,
     letters: Producer<E>,
     pattern: Option<Regex>,
@@ -196,7 +199,10 @@ impl<E: Env> Reader<'_, E> {
             if self.consumer.is_in() {
                 ready_at = ready_at.min(env.now());
             }
-            self.put(&records).await?;
+            // Once the offsets have passed a gap, only its note shows it.
+            attempt.notes.flush().await?;
+            let put = self.put(&records).await;
+            put.and(attempt.notes.flush().await)?;
             for (partition, _) in self.continued(&records) {
                 let Some(position) = self.consumer.position(&partition.0, partition.1) else { continue };
                 self.continuity.reached(&partition, position);
@@ -326,6 +332,8 @@ impl<E: Env> Reader<'_, E> {
             planted!("connect/sink-ignores-its-offsets": stored = None);
             if let Some(offset) = stored {
                 self.seek(&partition, offset, records).await?;
+            } else if self.needs_whole_topics {
+                self.continuity.expect_whole(partition);
             }
         }
         Ok(())
@@ -338,6 +346,7 @@ impl<E: Env> Reader<'_, E> {
             letters: &self.letters,
             originals: Vec::with_capacity(consumed.len()),
             stored: 0,
+            notes_gaps: self.needs_whole_topics,
         };
         let (mut records, mut receipts, mut outcome, mut done) =
             (Vec::with_capacity(consumed.len()), Vec::new(), Ok(()), 0);
@@ -410,6 +419,8 @@ struct Rejecter<'a, E: Env> {
     originals: Vec<&'a ConsumerRecord>,
     /// How many of them the sink has stored already.
     stored: usize,
+    /// A skipped record leaves a copy incomplete.
+    notes_gaps: bool,
 }
 
 impl<E: Env> Rejecter<'_, E> {
@@ -418,6 +429,10 @@ impl<E: Env> Rejecter<'_, E> {
             receipt.await.map_err(|e| format!("a dead letter cannot be written: {e}"))?;
         }
         self.attempt.report.lettered(original);
+        if self.notes_gaps {
+            let warning = "bad records were left out of the copy, and `ottla connect repair` adds their rows. The topics";
+            self.attempt.notes.add_gap(warning, &original.topic, &original.topic);
+        }
         Ok(())
     }
 

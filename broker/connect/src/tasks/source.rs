@@ -154,6 +154,8 @@ pub(super) async fn run<E: Env>(
                 pipeline,
                 topics: KnownTopics::default(),
                 is_compressed: settings.get("compression.type").is_some_and(|codec| codec != "none"),
+                tolerates: attempt.tolerates(),
+                last_topic: None,
                 opened_at: None,
                 largest: Default::default(),
             },
@@ -186,6 +188,9 @@ struct Writer<'a, E: Env> {
     pipeline: Pipeline,
     topics: KnownTopics,
     is_compressed: bool,
+    tolerates: bool,
+    /// The topic of the last record of this poll. It exists, and is reported as used.
+    last_topic: Option<crate::data::Str>,
     /// When the open transaction began.
     opened_at: Option<Mono>,
     /// The size and the topic of its largest value.
@@ -211,6 +216,7 @@ impl<E: Env> Writer<'_, E> {
                 self.opened_at = Some(env.now());
             }
             records += batch.records.len();
+            self.last_topic = None;
             for record in batch.records.drain(..) {
                 self.send(record).await?;
             }
@@ -248,11 +254,8 @@ impl<E: Env> Writer<'_, E> {
 
     async fn send(&mut self, record: Record) -> Result<()> {
         // Only a record that may become a dead letter is kept.
-        let original = if self.attempt.tolerates() {
-            record.clone()
-        } else {
-            Record::new(record.topic.clone(), Data::default())
-        };
+        let original =
+            if self.tolerates { record.clone() } else { Record::new(record.topic.clone(), Data::default()) };
         let encoded = match self.convert(record).await {
             Ok(encoded) => encoded,
             Err(fault) => self.attempt.tolerate(fault, as_dead_letter(&original), None)?,
@@ -261,7 +264,7 @@ impl<E: Env> Writer<'_, E> {
         let size = encoded.value.as_ref().map_or(0, Bytes::len);
         // The broker would refuse the whole transaction.
         if SIZE_CHECKED_FROM < size
-            && self.attempt.tolerates()
+            && self.tolerates
             && !self.is_compressed
             && let Some(limit) =
                 Box::pin(self.topics.exceeded_limit(&self.client, &encoded.topic, size)).await
@@ -283,11 +286,14 @@ impl<E: Env> Writer<'_, E> {
 
     async fn convert(&mut self, record: Record) -> Result<Option<ProducerRecord>, Fault> {
         let Some(record) = self.pipeline.transform(record)? else { return Ok(None) };
-        if !self.topics.contains(&record.topic) {
-            let prepared = Box::pin(self.topics.prepare(self.attempt, &self.client, &record.topic)).await;
-            prepared.map_err(|error| Fault { stage: "KAFKA_PRODUCE", class: String::new(), error })?;
+        if self.last_topic.as_ref() != Some(&record.topic) {
+            if !self.topics.contains(&record.topic) {
+                let prepared = Box::pin(self.topics.prepare(self.attempt, &self.client, &record.topic)).await;
+                prepared.map_err(|error| Fault { stage: "KAFKA_PRODUCE", class: String::new(), error })?;
+            }
+            self.attempt.report.used([&record.topic].into_iter());
+            self.last_topic = Some(record.topic.clone());
         }
-        self.attempt.report.used([&record.topic].into_iter());
         self.pipeline.encode(&record).await.map(Some)
     }
 

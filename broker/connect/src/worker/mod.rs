@@ -1,6 +1,7 @@
 //! One worker: its stores, and the loops that make its tasks follow the configuration topic.
 
 mod config;
+mod java_workers;
 mod listeners;
 mod loggers;
 mod membership;
@@ -28,6 +29,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::config::WorkerConfig;
 use self::{loggers::Loggers, membership::Share, scheduler::Scheduler};
+use crate::store::notes::Notes;
 use crate::{
     Config, Connector, Plugins, Result,
     common_settings::{CLASS, TASKS_MAX, converter_of},
@@ -51,7 +53,7 @@ pub struct Worker<E: Env> {
     pub(crate) plugins: Plugins,
     pub(crate) client: Client<E>,
     pub(crate) configs: Table<Configs, E>,
-    pub(crate) statuses: StatusStore<E>,
+    pub(crate) statuses: Arc<StatusStore<E>>,
     /// By topic.
     offsets: Mutex<BTreeMap<String, Arc<OffsetStore<E>>>>,
     id: OnceLock<String>,
@@ -77,7 +79,7 @@ impl<E: Env> Worker<E> {
         Arc::new(Worker {
             env: env.clone(),
             configs: Table::new(client.clone(), table),
-            statuses: StatusStore::new(&client, config.topic("status")),
+            statuses: StatusStore::new(&client, config.topic("status")).into(),
             config,
             plugins,
             client,
@@ -114,7 +116,8 @@ impl<E: Env> Worker<E> {
     /// shown at `/health`. Tasks run on all cores but the first.
     ///
     /// # Errors
-    /// Only those of [`check`](Self::check).
+    /// Those of [`check`](Self::check), or Kafka Connect's workers use the same topics under another
+    /// `group.id`.
     pub async fn run(self: &Arc<Self>, stopping: &CancellationToken) -> Result<()> {
         self.check()?;
         Reloader::default()
@@ -126,6 +129,7 @@ impl<E: Env> Worker<E> {
             while !self.note("preparing the internal topics", self.prepare().await) {
                 self.env.sleep(RETRY_AFTER).await;
             }
+            java_workers::check(self).await?;
             scheduler.ignore_earlier_requests();
             self.started.cancel();
             join4(
@@ -135,21 +139,23 @@ impl<E: Env> Worker<E> {
                 topic_watch::run(self),
             )
             .await;
+            Ok(())
         };
-        stopping.run_until_cancelled(Box::pin(work)).await;
+        let outcome = stopping.run_until_cancelled(Box::pin(work)).await;
         scheduler.stop().await;
         if self.started.is_cancelled() {
             // If these fail, the others take over after the session timeout.
             until(self.env.sleep(LEAVE_WITHIN), Box::pin(join(publisher::publish(self), member.leave())))
                 .await;
         }
-        Ok(())
+        outcome.unwrap_or(Ok(()))
     }
 
     async fn prepare(&self) -> Result<()> {
         for kind in ["offset", "status", "config"] {
             self.ensure_internal_topic(kind).await?;
         }
+        self.statuses.refresh().await?;
         Ok(self.configs.refresh().await?)
     }
 
@@ -175,6 +181,10 @@ impl<E: Env> Worker<E> {
     /// The name by which statuses know this worker.
     pub(crate) fn id(&self) -> &str {
         self.id.get_or_init(|| format!("worker-{:08x}", self.env.random_u64() as u32))
+    }
+
+    pub(crate) fn notes(&self, connector: &str) -> Notes {
+        Notes::new(connector, self.statuses.clone())
     }
 
     pub(crate) fn connector(&self, config: &Config) -> Option<&Connector> {

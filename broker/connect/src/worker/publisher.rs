@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 use ottla_base::env::{Env, until};
 
 use super::Worker;
+use crate::store::copies;
 use crate::{
     Result, VERSION,
     store::status::{Change, Status, UNASSIGNED, Unit, topic_change, unit_change},
@@ -27,7 +28,11 @@ impl<E: Env> Worker<E> {
             generation,
             version: Some(VERSION.into()),
         };
-        self.reports.lock().iter().map(|(unit, report)| (unit.clone(), status(report.status()))).collect()
+        let reports = self.reports.lock().clone();
+        for ((name, _), report) in reports.iter().filter(|((_, task), _)| *task == Some(0)) {
+            report.set_lasting(&copies::warnings(&self.notes(name), name));
+        }
+        reports.iter().map(|(unit, report)| (unit.clone(), status(report.status()))).collect()
     }
 }
 

@@ -161,7 +161,8 @@ impl<E: Env> Scheduler<E> {
                     earlier.ended.cancelled().await;
                 }
                 if runs {
-                    Box::pin(tasks::supervise(&own, &spec, &report, &stop)).await;
+                    let compare = stop.run_until_cancelled(Box::pin(tasks::rounds::run(&own, &spec)));
+                    join(Box::pin(tasks::supervise(&own, &spec, &report, &stop)), compare).await;
                 }
                 drop(guard);
             });

@@ -36,6 +36,6 @@ async fn check<E: Env>(worker: &Worker<E>, offsets: &mut TopicReader<E>) -> Resu
         // The other loops report a cluster that is unavailable.
         Err(_) => Ok(()),
         // Statuses are written again, so a deleted status topic is created again.
-        Ok(()) => worker.ensure_internal_topic("status").await,
+        Ok(()) => worker.ensure_internal_topic("status").await.and(super::java_workers::check(worker).await),
     }
 }

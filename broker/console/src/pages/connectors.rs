@@ -2,7 +2,7 @@
 
 use ottla_client::Env;
 use ottla_http::Method;
-use ottla_security::secrets::looks_secret;
+use ottla_security::secrets::{looks_secret, quotable};
 use ottla_serde::escaped;
 use serde_json::Value;
 
@@ -54,6 +54,21 @@ fn running(status: &Value) -> String {
     )
 }
 
+/// A status without the connector's secrets, which the traces of Kafka's workers may quote.
+fn scrubbed(mut status: Value, config: &Value) -> Value {
+    let settings =
+        config.as_object().into_iter().flatten().filter_map(|(name, value)| Some((name, value.as_str()?)));
+    let secrets = Vec::from_iter(
+        settings.filter(|(name, value)| looks_secret(name, value)).flat_map(|(_, value)| quotable(value)),
+    );
+    for unit in (0..tasks(&status).len()).map(|task| format!("/tasks/{task}")).chain(["/connector".into()]) {
+        if let Some(Value::String(trace)) = status.pointer_mut(&format!("{unit}/trace")) {
+            secrets.iter().for_each(|secret| *trace = trace.replace(secret, "[hidden]"));
+        }
+    }
+    status
+}
+
 /// The first report of a problem. A task that retries has one too.
 fn trace(status: &Value) -> Option<&str> {
     [&status["connector"]]
@@ -89,7 +104,7 @@ pub(super) async fn list<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
     let columns = ["Connector", "State", "Type", "Class", "Tasks running"];
     let table =
         Table::paged(counted(all.len(), "connector"), &columns, (&all, &visit.params), |(name, about)| {
-            let status = &about["status"];
+            let status = &scrubbed(about["status"].clone(), &about["info"]["config"]);
             vec![
                 Cell::link(*name, url("connector", &[("connector", name)])),
                 state(status).explained(trace(status).map_or("", cause)),
@@ -112,6 +127,7 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
     // A new connector has no status yet.
     let status = services.call_connect(visit.client(), Method::GET, &of_status, None).await;
     let status = status.unwrap_or_else(|_| serde_json::json!({ "connector": { "state": "UNASSIGNED" } }));
+    let status = scrubbed(status, &config);
 
     let mut blocks: Vec<Html> = Vec::new();
     if let Some(trace) = trace(&status) {
@@ -132,6 +148,22 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
         vec![format!("Task {}", text(&task["id"])).into(), state, Cell::Code(text(&task["worker_id"]))]
     });
     blocks.push(Table::new("Tasks", &["Task", "State", "Worker"], rows).into());
+
+    if let Some(copies) = status["copies"].as_array().filter(|copies| !copies.is_empty()) {
+        let rows = copies.iter().map(|copy| {
+            let state = match copy["state"].as_str() {
+                Some("EQUAL") => Cell::badge(Tone::Good, "Equal"),
+                Some("DIFFERENT") => Cell::badge(Tone::Bad, "Different"),
+                _ => Cell::badge(Tone::Warning, "Not compared"),
+            };
+            vec![
+                Cell::Code(text(&copy["topic"])),
+                state.explained(&text(&copy["reason"])),
+                text(&copy["last_equal"]).into(),
+            ]
+        });
+        blocks.push(Table::new("Copies", &["Topic", "State", "Last found equal"], rows).into());
+    }
 
     let settings = config.as_object().into_iter().flatten().map(|(name, value)| {
         let value = text(value);
@@ -164,8 +196,16 @@ mod tests {
     use super::is_secret;
 
     #[test]
+    fn a_trace_loses_the_password_of_a_url() {
+        let config = serde_json::json!({"url": "jdbc:mysql://db/shop?password=s3cret"});
+        let status = super::scrubbed(serde_json::json!({"tasks": [{"trace": "s3cret is wrong"}]}), &config);
+        assert_eq!(super::trace(&status), Some("[hidden] is wrong"));
+    }
+
+    #[test]
     fn credentials_in_urls_and_private_keys_are_hidden() {
         assert!(is_secret("http.api.url", "https://example.com/hook?api_key=1"));
+        assert!(is_secret("url", "jdbc:oracle:thin:app/s3cret@db") && is_secret("db.pass", "x"));
         assert!(is_secret("client.pem", "-----BEGIN PRIVATE KEY-----"));
         assert!(!is_secret("http.api.url", "https://example.com/hook?page=1"));
     }

@@ -58,7 +58,8 @@ impl Locate {
         Ok(registry)
     }
 
-    fn properties(&self, connect: &Connect) -> Result<BTreeMap<String, String>, Failure> {
+    /// The settings of a client of the registry.
+    pub fn properties(&self, connect: &Connect) -> Result<BTreeMap<String, String>, Failure> {
         let (mut properties, given): (_, Properties) =
             (connect.properties.clone(), connect.properties.iter().collect());
         let has_tls = given.parse::<Protocol>("security.protocol")?.unwrap_or_default().has_tls();

@@ -74,10 +74,12 @@ pub fn properties_text(properties: &BTreeMap<String, String>) -> String {
 
 /// A line of a client's file. Java reads such a file as ISO 8859-1, so its own setting for passwords has only ASCII.
 pub fn client_property(key: &str, value: &str) -> String {
+    if key.ends_with("sasl.jaas.config") { java_property(key, value) } else { print_property(key, value) }
+}
+
+/// A line of a file that only Java reads.
+pub fn java_property(key: &str, value: &str) -> String {
     let line = print_property(key, value);
-    if !key.ends_with("sasl.jaas.config") {
-        return line;
-    }
     let escaped = |unit: u16| match u8::try_from(unit) {
         Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
         _ => format!("\\u{unit:04x}"),

@@ -18,7 +18,7 @@ use crate::{
     warnings::Warnings,
 };
 
-pub(super) const INCOMPLETE: &str = "rows were inserted without a large value, which an update had left unchanged and therefore lacked: give the source table REPLICA IDENTITY FULL, and see `ottla connect snapshot`. The tables";
+pub(super) const INCOMPLETE: &str = "rows were inserted without a large value, which an update had left unchanged and therefore lacked: give the source table REPLICA IDENTITY FULL, and see `ottla connect repair`. The tables";
 const TOPICS_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +27,8 @@ pub(super) enum Action {
     /// The insert of a snapshot's row, which may repeat an earlier one.
     Load,
     Upsert,
+    /// An upsert that first removes all its rows, so that they can exchange unique values.
+    Replace,
     Update,
     /// An upsert that lacks some values. An insert would fail on their constraints even if the row exists.
     Patch,
@@ -47,6 +49,8 @@ pub(super) struct Change {
     /// Quoted, and perhaps with its schema.
     pub(super) table: String,
     pub(super) action: Action,
+    /// The source's triggers have acted on it already.
+    pub(super) is_replicated: bool,
     /// The columns, in the record's order.
     pub(super) fields: Vec<Field>,
 }
@@ -85,6 +89,8 @@ pub(super) struct Changes {
     options: Options,
     context: Context,
     warnings: Warnings,
+    /// That of the record that is being read.
+    is_replicated: bool,
     /// For each topic, whether its last value was a change event.
     has_events: BTreeMap<Str, bool>,
     /// The topic that has last written to each table.
@@ -97,6 +103,7 @@ impl Changes {
             options: options.clone(),
             context: context.clone(),
             warnings: Warnings::new(context),
+            is_replicated: false,
             has_events: BTreeMap::new(),
             origins: BTreeMap::new(),
         }
@@ -106,14 +113,19 @@ impl Changes {
     pub(super) fn read(&mut self, record: &Record, out: &mut dyn FnMut(Change)) -> Result<()> {
         let value = &record.value;
         if value.is_null() {
+            // Debezium's keys are named after their topic.
+            let follows_event =
+                self.has_events.get(&record.topic) == Some(&true) || record.key.name().ends_with(".Key");
+            self.is_replicated = self.options.replicates.unwrap_or(follows_event);
             return self.tombstone(record).map(|change| change.into_iter().for_each(out));
         }
         let is_event = value.name().ends_with("Envelope")
             || value.schema.is_none()
                 && ["op", "before", "after", "source"].iter().all(|name| value.field(name).is_some());
-        if self.options.key_mode == KeyMode::RecordValue
-            && self.has_events.get(&record.topic) != Some(&is_event)
-        {
+        // The source may have unwrapped the event.
+        let is_captured = is_event || value.name().ends_with(".Value") && record.key.name().ends_with(".Key");
+        self.is_replicated = self.options.replicates.unwrap_or(is_captured);
+        if self.has_events.get(&record.topic) != Some(&is_event) {
             if TOPICS_MAX <= self.has_events.len() {
                 self.has_events.clear();
             }
@@ -160,7 +172,7 @@ impl Changes {
                 }
                 None => self
                     .warnings
-                    .add("a tombstone was skipped, because its key lacks primary.key.fields", &table),
+                    .add_gap("a tombstone was skipped, because its key lacks primary.key.fields", &table),
             }
             return Ok(None);
         }
@@ -222,24 +234,29 @@ impl Changes {
 
     fn truncate(&mut self, record: &Record, table: String) -> Option<Change> {
         if !self.options.truncates {
-            self.warnings.add(
+            self.warnings.add_gap(
                 "a truncate event was skipped, because truncate.enabled is false, so these tables keep rows that their source has lost",
                 &table,
             );
             return None;
         } else if self.context.topic(&record.topic).is_some_and(|topic| 1 < topic.partitions) {
-            self.warnings.add(
-                "a truncate event has no order among the rows of other partitions, so check these tables with `ottla connect verify`",
+            self.warnings.add_gap(
+                "a truncate event has no order among the rows of other partitions, so these tables may need `ottla connect repair`",
                 &table,
             );
         }
-        Some(Change { table, action: Action::Truncate, fields: Vec::new() })
+        Some(Change {
+            table,
+            is_replicated: self.is_replicated,
+            action: Action::Truncate,
+            fields: Vec::new(),
+        })
     }
 
     fn delete(&mut self, record: &Record, table: String, row: &Fields) -> Result<Change> {
         let key = key::of(&self.options, record, row)?;
         let fields = self.fields(record, key, Vec::new())?;
-        Ok(Change { table, action: Action::Delete, fields })
+        Ok(Change { table, is_replicated: self.is_replicated, action: Action::Delete, fields })
     }
 
     fn write(
@@ -254,7 +271,7 @@ impl Changes {
         let count = fields.len();
         fields.retain(|field| field.is_key || field.exact.is_some() || !is_unavailable(&field.data.value));
         if fields.len() < count && self.options.insert_mode == InsertMode::Insert {
-            self.warnings.add(INCOMPLETE, &table);
+            self.warnings.add_gap(INCOMPLETE, &table);
         }
         self.note_origin(record, &table);
         let action = match self.options.insert_mode {
@@ -264,7 +281,7 @@ impl Changes {
             InsertMode::Upsert if fields.len() < count => Action::Patch,
             InsertMode::Upsert => Action::Upsert,
         };
-        Ok(Change { table, action, fields })
+        Ok(Change { table, is_replicated: self.is_replicated, action, fields })
     }
 
     /// The fields of the key that the row lacks, and then the row.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_connect::{Context, Error, Partition, Result};
+use tokio_postgres::types::{ToSql, Type};
 
 use super::{columns, names::identifier, tables::TAKE_TURNS};
 use crate::connection::Session;
@@ -48,7 +49,10 @@ impl Offsets {
             "SELECT next_offset, to_jsonb(stored) ->> 'topic_id' FROM {} AS stored WHERE connector = $1 AND topic = $2 AND partition = $3",
             self.table
         );
-        let row = session.query(&sql, &[&self.context.name, topic, index]).await?.pop();
+        let row = session
+            .query_typed(&sql, &[(&self.context.name, Type::TEXT), (topic, Type::TEXT), (index, Type::INT4)])
+            .await?
+            .pop();
         let (offset, stored_id): (_, Option<Option<String>>) =
             row.map(|row| (row.get(0), row.get(1))).unzip();
         self.known.insert(partition.clone(), offset);
@@ -57,13 +61,26 @@ impl Offsets {
                 "UPDATE {} SET topic_id = $4 WHERE connector = $1 AND topic = $2 AND partition = $3 AND topic_id IS NULL",
                 self.table
             );
-            session.query(&sql, &[&self.context.name, topic, index, &self.id_of(topic)]).await?;
+            session
+                .execute(
+                    &sql,
+                    &[
+                        (&self.context.name, Type::TEXT),
+                        (topic, Type::TEXT),
+                        (index, Type::INT4),
+                        (&self.id_of(topic), Type::TEXT),
+                    ],
+                )
+                .await?;
         }
         let is_recreated =
             stored_id.flatten().zip(self.id_of(topic)).is_some_and(|(stored, id)| stored != id);
         if is_recreated {
-            let warning = format!("{topic} was deleted and created again, and is read from its start");
-            self.context.warn(&format!("recreated {topic}"), Some(warning));
+            self.context.notes().add_gap(
+                "these topics were deleted and created again, and are read from their start",
+                topic,
+                topic,
+            );
         }
         Ok(if is_recreated { Some(0) } else { offset })
     }
@@ -79,9 +96,15 @@ impl Offsets {
         );
         for (partition @ (topic, index), end) in ends {
             let (known, id) = (self.known.insert(partition.clone(), Some(*end)).flatten(), self.id_of(topic));
-            let parameters: [&(dyn tokio_postgres::types::ToSql + Sync); 6] =
-                [&self.context.name, topic, index, end, &known, &id];
-            if session.query(&sql, &parameters[..5 + usize::from(self.has_ids)]).await?.is_empty() {
+            let parameters: [(&(dyn ToSql + Sync), Type); 6] = [
+                (&self.context.name, Type::TEXT),
+                (topic, Type::TEXT),
+                (index, Type::INT4),
+                (end, Type::INT8),
+                (&known, Type::INT8),
+                (&id, Type::TEXT),
+            ];
+            if session.query_typed(&sql, &parameters[..5 + usize::from(self.has_ids)]).await?.is_empty() {
                 return Err(Error::task(format_args!(
                     "the offset of {topic}-{index} in {} has changed, so the task starts again from there",
                     self.table

@@ -73,6 +73,8 @@ pub(super) struct Options {
     pub(super) truncates: bool,
     pub(super) creates_tables: bool,
     pub(super) adds_columns: bool,
+    /// Whether records are applied as a replica would. `None` means that change events are.
+    pub(super) replicates: Option<bool>,
     /// Each item is `FIELD` or `TOPIC:FIELD`.
     included: Vec<String>,
     excluded: Vec<String>,
@@ -112,9 +114,22 @@ impl Options {
             truncates: config.flag("truncate.enabled"),
             creates_tables: evolves("auto.create"),
             adds_columns: evolves("auto.evolve"),
+            replicates: match &*choice("target.triggers") {
+                "fire" => Some(false),
+                "skip" => Some(true),
+                _ => crate::headers::transforms(config)
+                    .any(|class| class == "ExtractNewRecordState")
+                    .then_some(true),
+            },
             included: list("field.include.list"),
             excluded: list("field.exclude.list"),
         }
+    }
+
+    /// Whether a table has one row for each key of its topic, and so can equal a source.
+    pub(super) fn keeps_copy(&self) -> bool {
+        self.insert_mode == InsertMode::Upsert
+            && matches!(self.key_mode, KeyMode::RecordKey | KeyMode::RecordValue)
     }
 
     /// Whether a field that is not part of the key is written.

@@ -1,6 +1,7 @@
 //! The settings of the sink's three classes. `PostgresSink` has the names of Debezium's JDBC sink, with defaults that keep a
 //! copy of a table.
 
+use ottla_connect::comparison::{BUDGET, INTERVAL};
 use ottla_connect::{Config, Setting, Type};
 use percent_encoding::percent_decode_str;
 
@@ -71,6 +72,10 @@ pub(super) fn all(class: Class) -> Vec<Setting> {
     all.extend([
         text(OFFSETS_TABLE, "A table in which the offsets are committed together with the rows. With it, each record is applied exactly once."),
         Setting::new("query.timeout.ms", Type::Int, "How long a statement may take.").default("60000").at_least(1),
+        Setting::choice("target.triggers", &["auto", "fire", "skip"], "Whether the target's triggers, rules and foreign keys act on the sink's writes. With auto, change events skip them and other records fire them."),
+        Setting::new(BUDGET, Type::Int, "The share of time in which the comparison with the source runs a query. 0 turns it off.").default("1").at_least(0),
+        Setting::new(INTERVAL, Type::Long, "The least pause between two comparisons of a table.").default("60000").at_least(100),
+        list("comparison.skipped.tables", "The source's tables that are neither compared in the background nor repaired, as SCHEMA.TABLE.").pattern(),
     ]);
     all
 }
@@ -101,6 +106,8 @@ pub(super) fn check(class: Class, config: &Config) -> Result<(), (&'static str, 
             "write TABLE or SCHEMA.TABLE, with ${topic}, ${source.schema}, ${source.table} or ${source.db}"
                 .into(),
         )
+    } else if config.number::<u32>(BUDGET).is_ok_and(|percent| percent > 100) {
+        (BUDGET, "use 0 to 100".into())
     } else if let Some((name, defaults)) = DEFAULT_ONLY.iter().find(is_changed) {
         (*name, format!("only {} is supported: remove the setting", defaults[0]))
     } else {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_connect::comparison::Notes;
 use ottla_connect::{Context, Error, Result, data::Str};
 
 use super::{
@@ -26,6 +27,7 @@ const TABLES_MAX: usize = 10_000;
 pub(super) struct Shape {
     pub(super) table: String,
     pub(super) action: Action,
+    pub(super) is_replicated: bool,
     pub(super) columns: Vec<Str>,
     pub(super) key: Vec<Str>,
     /// The indexes of the columns for which the server has to check that they take their values unchanged.
@@ -33,6 +35,7 @@ pub(super) struct Shape {
 }
 
 /// A change with its values as text.
+#[derive(Clone)]
 pub(super) struct Row {
     /// Its index in the batch.
     pub(super) index: usize,
@@ -77,6 +80,7 @@ fn definition(field: &Field) -> Option<Result<String>> {
 pub(super) struct Tables {
     options: Options,
     warnings: Warnings,
+    notes: Notes,
     known: BTreeMap<String, Table>,
     /// The columns that the target has lost while this task has run.
     dropped: BTreeSet<String>,
@@ -87,6 +91,7 @@ impl Tables {
         Tables {
             options: options.clone(),
             warnings: Warnings::new(context),
+            notes: context.notes().clone(),
             known: BTreeMap::new(),
             dropped: BTreeSet::new(),
         }
@@ -98,6 +103,10 @@ impl Tables {
             self.known.clear();
             self.dropped.clear();
         }
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&Table> {
+        self.known.get(name)
     }
 
     pub(super) fn column(&self, table: &str, column: &str) -> Result<&Column> {
@@ -112,12 +121,11 @@ impl Tables {
         }
         let (mut found, mut has_changed) = (columns::describe(session, names).await?, false);
         for name in names {
-            let (old, new) = (self.known.remove(*name), found.remove(*name));
-            if old.as_ref().is_some_and(|old| new.as_ref().is_none_or(|new| new.oid != old.oid)) {
-                self.warnings.add(
-                    "these tables were dropped or replaced in the target, and may lack earlier rows: see `ottla connect verify` and `ottla connect snapshot`",
-                    name,
-                );
+            let mut old = self.known.remove(*name);
+            let new = found.remove(*name);
+            if let Some((old, new)) = old.as_mut().zip(new.as_ref()) {
+                // The sink's own TRUNCATE changes nothing that its statements depend on.
+                old.identity.file = new.identity.file;
             }
             if new.as_ref().is_some_and(|new| new.is_unlogged) {
                 self.warnings.add(
@@ -194,7 +202,9 @@ impl Tables {
         }
         for column in missing.iter().map(|(field, _)| format!("{table}.{}", quoted(&field.name))) {
             if self.dropped.remove(&column) {
-                self.warnings.add("these columns were dropped in the target and added again, and are null in earlier rows: see `ottla connect snapshot`", &column);
+                let warning = "these columns were dropped in the target and added again, and are null in earlier rows: see \
+                               `ottla connect repair`";
+                self.notes.add_gap(warning, table, &column);
             }
         }
         let columns = definitions.join(", ADD COLUMN IF NOT EXISTS ");
@@ -259,5 +269,16 @@ fn row(table: &Table, index: usize, change: &Change) -> Result<Row> {
         Action::Load => Action::Insert,
         action => action,
     };
-    Ok(Row { index, shape: Shape { table: change.table.clone(), action, columns, key, checked }, values })
+    Ok(Row {
+        index,
+        shape: Shape {
+            table: change.table.clone(),
+            action,
+            is_replicated: change.is_replicated,
+            columns,
+            key,
+            checked,
+        },
+        values,
+    })
 }

@@ -1,11 +1,14 @@
 //! Asks the server about columns and types, on an ordinary connection beside the one for replication.
 
+use std::sync::Arc;
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_base::env::Env;
 use ottla_connect::{Context, Error, Result};
+use parking_lot::Mutex;
 use tokio_postgres::types::Type;
 
+use super::exclusions::Exclusions;
 use super::{
     definition::ColumnDefinition,
     pgoutput::{Relation, RelationColumn},
@@ -71,7 +74,10 @@ pub(super) struct CatalogColumn {
 }
 
 pub(super) struct Catalog {
-    pub(super) session: Session,
+    pub(super) session: Arc<Session>,
+    pub(super) exclusions: Mutex<Exclusions>,
+    /// The decimal places of the database's currency.
+    money_places: i32,
     pub(super) context: Context,
     pub(super) filters: Filters,
     /// The server's major version.
@@ -85,6 +91,8 @@ pub(super) struct Catalog {
 impl Catalog {
     pub(super) async fn connect<E: Env>(env: &E, context: &Context) -> Result<Catalog> {
         let session = settings::server(&context.config)?.connect(env, CATALOG_WITHIN).await?;
+        let money_places =
+            session.query("SELECT pg_catalog.scale(1::money::numeric)", &[]).await?.remove(0).get(0);
         session.use_known_formats().await?;
         let settings =
             "SELECT current_setting('wal_level'), current_setting('server_version_num')::int / 10000";
@@ -96,7 +104,9 @@ impl Catalog {
             )));
         }
         Ok(Catalog {
-            session,
+            session: Arc::new(session),
+            exclusions: Exclusions::load(context)?.into(),
+            money_places,
             context: context.clone(),
             filters: Filters::new(&context.config)?,
             version: row.get::<_, i32>(1).cast_unsigned(),
@@ -128,13 +138,41 @@ impl Catalog {
         Ok(all)
     }
 
+    fn base_mapping(&self, name: &str, modifier: i32) -> Option<Mapping> {
+        Mapping::of(name, if name == "money" { self.money_places } else { modifier }, &self.context.config)
+    }
+
+    /// The columns of a change that were excluded under another name. `owner` is the table whose topic gets
+    /// the change.
+    async fn withheld(&self, relation: &Relation, owner: u32) -> Result<Vec<String>> {
+        if self.context.config.get("column.exclude.list").is_none() {
+            return Ok(Vec::new());
+        }
+        let columns = self.columns(&[owner]).await?.remove(&owner).unwrap_or_default();
+        let present =
+            columns.into_iter().map(|column| (column.definition.number, column.definition.name)).collect();
+        let sent = Vec::from_iter(relation.columns.iter().map(|column| &*column.name));
+        let withheld = self.exclusions.lock().withheld(owner, &sent, &present);
+        let is_guess = |name: &&&str| {
+            present.values().all(|own| own != **name)
+                && self.filters.allow(&[&relation.schema, &relation.name, name])
+        };
+        if let Some(names) = crate::listed(withheld.iter().filter(is_guess)) {
+            let warning = format!(
+                "events of {} lack former columns, which may have been excluded ones: {names}",
+                relation.name
+            );
+            self.context.warn("withheld", Some(warning));
+        }
+        Ok(withheld.into_iter().map(String::from).collect())
+    }
+
     /// The mapping of a type that was dropped after the change. Unless it was a domain, it was most likely an enum.
     fn dropped(&self, oid: u32) -> Mapping {
         let (schema, name) = self.announced.get(&oid).map_or(("", ""), |(schema, name)| (schema, name));
         let item = name.strip_prefix('_');
         // The stream leaves the schema `pg_catalog` out.
-        let built_in =
-            Mapping::of(item.unwrap_or(name), -1, &self.context.config).filter(|_| schema.is_empty());
+        let built_in = self.base_mapping(item.unwrap_or(name), -1).filter(|_| schema.is_empty());
         let mapping = built_in.unwrap_or_else(|| Mapping::unknown(false));
         if item.is_some() { mapping.array() } else { mapping }
     }
@@ -147,13 +185,26 @@ impl Catalog {
         let Some(row) = self.session.query(TYPE, &[&oid]).await?.pop() else {
             return Ok(Some(self.dropped(oid)));
         };
+        if row.get::<_, &str>(0) == "money"
+            && self
+                .context
+                .config
+                .optional::<i32>("money.fraction.digits")?
+                .is_some_and(|given| given != self.money_places)
+        {
+            return Err(Error::task(format_args!(
+                "the database's currency has {} decimal places: remove money.fraction.digits",
+                self.money_places
+            )));
+        }
         let element: u32 = row.get(4);
         Ok(match row.get(1) {
             "d" => Box::pin(self.mapping(row.get(2), row.get(3))).await?,
             "e" => Some(Mapping::enumeration(&row.get::<_, Vec<String>>(5))),
             _ if element != 0 => Box::pin(self.mapping(element, modifier)).await?.map(Mapping::array),
             "c" => None,
-            _ => Mapping::of(row.get(0), modifier, &self.context.config)
+            _ => self
+                .base_mapping(row.get(0), modifier)
                 .inspect(|found| _ = self.known.insert((oid, modifier), found.clone())),
         })
     }
@@ -165,10 +216,12 @@ impl Catalog {
     pub(super) async fn describe(
         &mut self,
         relation: &Relation,
+        owner: u32,
         known_keys: &[Vec<String>],
     ) -> Result<Table> {
         let Relation { oid, schema, name, identity, columns: sent } = relation;
         let now = self.columns(&[*oid]).await?.remove(oid).unwrap_or_default();
+        let withheld = self.withheld(relation, owner).await?;
         let marks_key = *identity != b'f' && sent.iter().any(|column| column.is_identity);
         let has_whole_key = !now.is_empty()
             && now
@@ -193,7 +246,7 @@ impl Catalog {
                     .and_then(|key| key.iter().zip(1..).find(|(name, _)| *name == column))
                     .map(|(_, place)| place)
             };
-            let is_in_row = self.filters.allow(&[schema, name, column]);
+            let is_in_row = self.filters.allow(&[schema, name, column]) && !withheld.contains(column);
             if !is_in_row && key_place.is_none() {
                 continue;
             }

@@ -38,6 +38,8 @@ pub(super) struct Events {
     /// Whether events may have the headers for the sink.
     has_headers: bool,
     warnings: Warnings,
+    /// All rows of a snapshot's chunk have the same position.
+    last_sequence: Option<((Option<u64>, u64), Value)>,
     /// The worker's time, in milliseconds.
     pub(super) now: i64,
 }
@@ -57,6 +59,7 @@ impl Events {
             has_headers: headers::changing_transform(config).is_none()
                 && !config.text("header.converter").contains("ByteArray"),
             warnings: Warnings::new(context),
+            last_sequence: None,
             now: 0,
         }
     }
@@ -88,6 +91,19 @@ impl Events {
         (self.has_headers && !exact.is_empty()).then(|| headers::header(headers::EXACT, &exact.into()))
     }
 
+    fn sequence(&mut self, origin: &Origin) -> Value {
+        let position @ (previous, lsn) = (origin.previous, origin.lsn);
+        self.last_sequence.take_if(|(known, _)| *known != position);
+        let text = || {
+            previous
+                .map_or_else(|| format!("[null,\"{lsn}\"]"), |previous| format!("[\"{previous}\",\"{lsn}\"]"))
+        };
+        match origin.snapshot {
+            Some(_) => self.last_sequence.get_or_insert_with(|| (position, Value::text(text()))).1.clone(),
+            None => Value::text(text()),
+        }
+    }
+
     /// The event of one operation. The key is that of the new row, or else of the old.
     pub(super) fn event(
         &mut self,
@@ -109,10 +125,7 @@ impl Events {
             Value::Int(time / 1_000),
             constant(origin.snapshot.unwrap_or("false")),
             self.database.clone(),
-            Value::text(origin.previous.map_or_else(
-                || format!("[null,\"{lsn}\"]"),
-                |previous| format!("[\"{previous}\",\"{lsn}\"]"),
-            )),
+            self.sequence(origin),
             Value::Int(time),
             Value::Int(time.saturating_mul(1_000)),
             Value::String(table.schema.clone()),

@@ -13,7 +13,8 @@ const TABLES: &str = "
         relreplident = 'f' OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND (indisreplident OR indisprimary AND indimmediate AND relreplident = 'd')),
         ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND atthasmissing),
         relfilenode IN (0, c.oid) AND NOT EXISTS (SELECT FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0 AND NOT a.xmin = t.xmin),
-        coalesce(i.xmin = t.xmin, false), coalesce(i.xmin::text::int8, 0)
+        coalesce(i.xmin = t.xmin, false), coalesce(i.xmin::text::int8, 0),
+        ARRAY(SELECT h.inhparent FROM pg_inherits h WHERE h.inhrelid = c.oid AND NOT relispartition)
     FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace JOIN pg_type t ON t.oid = reltype
         LEFT JOIN pg_inherits i ON relispartition AND inhrelid = c.oid
     WHERE relkind IN ('r', 'p', 'f') AND relpersistence <> 't' AND nspname NOT IN ('pg_catalog', 'information_schema')";
@@ -38,6 +39,8 @@ pub(super) struct Node {
     pub(super) was_always_partition: bool,
     /// The transaction that has made it a partition, or 0.
     pub(super) attached_by: u32,
+    /// The tables that it inherits from, unless it is a partition.
+    pub(super) inherits: Vec<u32>,
 }
 
 impl Node {
@@ -74,6 +77,7 @@ impl Hierarchy {
             is_unaltered: row.get(11),
             was_always_partition: row.get(12),
             attached_by: row.get::<_, i64>(13) as u32,
+            inherits: row.get(14),
         };
         Ok(Hierarchy(
             catalog.session.query(TABLES, &[]).await?.iter().map(|row| (row.get(0), node(row))).collect(),

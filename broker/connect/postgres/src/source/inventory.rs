@@ -100,6 +100,8 @@ pub(super) struct Inventory {
     pub(super) topics: BTreeMap<u32, String>,
     /// The tables that are not captured because another has their topic, by oid.
     pub(super) colliding: BTreeSet<u32>,
+    /// The tables that are excluded under their present or a former name, by oid.
+    pub(super) excluded: BTreeSet<u32>,
     /// The included tables that the publication lacks and could have, by oid.
     pub(super) unpublished: BTreeSet<u32>,
     /// By subject.
@@ -112,32 +114,35 @@ struct Findings {
     without_identity: BTreeSet<String>,
     unpublished: BTreeSet<String>,
     colliding: BTreeSet<String>,
+    renamed: BTreeSet<String>,
 }
 
 struct Survey<'a> {
     catalog: &'a Catalog,
     publication: &'a Publication,
     tables: &'a Hierarchy,
+    excluded: BTreeSet<u32>,
 }
 
 impl<'a> Survey<'a> {
     /// The table under whose name the changes of `table` are published, if they are included.
     fn target(&self, table: &'a Node) -> Option<&'a Node> {
         let (filters, lineage) = (&self.catalog.filters, self.tables.lineage(table));
-        let mut included = lineage.into_iter().filter(|table| filters.allow(&table.path()));
+        let mut included = lineage
+            .into_iter()
+            .filter(|table| filters.allow(&table.path()) && !self.excluded.contains(&table.oid));
         if self.catalog.context.config.flag("publish.via.partition.root") {
             included.next_back()
         } else {
-            included.next().filter(|_| !filters.exclude(&table.path()))
+            included.next().filter(|_| !self.excluded.contains(&table.oid))
         }
     }
 
     /// The same for what the server sends. A snapshot of the root would ignore a partition's own row filter or column list.
     fn target_of_sent(&self, table: &'a Node) -> Option<&'a Node> {
         match self.entry(table) {
-            Some(entry) if entry.has_row_filter || entry.columns.is_some() => {
-                Some(table).filter(|_| self.catalog.filters.allow(&table.path()))
-            }
+            Some(entry) if entry.has_row_filter || entry.columns.is_some() => Some(table)
+                .filter(|_| self.catalog.filters.allow(&table.path()) && !self.excluded.contains(&table.oid)),
             _ => self.target(table),
         }
     }
@@ -222,7 +227,7 @@ impl<'a> Survey<'a> {
         selected
     }
 
-    fn add_columns(&self, captured: &mut Captured, mut columns: Vec<CatalogColumn>) {
+    fn add_columns(&self, captured: &mut Captured, mut columns: Vec<CatalogColumn>, findings: &mut Findings) {
         let Definition { schema, name, oid, .. } = &captured.definition;
         let list = self.entry(&self.tables.0[oid]).and_then(|entry| entry.columns.as_ref());
         let list = list.filter(|_| !captured.is_sent_by_partition);
@@ -233,8 +238,29 @@ impl<'a> Survey<'a> {
                     || column.generated == "s" && self.publication.has_generated_columns
             }
         };
-        let is_included =
-            |column: &CatalogColumn| self.catalog.filters.allow(&[schema, name, &column.definition.name]);
+        let mut parents = self.tables.lineage(&self.tables.0[oid]);
+        let mut next = 0;
+        while let Some(&table) = parents.get(next) {
+            parents.extend(table.inherits.iter().filter_map(|oid| self.tables.0.get(oid)));
+            next += 1;
+        }
+        let mut included = BTreeSet::new();
+        for column in columns.iter().map(|column| &column.definition) {
+            // A column that is excluded in a parent is excluded here too.
+            let mut paths = parents.iter().map(|table| [&*table.schema, &table.name, &column.name]);
+            let inherited = paths.find(|path| self.catalog.filters.exclude_column(path));
+            let path = inherited.unwrap_or([schema, name, &column.name]);
+            match self.catalog.exclusions.lock().follow_column(
+                &self.catalog.filters,
+                *oid,
+                column.number,
+                path,
+            ) {
+                Some(former) => _ = findings.renamed.insert(format!("{} (was {former})", path.join("."))),
+                None => included.extend(self.catalog.filters.allow(&path).then_some(column.number)),
+            }
+        }
+        let is_included = |column: &CatalogColumn| included.contains(&column.definition.number);
         if columns.iter().any(|column| column.definition.key.is_some() && !is_sent(column)) {
             columns.iter_mut().for_each(|column| column.definition.key = None);
         }
@@ -265,7 +291,15 @@ impl<'a> Survey<'a> {
             table.unsent.iter().map(|column| format!("{}.{column}", table.definition.label()))
         });
         let labels = Vec::from_iter(self.tables.0.values().map(Node::label));
+        let is_captured = |oid: &u32| inventory.topics.contains_key(oid);
+        let children = self.tables.0.values().filter(|table| {
+            table.inherits.iter().any(is_captured)
+                && !is_captured(&table.oid)
+                && !self.excluded.contains(&table.oid)
+        });
         vec![
+            ("children", warning("these tables inherit from a captured one, whose queries show their rows, but are not captured themselves: `ottla connect snapshot` adds each, with a topic of its own", listed(children.map(Node::label)))),
+            ("renamed", warning("these were excluded under another name, and still are: add the new name to the exclude list, or remove the old one to publish them", listed(findings.renamed))),
             ("identity", warning(&format!("PostgreSQL refuses updates and deletes in published tables without a primary key or replica identity: add a key, set REPLICA IDENTITY FULL, or remove them from the publication {name}"), listed(findings.without_identity))),
             ("key", warning("these tables have no primary key, or a deferrable one, so their events have no key and no order: add an ordinary one", listed(keyless))),
             ("unpublished", warning(&format!("these included tables are not captured, because the publication {name} does not send them under their names: add them to it, or exclude them. PostgreSQL cannot publish an unlogged or foreign table"), listed(findings.unpublished))),
@@ -291,13 +325,35 @@ impl Inventory {
             || Error::task(format_args!("the publication {} does not exist", catalog.publication_name()));
         let (publication, tables) =
             (catalog.publication().await?.ok_or_else(dropped)?, Hierarchy::read(catalog).await?);
-        let (survey, mut findings) =
-            (Survey { catalog, publication: &publication, tables: &tables }, Findings::default());
+        let prefix = catalog.context.config.text("topic.prefix");
+        let mut findings = Findings::default();
+        inventory.excluded = {
+            let mut exclusions = catalog.exclusions.lock();
+            for table in tables.0.values() {
+                let has_topic = owners(&topic_of(prefix, &table.schema, &table.name)).is_some();
+                // A partitioned table has no rows but those of its partitions.
+                let listed =
+                    tables.lineage(table).into_iter().find(|own| catalog.filters.exclude(&own.path()));
+                let former = exclusions.follow_table(
+                    &catalog.filters,
+                    table.oid,
+                    listed.unwrap_or(table).path(),
+                    has_topic,
+                );
+                findings.renamed.extend(former.map(|former| format!("{} (was {former})", table.label())));
+            }
+            exclusions.forget_dropped(|oid| tables.0.contains_key(&oid));
+            exclusions.tables()
+        };
+        let survey = Survey {
+            catalog,
+            publication: &publication,
+            tables: &tables,
+            excluded: inventory.excluded.clone(),
+        };
         let selected = survey.select(&mut inventory, &mut findings);
         let mut columns = catalog.columns(&Vec::from_iter(selected.keys().copied())).await?;
         catalog.session.run("COMMIT").await?;
-
-        let prefix = catalog.context.config.text("topic.prefix");
         let topic =
             |captured: &Captured| topic_of(prefix, &captured.definition.schema, &captured.definition.name);
         let mut selected =
@@ -312,7 +368,7 @@ impl Inventory {
                 findings.colliding.insert(format!("{} ({topic})", captured.definition.label()));
                 continue;
             }
-            survey.add_columns(&mut captured, columns.remove(&oid).unwrap_or_default());
+            survey.add_columns(&mut captured, columns.remove(&oid).unwrap_or_default(), &mut findings);
             let partitions = captured.definition.partition_oids();
             inventory.topics.extend(partitions.chain([oid]).map(|oid| (oid, topic.clone())));
             inventory.captured.insert(topic, captured);

@@ -4,6 +4,7 @@ mod catalog;
 mod change;
 mod definition;
 mod events;
+mod exclusions;
 mod frontier;
 mod hierarchy;
 mod inventory;
@@ -63,6 +64,7 @@ pub(crate) fn connector<E: Env>(env: &E) -> Connector {
     })
     .with_check(settings::check)
     .with_offset_check(check_offset)
+    .with_lasting_offsets(|partition| partition["excluded"].is_string())
     .with_long_transactions(TRANSACTION_WITHIN)
     .with_command("snapshot", move |command| request::run(for_snapshots.clone(), command))
 }
@@ -72,6 +74,10 @@ fn check_offset(partition: &Json, offset: &Json) -> Result<(), String> {
         Option::<TableState>::deserialize(offset)
             .map(drop)
             .map_err(|e| format!("the offset of a table is invalid: {e}"))
+    } else if partition["excluded"].is_string() {
+        Option::<exclusions::Excluded>::deserialize(offset)
+            .map(drop)
+            .map_err(|e| format!("the exclusion is invalid: {e}"))
     } else if partition["snapshot"].is_string() {
         Option::<Request>::deserialize(offset).map(drop).map_err(|e| format!("the request is invalid: {e}"))
     } else {
@@ -92,6 +98,38 @@ struct Capture {
 }
 
 impl Capture {
+    /// Finds the tables that may have been unlogged for a time, during which their changes had no events.
+    ///
+    /// `SET LOGGED` writes the rows again, in the transaction that changes the table's file and before it
+    /// does. VACUUM FULL keeps their transactions, and rows that follow a TRUNCATE come from later commands.
+    async fn check_rewrites(&mut self) {
+        for oid in std::mem::take(&mut self.tracker.rewritten) {
+            let inventory = &self.tracker.inventory;
+            let Some(topic) = inventory.topics.get(&oid).cloned() else { continue };
+            let sql = format!(
+                "SET LOCAL lock_timeout = '50ms';
+                SELECT 1 FROM (SELECT xmin AS xid, cmin AS command
+                    FROM ONLY {} WHERE xmax = 0 LIMIT 100) AS r, pg_class c
+                WHERE c.oid = {oid} AND xid = c.xmin AND command::text::int8 <= c.cmin::text::int8
+                    AND NOT EXISTS (SELECT FROM pg_attribute a WHERE attrelid = c.oid AND a.xmin = c.xmin)",
+                inventory.tables.0[&oid].quoted()
+            );
+            let session = &self.catalog.session;
+            match session.wait(session.client.simple_query(&sql)).await {
+                Ok(all)
+                    if all
+                        .iter()
+                        .any(|message| matches!(message, tokio_postgres::SimpleQueryMessage::Row(_))) =>
+                {
+                    self.tracker.repair_gap(&topic)
+                }
+                // It is locked.
+                Err(e) if e.to_string().contains("[55P03]") => _ = self.tracker.rewritten.insert(oid),
+                _ => {}
+            }
+        }
+    }
+
     /// Looks for migrations, and returns whether a table has changed.
     async fn take_inventory(&mut self) -> Result<bool> {
         let (inventory, added) =
@@ -155,6 +193,8 @@ impl<E: Env> PostgresSource<E> {
             self.pace = Box::pin(capture.snapshots.step(&mut parts, &mut batch.records)).await;
             batch.has_more |= self.pace != Pace::Idle;
         }
+        capture.check_rewrites().await;
+        capture.catalog.exclusions.lock().store(capture.catalog.context.config.text("topic.prefix"), batch);
         let is_needed = capture.tracker.store(batch)
             || !batch.records.is_empty()
             || self.unstored.is_some()

@@ -1,7 +1,10 @@
-//! The source's tables, as `verify` needs them.
+//! The source's tables, as comparisons and repairs need them.
 
 use ottla_base::env::Env;
+use ottla_connect::Context;
 use ottla_connect::{Error, Instance, Result, data::Record};
+use serde::Deserialize;
+use std::{sync::Arc, time::Duration};
 
 use super::{
     catalog::Catalog,
@@ -9,6 +12,13 @@ use super::{
     inventory::Inventory,
     table::Row,
     tracker::Tracker,
+};
+use super::{
+    pgoutput::Cell,
+    position::Stored,
+    request,
+    state::{self, TableState},
+    view::LOG_END,
 };
 use crate::{connection::Session, types::Form};
 
@@ -19,6 +29,8 @@ pub(crate) struct OriginalColumn {
 }
 
 pub(crate) struct Original {
+    /// Its topic before the source's transforms.
+    pub(crate) topic: String,
     pub(crate) label: String,
     /// What follows `FROM`.
     pub(crate) source: String,
@@ -36,7 +48,7 @@ pub(crate) struct Original {
 pub(crate) struct Originals {
     catalog: Catalog,
     inventory: Inventory,
-    source: Instance,
+    pub(crate) source: Instance,
 }
 
 impl Originals {
@@ -46,12 +58,101 @@ impl Originals {
         let inventory = Inventory::take(&catalog, &|topic| tracker.owner(topic)).await?;
         let schemas = inventory.captured.values().flat_map(|captured| &captured.key_schemas);
         let path = std::collections::BTreeSet::from_iter(schemas.map(|schema| format!(", {schema}")));
-        catalog.session.run(&format!("SET search_path = pg_catalog{}", String::from_iter(path))).await?;
+        catalog
+            .session
+            .run(&format!(
+                "RESET lc_monetary; SET lock_timeout = '10s'; SET search_path = pg_catalog{}",
+                String::from_iter(path)
+            ))
+            .await?;
         Ok(Originals { catalog, inventory, source })
     }
 
-    pub(crate) fn session(&self) -> &Session {
-        &self.catalog.session
+    pub(crate) fn session(&self) -> Arc<Session> {
+        self.catalog.session.clone()
+    }
+
+    /// Fails unless the source reads its slot. It refuses to after a restore, when the copy may have the only
+    /// newer rows.
+    pub(crate) async fn require_streaming(&mut self) -> Result<()> {
+        let Catalog { session, context, .. } = &self.catalog;
+        let sql = "SELECT 1 FROM pg_replication_slots WHERE active AND slot_name = $1::text";
+        let offset = context.offset(&serde_json::json!({"server": context.config.text("topic.prefix")}));
+        let has_loss = offset
+            .is_some_and(|offset| matches!(Stored::read(offset), Ok(Stored::Own(own)) if own.loss.is_some()));
+        for _ in 0..if has_loss { 0 } else { 10 } {
+            if !session.query(sql, &[&context.config.text("slot.name")]).await?.is_empty() {
+                return Ok(());
+            }
+            session.sleep(Duration::from_millis(500)).await;
+        }
+        Err(Error::task(format_args!(
+            "{0} does not stream changes, so its database may be older than the copy: see `ottla connect status {0}`",
+            context.name
+        )))
+    }
+
+    /// Returns a position in the log that is past every change which queries have seen so far.
+    pub(crate) async fn log_end(&mut self) -> Result<u64> {
+        let session = &self.catalog.session;
+        // An asynchronous commit is flushed within this time.
+        let delay = session
+            .number("SELECT (3000 * extract(epoch FROM current_setting('wal_writer_delay')::interval))::int8")
+            .await?;
+        session.sleep(Duration::from_millis(delay)).await;
+        session.number(&format!("SELECT {LOG_END}")).await
+    }
+
+    /// Returns up to where the source has committed a table's events, by the offsets in `context`.
+    ///
+    /// # Errors
+    /// Its topic lacks existing rows for now, or the table is no longer as it was described.
+    pub(crate) fn position(&self, context: &Context, topic: &str) -> Result<u64> {
+        let prefix = context.config.text("topic.prefix");
+        let state = context.offset(&state::partition(prefix, topic));
+        let state = state.and_then(|state| TableState::deserialize(state).ok()).unwrap_or_default();
+        if state.snapshot.is_some() || !request::stored(context)?.is_empty() {
+            return Err(Error::task("its snapshot is under way"));
+        }
+        if state.is_gone || state.table != self.inventory.captured[topic].definition {
+            return Err(Error::task("the table has just been created or altered"));
+        }
+        match context.offset(&serde_json::json!({"server": prefix})).map(Stored::read).transpose()? {
+            Some(Stored::Own(checkpoint)) => Ok(checkpoint.position.lsn),
+            _ => Ok(0),
+        }
+    }
+
+    /// The snapshot events for rows, after the source's transforms. A row has a text for each of the table's
+    /// columns.
+    pub(crate) async fn events(
+        &mut self,
+        original: &Original,
+        rows: Vec<Vec<Option<String>>>,
+        now_ms: i64,
+    ) -> Result<Vec<Record>> {
+        let captured = &self.inventory.captured[&original.topic];
+        let mut table = self.catalog.describe(&captured.relation(), captured.definition.oid, &[]).await?;
+        if !table.columns.iter().map(|column| (column.at, &column.name)).eq(original
+            .columns
+            .iter()
+            .map(|column| &column.name)
+            .enumerate())
+        {
+            return Err(Error::task("the table has just been altered"));
+        }
+        let mut events = Events::new(&self.source.context);
+        events.now = now_ms;
+        let origin = Origin { time: now_ms * 1_000, snapshot: Some("incremental"), ..Origin::default() };
+        let mut records = Vec::new();
+        for row in rows {
+            let cells = row.into_iter().map(|text| text.map_or(Cell::Null, |text| Cell::Text(text.into())));
+            let row = table.read(cells.collect(), true)?;
+            let mut event = events.event(&table, "r", [None, Some(row)], &origin);
+            event.timestamp = Some(now_ms);
+            records.extend(self.source.transforms.apply(event)?);
+        }
+        Ok(records)
     }
 
     /// The warnings about included tables that are not captured.
@@ -60,7 +161,7 @@ impl Originals {
             .inventory
             .warnings
             .iter()
-            .filter(|(subject, _)| ["unpublished", "collision"].contains(subject));
+            .filter(|(subject, _)| ["unpublished", "collision", "children"].contains(subject));
         warnings.filter_map(|(_, warning)| warning.as_ref())
     }
 
@@ -84,7 +185,10 @@ impl Originals {
 
     pub(crate) async fn describe(&mut self, topic: &str) -> Result<Original> {
         let captured = &self.inventory.captured[topic];
-        let (table, oid) = (self.catalog.describe(&captured.relation(), &[]).await?, captured.definition.oid);
+        let (table, oid) = (
+            self.catalog.describe(&captured.relation(), captured.definition.oid, &[]).await?,
+            captured.definition.oid,
+        );
         let types = self.catalog.columns(&[oid]).await?.remove(&oid).unwrap_or_default();
         let columns = table.columns.iter().map(|column| OriginalColumn {
             name: column.name.clone(),
@@ -106,6 +210,7 @@ impl Originals {
             Events::new(&self.source.context).event(&table, "r", [None, Some(row)], &Origin::default());
         event.timestamp = Some(0);
         Ok(Original {
+            topic: topic.into(),
             label: captured.definition.label(),
             source: captured.source(),
             condition: captured.condition(row_filter.as_deref()),

@@ -73,6 +73,18 @@ async fn include(
         if !is_published {
             catalog.publish(&[table.quoted()].into()).await?;
         }
+        if inventory.excluded.contains(&table.oid) {
+            let partition = super::exclusions::partition(config.text("topic.prefix"), table.oid);
+            let columns = catalog
+                .columns(&[table.oid])
+                .await?
+                .into_values()
+                .flatten()
+                .map(|column| (column.definition.number, column.definition.name));
+            outcome
+                .offsets
+                .push((partition, catalog.exclusions.lock().released(filters, table.oid, columns)));
+        }
         if !filters.allow(&table.path()) {
             outcome.additions.push(("table.include.list", fancy_regex::escape(&label).replace(',', r"\x2c")));
         }
@@ -112,6 +124,21 @@ pub(super) async fn run<E: Env>(env: E, command: Command) -> Result<Outcome> {
     let is_affected =
         |topic: &&String| tracker.owner(topic).is_some() && (tables.is_empty() || topics.contains(*topic));
     let affected = Vec::from_iter(tracker.states().map(|(topic, _)| topic).filter(is_affected));
+    let used = context.used_topics();
+    // A transform may have sent a table's events to a topic of another name.
+    let is_target = |name: &String| {
+        affected.contains(&name)
+            || tracker.state(name).is_gone && headers::transforms(&context.config).next().is_some()
+    };
+    if truncate
+        && let Some((topic, info)) = used.iter().find(|(name, info)| info.partitions > 1 && is_target(name))
+    {
+        return Err(Error::task(format_args!(
+            "{topic} has {} partitions, so the truncate event could remove rows that follow it: use `ottla connect \
+             repair {} SINK --delete`, or empty the copies yourself and take a snapshot without it",
+            info.partitions, context.name
+        )));
+    }
     let is_obstacle = |sink: &&Instance| {
         truncate && ignores_truncates(sink) && affected.iter().any(|topic| sink.reads(topic))
     };

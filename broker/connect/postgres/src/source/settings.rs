@@ -33,6 +33,7 @@ pub(super) fn all() -> Vec<Setting> {
         Setting::new("database.password", Type::Password, "Its password.").importance("HIGH"),
         text("database.dbname", "The database.").required().importance("HIGH"),
         text("topic.prefix", "Topics are named PREFIX.SCHEMA.TABLE. The offsets are stored under it too.")
+            .formerly("database.server.name")
             .required()
             .importance("HIGH"),
         Setting::choice(
@@ -70,15 +71,21 @@ text("publication.name", "The publication that lists the tables.").default("dbz_
             "The changes of partitions go to the topic of their partitioned table, even if the partitions are included themselves.",
         )
         .default("false"),
-        patterns("schema.include.list", "The only schemas to capture."),
-        patterns("schema.exclude.list", "The schemas to leave out."),
-        patterns("table.include.list", "The only tables to capture, as SCHEMA.TABLE."),
-        patterns("table.exclude.list", "The tables to leave out."),
+        patterns("schema.include.list", "The only schemas to capture.")
+            .formerly("schema.whitelist"),
+        patterns("schema.exclude.list", "The schemas to leave out.")
+            .formerly("schema.blacklist"),
+        patterns("table.include.list", "The only tables to capture, as SCHEMA.TABLE.")
+            .formerly("table.whitelist"),
+        patterns("table.exclude.list", "The tables to leave out.")
+            .formerly("table.blacklist"),
         patterns(
             "column.include.list",
             "The only columns of the rows, as SCHEMA.TABLE.COLUMN. Keys keep theirs.",
-        ),
-        patterns("column.exclude.list", "The columns to leave out of the rows."),
+        )
+            .formerly("column.whitelist"),
+        patterns("column.exclude.list", "The columns to leave out of the rows.")
+            .formerly("column.blacklist"),
         Setting::choice(
             "decimal.handling.mode",
             &["precise", "double", "string"],
@@ -106,6 +113,7 @@ text("publication.name", "The publication that lists the tables.").default("dbz_
         .default("true"),
         Setting::new("skipped.operations", Type::List, "The operations to leave out: c, u, d, t, or none.")
             .default("t"),
+        Setting::new("money.fraction.digits", Type::Int, "The decimal places of money. They come from the database's lc_monetary, and a table with money refuses another number."),
         Setting::new("max.batch.size", Type::Int, "The most changes in a batch.").default("2048").at_least(1),
     ]
 }
@@ -186,6 +194,11 @@ impl Filters {
             lists[1].iter().any(|pattern| pattern.is_match(&path[..length].join(".")).unwrap_or(true))
         };
         self.0.iter().zip(1..=path.len()).any(matches)
+    }
+
+    /// Whether `column.exclude.list` names a column.
+    pub(super) fn exclude_column(&self, path: &[&str]) -> bool {
+        self.0[2][1].iter().any(|pattern| pattern.is_match(&path.join(".")).unwrap_or(true))
     }
 
     /// The items of `table.include.list` that match none of these tables.

@@ -35,7 +35,8 @@ impl Notice {
     pub(super) fn warning(self, connector: &str, tables: &str) -> String {
         let command = format!("ottla connect snapshot {connector} TABLE");
         let refill = format!(
-            "`{command} --truncate` empties and refills the copies, and `--dismiss` only clears this warning"
+            "`ottla connect repair {connector} SINK --delete` corrects a sink's copy. `{command} --truncate` empties and \
+             refills all copies, and `--dismiss` only clears this warning"
         );
         match self {
             Notice::Gone => format!(

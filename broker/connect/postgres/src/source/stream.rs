@@ -217,7 +217,15 @@ impl Stream {
             .ok_or_else(|| Error::task("PostgreSQL has sent a change before its table"))?;
         let table = match capture.tracker.route(relation, self.commit_lsn(), &capture.catalog.filters) {
             Some(relation) => {
-                Some(capture.catalog.describe(&relation, &capture.tracker.known_keys(&relation)).await?)
+                let inventory = &capture.tracker.inventory;
+                let owner =
+                    inventory.topics.get(&oid).map_or(oid, |topic| inventory.captured[topic].definition.oid);
+                Some(
+                    capture
+                        .catalog
+                        .describe(&relation, owner, &capture.tracker.known_keys(&relation))
+                        .await?,
+                )
             }
             None => None,
         };

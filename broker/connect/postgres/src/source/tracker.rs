@@ -47,6 +47,8 @@ pub(super) struct Tracker {
     changed: BTreeSet<String>,
     /// The topics with an unfinished snapshot.
     pub(super) pending: BTreeSet<String>,
+    /// The tables and partitions that have a new file, without a migration that explains it.
+    pub(super) rewritten: BTreeSet<u32>,
 }
 
 impl Tracker {
@@ -82,6 +84,7 @@ impl Tracker {
                 .collect(),
             states,
             changed: BTreeSet::new(),
+            rewritten: BTreeSet::new(),
         })
     }
 
@@ -182,7 +185,7 @@ impl Tracker {
     }
 
     /// The same if deletes may be missing too.
-    fn repair_gap(&mut self, topic: &str) {
+    pub(super) fn repair_gap(&mut self, topic: &str) {
         if self.states[topic].snapshot.as_ref().is_none_or(|progress| !progress.truncates) {
             self.notify(topic, Notice::Removed);
         }
@@ -226,7 +229,9 @@ impl Tracker {
 
     /// Another table has taken over the topic.
     fn replace(&mut self, topic: &str) {
-        let truncates = self.sends_truncates && self.snapshots_migrations;
+        // With several partitions, the event could remove the new rows too.
+        let is_ordered = self.state(topic).topic.as_ref().is_none_or(|(_, partitions)| *partitions == 1);
+        let truncates = self.sends_truncates && self.snapshots_migrations && is_ordered;
         let lsn = self.inventory.lsn;
         self.edit(topic).since = lsn;
         if !truncates {
@@ -296,6 +301,13 @@ impl Tracker {
         if effect.changes_rows || is_reordered {
             self.repair(topic);
         } else {
+            let moved = new
+                .partitions
+                .iter()
+                .filter(|own| old.partition(own.oid).is_some_and(|old| old.file != own.file));
+            self.rewritten.extend(
+                moved.map(|partition| partition.oid).chain((old.file != new.file).then_some(new.oid)),
+            );
             self.add_partitions(topic, &old, captured);
         }
     }
@@ -389,7 +401,11 @@ impl Tracker {
         }
         let (schema, name) = (&relation.schema, &relation.name);
         let topic = topic_of(self.context.config.text("topic.prefix"), schema, name);
-        let is_included = filters.allow(&[schema, name]);
+        // A table that was captured until it got an excluded name still has changes under its old one.
+        let known = self.state(&topic);
+        let stays_excluded =
+            self.inventory.excluded.contains(&oid) && (known.table.oid != oid || lsn > known.planned);
+        let is_included = filters.allow(&[schema, name]) && !stays_excluded;
         if let Some(missed) = present.filter(|present| *present != topic || !is_included) {
             match &self.states[&missed] {
                 state if state.since < lsn => self.repair_gap(&missed),

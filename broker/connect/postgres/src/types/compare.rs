@@ -27,7 +27,7 @@ pub(crate) fn is_same(form: &Form, original: &str, copy: &str) -> bool {
             | Form::Decimal { .. }
             | Form::VariableDecimal
             | Form::DecimalText
-            | Form::Money(_) => {
+            | Form::Money(..) => {
                 are_equal(both, |text| text.replace(['$', ','], "").parse::<BigDecimal>().ok())
             }
             Form::Padded => are_equal(both, |text| Some(text.trim_end_matches(' ').to_owned())),

@@ -32,6 +32,21 @@ fn is_inexact_time(text: &str) -> bool {
         || ["now", "today", "tomorrow", "yesterday"].iter().any(|word| text.trim().eq_ignore_ascii_case(word))
 }
 
+/// Whether the server's `DateStyle` would decide which number is the day, as in `03/04/2024`.
+pub(super) fn is_ambiguous_date(text: &str) -> bool {
+    text.split([' ', ',', '[', ']', '(', ')', '"', 'T']).any(|word| {
+        let mut parts = word
+            .split(['/', '.', '-'])
+            .map(|part| part.parse::<u16>().ok().map(|number| (number, part.len())));
+        match [parts.next(), parts.next(), parts.next()].map(Option::flatten) {
+            [Some((first, ..=2)), Some((second, ..=2)), Some((_, year_digits))] => {
+                year_digits <= 2 || first != second && first.max(second) <= 12
+            }
+            _ => false,
+        }
+    })
+}
+
 /// `text` is what `value` is sent as. `is_logical` says that its schema gives it a meaning, such as a date.
 pub(super) fn is_changed(value: &Value, is_logical: bool, text: &str, target: &str) -> bool {
     let is_string = matches!(value, Value::String(_));
@@ -44,7 +59,7 @@ pub(super) fn is_changed(value: &Value, is_logical: bool, text: &str, target: &s
         }
         // A number of days or microseconds could be read as digits of a date. Eight of them are one.
         "date" | "timestamp without time zone" | "timestamp with time zone" => {
-            is_plain_number && text.len() != 8 || is_inexact_time(text)
+            is_plain_number && text.len() != 8 || is_inexact_time(text) || is_ambiguous_date(text)
         }
         "time without time zone" | "time with time zone" => {
             let has_date = text.split(':').next().is_some_and(|start| start.contains(['-', '/']));
@@ -52,6 +67,12 @@ pub(super) fn is_changed(value: &Value, is_logical: bool, text: &str, target: &s
         }
         "interval" => is_plain_number || is_inexact_time(text),
         "oid" => text.starts_with('-') || is_string && is_more_than_a_number(text),
+        _ if target.ends_with("range")
+            && (target.starts_with("ts") || target.starts_with("date"))
+            && is_ambiguous_date(text) =>
+        {
+            true
+        }
         // An offset follows the time of day.
         "tsrange" | "tsmultirange" => text
             .split(',')

@@ -36,8 +36,8 @@ pub(crate) enum Form {
     },
     VariableDecimal,
     DecimalText,
-    /// An amount, which is then read in the inner form.
-    Money(Box<Form>),
+    /// An amount, which is then read in the inner form, and the decimal places of its currency.
+    Money(Box<Form>, i64),
     Date,
     Time {
         is_micros: bool,
@@ -104,7 +104,8 @@ fn decimal(config: &Config, precision: Option<i32>, scale: Option<i64>) -> Mappi
 }
 
 impl Mapping {
-    /// The mapping of a base type, by its name and its modifier, which is -1 if there is none.
+    /// The mapping of a base type, by its name and its modifier, which is -1 if there is none. That of
+    /// `money` is its decimal places.
     pub(crate) fn of(name: &str, modifier: i32, config: &Config) -> Option<Mapping> {
         let (is_connect, digits) =
             (config.is("time.precision.mode", "connect"), usize::try_from(modifier).unwrap_or(6));
@@ -125,8 +126,9 @@ impl Mapping {
             ),
             "numeric" => decimal(config, None, None),
             "money" => {
-                let Mapping { form, schema } = decimal(config, None, Some(2));
-                Mapping { form: Form::Money(form.into()), schema }
+                let places = u8::try_from(modifier).unwrap_or(2).into();
+                let Mapping { form, schema } = decimal(config, None, Some(places));
+                Mapping { form: Form::Money(form.into(), places), schema }
             }
             "bpchar" => plain(Form::Padded, Kind::String),
             "text" | "varchar" | "char" | "name" | "citext" | "inet" | "cidr" | "macaddr" | "macaddr8" => {

@@ -132,7 +132,13 @@ impl Form {
                 Value::Struct(vec![Value::Int(scale), Value::decimal(text, scale)?])
             }
             Form::DecimalText => Value::text(special().map_or(text, |(_, name)| name)),
-            Form::Money(inner) => inner.parse(&text.replace(['$', ','], "").into(), loss)?,
+            // The locale C prints the stored integer as dollars and cents, whatever the database's currency
+            // is.
+            Form::Money(inner, places) if text.contains('$') => {
+                let units: i64 = text.replace(['$', ',', '.'], "").parse().ok()?;
+                inner.parse(&BigDecimal::new(units.into(), *places).to_plain_string().into(), loss)?
+            }
+            Form::Money(inner, _) => inner.parse(bytes, loss)?,
             Form::Date => Value::Int(
                 infinite(INFINITE_DAYS)
                     .or_else(|| (time::timestamp(text)? / i128::from(DAY)).try_into().ok())?,

@@ -149,3 +149,13 @@ proptest! {
         prop_assert_eq!(mapping.form.read(&written(&mapping, &value).into(), &mut Loss::Nothing), value);
     }
 }
+
+#[test]
+fn a_date_whose_day_depends_on_the_server_is_ambiguous() {
+    assert!(["03/04/2024", "3.4.2024 10:00", "24-03-13"].into_iter().all(super::fit::is_ambiguous_date));
+    assert!(
+        !["2024-03-04T10:11:12.5-03", "13/04/2024", "0003-04-05 BC"]
+            .into_iter()
+            .any(super::fit::is_ambiguous_date)
+    );
+}

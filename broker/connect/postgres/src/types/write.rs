@@ -115,6 +115,13 @@ pub(crate) fn text(schema: Option<&Schema>, value: &Value, target: &str) -> Resu
     let text = render(schema, value, target)?;
     let is_logical = schema.is_some_and(|schema| schema.name.is_some());
     match &text {
+        Some(text)
+            if (target.starts_with("timestamp") || target == "date") && fit::is_ambiguous_date(text) =>
+        {
+            Err(Error::record(
+                "the order of day, month and year is ambiguous: write YYYY-MM-DD, or use TimestampConverter",
+            ))
+        }
         Some(text) if fit::is_changed(value, is_logical, text, target) => Err(Error::record(format_args!(
             "the type {target} would change its value: alter the column's type, or convert the field with a transform"
         ))),
@@ -125,6 +132,11 @@ pub(crate) fn text(schema: Option<&Schema>, value: &Value, target: &str) -> Resu
 /// The text for a column that the sink would create.
 pub(crate) fn own_text(schema: &Schema, value: &Value) -> Option<String> {
     render(Some(schema), value, &type_of(schema)).ok()?
+}
+
+/// Quotes an item of an array or an hstore.
+fn quote(text: String) -> String {
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
 fn render(schema: Option<&Schema>, value: &Value, target: &str) -> Result<Option<String>> {
@@ -147,6 +159,17 @@ fn render(schema: Option<&Schema>, value: &Value, target: &str) -> Result<Option
         Value::String(text) if ["numeric", "real", "double precision"].contains(&target) => {
             text.replace("POSITIVE_", "").replace("NEGATIVE_", "-")
         }
+        // Events have an hstore as a JSON object.
+        Value::String(text)
+            if target.rsplit('.').next() == Some("hstore")
+                && let Ok(pairs) =
+                    serde_json::from_str::<std::collections::BTreeMap<String, Option<String>>>(text) =>
+        {
+            let pair = |(key, value): (_, Option<_>)| {
+                format!("{}=>{}", quote(key), value.map_or("NULL".into(), quote))
+            };
+            Vec::from_iter(pairs.into_iter().map(pair)).join(",")
+        }
         Value::String(text) => text.to_string(),
         Value::Bytes(bytes) if target == "bytea" => bytes.iter().fold("\\x".into(), |mut hex, byte| {
             _ = write!(hex, "{byte:02x}");
@@ -162,7 +185,6 @@ fn render(schema: Option<&Schema>, value: &Value, target: &str) -> Result<Option
             } else {
                 None
             };
-            let quote = |text: String| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
             let items: Vec<_> = items
                 .iter()
                 .map(|item| Ok(text(of, item, inner)?.map_or("NULL".into(), quote)))

@@ -16,7 +16,7 @@ pub struct Difference {
     pub columns: Vec<String>,
 }
 
-/// What `POST /connectors/NAME/verify` has found for a table.
+/// What `POST /connectors/NAME/verify` or `repair` has found for a table.
 #[derive(Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Finding {
@@ -30,6 +30,9 @@ pub struct Finding {
     pub different: u64,
     /// The first of them.
     pub differences: Vec<Difference>,
+    /// How many others a repair has corrected.
+    #[serde(default)]
+    pub repaired: u64,
     /// The sink does not read the table's topic.
     pub is_skipped: bool,
     /// Why the rest of the table, or a part of each row, could not be compared.

@@ -1,5 +1,6 @@
 //! Compares one table with its copy.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_connect::{Error, Result};
@@ -24,9 +25,35 @@ const RECHECKS: [Duration; 3] = [Duration::from_millis(300), Duration::from_secs
 /// The outcome for a page of rows.
 pub(super) struct Page {
     pub(super) rows: usize,
-    pub(super) differences: Vec<Difference>,
+    pub(super) suspects: Vec<Suspect>,
     /// The key of its last row, if more may follow.
     pub(super) next: Option<Vec<String>>,
+}
+
+/// A row that has differed when it was read. A change may have been on its way.
+pub(super) struct Suspect {
+    /// It was found in the search for rows that only the copy has.
+    pub(super) is_copy: bool,
+    pub(super) row: Row,
+    /// What each side had for its key.
+    pub(super) originals: Vec<Row>,
+    pub(super) copies: Vec<Row>,
+    pub(super) difference: Difference,
+    /// The copy was read first, so it cannot have been ahead.
+    is_copy_older: bool,
+}
+
+pub(super) fn rows_of(suspects: &[Suspect]) -> Vec<Row> {
+    suspects.iter().map(|suspect| suspect.row.clone()).collect()
+}
+
+/// The expression by which a column is read, and its type. The text of an amount depends on the locale, so it
+/// is read as a number.
+pub(super) fn readable(name: &str, kind: &str) -> (String, String) {
+    match kind.strip_prefix("money") {
+        Some(array @ ("" | "[]")) => (format!("{}::numeric{array}", quoted(name)), format!("numeric{array}")),
+        _ => (quoted(name), kind.into()),
+    }
 }
 
 struct Compared<'a> {
@@ -44,20 +71,20 @@ impl Compared<'_> {
 }
 
 pub(super) struct Pair<'a> {
-    session: &'a Session,
-    pub(super) original: Side<'a>,
-    pub(super) copy: Side<'a>,
+    session: Arc<Session>,
+    pub(super) original: Side,
+    pub(super) copy: Side,
     /// Those of the key come first. A column that the copy lacks is compared with null.
     columns: Vec<Compared<'a>>,
     key_length: usize,
     /// The columns that the sink gets no field for.
-    pub(super) omitted: Vec<&'a str>,
-    page_rows: usize,
+    omitted: Vec<&'a str>,
+    pub(super) page_rows: usize,
 }
 
 impl<'a> Pair<'a> {
     pub(super) fn new(
-        sessions: [&'a Session; 2],
+        [of_original, of_copy]: [Arc<Session>; 2],
         table: &'a Original,
         destination: &Destination,
     ) -> Result<Pair<'a>> {
@@ -71,8 +98,11 @@ impl<'a> Pair<'a> {
             if place < table.key.len() {
                 let lacking =
                     || Error::task(format_args!("the copy has no column for the key column {}", column.name));
-                key_types[0].push(column.type_name.clone());
-                key_types[1].push(found.and_then(Option::as_ref).ok_or_else(lacking)?.1.clone());
+                key_types[0].push(readable(&column.name, &column.type_name).1);
+                key_types[1].push(match destination.identity {
+                    Some(_) => readable("", &found.and_then(Option::as_ref).ok_or_else(lacking)?.1).1,
+                    None => found.map(|_| "text".into()).ok_or_else(lacking)?,
+                });
             }
             let Some(found) = found else {
                 omitted.push(&*column.name);
@@ -81,27 +111,37 @@ impl<'a> Pair<'a> {
             // `jsonb` has its own layout.
             let is_jsonb =
                 found.as_ref().is_some_and(|(_, kind)| kind == "jsonb") && column.type_name == "json";
-            expressions[0].push(quoted(&column.name) + if is_jsonb { "::jsonb" } else { "" });
-            expressions[1].push(found.as_ref().map_or("NULL::text".into(), |(name, _)| quoted(name)));
+            expressions[0]
+                .push(readable(&column.name, &column.type_name).0 + if is_jsonb { "::jsonb" } else { "" });
+            expressions[1]
+                .push(found.as_ref().map_or("NULL::text".into(), |(name, kind)| readable(name, kind).0));
             let is_real = found.as_ref().is_some_and(|(_, kind)| kind == "real");
             columns.push(Compared { name: &column.name, form: &column.form, is_real });
         }
+        expressions[0].push("xmin".into());
+        expressions[1].push(if destination.has_versions { "xmin" } else { "NULL::text" }.into());
         let [original_types, copy_types] = key_types;
         Ok(Pair {
-            session: sessions[0],
+            session: of_original.clone(),
             original: Side::new(
-                sessions[0],
+                of_original,
                 &table.source,
                 &table.condition,
                 &expressions[0],
                 original_types,
             ),
-            copy: Side::new(sessions[1], &destination.table, "true", &expressions[1], copy_types),
+            copy: Side::new(of_copy, &destination.source, "true", &expressions[1], copy_types),
             columns,
             key_length: table.key.len(),
             omitted,
             page_rows: 100,
         })
+    }
+
+    /// Says which columns are not compared.
+    pub(super) fn omission(&self) -> Option<String> {
+        (!self.omitted.is_empty())
+            .then(|| format!("the sink gets no field for the columns {}", self.omitted.join(", ")))
     }
 
     fn difference(&self, row: &Row, originals: &[Row], copies: &[Row]) -> Option<Difference> {
@@ -130,13 +170,63 @@ impl<'a> Pair<'a> {
         Some(Difference { key: key.collect(), problem: problem.into(), columns })
     }
 
-    /// Compares the next rows of the table with their copies. With `is_copy`, it looks for rows that only the copy has.
-    pub(super) async fn compare(
-        &mut self,
+    /// Says how the two sides differ for the key of `row`.
+    pub(super) fn check(
+        &self,
         is_copy: bool,
-        after: Option<&[String]>,
-        rechecks: bool,
-    ) -> Result<Page> {
+        row: &Row,
+        originals: &[Row],
+        copies: &[Row],
+    ) -> Option<Difference> {
+        // A key may find a row of the table only after a cast that has rounded it.
+        let has_key = |original: &Row| {
+            (0..self.key_length).all(|at| {
+                original[at]
+                    .as_ref()
+                    .zip(row[at].as_ref())
+                    .is_some_and(|(a, b)| self.columns[at].is_same(a, b))
+            })
+        };
+        match is_copy {
+            true if originals.iter().any(has_key) => None,
+            true => self.difference(row, &[], copies),
+            false => self.difference(row, originals, copies),
+        }
+    }
+
+    /// Reads both sides again, and keeps the rows whose copy equals the table neither as it was nor as it is.
+    /// Each comes with whether one of its sides has stayed as it was.
+    pub(super) async fn read_again(&self, suspects: Vec<Suspect>) -> Result<Vec<(Suspect, bool)>> {
+        let rows = rows_of(&suspects);
+        let copies = self.copy.find(&rows).await?;
+        let originals = self.original.find(&rows).await?;
+        let again = |(earlier, (originals, copies)): (Suspect, (Vec<Row>, Vec<Row>))| {
+            self.check(earlier.is_copy, &earlier.row, &earlier.originals, &copies)?;
+            let difference = self.check(earlier.is_copy, &earlier.row, &originals, &copies)?;
+            // A row that is absent has no version, and may have existed in between.
+            let is_steady = |before: &[Row], now: &[Row]| !now.is_empty() && before == now;
+            let has_steady_side = is_steady(&earlier.originals, &originals)
+                || earlier.is_copy_older && is_steady(&earlier.copies, &copies);
+            Some((Suspect { originals, copies, difference, is_copy_older: true, ..earlier }, has_steady_side))
+        };
+        Ok(suspects.into_iter().zip(originals.into_iter().zip(copies)).filter_map(again).collect())
+    }
+
+    /// Keeps the rows that still differ after a few seconds, as [`Pair::read_again`] returns them.
+    pub(super) async fn recheck(&self, suspects: Vec<Suspect>) -> Result<Vec<(Suspect, bool)>> {
+        let mut left = Vec::from_iter(suspects.into_iter().map(|suspect| (suspect, false)));
+        for pause in RECHECKS {
+            if left.is_empty() {
+                break;
+            }
+            self.session.sleep(pause).await;
+            left = self.read_again(left.into_iter().map(|(suspect, _)| suspect).collect()).await?;
+        }
+        Ok(left)
+    }
+
+    /// Compares the next rows of the table with their copies. With `is_copy`, it looks for rows that only the copy has.
+    pub(super) async fn compare(&mut self, is_copy: bool, after: Option<&[String]>) -> Result<Page> {
         let (own, other) = if is_copy { (&self.copy, &self.original) } else { (&self.original, &self.copy) };
         let rows = own.page(after, self.page_rows).await?;
         let next = rows
@@ -144,40 +234,22 @@ impl<'a> Pair<'a> {
             .filter(|_| rows.len() == self.page_rows)
             .map(|last| last[..self.key_length].iter().flatten().cloned().collect());
         let (count, bytes) = (rows.len(), rows.iter().flatten().flatten().map(String::len).sum::<usize>());
-        // A key may find a row of the table only after a cast that has rounded it.
-        let judge = |row: &Row, originals: &[Row], copies: &[Row]| {
-            let has_key = |original: &Row| {
-                (0..self.key_length).all(|at| matches!((&original[at], &row[at]), (Some(a), Some(b)) if self.columns[at].is_same(a, b)))
-            };
-            match is_copy {
-                true if originals.iter().any(has_key) => None,
-                true => self.difference(row, &[], copies),
-                false => self.difference(row, originals, copies),
-            }
-        };
         let mut suspects = Vec::new();
         for (found, row) in other.find(&rows).await?.into_iter().zip(rows) {
             let own = std::slice::from_ref(&row);
-            let difference = if is_copy { judge(&row, &found, own) } else { judge(&row, own, &found) };
-            suspects.extend(difference.map(|difference| (row, difference)));
-        }
-        for pause in RECHECKS {
-            if suspects.is_empty() || !rechecks {
-                break;
-            }
-            // A row that keeps changing is compared as it was before the pause, and as it is.
-            let rows = Vec::from_iter(suspects.drain(..).map(|(row, _)| row));
-            let before = self.original.find(&rows).await?;
-            self.session.sleep(pause).await;
-            let (copies, after) = (self.copy.find(&rows).await?, self.original.find(&rows).await?);
-            for (at, row) in rows.into_iter().enumerate() {
-                let difference =
-                    judge(&row, &before[at], &copies[at]).and_then(|_| judge(&row, &after[at], &copies[at]));
-                suspects.extend(difference.map(|difference| (row, difference)));
+            let (originals, copies) = if is_copy { (&found[..], own) } else { (own, &found[..]) };
+            if let Some(difference) = self.check(is_copy, &row, originals, copies) {
+                suspects.push(Suspect {
+                    is_copy,
+                    is_copy_older: is_copy,
+                    originals: originals.to_vec(),
+                    copies: copies.to_vec(),
+                    row,
+                    difference,
+                });
             }
         }
-        let differences = suspects.into_iter().map(|(_, difference)| difference).collect();
         self.page_rows = (count * PAGE_BYTES / bytes.max(1)).clamp(1, PAGE_MAX_ROWS.min(8 * self.page_rows));
-        Ok(Page { rows: count, differences, next })
+        Ok(Page { rows: count, suspects, next })
     }
 }

@@ -17,6 +17,7 @@ use super::{ConnectArguments, DEFAULT_URL};
 use crate::cli::Failure;
 
 const URL: &str = "connect.url";
+pub(super) const NO_WORKER: &str = "no worker responds";
 /// A worker that was started in the line before gets this long.
 const STARTED_WITHIN: Duration = Duration::from_secs(2);
 
@@ -28,6 +29,13 @@ pub(super) struct Api {
 
 pub(super) fn with_scheme(url: &str) -> String {
     if url.contains("://") { url.into() } else { format!("http://{url}") }
+}
+
+const LACKS_COMMAND: &str = "lacks this command, which is for the connectors of Ottla's own worker: \
+    see docs/guides/java-connectors.md";
+
+fn is_own_command(path: &str) -> bool {
+    ["/snapshot", "/verify", "/repair", "/dismiss"].iter().any(|command| path.ends_with(command))
 }
 
 /// The path of a connector.
@@ -101,8 +109,14 @@ impl Api {
                 .headers_mut()
                 .extend(self.authorization.clone().map(|value| (header::AUTHORIZATION, value)));
             match self.endpoint.send(&self.env, request).await {
-                Err(why) if why.contains("refused") && self.env.now() < deadline => self.env.sleep(STARTED_WITHIN / 20).await,
-                sent => break sent.map_err(|why| format!("no worker responds at {url}: {why}. Start one with `ottla connect`, or name it with --url"))?,
+                Err(why) if why.contains("refused") && self.env.now() < deadline => {
+                    self.env.sleep(STARTED_WITHIN / 20).await
+                }
+                sent => break sent.map_err(|why| {
+                    format!(
+                        "{NO_WORKER} at {url}: {why}. Start one with `ottla connect`, or name it with --url"
+                    )
+                })?,
             }
         };
         match (response.status(), serde_json::from_slice::<Json>(response.body())) {
@@ -110,6 +124,9 @@ impl Api {
             (status, Ok(body)) if status.is_success() => Ok(body),
             (status, Ok(ref body)) if let Some(message) = body["message"].as_str() => {
                 Err(match status.as_u16() {
+                    404 if message.starts_with("HTTP 404") && is_own_command(path) => {
+                        format!("the worker at {url} {LACKS_COMMAND}")
+                    }
                     401 => format!("{message}: use --profile or --command-config"),
                     _ if message.contains("in the STOPPED state") => {
                         "the connector runs: use `ottla connect stop` first".into()

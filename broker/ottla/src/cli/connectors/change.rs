@@ -11,6 +11,7 @@ use ottla_client::Env;
 use ottla_core::config::parse_properties;
 use serde_json::{Map, Value as Json, json};
 
+use super::redaction::{HIDDEN, Redaction};
 use super::{
     api::{Api, path},
     show,
@@ -41,6 +42,7 @@ pub(super) struct Snapshot {
     #[arg(value_name = "TABLE")]
     tables: Vec<String>,
     /// Sends a truncate event first, so that copies lose the rows that no longer exist. A sink needs truncate.enabled=true.
+    /// Each topic must have one partition.
     #[arg(long)]
     truncate: bool,
     /// Takes no snapshot, and only clears the status's warnings about what has happened to the tables.
@@ -97,13 +99,28 @@ fn done(name: &str, what: &str, output: Output) -> Result<(), Failure> {
     }?)
 }
 
+/// A worker's refusal, which may quote the stored settings or the `given` ones.
+async fn redacted(api: &Api, name: &str, given: &mut Json, refusal: String) -> Failure {
+    if refusal.starts_with(super::api::NO_WORKER) {
+        return refusal.into();
+    }
+    let mut redaction = Redaction::of(api, name).await.unwrap_or_default();
+    redaction.mask(api, given).await;
+    redaction.scrub(&refusal).into()
+}
+
 pub(super) async fn create(api: &Api, settings: Settings, output: Output) -> Result<(), Failure> {
     let Request { name, config, state } = settings.read()?;
     if !config.contains_key("connector.class") {
         return Err("set connector.class: `ottla connect plugins` lists the classes".into());
     }
-    api.call("POST", "/connectors", Some(&json!({"name": name, "config": config, "initial_state": state})))
-        .await?;
+    if let Some((setting, _)) = config.iter().find(|(_, value)| **value == HIDDEN) {
+        return Err(format!("{setting} is {HIDDEN}: give the real value").into());
+    }
+    let mut body = json!({"name": name, "config": config, "initial_state": state});
+    if let Err(e) = api.call("POST", "/connectors", Some(&body)).await {
+        return Err(redacted(api, &name, &mut body["config"], e.to_string()).await);
+    }
     if output == Output::Text {
         done(&name, "created", output)?;
     }
@@ -126,7 +143,12 @@ pub(super) async fn create(api: &Api, settings: Settings, output: Output) -> Res
 pub(super) async fn update(api: &Api, settings: Settings, output: Output) -> Result<(), Failure> {
     let Request { name, mut config, .. } = settings.read()?;
     config.values_mut().filter(|value| **value == "").for_each(|value| *value = Json::Null);
-    api.call("PATCH", &path(&name, "/config"), Some(&config.into())).await?;
+    // These come from `ottla connect config`, and Kafka's worker would store them as they are.
+    config.retain(|_, value| *value != HIDDEN);
+    let mut body = config.into();
+    if let Err(e) = api.call("PATCH", &path(&name, "/config"), Some(&body)).await {
+        return Err(redacted(api, &name, &mut body, e.to_string()).await);
+    }
     done(&name, "updated", output)
 }
 

@@ -2,6 +2,8 @@
 
 mod api;
 mod change;
+mod java_worker;
+mod redaction;
 mod show;
 mod verify;
 mod worker;
@@ -44,7 +46,8 @@ enum Command {
     Update(Settings),
     /// Lists the connectors and their states.
     List,
-    /// Shows the tasks of a connector, or of all, with their problems. Exits with an error if one has failed.
+    /// Shows the tasks of a connector, or of all, with their problems, and when each copy was last found
+    /// equal. Exits with an error if a task has failed or a copy differs.
     Status {
         /// The connector.
         name: Option<String>,
@@ -85,15 +88,20 @@ enum Command {
     Snapshot(change::Snapshot),
     /// Compares the tables of a PostgreSQL source with a sink's copies, and names the rows that differ. Exits with an error
     /// unless all are equal.
-    Verify {
-        /// The source connector.
-        source: String,
-        /// The sink connector.
-        sink: String,
-        /// The tables, as SCHEMA.TABLE or TABLE (default: all that the sink reads).
-        #[arg(value_name = "TABLE")]
-        tables: Vec<String>,
+    Verify(verify::Tables),
+    /// Corrects just the rows of a sink's copies that differ from the tables of a PostgreSQL source. The
+    /// source must be running.
+    Repair {
+        #[command(flatten)]
+        tables: verify::Tables,
+        /// Also deletes the rows that only a copy has.
+        #[arg(long)]
+        delete: bool,
     },
+    /// Clears a sink's warnings of missed records, and what its comparisons have found so far.
+    Dismiss(Name),
+    /// Writes the settings with which Kafka's own Connect worker runs Java connectors on this cluster.
+    JavaWorker(java_worker::JavaWorker),
     /// Lists the classes of connectors, converters and transforms, or the settings of one.
     Plugins {
         /// The class.
@@ -135,7 +143,14 @@ async fn manage(api: &Api, command: Command, output: Output) -> Result<(), Failu
         }
         Command::Offsets { name, .. } => show::offsets(api, &name, output).await,
         Command::Snapshot(request) => change::snapshot(api, request, output).await,
-        Command::Verify { source, sink, tables } => verify::run(api, &source, &sink, &tables, output).await,
+        Command::Verify(tables) => verify::run(api, &tables, verify::Mode::Verify, output).await,
+        Command::Repair { tables, delete } => {
+            verify::run(api, &tables, verify::Mode::Repair { deletes: delete }, output).await
+        }
+        Command::Dismiss(Name { name }) => {
+            change::act(api, &name, ("POST", "/dismiss"), "dismissed the warnings of", output).await
+        }
+        Command::JavaWorker(_) => unreachable!("it needs no worker"),
         Command::Plugins { class } => show::plugins(api, class.as_deref(), output).await,
     }
 }
@@ -150,6 +165,9 @@ pub(super) fn main(
         None => worker::main(&arguments, log_format),
         Some(_) if arguments.file.is_some() || !arguments.settings.is_empty() || arguments.check => {
             Err("a file, --set and --check are for running a worker, without a command".into())
+        }
+        Some(Command::JavaWorker(worker)) => {
+            TokioEnv::run(1, async |env| java_worker::write(&env, &arguments.connect, &worker, output).await)
         }
         Some(command) => {
             TokioEnv::run(1, async |env| manage(&Api::new(env, &arguments)?, command, output).await)

@@ -5,6 +5,7 @@ use std::io::{Write, stdout};
 use serde_json::Value as Json;
 
 use super::api::{Api, path};
+use super::redaction::Redaction;
 use crate::cli::{Failure, Output, counted, printable, table};
 
 /// The most lines of a trace that are shown. Those of Kafka Connect are stack traces.
@@ -36,8 +37,38 @@ fn print<const N: usize>(
     Ok(if output == Output::Json { writeln!(stdout(), "{response}") } else { table::print(head, rows) }?)
 }
 
+/// The status and the settings of each connector, without secrets.
+async fn all_connectors(api: &Api) -> Result<Json, Failure> {
+    let mut all = api.get("/connectors?expand=status&expand=info").await?;
+    let mut redaction = Redaction::default();
+    for about in all.as_object_mut().into_iter().flat_map(|all| all.values_mut()) {
+        if let Some(config) = about.pointer_mut("/info/config") {
+            redaction.mask(api, config).await;
+        }
+    }
+    redaction.scrub_status(&mut all);
+    Ok(all)
+}
+
+/// Prints what the sinks know about their copies.
+fn print_copies(copies: &[(String, &Json)]) -> Result<(), Failure> {
+    let row = |(sink, copy): &(String, &Json)| {
+        let result = match copy["state"].as_str() {
+            Some("DIFFERENT") => {
+                format!("DIFFERENT in {}", counted(copy["different"].as_u64().unwrap_or(0) as usize, "row"))
+            }
+            Some("EQUAL") => "equal".into(),
+            _ => format!("not compared: {}", text(&copy["reason"])),
+        };
+        let name = if copy["table"] == "" { &copy["topic"] } else { &copy["table"] };
+        [sink.clone(), text(name), copy["last_equal"].as_str().unwrap_or("never").into(), result]
+    };
+    writeln!(stdout())?;
+    Ok(table::print(["SINK", "TABLE", "LAST EQUAL", "COPY"], copies.iter().map(row))?)
+}
+
 pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
-    let all = api.get("/connectors?expand=status&expand=info").await?;
+    let all = all_connectors(api).await?;
     let row = |(name, about): (&String, &Json)| {
         let (status, class) = (&about["status"], text(&about["info"]["config"]["connector.class"]));
         let count = |state: &str| items(&status["tasks"]).filter(|task| task["state"] == state).count();
@@ -54,8 +85,26 @@ pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
 }
 
 pub(super) async fn status(api: &Api, name: Option<&str>, output: Output) -> Result<(), Failure> {
-    let response =
-        api.get(&name.map_or("/connectors?expand=status".into(), |name| path(name, "/status"))).await?;
+    let mut response = match name {
+        Some(name) => api.get(&path(name, "/status")).await?,
+        None => all_connectors(api).await?,
+    };
+    match name {
+        Some(name) if response.to_string().contains("\"trace\"") => {
+            Redaction::of(api, name).await?.scrub_status(&mut response)
+        }
+        Some(_) => {}
+        None => {
+            for about in response
+                .as_object_mut()
+                .into_iter()
+                .flat_map(|all| all.values_mut())
+                .filter_map(Json::as_object_mut)
+            {
+                about.remove("info");
+            }
+        }
+    }
     let statuses: Vec<&Json> = if name.is_some() {
         vec![&response]
     } else {
@@ -77,14 +126,23 @@ pub(super) async fn status(api: &Api, name: Option<&str>, output: Output) -> Res
             writeln!(stdout(), "{}-{}: {}", printable(name), text(&unit["id"]), printable(line.trim()))?;
         }
     }
+    let copies = Vec::from_iter(
+        statuses.iter().flat_map(|status| items(&status["copies"]).map(|copy| (text(&status["name"]), copy))),
+    );
+    if output == Output::Text && !copies.is_empty() {
+        print_copies(&copies)?;
+    }
+    let different = copies.iter().filter(|(_, copy)| copy["state"] == "DIFFERENT").count();
     match units.iter().filter(|(_, unit)| unit["state"] == "FAILED").count() {
+        0 if different > 0 => Err(format!("the copy differs for {}", counted(different, "table")).into()),
         0 => Ok(()),
         failed => Err(format!("{} failed", counted(failed, "task")).into()),
     }
 }
 
 pub(super) async fn config(api: &Api, name: &str, output: Output) -> Result<(), Failure> {
-    let config = api.get(&path(name, "/config")).await?;
+    let mut config = api.get(&path(name, "/config")).await?;
+    Redaction::default().mask(api, &mut config).await;
     print(
         output,
         &config,

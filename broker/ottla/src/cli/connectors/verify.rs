@@ -1,7 +1,9 @@
-//! `ottla connect verify`: has a worker compare the tables piece by piece, and adds up what it finds.
+//! `ottla connect verify` and `repair`: has a worker compare the tables piece by piece, and adds up what it
+//! finds.
 
 use std::io::{Write, stdout};
 
+use clap::Args;
 use ottla_connect_postgres::{Difference, Finding};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -11,6 +13,23 @@ use crate::cli::{Failure, Output, counted, printable, table};
 
 /// How many rows of a table are named.
 const NAMED_MAX: usize = 100;
+
+#[derive(Args)]
+pub(super) struct Tables {
+    /// The source connector.
+    source: String,
+    /// The sink connector.
+    sink: String,
+    /// The tables, as SCHEMA.TABLE or TABLE (default: all that the sink reads).
+    #[arg(value_name = "TABLE")]
+    tables: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Mode {
+    Verify,
+    Repair { deletes: bool },
+}
 
 #[derive(Default, Serialize, Deserialize)]
 struct Report {
@@ -41,7 +60,14 @@ fn details(finding: &Finding) -> impl Iterator<Item = String> {
     });
     let more = finding.different - finding.differences.len() as u64;
     let more = (0 < more && !finding.differences.is_empty()).then(|| format!("and {more} more"));
-    rows.chain(more).chain(finding.not_compared.clone()).chain(finding.notes.clone())
+    let repaired =
+        (finding.repaired > 0).then(|| format!("repaired {}", counted(finding.repaired as usize, "row")));
+    repaired
+        .into_iter()
+        .chain(rows)
+        .chain(more)
+        .chain(finding.not_compared.clone())
+        .chain(finding.notes.clone())
 }
 
 impl Report {
@@ -54,9 +80,12 @@ impl Report {
             };
             (earlier.rows, earlier.different) =
                 (earlier.rows + finding.rows, earlier.different + finding.different);
+            earlier.repaired += finding.repaired;
             earlier.differences.extend(finding.differences);
             earlier.differences.truncate(NAMED_MAX);
-            (earlier.not_compared, earlier.notes) = (finding.not_compared, finding.notes);
+            earlier.not_compared = finding.not_compared;
+            earlier.notes.retain(|note| !finding.notes.contains(note));
+            earlier.notes.extend(finding.notes);
         }
         (self.notes, self.lacks_tables, self.cursor) = (part.notes, part.lacks_tables, part.cursor);
     }
@@ -84,15 +113,24 @@ impl Report {
 
 pub(super) async fn run(
     api: &Api,
-    source: &str,
-    sink: &str,
-    tables: &[String],
+    Tables { source, sink, tables }: &Tables,
+    mode: Mode,
     output: Output,
 ) -> Result<(), Failure> {
     let mut report = Report::default();
     loop {
-        let body = json!({"sink": sink, "tables": tables, "cursor": report.cursor});
-        report.add(serde_json::from_value(api.call("POST", &path(source, "/verify"), Some(&body)).await?)?);
+        let mut body = json!({"sink": sink, "tables": tables, "cursor": report.cursor});
+        if let Mode::Repair { deletes } = mode {
+            body["delete"] = deletes.into();
+        }
+        report.add(serde_json::from_value(
+            api.call(
+                "POST",
+                &path(source, if mode == Mode::Verify { "/verify" } else { "/repair" }),
+                Some(&body),
+            )
+            .await?,
+        )?);
         if report.cursor.is_none() {
             break;
         }
@@ -107,9 +145,13 @@ pub(super) async fn run(
         count(|own| own.not_compared.is_some()),
         count(|own| own.is_skipped),
     );
-    Err(if 0 < different {
+    Err(if different > 0 && mode != Mode::Verify {
+        format!("the copy still differs for {}", counted(different, "table"))
+    } else if 0 < different {
         format!(
-            "the copy differs for {}. If the connectors have caught up, `ottla connect snapshot {source} TABLE` sends the rows again, and with --truncate also removes the others",
+            "the copy differs for {}. If the connectors have caught up, \
+             `ottla connect repair {source} {sink}` corrects the rows, \
+             and with --delete also removes the others",
             counted(different, "table")
         )
     } else if 0 < unknown {

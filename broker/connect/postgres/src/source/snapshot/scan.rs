@@ -70,7 +70,7 @@ impl Scan {
         Ok(Scan {
             number: state.snapshots,
             queries: Queries::new(captured),
-            table: parts.catalog.describe(&captured.relation(), &[]).await?,
+            table: parts.catalog.describe(&captured.relation(), captured.definition.oid, &[]).await?,
             stage: Stage::Writers(None, parts.now, parts.now),
             transactions: Vec::new(),
             moment: None,

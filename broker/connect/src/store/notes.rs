@@ -1,0 +1,137 @@
+//! What a sink knows about its target besides its offsets. It is in the status topic, so it outlives tasks
+//! and workers.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::{Value as Json, json};
+
+use crate::Result;
+
+/// A connector, the kind of a note, and its subject.
+pub(crate) type NoteKey = [String; 3];
+
+/// Where notes are stored.
+#[async_trait]
+pub(crate) trait NoteStore: Send + Sync {
+    /// The notes of all connectors, as of the last refresh.
+    fn notes(&self) -> Arc<BTreeMap<NoteKey, Json>>;
+
+    /// Stores or removes notes, and refreshes them.
+    async fn store(&self, changes: BTreeMap<NoteKey, Option<Json>>) -> Result<()>;
+
+    fn wall_ms(&self) -> i64;
+
+    fn used_topics(&self, connector: &str) -> Vec<String>;
+}
+
+/// A kind of note.
+pub trait Note: Serialize + DeserializeOwned {
+    /// The name under which it is stored.
+    const KIND: &'static str;
+}
+
+/// An event after which the target may lack records. It is a warning until a comparison or an operator ends
+/// it.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Gap {
+    pub(crate) warning: String,
+    /// The topic or the table.
+    pub(crate) about: String,
+    /// What the warning lists for it.
+    pub(crate) detail: String,
+    pub(crate) at_ms: i64,
+}
+
+impl Note for Gap {
+    const KIND: &'static str = "gap";
+}
+
+/// One connector's notes, with the changes that this task or command has not stored yet.
+#[derive(Clone)]
+pub struct Notes {
+    connector: String,
+    store: Arc<dyn NoteStore>,
+    pending: Arc<Mutex<BTreeMap<NoteKey, Option<Json>>>>,
+}
+
+impl Notes {
+    pub(crate) fn new(connector: &str, store: Arc<dyn NoteStore>) -> Notes {
+        Notes { connector: connector.into(), store, pending: Arc::default() }
+    }
+
+    fn key(&self, kind: &str, subject: &str) -> NoteKey {
+        [&self.connector, kind, subject].map(String::from)
+    }
+
+    /// The topics that the connector has used, if the worker tracks them.
+    pub fn used_topics(&self) -> Vec<String> {
+        self.store.used_topics(&self.connector)
+    }
+
+    /// Returns the note on a subject.
+    pub fn get<N: Note>(&self, subject: &str) -> Option<N> {
+        let key = self.key(N::KIND, subject);
+        match self.pending.lock().get(&key) {
+            Some(pending) => N::deserialize(pending.as_ref()?).ok(),
+            None => N::deserialize(self.store.notes().get(&key)?).ok(),
+        }
+    }
+
+    /// Returns the stored notes of a kind by their subjects.
+    pub fn all<N: Note>(&self) -> BTreeMap<String, N> {
+        let notes = self.store.notes();
+        notes
+            .range(self.key(N::KIND, "")..)
+            .take_while(|([connector, kind, _], _)| *connector == self.connector && kind == N::KIND)
+            .filter_map(|([.., subject], note)| Some((subject.clone(), N::deserialize(note).ok()?)))
+            .collect()
+    }
+
+    /// Replaces or removes a note. A task's changes are stored before its offsets are committed.
+    pub fn set<N: Note>(&self, subject: &str, note: Option<&N>) {
+        self.pending.lock().insert(self.key(N::KIND, subject), note.map(|note| json!(note)));
+    }
+
+    /// Warns that the target may lack records of the topic or table `about`.
+    pub fn add_gap(&self, warning: &str, about: &str, detail: &str) {
+        let gap = Gap {
+            warning: warning.into(),
+            about: about.into(),
+            detail: detail.into(),
+            at_ms: self.store.wall_ms(),
+        };
+        self.set(&format!("{about} {warning}"), Some(&gap));
+    }
+
+    /// Ends the gaps of these topics and tables that are older than a comparison which has found no
+    /// difference.
+    pub fn close_gaps(&self, about: &[&str], began_ms: i64) {
+        for (subject, gap) in self.all::<Gap>() {
+            if about.contains(&&*gap.about) && gap.at_ms < began_ms {
+                self.set::<Gap>(&subject, None);
+            }
+        }
+    }
+
+    /// Removes the notes of the kinds that `is_chosen` accepts.
+    pub(crate) async fn remove(&self, is_chosen: impl Fn(&str) -> bool) -> Result<()> {
+        self.store.store(BTreeMap::new()).await?;
+        let notes = self.store.notes();
+        let own = notes.keys().filter(|[connector, kind, _]| *connector == self.connector && is_chosen(kind));
+        self.pending.lock().extend(own.map(|key| (key.clone(), None)));
+        self.flush().await
+    }
+
+    /// Stores the changes. After a failure they are still pending.
+    pub async fn flush(&self) -> Result<()> {
+        let changes = self.pending.lock().clone();
+        if !changes.is_empty() {
+            self.store.store(changes.clone()).await?;
+            self.pending.lock().retain(|key, note| changes.get(key) != Some(note));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,69 @@
+//! Keeps a connector's passwords out of what the commands print. Kafka's workers return them as they are,
+//! also in errors.
+
+use std::collections::BTreeSet;
+
+use ottla_security::secrets::{looks_secret, quotable};
+use serde_json::Value as Json;
+
+use super::api::{Api, path};
+
+pub(super) const HIDDEN: &str = "[hidden]";
+
+#[derive(Default)]
+pub(super) struct Redaction {
+    /// The settings that a class defines as passwords.
+    names: BTreeSet<String>,
+    classes: BTreeSet<String>,
+    values: Vec<String>,
+}
+
+impl Redaction {
+    /// Learns the secrets of an existing connector.
+    pub(super) async fn of(api: &Api, name: &str) -> Result<Redaction, crate::cli::Failure> {
+        let mut config = api.get(&path(name, "/config")).await?;
+        let mut redaction = Redaction::default();
+        redaction.mask(api, &mut config).await;
+        Ok(redaction)
+    }
+
+    /// Hides the secrets of a configuration, and remembers them.
+    pub(super) async fn mask(&mut self, api: &Api, config: &mut Json) {
+        if let Some(class) = config["connector.class"].as_str()
+            && self.classes.insert(class.into())
+        {
+            let settings = api
+                .get(&format!("/connector-plugins/{}/config", ottla_serde::escaped(class)))
+                .await
+                .unwrap_or_default();
+            let passwords =
+                settings.as_array().into_iter().flatten().filter(|setting| setting["type"] == "PASSWORD");
+            self.names.extend(passwords.filter_map(|setting| Some(setting["name"].as_str()?.to_owned())));
+        }
+        for (name, value) in config.as_object_mut().into_iter().flatten() {
+            let text = value.as_str().unwrap_or_default();
+            let is_reference = text.starts_with("${") && text.find('}') == Some(text.len() - 1);
+            if !text.is_empty() && !is_reference && (self.names.contains(name) || looks_secret(name, text)) {
+                self.values.extend(quotable(text).map(String::from));
+                *value = HIDDEN.into();
+            }
+        }
+        self.values.sort_by_key(|value| std::cmp::Reverse(value.len()));
+    }
+
+    pub(super) fn scrub(&self, text: &str) -> String {
+        self.values.iter().fold(text.into(), |text, value| text.replace(value, HIDDEN))
+    }
+
+    /// Removes the secrets from the traces of a status.
+    pub(super) fn scrub_status(&self, status: &mut Json) {
+        match status {
+            Json::Array(items) => items.iter_mut().for_each(|item| self.scrub_status(item)),
+            Json::Object(members) => members.iter_mut().for_each(|(name, member)| match member {
+                Json::String(trace) if name == "trace" => *trace = self.scrub(trace),
+                member => self.scrub_status(member),
+            }),
+            _ => {}
+        }
+    }
+}
