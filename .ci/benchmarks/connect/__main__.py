@@ -19,7 +19,8 @@ def main(given: argparse.Namespace, folder: Path) -> None:
     with supervised(folder, install.programs(given.ottla), Ports.of("connect-benchmark")) as processes:
         try:
             # The module imports confluent-kafka and psycopg, which are only there after the installation.
-            importlib.import_module("benchmarks.connect.benchmark").run(processes, Inputs(given.flights, given.rows))
+            module = "comparison" if given.comparison else "benchmark"
+            importlib.import_module(f"benchmarks.connect.{module}").run(processes, Inputs(given.flights, given.rows))
         except AssertionError:
             print(processes.log_ends())
             raise
@@ -29,6 +30,7 @@ ask = options.parser(__doc__)
 options.add_ottla(ask)
 options.add_flights(ask)
 ask.add_argument("--rows", type=int, default=100000, help="how many flights, and how many changes (%(default)s)")
+ask.add_argument("--comparison", action="store_true", help="measures what comparing a copy costs the databases instead")
 options.add_work(ask)
 arguments = ask.parse_args()
 with options.run_directory(arguments.work) as directory:

@@ -8,8 +8,10 @@
     history     failovers, restores and lost publications
     snapshot    a snapshot under changes and kills ends equal
     migrations  after generated migrations on PostgreSQL 15 and 18, each table equals its copy or a status has named it
+    replicas    in generated histories with the source's schema in the target, each difference is reported and repaired
+    java        the guide to Java connectors works with MySQL, and Kafka's worker starts on a secured cluster
 
-Needs Java, Maven, Debian's PostgreSQL, and micromamba for conda-forge's.
+Needs Java, Maven, Debian's PostgreSQL and PgBouncer, and micromamba for conda-forge's.
 The logs of each check are in run/ of the work directory."""
 
 import argparse
@@ -24,7 +26,7 @@ from support.processes import Processes
 from suites.connect import install
 from suites.connect.inputs import Inputs
 
-CHECKS = ("kills", "shapes", "faults", "large", "changes", "history", "snapshot", "migrations")
+CHECKS = ("kills", "shapes", "faults", "large", "changes", "history", "snapshot", "migrations", "replicas", "java")
 
 
 def main(given: argparse.Namespace, folder: Path) -> bool:
@@ -45,7 +47,7 @@ options.add_only(ask, "shapes|faults")
 options.add_flights(ask)
 ask.add_argument("--rows", type=int, default=5000, help="how many flights, at least 2000 (%(default)s)")
 ask.add_argument("--seed", type=int, default=1, help="generates the changes, the kills and the first history (%(default)s)")
-ask.add_argument("--histories", type=int, default=Inputs.histories, help="of migrations, for each version (%(default)s)")
+ask.add_argument("--histories", type=int, default=Inputs.histories, help="half as many as each check runs (%(default)s)")
 options.add_work(ask)
 arguments = ask.parse_args()
 with options.run_directory(arguments.work) as directory:

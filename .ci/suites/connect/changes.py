@@ -8,12 +8,13 @@ from functools import partial
 from support.processes import Processes
 from support.servers import OttlaWithRegistry
 
-from suites.connect import command_cases, jdbc_cases, notice_cases, postgres, sink_cases, source_cases
+from suites.connect import command_cases, jdbc_cases, notice_cases, postgres, sink_cases, source_cases, target_cases
 from suites.connect.copies import Copy, run_cases, run_on_copy
 from suites.connect.inputs import Inputs
 from suites.connect.workers import Worker
 
-ON_15 = (*jdbc_cases.CASES, *command_cases.CASES, *source_cases.CASES, *sink_cases.CASES, *notice_cases.CASES)
+MODULES = (jdbc_cases, command_cases, target_cases, source_cases, sink_cases, notice_cases)
+ON_15 = [case for module in MODULES for case in module.CASES]
 ON_18 = (source_cases.published_generated, source_cases.failover_slot, sink_cases.narrow_domain)
 
 
@@ -30,6 +31,8 @@ def check(processes: Processes, _: Inputs) -> str:
     slots = {"max_replication_slots": len(ON_15)}
     with postgres.started(processes, settings=slots) as older, postgres.started(processes, version=18) as newer:
         cases: dict[str, Callable[[], None]] = {"asynchronous_commit": partial(crash_target, worker)}
+        older.add_locale("ja_JP")
+        cases["pooled"] = partial(run_on_copy, partial(target_cases.pooled_schema, server=older), worker, "pooled", older)
         for server, own in ((older, ON_15), (newer, ON_18)):
             for case in own:
                 name = f"{case.__name__}_{server.version}"

@@ -66,7 +66,7 @@ def verified_copy(copy: Copy) -> None:
     named = [line for line in done.stdout.splitlines() if line.startswith("public.items: ")]
     wanted = ["id=7: different in v", "id=500: missing in the copy", "id=1001: only in the copy"]
     assert named == [f"public.items: {line}" for line in wanted], f"verify prints {done.stdout}"
-    assert done.returncode == 1 and "ottla connect snapshot" in done.stderr, f"verify ends with {done}"
+    assert done.returncode == 1 and "ottla connect repair" in done.stderr, f"verify ends with {done}"
     status, findings = copy.verify("other")
     assert (status, list(findings)) == (0, ["public.other"]), f"exit status {status} for the equal table: {findings}"
 

@@ -16,6 +16,7 @@ Settings = Mapping[str, object]
 ITEMS = "create table items (id int primary key, v text); insert into items values (1, 'one')"
 # A task that has failed tries again soon after its cause is removed.
 QUICK_RETRIES: Config = {"errors.retry.delay.max.ms": 500}
+QUICK_COMPARISONS: Config = {"comparison.interval.ms": 3000, "comparison.budget.percent": 100}
 # The cases mostly wait.
 AT_ONCE = 8
 
@@ -102,6 +103,21 @@ class Copy:
         done = self.processes.attempt(*self.worker.tool("verify", self.source, self.sink, *tables, "--output", "json"))
         assert done.stdout, f"verify prints no report: {done.stderr}"
         return done.returncode, {finding["table"]: finding for finding in json.loads(done.stdout)["tables"]}
+
+    def repair(self, *arguments: str) -> str:
+        return self.processes.output(*self.worker.tool("repair", self.source, self.sink, *arguments))
+
+    def comparisons(self) -> dict[str, Any]:
+        """What the sink's status says about each table, by its name without the schema."""
+        copies = self.worker.ask("GET", f"/connectors/{self.sink}/status")["copies"]
+        return {own["table"].removeprefix("public."): own for own in copies if own["table"]}
+
+    def wait_for_comparison(self, state: str, reason: str = "") -> None:
+        def look() -> None:
+            found = self.comparisons().get("items")
+            assert found and found["state"] == state and reason in (found["reason"] or ""), f"the status has {found}"
+
+        self.processes.eventually(look)
 
     def delete_connectors(self) -> None:
         for connector in {self.source, self.sink} & set(self.worker.ask("GET", "/connectors")):

@@ -104,10 +104,12 @@ class Postgres:
         self.port = processes.ports.take()
         self.main = Database(self.port, "postgres")
         options = [f"--{name}={value}" for name, value in {"port": self.port, **settings}.items()]
-        self.process = Process(
-            f"postgres-{version}", [*as_owner(), programs / "postgres", "-D", self.data, *options], processes
-        )
+        command = [*as_owner(), "env", f"LOCPATH={folder}", programs / "postgres", "-D", self.data, *options]
+        self.process = Process(f"postgres-{version}", command, processes)
         processes.watched.append(self.process)
+
+    def add_locale(self, name: str) -> None:
+        self.processes.output("localedef", "-i", name, "-f", "UTF-8", self.folder / f"{name}.UTF-8")
 
     def create(self, name: str) -> Database:
         self.main.run(f"create database {name}")
@@ -136,7 +138,7 @@ def programs_of(version: int, folder: Path) -> Path:
     """Version 15 stands for Debian's newest, which is 15 in Debian 12. Version 18 is installed in `folder`."""
     assert version in VERSIONS, f"there is no PostgreSQL {version}"
     if version == 18:
-        return install.postgres_18(folder / "programs")
+        return install.from_conda(folder / "programs", "postgres", install.POSTGRES_18)
     found = sorted(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
     assert found, "PostgreSQL is missing: run .ci/support/install-programs"
     return found[-1].parent
