@@ -42,13 +42,17 @@ pub(crate) async fn find<E: Env>(
     let mut next = offsets.start;
     while next < offsets.end {
         let from = next;
-        for (_, batch) in batches(&scanner.read(from).await?.records) {
+        let chunk = scanner.read(from).await?;
+        for (_, batch) in batches(&chunk.records) {
             next = batch.last_offset().0 + 1;
             let Some(bytes) = plain(&batch).ok().filter(|_| !batch.is_control()) else { continue };
             for record in records(&bytes) {
-                let offset = batch.base_offset().0 + i64::from(record.offset_delta);
+                let offset = batch.base_offset().0 + record.offset_delta;
                 let content = [record.key, record.value];
-                if offsets.contains(&offset) && wanted.is_none_or(|wanted| wanted == content) {
+                if offsets.contains(&offset)
+                    && offset >= chunk.offsets.start
+                    && wanted.is_none_or(|wanted| wanted == content)
+                {
                     let timestamp = batch.base_timestamp().wrapping_add(record.timestamp_delta);
                     return Ok(Some(Found {
                         offset,

@@ -48,12 +48,13 @@ fn a_setting_that_was_meant_to_hide_data_is_refused() {
     });
     assert_refused(&site, &misspelt, &["transforms.hide.exlcude", "did you mean transforms.hide.exclude"]);
     for (name, remedy) in [
-        ("column.blacklist", "column.exclude.list"),
+        ("columns.blacklist", "column.exclude.list"),
         ("table.whitelist", "table.include.list"),
         ("colum.exclude.list", "did you mean column.exclude.list"),
         ("field.exclude.list", "column.exclude.list"),
     ] {
         let mut config = postgres_source();
+        config["table.include.list"] = json!("public.staff");
         config[name] = json!("public.staff.salary");
         assert_refused(&site, &config, &[name, remedy]);
     }
