@@ -101,7 +101,7 @@ fn a_copy_keeps_what_its_source_keeps_or_its_loss_outlasts_a_restart() {
     a.run("topic alter table --config cleanup.policy=delete --yes");
     b.says("health", "A.purged may lack records that its source keeps");
     b.says("topic describe A.purged", "999000000");
-    b.says("health", "A.table may lack");
+    b.says("topic describe A.table", "cleanup.policy=delete");
     mirror.stop();
     let _mirror = pair.start(&["--http", "", "--resume", "purged"]);
     b.says("health", "A.table may lack");
