@@ -67,6 +67,10 @@ impl Generator {
             Proto::String => Dynamic::String(self.pick(&WORDS).into()),
             Proto::Bytes => Dynamic::Bytes(self.pick(&WORDS).into()),
             Proto::Enum(values) if values.name() == "NullValue" => Dynamic::EnumNumber(0),
+            // Only an open enum may have a number that it does not define.
+            Proto::Enum(values) if values.parent_file().syntax() == prost_reflect::Syntax::Proto2 => {
+                Dynamic::EnumNumber(self.pick(&Vec::from_iter(values.values().map(|value| value.number()))))
+            }
             Proto::Enum(_) => Dynamic::EnumNumber(self.pick(&[0, 1, -1, 77])),
             Proto::Message(message) => Dynamic::Message(self.message(message, depth.saturating_sub(1))),
         }
