@@ -103,6 +103,8 @@ pub(crate) enum Event<'a> {
     },
     End {
         #[serde(skip_serializing_if = "Option::is_none")]
+        note: Option<&'a str>,
+        #[serde(skip_serializing_if = "Option::is_none")]
         error: Option<&'a str>,
     },
 }
@@ -159,6 +161,8 @@ pub(crate) struct Fields<'a> {
     start: Option<i64>,
     #[serde(borrow)]
     error: Option<Text<'a>>,
+    #[serde(borrow)]
+    note: Option<Text<'a>>,
 }
 
 fn text<'a>(field: &'a Option<Text<'_>>) -> Option<&'a str> {
@@ -185,6 +189,7 @@ impl Fields<'_> {
         } = *self;
         let [mut client, mut group, mut topic, mut value, mut transaction, mut error] =
             [&self.client, &self.group, &self.topic, &self.value, &self.transaction, &self.error].map(text);
+        let mut note = text(&self.note);
         let event = match self.kind {
             Type::Start => Event::Start { version: required(&mut version, "version")? },
             Type::Producer => Event::Producer {
@@ -246,7 +251,7 @@ impl Fields<'_> {
                 start: start.take(),
                 error: error.take(),
             },
-            Type::End => Event::End { error: error.take() },
+            Type::End => Event::End { error: error.take(), note: note.take() },
         };
         let unused = [
             ("version", version.is_some()),
@@ -262,6 +267,7 @@ impl Fields<'_> {
             ("request", request.is_some()),
             ("start", start.is_some()),
             ("error", error.is_some()),
+            ("note", note.is_some()),
         ];
         match unused.iter().find(|(_, is_present)| *is_present) {
             Some((name, _)) => Err(format!("this type of line has no field `{name}`")),

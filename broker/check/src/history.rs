@@ -210,6 +210,8 @@ pub(crate) struct History {
     pub(crate) has_ended: bool,
     /// Why the writer could not finish its work.
     pub(crate) error: Option<Name>,
+    /// What the check has not covered, although its verdict holds.
+    pub(crate) note: Option<String>,
 }
 
 impl History {
@@ -319,7 +321,8 @@ impl History {
                     error.map_or(Scan::Complete { start, line }, |error| Scan::Failed(self.intern(error)));
                 self.during_scan(of)?.scan = scan;
             }
-            Event::End { error } => {
+            Event::End { error, note } => {
+                self.note = note.map(str::to_owned);
                 self.error = error.map(|error| self.intern(error));
                 self.has_ended = true;
             }

@@ -27,6 +27,9 @@ pub struct Report {
     pub(crate) verdict: Verdict,
     /// Why the history could hide violations.
     pub(crate) incomplete: Vec<String>,
+    /// What the check has not covered, such as a broker that has not returned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) note: Option<String>,
     pub(crate) totals: Totals,
     pub(crate) allowed: Allowed,
     pub(crate) violations: BTreeMap<Kind, Violations>,
@@ -206,6 +209,7 @@ impl Report {
         lines.extend(self.incomplete.iter().take(REASONS_SHOWN_MAX).map(|why| format!("incomplete: {why}")));
         let more = self.incomplete.len().saturating_sub(REASONS_SHOWN_MAX);
         lines.extend((0 < more).then(|| format!("incomplete: and {more} more (see -o json)")));
+        lines.extend(self.note.iter().map(|note| format!("warning: {note}")));
         lines.push(match (self.verdict, self.violations.values().map(|kind| kind.count).sum::<usize>()) {
             (Verdict::Passed, _) => "passed: no violation".to_owned(),
             (Verdict::Failed, 1) => "failed: 1 violation".to_owned(),

@@ -7,7 +7,7 @@ use std::{
 };
 
 /// The version of Kafka that Ottla is compared with.
-pub const KAFKA: &str = "4.3.1";
+pub const KAFKA: &str = "4.4.0";
 
 /// Formats the log directory that a configuration file names.
 ///

@@ -83,7 +83,7 @@ fn leader(value: &str) {
             let mut at = end;
             while at < end + frame_bytes as u64 {
                 let left = (end + frame_bytes as u64 - at) as usize;
-                rustix::fs::sendfile(follower, &file, Some(&mut at), left).expect("it reads");
+                at += crate::plain::send_file(follower, &file, at, left);
             }
         }
         end += frame_bytes as u64;

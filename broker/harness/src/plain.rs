@@ -1,5 +1,6 @@
 //! Plain loops that move the same bytes as a broker, without a protocol. Their cost is the kernel's share of a broker's.
 
+use ottla_net::platform;
 use std::{
     fs::File,
     io::{Read, Write},
@@ -93,11 +94,11 @@ fn serve_files(answer_bytes: u64, step: u64, data: &str) {
             let (mut request, mut from) = ([0; REQUEST_BYTES], 0);
             while stream.read_exact(&mut request).is_ok() {
                 let header = (answer_bytes as u32).to_be_bytes();
-                rustix::net::send(&stream, &header, rustix::net::SendFlags::MORE).expect("it reads");
+                platform::send(&stream, &[std::io::IoSlice::new(&header)], true).expect("it reads");
                 let (mut at, end) = (from, from + answer_bytes);
                 while at < end {
                     let left = (end - at) as usize;
-                    rustix::fs::sendfile(&stream, &file, Some(&mut at), left).expect("it reads");
+                    at += send_file(&stream, &file, at, left);
                 }
                 from = if size < from + step + answer_bytes { 0 } else { from + step };
             }
@@ -106,4 +107,9 @@ fn serve_files(answer_bytes: u64, step: u64, data: &str) {
             thread::park();
         });
     }
+}
+
+/// Sends a part of a file without a copy, and returns how many bytes the socket took.
+pub(crate) fn send_file(socket: &std::net::TcpStream, file: &File, at: u64, len: usize) -> u64 {
+    platform::send_file(socket, file, at, len).expect("the peer reads").expect("benchmarks need Linux") as u64
 }

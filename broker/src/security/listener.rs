@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use ottla_client::Security;
 use ottla_core::{acl::ANONYMOUS, config::BrokerConfig, env::ReadFile};
 use ottla_http::client::{Endpoint, file_path};
+use ottla_security::kerberos::Acceptor;
 use ottla_security::{
     Properties, Protocol,
     sasl::{
@@ -26,6 +27,7 @@ pub(crate) struct ListenerSecurity {
     rules: MappingRules,
     /// Has no mechanisms unless the protocol has SASL.
     pub(crate) sasl: Server,
+    pub(crate) kerberos: Option<Arc<Acceptor>>,
     /// Where the keys of `sasl.tokens` are, unless that is a file.
     pub(super) jwks: Option<Endpoint>,
     /// `connections.max.reauth.ms`, where it is set.
@@ -86,6 +88,7 @@ impl ListenerSecurity {
                 || protocol.has_tls() && own.get("ssl.client.auth") == Some("required")),
             rules: own.parse("ssl.principal.mapping.rules").map_err(located)?.unwrap_or_default(),
             sasl: Server::default(),
+            kerberos: None,
             jwks: None,
             session_max: BTreeMap::new(),
             request_max_bytes: own
@@ -149,6 +152,7 @@ impl ListenerSecurity {
                     );
                 }
             }
+            Mechanism::Gssapi => self.kerberos = Some(Arc::new(Acceptor::load(properties, files)?)),
             _ => {
                 let validator = Validator::new(properties)?;
                 match file_path(&validator.url) {
@@ -195,6 +199,13 @@ pub(super) fn client_of(
     let mut own = properties(config, listener, mechanism);
     own.set("security.protocol", &protocol.to_string());
     own.set("sasl.mechanism", mechanism.map_or("", Mechanism::name));
+    if mechanism == Some(Mechanism::Gssapi)
+        && own.get(JAAS).is_none_or(|jaas| !jaas.contains("Krb5LoginModule"))
+    {
+        return Err(format!(
+            "{setting}: GSSAPI (Kerberos), which is Kafka's default, needs a Krb5LoginModule for {listener}: add one, or name another mechanism"
+        ));
+    }
     Security::load(&own, files)
         .map_err(|why| locate(config, listener, mechanism, &format!("{why}, for connections to other nodes")))
 }

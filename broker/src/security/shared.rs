@@ -31,7 +31,7 @@ pub struct SharedSecurity {
     /// The protocol and the truststore with which a client reaches the shared listener, and what a console needs to know of
     /// that listener's users. It has no login, but the node's key store may serve as the truststore.
     pub trust: BTreeMap<String, String>,
-    /// The SASL mechanisms of the shared listener.
+    /// The SASL mechanisms of the shared listener that HTTP clients can use, which excludes Kerberos.
     pub mechanisms: Vec<Mechanism>,
 }
 
@@ -60,9 +60,10 @@ impl SharedSecurity {
         };
         let (_, chosen) = served()
             .filter(|(spec, _)| named.is_empty() || spec.name.eq_ignore_ascii_case(named))
-            .min_by_key(|(spec, _)| {
+            .min_by_key(|(spec, listener)| {
                 (
                     !spec.protocol.has_sasl(),
+                    listener.sasl.mechanisms == [Mechanism::Gssapi],
                     !spec.protocol.has_tls(),
                     spec.listener_type == ListenerType::Brokers,
                 )
@@ -75,7 +76,13 @@ impl SharedSecurity {
         let trust = trust(config, chosen, files).map_err(StartError::Refused)?;
         Ok(SharedSecurity {
             trust,
-            mechanisms: chosen.sasl.mechanisms.to_vec(),
+            mechanisms: chosen
+                .sasl
+                .mechanisms
+                .iter()
+                .copied()
+                .filter(|one| *one != Mechanism::Gssapi)
+                .collect(),
             listener: chosen.name.to_string(),
             protocol: chosen.protocol,
             is_open: chosen.is_open,

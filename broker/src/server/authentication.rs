@@ -3,6 +3,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use bytes::{Buf, Bytes, BytesMut};
+use ottla_core::acl::Requester;
 use ottla_core::{
     acl::ANONYMOUS,
     env::{Chunk, Env, OutQueue, Stream, until},
@@ -78,8 +79,8 @@ impl<E: Env> Authentication<'_, E> {
                 stream
             }
         };
-        let (principal, session) = if self.listener.protocol.has_sasl() {
-            self.converse(&stream).await.map(|(principal, session)| (principal, Some(session)))?
+        let (requester, session) = if self.listener.protocol.has_sasl() {
+            self.converse(&stream).await.map(|(requester, session)| (requester, Some(session)))?
         } else {
             let subject = stream.peer_subject();
             let principal = self.listener.principal_of(subject.as_deref()).map_err(|why| {
@@ -87,9 +88,9 @@ impl<E: Env> Authentication<'_, E> {
                 Close::Done
             })?;
             broker.authenticated(self.origin, "SSL", &principal);
-            (principal, None)
+            (broker.security.policy.requester(&principal, &self.origin.host), None)
         };
-        self.origin.requester = broker.security.policy.requester(&principal, &self.origin.host);
+        self.origin.requester = requester;
         Ok(Established { stream, received: BytesMut::new(), session })
     }
 
@@ -108,7 +109,7 @@ impl<E: Env> Authentication<'_, E> {
         Err(Close::Gone(e))
     }
 
-    async fn converse(&self, stream: &impl Stream) -> Result<(String, Session), Close> {
+    async fn converse(&self, stream: &impl Stream) -> Result<(Requester, Session), Close> {
         let (broker, origin) = (self.broker, &*self.origin);
         let users = Users { broker, listener: self.listener, listener_type: origin.listener_type };
         let (mut dialog, mut reply, mut version_requests) = (Dialog::default(), Reply::default(), 0);
@@ -123,7 +124,7 @@ impl<E: Env> Authentication<'_, E> {
                 version_requests += if broker.api_versions(&frame, origin, &mut reply)? { 2 } else { 1 };
                 Progress::Continues
             } else {
-                dialog.step(&users, origin, &frame, &mut reply)?
+                dialog.step(&users, origin, &frame, &mut reply).await?
             };
             drop(frame);
             if matches!(progress, Progress::Failed) {
@@ -134,7 +135,7 @@ impl<E: Env> Authentication<'_, E> {
             stream.send(&mut queue).await.map_err(Close::Gone)?;
             match progress {
                 Progress::Continues => {}
-                Progress::Done(principal, session) => return Ok((principal, session)),
+                Progress::Done(requester, session) => return Ok((requester, session)),
                 Progress::Failed => return Err(Close::Done),
             }
         }

@@ -42,6 +42,7 @@ impl HttpUsers {
             Origin::new(&peer.host, "HTTP".into(), ListenerType::Clients, &broker.security.policy);
 
         let users = Users { broker, listener, listener_type: ListenerType::Clients };
+        let mut groups = Vec::new();
         let (mechanism, claimed, outcome) = match Credentials::of(&head.headers) {
             _ if !listener.protocol.has_sasl() => (
                 "SSL",
@@ -51,7 +52,10 @@ impl HttpUsers {
             None => return None,
             Some(Credentials::Bearer(token)) => {
                 broker.unauthenticated.turn(&broker.env).await;
-                let checked = listener.sasl.check_token(token.expose(), &users);
+                let checked = listener
+                    .sasl
+                    .check_token(token.expose(), &users)
+                    .inspect(|valid| groups.clone_from(&valid.groups));
                 (
                     "Bearer",
                     String::new(),
@@ -89,7 +93,7 @@ impl HttpUsers {
                 if principal != ANONYMOUS {
                     broker.authenticated(&origin, mechanism, &principal);
                 }
-                origin.requester = broker.security.policy.requester(&principal, &peer.host);
+                origin.requester = broker.security.policy.member(&principal, &groups, &peer.host);
                 Some(origin)
             }
             Err(why) => {

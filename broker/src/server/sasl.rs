@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes};
+use ottla_core::acl::Requester;
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
@@ -16,6 +17,7 @@ use ottla_net::messages::{
         sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},
     },
 };
+use ottla_security::kerberos;
 use ottla_security::sasl::{
     self, Credential, Mechanism, Scram,
     server::{Authenticated, Context, INVALID_TOKEN, Pending, Step},
@@ -86,14 +88,15 @@ pub(super) struct Dialog {
     /// After version 0 of the handshake, messages come without a request around them.
     is_bare: bool,
     pending: Option<Pending>,
+    kerberos: Option<kerberos::ServerExchange>,
     /// The client has been sent the challenge that reports an invalid token, and has to acknowledge it.
     has_invalid_token: bool,
 }
 
 pub(super) enum Progress {
     Continues,
-    /// The principal and its session.
-    Done(String, Session),
+    /// The client's identity and its session.
+    Done(Requester, Session),
     /// The failure is recorded. The reply is to be sent after a delay, and the connection closed.
     Failed,
 }
@@ -108,7 +111,7 @@ impl Dialog {
     }
 
     /// Handles one frame, and writes its reply.
-    pub(super) fn step<E: Env>(
+    pub(super) async fn step<E: Env>(
         &mut self,
         users: &Users<'_, E>,
         origin: &Origin,
@@ -116,8 +119,10 @@ impl Dialog {
         reply: &mut Reply<E>,
     ) -> Result<Progress, Close> {
         if let (Some(mechanism), true) = (self.mechanism, self.is_bare) {
-            let (progress, response) = self.authenticate(users, origin, mechanism, frame);
-            if response.error_code == 0 {
+            let (progress, response) = self.authenticate(users, origin, mechanism, frame).await;
+            // GSSAPI ends with a message of the client.
+            let is_last = mechanism == Mechanism::Gssapi && matches!(progress, Progress::Done(..));
+            if response.error_code == 0 && !is_last {
                 reply.out.put_u32(response.auth_bytes.len() as u32);
                 reply.out.put(response.auth_bytes);
             }
@@ -129,12 +134,14 @@ impl Dialog {
         match (self.mechanism, request.key) {
             (None, ApiId::SaslHandshake) => self.handshake(users, origin, &request, reply),
             (Some(mechanism), ApiId::SaslAuthenticate) => {
-                let (progress, response) = self.authenticate(
-                    users,
-                    origin,
-                    mechanism,
-                    &request.unguarded::<SaslAuthenticateRequest>()?.auth_bytes,
-                );
+                let (progress, response) = self
+                    .authenticate(
+                        users,
+                        origin,
+                        mechanism,
+                        &request.unguarded::<SaslAuthenticateRequest>()?.auth_bytes,
+                    )
+                    .await;
                 reply.answer(&request, response).map(|()| progress)
             }
             // Some clients ignore the challenge about their token, and learn of the failure only from this.
@@ -178,13 +185,20 @@ impl Dialog {
             .map(|()| progress)
     }
 
-    fn authenticate<E: Env>(
+    async fn authenticate<E: Env>(
         &mut self,
         users: &Users<'_, E>,
         origin: &Origin,
         mechanism: Mechanism,
         message: &[u8],
     ) -> (Progress, SaslAuthenticateResponse) {
+        if let (Mechanism::Gssapi, Some(acceptor)) = (mechanism, &users.listener.kerberos) {
+            let progress = match self.kerberos.take() {
+                Some(exchange) => exchange.step(message),
+                None => acceptor.clone().begin(&users.broker.env, message.to_vec()).await,
+            };
+            return self.continue_kerberos(users, origin, progress);
+        }
         let with = |text: String| SaslAuthenticateResponse { auth_bytes: text.into(), ..Default::default() };
         let step = match self.pending.take() {
             _ if self.has_invalid_token => return failure(INVALID_TOKEN),
@@ -196,31 +210,7 @@ impl Dialog {
                 self.pending = Some(pending);
                 (Progress::Continues, with(text))
             }
-            Ok(Step::Done(text, Authenticated { user, valid_for, .. })) => {
-                let principal = format!("User:{user}");
-                if self.renewed.is_some() && principal != origin.requester.principal {
-                    users.broker.authentication_failed(
-                        origin,
-                        mechanism.name(),
-                        &user,
-                        "a connection cannot change its principal",
-                    );
-                    return failure("Authentication failed: a connection cannot change its principal");
-                }
-                users.broker.authenticated(origin, mechanism.name(), &principal);
-                let lifetime = valid_for
-                    .iter()
-                    .chain(users.listener.session_max.get(&mechanism))
-                    .min()
-                    .map(|time| SESSION_MAX.min(*time));
-                let expires = lifetime.map(|time| users.broker.env.now() + time);
-                ottla_core::planted!("sasl/session-never-expires": expires = None);
-                let session_lifetime_ms = lifetime.map_or(0, |time| time.as_millis() as i64);
-                (
-                    Progress::Done(principal, Session { mechanism, expires }),
-                    SaslAuthenticateResponse { session_lifetime_ms, ..with(text) },
-                )
-            }
+            Ok(Step::Done(text, authenticated)) => self.admit(users, origin, mechanism, authenticated, text),
             Err(failed) => {
                 users.broker.authentication_failed(origin, mechanism.name(), &failed.user, failed.reason);
                 match mechanism {
@@ -233,6 +223,66 @@ impl Dialog {
                 }
             }
         }
+    }
+
+    fn continue_kerberos<E: Env>(
+        &mut self,
+        users: &Users<'_, E>,
+        origin: &Origin,
+        progress: Result<kerberos::Progress, kerberos::Error>,
+    ) -> (Progress, SaslAuthenticateResponse) {
+        match progress {
+            Ok(kerberos::Progress::Challenge(token, exchange)) => {
+                self.kerberos = Some(exchange);
+                (
+                    Progress::Continues,
+                    SaslAuthenticateResponse { auth_bytes: token.into(), ..Default::default() },
+                )
+            }
+            Ok(kerberos::Progress::Done(authenticated)) => {
+                self.admit(users, origin, Mechanism::Gssapi, authenticated, String::new())
+            }
+            Err(error) => {
+                users.broker.authentication_failed(origin, Mechanism::Gssapi.name(), "", &error.to_string());
+                failure(&format!("Authentication failed on the broker: {}", error.reason()))
+            }
+        }
+    }
+
+    /// Starts the session of a client that has proved its identity. `text` is the mechanism's last message.
+    fn admit<E: Env>(
+        &self,
+        users: &Users<'_, E>,
+        origin: &Origin,
+        mechanism: Mechanism,
+        authenticated: Authenticated,
+        text: String,
+    ) -> (Progress, SaslAuthenticateResponse) {
+        let Authenticated { user, valid_for, groups, .. } = authenticated;
+        let principal = format!("User:{user}");
+        if self.renewed.is_some() && principal != origin.requester.principal {
+            users.broker.authentication_failed(
+                origin,
+                mechanism.name(),
+                &user,
+                "a connection cannot change its principal",
+            );
+            return failure("Authentication failed: a connection cannot change its principal");
+        }
+        users.broker.authenticated(origin, mechanism.name(), &principal);
+        let requester = users.broker.security.policy.member(&principal, &groups, &origin.host);
+        let lifetime = valid_for
+            .iter()
+            .chain(users.listener.session_max.get(&mechanism))
+            .min()
+            .map(|time| SESSION_MAX.min(*time));
+        let expires = lifetime.map(|time| users.broker.env.now() + time);
+        ottla_core::planted!("sasl/session-never-expires": expires = None);
+        let session_lifetime_ms = lifetime.map_or(0, |time| time.as_millis() as i64);
+        (
+            Progress::Done(requester, Session { mechanism, expires }),
+            SaslAuthenticateResponse { session_lifetime_ms, auth_bytes: text.into(), ..Default::default() },
+        )
     }
 }
 

@@ -85,6 +85,8 @@ const FIXED_SETTINGS: &[&str] = &[
     "principal.builder.class",
     "sasl.enabled.mechanisms",
     "sasl.jaas.config",
+    "sasl.kerberos.principal.to.local.rules",
+    "sasl.kerberos.service.name",
     "sasl.mechanism.inter.broker.protocol",
     "ssl.cipher.suites",
     "ssl.client.auth",
@@ -122,11 +124,17 @@ pub const MEANT: &[Meant] = &[
     Meant {
         id: "own-settings",
         kafka: "has no Ottla-specific settings",
-        ottla: "lists `cluster.id` and the settings that begin with `ottla.` or `schema.registry.`",
+        ottla: "lists `cluster.id`, `sasl.oauthbearer.groups.claim.name` and the settings that begin with `ottla.` or `schema.registry.`",
         why: "every setting that can be configured can also be read",
         matches: |d| {
-            let is_own =
-                ["\"ottla.", "\"schema.registry.", "\"cluster.id\""].iter().any(|own| d.path.contains(own));
+            let is_own = [
+                "\"ottla.",
+                "\"schema.registry.",
+                "\"cluster.id\"",
+                "\"sasl.oauthbearer.groups.claim.name\"",
+            ]
+            .iter()
+            .any(|own| d.path.contains(own));
             is_own && d.reference == "not listed"
         },
     },
@@ -452,12 +460,15 @@ pub const MEANT: &[Meant] = &[
         matches: |d| asks(d, "ShareFetch") && is_of_group(d, "~deleted") && !d.path.ends_with("error_code"),
     },
     Meant {
-        id: "share-unknown-id",
-        kafka: "returns UNKNOWN_SERVER_ERROR (-1) for a ShareFetch with an unknown topic id",
-        ottla: "returns UNKNOWN_TOPIC_ID (100) for that topic only",
-        why: "the other topics can still be fetched",
+        id: "metadata-version",
+        kafka: "has a `metadata.version` above 30, and refuses to set it to 30",
+        ottla: "has that of Kafka 4.3, which is 30",
+        why: "Ottla's own format version decides what it stores",
         matches: |d| {
-            asks(d, "ShareFetch") && has_codes(d, "-1", "0") && d.request.to_string().contains("uuid\"0123")
+            asks(d, "UpdateFeatures")
+                && has_codes(d, "95", "0")
+                && mentions(&d.request, &Value::Text("metadata.version".into()))
+                && mentions(&d.request, &Value::Int(30))
         },
     },
     Meant {
@@ -476,11 +487,12 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "dead-letter-settings",
-        kafka: "has no settings for dead letters before 4.4",
-        ottla: "accepts them, except a topic name without the required prefix",
+        kafka: "accepts a dead-letter topic whose name lacks the required prefix",
+        ottla: "returns INVALID_CONFIG (40)",
         why: "no letter could be written to such a topic",
         matches: |d| {
-            has_codes(d, "40", "0")
+            has_codes(d, "0", "40")
+                && mentions(&d.request, &Value::Text("wrong".into()))
                 && mentions(&d.request, &Value::Text("errors.deadletterqueue.topic.name".into()))
         },
     },

@@ -1,6 +1,8 @@
 //! Access control lists (ACLs) in Kafka's terms, with the numbers that they have on the wire.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, net::IpAddr, str::FromStr};
+
+use ipnet::IpNet;
 
 /// The only name of the cluster resource.
 pub const CLUSTER: &str = "kafka-cluster";
@@ -240,6 +242,45 @@ impl From<Acl> for AclFilter {
             host: Some(acl.host),
             operation: Some(acl.operation),
             permission: Some(acl.permission),
+        }
+    }
+}
+
+/// The client addresses that an ACL names: one address, or a range such as `10.0.0.0/8` (KIP-1276).
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hosts {
+    One(IpAddr),
+    Range(IpNet),
+}
+
+impl Hosts {
+    pub fn contains(self, address: IpAddr) -> bool {
+        match self {
+            Hosts::One(own) => own == address,
+            Hosts::Range(range) => range.contains(&address),
+        }
+    }
+}
+
+impl FromStr for Hosts {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Hosts, Self::Err> {
+        match (text.parse::<IpAddr>(), text.parse::<IpNet>()) {
+            (Ok(address), _) => Ok(Hosts::One(address.to_canonical())),
+            // A client never has an IPv4-mapped address.
+            (_, Ok(range)) if range.addr() == range.addr().to_canonical() => Ok(Hosts::Range(range)),
+            _ => Err("not an IP address, or a range such as 10.0.0.0/8"),
+        }
+    }
+}
+
+impl fmt::Display for Hosts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Hosts::One(address) => address.fmt(f),
+            Hosts::Range(range) => range.fmt(f),
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::{env::ReadFile, properties::decode_text, secret::Secret};
 /// The environment variable in which Kafka's scripts pass options to the JVM.
 pub const VARIABLE: &str = "KAFKA_OPTS";
 const FILE_PROPERTY: &str = "java.security.auth.login.config";
+const KERBEROS_CLASS: &str = "com.sun.security.auth.module.Krb5LoginModule";
 const PACKAGE: &str = "org.apache.kafka.common.security.";
 
 /// A login module: `CLASS required name="value" ...;`.
@@ -49,6 +50,9 @@ impl Module {
 
     /// Whether this is Kafka's module for a SASL mechanism.
     pub fn is_for(&self, mechanism: &str) -> bool {
+        if mechanism.eq_ignore_ascii_case("GSSAPI") {
+            return self.class == KERBEROS_CLASS;
+        }
         // Some programs move Kafka's classes into a package of their own.
         self.class.rsplit_once(PACKAGE).is_some_and(|(_, name)| Some(name) == class_of(mechanism))
     }
@@ -148,6 +152,9 @@ impl File {
 
 /// One module with what Kafka takes from an entry for a mechanism. The first module that has an option wins.
 fn merge(modules: &[Module], mechanism: &str) -> Option<Module> {
+    if mechanism.eq_ignore_ascii_case("GSSAPI") {
+        return modules.iter().find(|module| module.is_for(mechanism)).cloned();
+    }
     let mut merged = Module { class: format!("{PACKAGE}{}", class_of(mechanism)?), ..Module::default() };
     for module in modules {
         // Kafka logs in with the entry's first user name and password, whichever of these modules has them.

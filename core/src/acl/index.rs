@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr, ops::Bound, sync::Arc};
 
-use ottla_base::acl::{Acl, EVERYONE, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use ottla_base::acl::{Acl, EVERYONE, Hosts, Operation, PatternType, Permission, ResourceType, WILDCARD};
 
 /// Who asks, and how the node's configuration treats them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub struct Requester {
     pub is_unrestricted: bool,
     /// `allow.everyone.if.no.acl.found`.
     pub is_allowed_without_acl: bool,
+    /// The principals of the user's groups, such as `Group:admins`.
+    pub(super) groups: Vec<String>,
     ip: Option<IpAddr>,
 }
 
@@ -27,8 +29,14 @@ impl Requester {
             host: host.into(),
             is_unrestricted: false,
             is_allowed_without_acl: false,
+            groups: Vec::new(),
             ip: host.parse().ok(),
         }
+    }
+
+    /// The names of the user's groups.
+    pub fn groups(&self) -> impl Iterator<Item = &str> {
+        self.groups.iter().filter_map(|group| group.strip_prefix("Group:"))
     }
 }
 
@@ -60,7 +68,7 @@ impl Decision<'_> {
 struct Entry {
     acl: Acl,
     /// An IPv6 address has several spellings, so addresses are compared by value.
-    ip: Option<IpAddr>,
+    hosts: Option<Hosts>,
 }
 
 impl Entry {
@@ -73,7 +81,9 @@ impl Entry {
                 (Read | Write | Delete | Alter, Describe) | (AlterConfigs, DescribeConfigs)
             );
         (*own == operation || *own == All || is_implied)
-            && (host == WILDCARD || *host == requester.host || self.ip.is_some() && self.ip == requester.ip)
+            && (host == WILDCARD
+                || *host == requester.host
+                || self.hosts.zip(requester.ip).is_some_and(|(hosts, ip)| hosts.contains(ip)))
     }
 }
 
@@ -123,7 +133,7 @@ impl Acls {
         let before = entries.len();
         match entries.binary_search_by(|entry| entry.acl.cmp(acl)) {
             Err(at) if is_present => {
-                entries.insert(at, Entry { acl: acl.clone(), ip: acl.host.parse().ok() })
+                entries.insert(at, Entry { acl: acl.clone(), hosts: acl.host.parse().ok() })
             }
             Ok(at) if !is_present => drop(entries.remove(at)),
             Ok(_) | Err(_) => {}
@@ -237,7 +247,9 @@ fn applying<'a>(
     requester: &Requester,
     operation: Operation,
 ) -> impl Iterator<Item = &'a Acl> {
-    let entries = [pattern.get(&*requester.principal), pattern.get(EVERYONE)].into_iter().flatten().flatten();
+    let principals =
+        [&*requester.principal, EVERYONE].into_iter().chain(requester.groups.iter().map(String::as_str));
+    let entries = principals.filter_map(|principal| pattern.get(principal)).flatten();
     entries.filter(move |entry| entry.applies(requester, operation)).map(|entry| &entry.acl)
 }
 

@@ -45,6 +45,14 @@ impl Policy {
         requester
     }
 
+    /// Does the same for a principal that belongs to the groups with these names.
+    pub fn member(&self, principal: &str, groups: &[String], host: &str) -> Requester {
+        let mut requester = self.requester(principal, host);
+        requester.groups = groups.iter().map(|name| format!("Group:{name}")).collect();
+        requester.is_unrestricted |= requester.groups.iter().any(|group| self.super_users.contains(group));
+        requester
+    }
+
     /// Whether `principal` may act as some node. It also needs `ClusterAction`.
     pub fn may_be_any_node(&self, principal: &str) -> bool {
         self.node_principal.is_none() || self.node_of(principal).is_some()

@@ -79,8 +79,13 @@ impl BrokerConfig {
                     .map(|mechanism| (listener.to_uppercase(), mechanism.trim().to_uppercase())),
             );
         }
-        // Kerberos is Kafka's default, and is refused where it would be used.
-        found.retain(|(_, mechanism)| mechanism != "GSSAPI");
+        // GSSAPI is also the default for connections that a node may never make.
+        let is_named = self
+            .all_given()
+            .any(|(name, value)| name.contains("sasl.kerberos.") || value.to_uppercase().contains("GSSAPI"));
+        if !is_named && self.all_given().any(|(name, _)| name.ends_with("sasl.enabled.mechanisms")) {
+            found.retain(|(_, mechanism)| mechanism != "GSSAPI");
+        }
         found.sort();
         found.dedup();
         found

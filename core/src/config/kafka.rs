@@ -15,9 +15,9 @@ pub const BROKER: &[Setting] = &settings::<{ broker::KAFKA.len() }>(broker::KAFK
 pub const TOPIC: &[Setting] = &settings::<{ topic::KAFKA.len() }>(topic::KAFKA);
 /// A group's settings.
 pub const GROUP: &[Setting] = &settings::<{ group::KAFKA.len() }>(group::KAFKA);
-/// A broker's settings that Kafka has added since 4.3. They are listed only while they are set.
+/// A broker's settings that Kafka has added since 4.4. They are listed only while they are set.
 pub const NEWER_BROKER: &[Setting] = &settings::<{ broker::NEWER.len() }>(broker::NEWER);
-/// A topic's settings that Kafka has added since 4.3. They are listed only while they are set.
-pub const NEWER_TOPIC: &[Setting] = &settings::<{ topic::NEWER.len() }>(topic::NEWER);
-/// A group's settings that Kafka has added since 4.3. They are listed only while they are set.
+/// A topic's settings that Kafka has added since 4.4. They are listed only while they are set.
+pub const NEWER_TOPIC: &[Setting] = &[];
+/// A group's settings that Kafka has added since 4.4. They are listed only while they are set.
 pub const NEWER_GROUP: &[Setting] = &settings::<{ group::NEWER.len() }>(group::NEWER);

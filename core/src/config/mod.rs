@@ -240,6 +240,15 @@ pub fn check_together(configs: &BTreeMap<String, String>) -> Result<(), ConfigEr
     }
 }
 
+/// Refuses a limit on decompressed records, because the broker would store records that exceed it.
+fn check_record_limit(name: &str, value: &str) -> Result<(), ConfigError> {
+    if name != "max.decompressed.message.bytes" || default_of(name) == Some(value.trim()) {
+        return Ok(());
+    }
+    let why = "only the default is supported: remove it. Ottla decompresses at most 64 MiB of a batch";
+    Err(ConfigError { name: name.into(), why: why.into() })
+}
+
 /// Checks a topic's setting and its value.
 ///
 /// # Errors
@@ -247,6 +256,7 @@ pub fn check_together(configs: &BTreeMap<String, String>) -> Result<(), ConfigEr
 pub fn check_topic(name: &str, value: &str) -> Result<(), ConfigError> {
     let value = &canonical_topic_value(name, value);
     known_topic_setting(name)?.check(value)?;
+    check_record_limit(name, value)?;
     if name.ends_with(".subject.name.strategy") && value != keys::topic::TOPIC_NAME_STRATEGY {
         let why = "only io.confluent.kafka.serializers.subject.TopicNameStrategy is supported, because brokers do not parse \
              schemas to find a record's name: register the schemas under TOPIC-key or TOPIC-value too";
@@ -292,6 +302,7 @@ impl BrokerConfig {
             return Ok(());
         };
         setting.check(value.trim()).map_err(|e| ConfigError { name: name.into(), ..e })?;
+        check_record_limit(name, value)?;
         // Passwords are never sent, and a bundle of certificates may be long.
         if STRING_LENGTH_MAX_BYTES < value.len() && setting.kind != Kind::Password {
             let why =

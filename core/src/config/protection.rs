@@ -100,8 +100,11 @@ impl BrokerConfig {
                 .then(|| format!("Ottla cannot load the Java code {value}. {remedy}"));
         }
         let has_authorizer = self.given("authorizer.class.name").is_some_and(|class| !class.is_empty());
-        let is_malformed = |user: &str| {
-            !user.trim().is_empty() && !user.trim().starts_with("User:") || 1 < user.matches("User:").count()
+        let is_malformed = |principal: &str| {
+            let kinds = ["User:", "Group:"];
+            let principal = principal.trim();
+            !principal.is_empty() && !kinds.iter().any(|kind| principal.starts_with(kind))
+                || kinds.iter().map(|kind| principal.matches(kind).count()).sum::<usize>() > 1
         };
         Some(match own {
             "delegation.token.secret.key" => {
@@ -120,7 +123,11 @@ impl BrokerConfig {
             "super.users" if value.split(';').any(is_malformed) => {
                 "write principals with semicolons between them, as in User:alice;User:bob".into()
             }
-            "ottla.node.principal" if is_malformed(value) || value.matches("{id}").count() != 1 => {
+            "ottla.node.principal"
+                if is_malformed(value)
+                    || value.starts_with("Group:")
+                    || value.matches("{id}").count() != 1 =>
+            {
                 "write a principal with {id} in place of the node id, as in User:CN=node-{id}".into()
             }
             "max.connections.per.ip.overrides" => return self.connection_overrides().err(),

@@ -109,7 +109,7 @@ mod tests {
             ("listener.name.a.ssl.keystore.location", "a.jks", true),
             ("listener.name.a.ssl.truststore.password", "secret", true),
             ("sasl.kerberos.min.time.before.relogin", "1", true),
-            ("listener.name.a.sasl.kerberos.service.name", "kafka", true),
+            ("listener.name.a.sasl.kerberos.principal.to.local.rules", "DEFAULT", false),
             ("ssl.keystore.location", "a.jks", false),
             ("listener.name.a.ssl.client.auth", "required", false),
             ("listener.name.a.plain.sasl.jaas.config", "a", false),

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
+use super::records::Feature;
 use super::{
     Image, Refusal,
     access::{acl_record, credential_record, quota_record},
@@ -54,6 +55,17 @@ pub fn create_acl(image: &Image, acl: &Acl) -> Result<Vec<Record>, Refusal> {
     }
     if acls.contains(acl) {
         return Ok(Vec::new());
+    }
+    if acl.host.contains('/') {
+        if let Err(why) = acl.host.parse::<crate::acl::Hosts>() {
+            return refuse(InvalidRequest, format!("The host is {why}."));
+        }
+        if image.feature(Feature::VERSION) < Feature::VERSION_ACL_RANGES {
+            return refuse(
+                ErrorCode::UnsupportedVersion,
+                "Address ranges need format version 6: run `ottla cluster finalize`.",
+            );
+        }
     }
     check_room("ACLs", acls.count(), [&*acl.name, &acl.principal, &acl.host])?;
     finalized(image, "ACLs", vec![acl_record(acl, true)])

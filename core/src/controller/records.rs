@@ -340,6 +340,8 @@ impl Feature {
     pub const VERSION_SAFE_QUEUES: i16 = 6;
     /// The level at which the metadata has the states of log directories, demotions and losses.
     pub(super) const VERSION_HEALTH: i16 = 6;
+    /// The level at which every node applies an ACL whose host is an address range.
+    pub(super) const VERSION_ACL_RANGES: i16 = 6;
     /// Kafka's feature for share groups. It is at level 0 below [`VERSION_SHARE_GROUPS`](Self::VERSION_SHARE_GROUPS).
     pub const SHARE: &str = "share.version";
 

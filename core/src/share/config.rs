@@ -1,7 +1,9 @@
 //! The settings of share groups, typed: the broker's, and those in force for one group.
 
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use crate::acl::Requester;
 use crate::{
     config::{
         BrokerConfig, group_bounds, group_setting,
@@ -83,6 +85,21 @@ pub const MEMBER_RECORDS_MAX: &str = "ottla.share.member.max.records";
 pub const ASSIGNS_ALL: &str = "ottla.share.assign.all.partitions";
 /// Stored among a group's settings, where only the controller can change it: a host, a space and a principal.
 pub const DEAD_LETTER_AUTHOR: &str = "ottla.share.dead.letter.author";
+
+/// The value of [`DEAD_LETTER_AUTHOR`]: `HOST[,GROUP]... PRINCIPAL`, with each group percent-encoded.
+#[doc(hidden)]
+pub fn dead_letter_author(requester: &Requester) -> String {
+    let groups: String = requester
+        .groups()
+        .map(|group| format!(",{}", utf8_percent_encode(group, NON_ALPHANUMERIC)))
+        .collect();
+    format!("{}{groups} {}", requester.host, requester.principal)
+}
+
+fn groups_of(author: &str) -> Vec<String> {
+    let groups = author.split(' ').next().unwrap_or_default().split(',').skip(1);
+    groups.map(|group| percent_decode_str(group).decode_utf8_lossy().into_owned()).collect()
+}
 
 /// The groups that each topic's retention and compaction wait for.
 pub fn retaining_groups(image: &Image) -> BTreeMap<&str, Vec<Arc<str>>> {
@@ -171,6 +188,8 @@ pub struct ShareGroupConfig {
     pub retained_topics: Vec<String>,
     /// The principal and the host whose ACLs the dead letters must pass, unless those were exempt from ACLs.
     pub dead_letter_author: Option<(String, String)>,
+    /// The groups that this user's token had then.
+    pub dead_letter_author_groups: Vec<String>,
     /// Whether delayed records may be packed. Coordinators store that many ranges only from format version 6 on.
     pub packs_ranges: bool,
 }
@@ -222,8 +241,13 @@ impl ShareGroupConfig {
             delay_header: optional("ottla.share.delay.header"),
             member_records_max: Some(number(MEMBER_RECORDS_MAX)).filter(|most| *most > 0),
             assigns_all: is_true(ASSIGNS_ALL),
+            dead_letter_author_groups: own
+                .get(DEAD_LETTER_AUTHOR)
+                .map(|author| groups_of(author))
+                .unwrap_or_default(),
             dead_letter_author: own.get(DEAD_LETTER_AUTHOR).map(|author| {
-                let (host, principal) = author.split_once(' ').unwrap_or_default();
+                let (origin, principal) = author.split_once(' ').unwrap_or_default();
+                let host = origin.split(',').next().unwrap_or_default();
                 (principal.to_owned(), host.to_owned())
             }),
             retained_topics: retained_topics(&text(RETAINED_TOPICS)).map(str::to_owned).collect(),

@@ -6,14 +6,13 @@ use ottla_client::quota::QuotaKind;
 /// Reads a user's name or a principal.
 ///
 /// # Errors
-/// The name is empty, or has a type other than `User:`.
+/// The name is empty, or has a misspelled type.
 pub fn principal(text: &str) -> Result<String, &'static str> {
     match text.strip_prefix("User:").unwrap_or(text) {
         "" => Err("the name is empty"),
         name if name == text && name.to_lowercase().starts_with("user:") => Err("write the type as User:"),
-        name if name == text && name.starts_with("Group:") => {
-            Err("there are no groups of users: name each user")
-        }
+        "Group:" | "Group:*" => Err("name one group, as in Group:admins"),
+        name if name == text && name.starts_with("Group:") => Ok(name.into()),
         name => Ok(format!("User:{name}")),
     }
 }

@@ -2,9 +2,11 @@
 //!
 //! Nothing here opens a socket or reads a clock: streams, time, nonces and files come from the caller's environment. The
 //! exception is the randomness inside TLS and of new keys, which the cryptographic library draws itself.
-#![forbid(unsafe_code)]
+//! Kerberos is another: the system's library has its own clock, files and connections, so it is not simulated.
 
 pub mod authority;
+#[doc(hidden)]
+pub mod kerberos;
 mod properties;
 pub mod sasl;
 pub mod sealing;

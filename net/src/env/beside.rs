@@ -30,12 +30,6 @@ pub(super) async fn run(name: &'static str, prepare: fn(), task: Task) {
     ended.await.unwrap_or(());
 }
 
-/// Lowers the priority of the calling thread, so that the cores get a processor first. A busy core leaves it a tenth of one.
-pub(super) fn give_way() {
-    // On Linux each thread has a priority of its own. A sandbox may refuse the change.
-    let _ = rustix::process::nice(10);
-}
-
 /// A thread, and the channel whose end stops it.
 struct Running(Option<(oneshot::Sender<()>, thread::JoinHandle<()>)>);
 

@@ -20,7 +20,7 @@ use ottla_base::{
     types::METADATA_TOPIC,
 };
 use rustix::{
-    fs::{FsWord, OFlags},
+    fs::OFlags,
     io::Errno,
     process::{Resource, getrlimit},
 };
@@ -37,6 +37,7 @@ use super::{
     turns::Turns,
     writer::Writer,
 };
+use crate::platform::{self, FileSystem};
 
 /// Slices in one system call.
 const SLICES_MAX: usize = 64;
@@ -388,13 +389,11 @@ impl Disk for TokioDisk {
     }
 
     fn sync_foreign(&self) -> io::Result<()> {
-        self.home.sync_file_system().unwrap_or(Ok(()))
+        self.home.sync_contents()
     }
 
     fn try_sync_all(&self) -> bool {
-        // On others, such as FUSE, syncfs(2) may return before the device has the changes.
-        const EXT4_AND_XFS: [FsWord; 2] = [0xef53, 0x5846_5342];
-        rustix::fs::statfs(&*self.root).is_ok_and(|system| EXT4_AND_XFS.contains(&system.f_type))
+        platform::file_system(&self.root).is_ok_and(|kind| kind == FileSystem::Ext4OrXfs)
             && matches!(self.home.sync_file_system(), Some(Ok(())))
     }
 

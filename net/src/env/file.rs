@@ -1,24 +1,15 @@
 //! An open file of a real disk, and a range of it.
 
-use std::{
-    io,
-    num::NonZeroU64,
-    os::{fd::AsRawFd, unix::fs::FileExt},
-    sync::Arc,
-    time::UNIX_EPOCH,
-};
+use std::{io, os::unix::fs::FileExt, sync::Arc, time::UNIX_EPOCH};
 
 use bytes::Bytes;
 use ottla_base::{
     env::{Chunk, File, Region},
     types::Timestamp,
 };
-use rustix::{
-    fs::{Advice, FallocateFlags},
-    io::ReadWriteFlags,
-};
 
 use super::{creation::Handle, room::Claim};
+use crate::platform;
 
 /// An open file.
 #[derive(Clone, Debug)]
@@ -54,12 +45,6 @@ impl Region for TokioRegion {
         let mut bytes = vec![0; self.len as usize];
         self.file.get()?.read_exact_at(&mut bytes, self.at)?;
         Ok(bytes.into())
-    }
-}
-
-impl TokioFile {
-    fn advise(&self, at: u64, len: Option<NonZeroU64>, advice: Advice) {
-        let _ = self.0.get().map(|file| rustix::fs::fadvise(file, at, len, advice));
     }
 }
 
@@ -99,9 +84,7 @@ impl File for TokioFile {
     }
 
     fn reserve(&self, until: u64) -> bool {
-        let Ok(file) = self.0.get() else { return false };
-        let reserve = || rustix::fs::fallocate(file, FallocateFlags::KEEP_SIZE, 0, until);
-        rustix::io::retry_on_intr(reserve).is_ok()
+        self.0.get().and_then(|file| platform::preallocate(file, until)).is_ok()
     }
 
     fn region(&self, at: u64, len: u64) -> TokioRegion {
@@ -114,8 +97,9 @@ impl File for TokioFile {
     }
 
     fn prefetch(&self, at: u64, len: u64) {
-        // Without it the range is read as it is needed.
-        self.advise(at, NonZeroU64::new(len), Advice::WillNeed);
+        if let Ok(file) = self.0.get() {
+            platform::prefetch(file, at, len);
+        }
     }
 
     fn read_cached(&self, at: u64, buf: &mut [u8]) -> bool {
@@ -123,24 +107,23 @@ impl File for TokioFile {
     }
 
     fn try_read_at(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
-        Ok(rustix::io::preadv2(self.0.get()?, &mut [io::IoSliceMut::new(buf)], at, ReadWriteFlags::NOWAIT)?)
+        platform::read_cached(self.0.get()?, at, buf)
     }
 
     fn write_back(&self) -> io::Result<()> {
         self.0.get()?.sync_data()
     }
 
-    #[allow(unsafe_code)]
     fn start_writeback(&self, at: u64, len: u64) {
         // The last page is included, although the next append changes it. The kernel would write those of all files at once.
-        if let (Ok(file), Ok(at), Ok(len @ 1..)) = (self.0.get(), i64::try_from(at), i64::try_from(len)) {
-            // SAFETY: the call takes no pointer, and the descriptor is open. Without waiting, it leaves errors to the next sync.
-            unsafe { libc::sync_file_range(file.as_raw_fd(), at, len, libc::SYNC_FILE_RANGE_WRITE) };
+        if let Ok(file) = self.0.get() {
+            platform::start_writeback(file, at, len);
         }
     }
 
     fn forget_clean(&self) {
-        // Where the file system cannot, the cache is all there is.
-        self.advise(0, None, Advice::DontNeed);
+        if let Ok(file) = self.0.get() {
+            platform::drop_clean_pages(file);
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! The directory that a disk lies in: it is made, locked, and must stay where its path leads.
 
+use crate::platform;
 use std::{
     fs, io,
     os::unix::fs::MetadataExt,
@@ -10,7 +11,7 @@ use std::{
 };
 
 use rustix::{
-    fs::{AtFlags, FlockOperation, Mode, OFlags, ResolveFlags},
+    fs::{AtFlags, FlockOperation},
     io::Errno,
 };
 
@@ -35,16 +36,6 @@ struct Opened {
     device: u64,
     inode: u64,
     mount: u64,
-}
-
-/// Tells the mounts of a block device apart: the kernel makes a directory in `/sys/fs` for each, with a new inode. The mount ids of
-/// statx(2) would not do, as each container and each service of systemd gets new ones for the same page cache.
-fn mount_of(device: u64) -> Option<u64> {
-    let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
-    let link = fs::read_link(format!("/sys/dev/block/{major}:{minor}")).ok()?;
-    let name = link.file_name()?;
-    let of_kind = |kind| fs::metadata(Path::new(kind).join(name)).ok();
-    ["/sys/fs/ext4", "/sys/fs/xfs"].into_iter().find_map(of_kind).map(|found| found.ino())
 }
 
 impl Home {
@@ -74,13 +65,26 @@ impl Home {
         };
         self.locks.lock().expect("no thread panics with the lock").push(file);
         // A disk that is locked twice stays in the directory that it was locked in first.
-        let _ = self.opened.set(Opened { dir: opened, device, inode, mount: mount_of(device).unwrap_or(0) });
+        let _ = self.opened.set(Opened {
+            dir: opened,
+            device,
+            inode,
+            mount: platform::mount_id(device).unwrap_or(0),
+        });
         Ok(())
     }
 
     /// Syncs the whole file system: that takes no further descriptor.
     pub(super) fn sync_file_system(&self) -> Option<io::Result<()>> {
-        self.opened.get().map(|opened| Ok(rustix::fs::syncfs(&opened.dir)?))
+        platform::sync_file_system(&self.opened.get()?.dir)
+    }
+
+    /// Syncs everything in the directory, including what other programs have written.
+    pub(super) fn sync_contents(&self) -> io::Result<()> {
+        if self.opened.get().is_none() {
+            return Ok(());
+        }
+        self.sync_file_system().unwrap_or_else(|| sync_tree(&self.root))
     }
 
     /// The mount that the directory was locked in, or 0.
@@ -104,8 +108,7 @@ impl Home {
     /// Opens a file in the directory for reading, if the kernel has cached its name (Linux 5.12). Allocates nothing.
     pub(super) fn open_cached(&self, path: &str) -> io::Result<fs::File> {
         let opened = self.opened.get().ok_or(io::ErrorKind::Unsupported)?;
-        let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOFOLLOW;
-        Ok(rustix::fs::openat2(&opened.dir, path, flags, Mode::empty(), ResolveFlags::CACHED)?.into())
+        platform::open_cached(&opened.dir, path)
     }
 
     /// Checks that the path still leads to the directory that was locked.
@@ -154,6 +157,19 @@ fn make_durable(dir: &Path) -> io::Result<()> {
         Err(e) => Err(e),
         Ok(()) => fs::File::open(above)?.sync_all(),
     }
+}
+
+/// Syncs a file, or a directory with everything in it.
+fn sync_tree(path: &Path) -> io::Result<()> {
+    let file = match fs::File::open(path) {
+        // The node cannot use it either. An example is `lost+found`.
+        Err(e) if e.kind() == io::ErrorKind::PermissionDenied => return Ok(()),
+        file => file?,
+    };
+    if file.metadata()?.is_dir() {
+        fs::read_dir(path)?.try_for_each(|entry| sync_tree(&entry?.path()))?;
+    }
+    file.sync_all()
 }
 
 #[cfg(test)]

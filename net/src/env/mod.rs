@@ -35,6 +35,8 @@ use std::{
 
 pub use disk::{TokioDisk, TokioTicket};
 pub use file::{TokioFile, TokioRegion};
+#[doc(hidden)]
+pub use network::mark_connections;
 pub use network::{TokioIncoming, TokioListener, TokioNetwork, TokioStream};
 use ottla_base::{
     env::{
@@ -46,6 +48,7 @@ use ottla_base::{
 use tokio::{runtime::Handle, sync::oneshot};
 
 use self::descriptors::Reserve;
+use crate::platform;
 
 /// The duration that tokio takes for never: thirty years.
 const NEVER: Duration = Duration::from_secs(86_400 * 365 * 30);
@@ -118,7 +121,8 @@ impl TokioEnv {
         }
         let reserve = Reserve::new();
         let network = TokioNetwork::new(reserve.clone());
-        let (start, boot) = (Instant::now(), kernel_boot().unwrap_or_else(|| Uuid::from_random(random)));
+        let (start, boot) =
+            (Instant::now(), platform::boot_id().unwrap_or_else(|| Uuid::from_random(random)));
         let env = TokioEnv { start, cores: handles.into(), reserve, network, boot, held_ns: Arc::default() };
         own.block_on(main(env));
         for (stop, thread) in stops {
@@ -133,7 +137,7 @@ impl TokioEnv {
         let cores = [Handle::try_current().ok()?].into();
         let reserve = Reserve::none();
         let network = TokioNetwork::new(reserve.clone());
-        let boot = kernel_boot().unwrap_or_else(|| Uuid::from_random(random));
+        let boot = platform::boot_id().unwrap_or_else(|| Uuid::from_random(random));
         Some(TokioEnv { start: Instant::now(), cores, reserve, network, boot, held_ns: Arc::default() })
     }
 }
@@ -177,17 +181,7 @@ fn timed(
 }
 
 fn random() -> u64 {
-    let mut bytes = [0; 8];
-    let read = rustix::rand::getrandom(&mut bytes[..], rustix::rand::GetRandomFlags::empty());
-    assert_eq!(read, Ok(8), "the kernel gives random bytes");
-    u64::from_be_bytes(bytes)
-}
-
-/// The kernel's own name for its boot (random(4)); where it has none, no boot is like another.
-fn kernel_boot() -> Option<Uuid> {
-    let text = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
-    let number = u128::from_str_radix(&text.trim().replace('-', ""), 16).ok()?;
-    Some(Uuid(number.to_be_bytes()))
+    getrandom::u64().expect("the kernel gives random bytes")
 }
 
 /// Reads a file that a configuration names, such as a key store.
@@ -257,7 +251,11 @@ impl Env for TokioEnv {
 
     fn spawn_beside(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         // The first core carries votes and heartbeats.
-        self.spawn_on(self.cores() - 1, name, beside::run(name, beside::give_way, Box::pin(task)));
+        self.spawn_on(
+            self.cores() - 1,
+            name,
+            beside::run(name, platform::lower_thread_priority, Box::pin(task)),
+        );
     }
 
     fn spawn_apart(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {

@@ -1,21 +1,19 @@
 //! Real sockets.
 
+use std::sync::OnceLock;
 use std::{
     future::poll_fn,
     io::{self, IoSlice},
     net::{Ipv6Addr, SocketAddr},
-    os::fd::{AsFd, AsRawFd},
     task::Poll,
     time::Duration,
 };
 
 use bytes::BytesMut;
 use ottla_base::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream};
-use rustix::{
-    io::Errno,
-    net::{RecvFlags, SendAncillaryBuffer, SendFlags},
-};
+use rustix::net::RecvFlags;
 use socket2::{Domain, SockRef, Socket, TcpKeepalive, Type};
+use tokio::io::AsyncWriteExt;
 use tokio::{
     io::{Interest, unix::AsyncFd},
     net::{TcpListener, TcpStream},
@@ -28,6 +26,7 @@ use super::{
     descriptors::{Peer, Reserve, is_exhausted},
     names::{Names, Tracked},
 };
+use crate::platform;
 
 /// Chunks of memory in one system call.
 const SLICES_MAX: usize = 64;
@@ -44,6 +43,14 @@ const BACKLOG: i32 = 1024;
 /// A peer that is silent for so long is asked whether it lives; one that acknowledges nothing for as long
 /// is given up.
 const DEAD_PEER: Duration = Duration::from_secs(60);
+
+static MARKED: OnceLock<(Vec<SocketAddr>, u8)> = OnceLock::new();
+
+/// Makes this process begin each connection to one of `peers` with the byte `mark`. The proxy of `ottla test`
+/// recognizes its nodes by that. Only the first call has an effect.
+pub fn mark_connections(peers: Vec<SocketAddr>, mark: u8) {
+    MARKED.get_or_init(|| (peers, mark));
+}
 
 /// The network of this machine.
 #[derive(Clone, Debug)]
@@ -83,7 +90,7 @@ impl TokioStream {
         stream.set_nodelay(true)?;
         let socket = SockRef::from(&stream);
         socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(DEAD_PEER))?;
-        socket.set_tcp_user_timeout(Some(DEAD_PEER))?;
+        platform::set_send_timeout(&stream, DEAD_PEER)?;
         Ok(TokioStream(watch(stream, Interest::READABLE)?, None))
     }
 
@@ -115,14 +122,10 @@ impl TokioStream {
     }
 
     fn send_file(&self, queue: &mut OutQueue<TokioRegion>, mut region: TokioRegion) -> io::Result<u64> {
-        let (mut at, most) = (region.at, region.len.min(SENDFILE_MAX) as usize);
-        let sent = match rustix::fs::sendfile(self.0.get_ref(), region.file.get()?, Some(&mut at), most) {
-            // Not every file system can (sendfile(2)): its files go through memory.
-            Err(Errno::INVAL | Errno::NOSYS) => {
-                read_front(queue)?;
-                return self.send_memory(queue);
-            }
-            sent => sent?,
+        let most = region.len.min(SENDFILE_MAX) as usize;
+        let Some(sent) = platform::send_file(self.0.get_ref(), region.file.get()?, region.at, most)? else {
+            read_front(queue)?;
+            return self.send_memory(queue);
         };
         if sent == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -139,7 +142,8 @@ impl TokioStream {
     /// Sends the chunks before the first region; where there is one, the kernel is told that more follows.
     fn send_memory(&self, queue: &mut OutQueue<TokioRegion>) -> io::Result<u64> {
         let mut slices = [IoSlice::new(&[]); SLICES_MAX];
-        let (mut count, mut flags) = (0, SendFlags::NOSIGNAL);
+        let mut count = 0;
+        let mut has_more = false;
         for chunk in queue.chunks() {
             match chunk {
                 Chunk::Bytes(bytes) if count < SLICES_MAX => {
@@ -147,13 +151,12 @@ impl TokioStream {
                     count += 1;
                 }
                 Chunk::Bytes(_) | Chunk::Region(_) => {
-                    flags |= SendFlags::MORE;
+                    has_more = true;
                     break;
                 }
             }
         }
-        let mut control = SendAncillaryBuffer::default();
-        let sent = rustix::net::sendmsg(self.0.get_ref().as_fd(), &slices[..count], &mut control, flags)?;
+        let sent = platform::send(self.0.get_ref(), &slices[..count], has_more)?;
         queue.advance(sent);
         Ok(sent as u64)
     }
@@ -197,29 +200,11 @@ fn receive(socket: &std::net::TcpStream, buf: &mut BytesMut, room: usize) -> io:
     Ok(count)
 }
 
-/// Lets a socket be readable when so many bytes have arrived (`SO_RCVLOWAT`, socket(7)), or its window is full, or its
-/// end has come. Linux looks at once whether they have, and lets the receive buffer grow to twice as much for good.
-#[allow(unsafe_code)]
-fn set_low_water(socket: &std::net::TcpStream, bytes: usize) {
-    let bytes = libc::c_int::try_from(bytes).unwrap_or(libc::c_int::MAX);
-    // SAFETY: the option's value is an int, which lives as long as the call, and the descriptor is the socket's. Linux
-    // refuses no positive number.
-    unsafe {
-        libc::setsockopt(
-            socket.as_raw_fd(),
-            libc::SOL_SOCKET,
-            libc::SO_RCVLOWAT,
-            (&raw const bytes).cast(),
-            size_of_val(&bytes) as libc::socklen_t,
-        );
-    }
-}
-
 impl Stream for TokioStream {
     type Region = TokioRegion;
 
     fn set_low_water(&self, bytes: usize) {
-        set_low_water(self.0.get_ref(), bytes);
+        platform::set_low_water(self.0.get_ref(), bytes);
     }
 
     async fn recv(&self, buf: &mut BytesMut, max_bytes: usize) -> io::Result<usize> {
@@ -373,7 +358,12 @@ impl TokioNetwork {
                 None => tries.join_next().await,
             };
             match result {
-                Some(Ok(Ok(stream))) => {
+                Some(Ok(Ok(mut stream))) => {
+                    if let Some((peers, mark)) = MARKED.get()
+                        && peers.contains(&stream.peer_addr()?)
+                    {
+                        stream.write_u8(*mark).await?;
+                    }
                     let tracked = stream.peer_addr().ok().and_then(|peer| self.names.track(address, peer));
                     return Ok(TokioStream(TokioStream::new(stream.into_std()?)?.0, tracked));
                 }

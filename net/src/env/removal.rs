@@ -10,7 +10,7 @@ use std::{
 
 use tokio::sync::oneshot;
 
-use super::{beside, turns::Turns};
+use super::turns::Turns;
 
 /// Files from this size on are freed by the thread.
 const LARGE_BYTES: u64 = 16 * 1024 * 1024;
@@ -79,7 +79,7 @@ impl Remover {
         }
         let remover = self.clone();
         let work = move || {
-            beside::give_way();
+            crate::platform::lower_thread_priority();
             remover.work();
         };
         if thread::Builder::new().name("ottla-remover".into()).spawn(work).is_err() {

@@ -1,5 +1,6 @@
 //! Room on the disk that records never take: a file that stands for what must be written all the same.
 
+use crate::platform;
 use std::{
     fs, io,
     os::unix::fs::MetadataExt,
@@ -13,8 +14,8 @@ use std::{
 
 use ottla_base::{env::disk::Trouble, limits::DISK_RESERVED_BYTES};
 use rustix::{
-    fs::{FallocateFlags, StatVfs, fallocate, statvfs},
-    io::{Errno, retry_on_intr},
+    fs::{StatVfs, statvfs},
+    io::Errno,
 };
 
 /// The file whose room is given up once the disk is full.
@@ -162,7 +163,7 @@ impl Room {
         if held == bytes && file.metadata()?.len() == bytes {
             return Ok(());
         }
-        let grow = |from, by| retry_on_intr(|| fallocate(&file, FallocateFlags::empty(), from, by));
+        let grow = |from, by| platform::allocate(&file, from, by);
         if grow(0, bytes).is_err() {
             // The room that there is goes back to the reserve, before partitions take it.
             for from in (held..bytes).step_by(BLOCK_BYTES as usize) {

@@ -54,7 +54,7 @@ pub(crate) fn judge(history: &History, criteria: &Criteria) -> Report {
         (true, true) => Verdict::Passed,
     };
     let outages = outages::find(history, criteria.outage_min);
-    Report { verdict, incomplete, totals, allowed, violations, outages }
+    Report { verdict, note: history.note.clone(), incomplete, totals, allowed, violations, outages }
 }
 
 fn totals(history: &History) -> Totals {

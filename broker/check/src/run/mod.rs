@@ -3,6 +3,7 @@
 //! All clients are futures of one task, so the lines of the history are in the order in which things happened.
 
 mod consumers;
+mod coverage;
 mod producers;
 mod progress;
 mod recorder;
@@ -38,7 +39,7 @@ const TICK: Duration = Duration::from_millis(100);
 pub struct Config {
     /// The start of the names of its topics, its group and its transactional id. Default: `ottla-check`.
     pub prefix: String,
-    /// The number of partitions of each topic. Default: 3.
+    /// The number of partitions of each topic. From the default of 3 on, it is raised so that each broker leads one.
     pub partitions: u16,
     /// The number of replicas. Default: 3, or the number of brokers if that is lower.
     pub replication_factor: Option<i16>,
@@ -150,7 +151,7 @@ pub async fn run<E: Env>(
     file: Option<Box<dyn Write>>,
 ) -> Result<Report, String> {
     config.check()?;
-    let resources = Resources::new(config, client.env().random_u64());
+    let mut resources = Resources::new(config, client.env().random_u64());
     let brokers = resources.create(client, config, operator).await?;
     // The broker that was named may be the one that fails.
     let mut bootstrap = client.config().bootstrap.clone();
@@ -172,8 +173,9 @@ pub async fn run<E: Env>(
         topic_ids: RefCell::default(),
     };
     let error = run.run_clients().await;
+    let note = coverage::gaps(&run).await;
     let client = run.new_client();
-    let report = judge(&run.recorder.finish(error), criteria);
+    let report = judge(&run.recorder.finish(error, note.as_deref()), criteria);
     match (report.verdict(), config.keep) {
         (Verdict::Failed, _) => {
             operator.notify(&format!("the topics are kept as evidence. {}", resources.removal_advice()))

@@ -33,7 +33,7 @@ struct Pace {
 impl Pace {
     fn of<E: Env>(run: &Run<'_, E>) -> Pace {
         let producers = 2 + u32::from(run.config.transactions);
-        let per_second = f64::from(run.config.rate) / f64::from(producers * u32::from(run.config.partitions));
+        let per_second = f64::from(run.config.rate) / f64::from(producers * run.resources.partitions as u32);
         let records = (per_second * ROUND_MIN.as_secs_f64()).ceil();
         Pace { records: records as u32, period: Duration::from_secs_f64(records / per_second) }
     }

@@ -99,8 +99,8 @@ impl<E: Env> Recorder<E> {
     }
 
     /// Ends the history. `error` says why the check is incomplete.
-    pub(super) fn finish(self, error: Option<String>) -> History {
-        self.add(Event::End { error: error.as_deref() });
+    pub(super) fn finish(self, error: Option<String>, note: Option<&str>) -> History {
+        self.add(Event::End { error: error.as_deref(), note });
         self.flush();
         let mut history = self.history.into_inner();
         if let Some(e) = self.file_error.into_inner() {

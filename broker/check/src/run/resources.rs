@@ -46,7 +46,7 @@ impl Resources {
 
     /// Creates the topics, and returns the addresses of the brokers.
     pub(super) async fn create<E: Env>(
-        &self,
+        &mut self,
         client: &Client<E>,
         config: &Config,
         operator: &Operator,
@@ -54,7 +54,11 @@ impl Resources {
         let mut may_exist = false;
         let creation = async {
             let deadline = client.env().now() + config.wait;
-            let brokers = client.retry(deadline, || client.describe_topics(Some(&[]))).await?.brokers;
+            let metadata = client.retry(deadline, || client.describe_topics(Some(&[]))).await?;
+            if config.partitions >= Config::default().partitions {
+                self.partitions = self.partitions.max(super::coverage::partitions_for(&metadata));
+            }
+            let brokers = metadata.brokers;
             let replicas = config.replication_factor.unwrap_or(brokers.len().clamp(1, 3) as i16);
             let mut settings = config.topic_settings.clone();
             if settings.iter().all(|(name, _)| name != "cleanup.policy") {

@@ -189,8 +189,8 @@ pub(super) async fn create_acl<E: Env>(visit: &Visit<E>) -> Result<Plan, Failure
             acl.operation, acl.resource_type
         )));
     }
-    if acl.host != WILDCARD && acl.host.parse::<std::net::IpAddr>().is_err() {
-        return Err(Failure::invalid("“Host” needs an IP address: brokers compare no names"));
+    if acl.host != WILDCARD && acl.host.parse::<ottla_base::acl::Hosts>().is_err() {
+        return Err(Failure::invalid("“Host” needs an IP address or range: brokers compare no names"));
     }
     let (command, rule) =
         (command.each("--host", Some(&acl.host).filter(|host| *host != WILDCARD)), acl.to_string());

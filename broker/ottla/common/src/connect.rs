@@ -77,13 +77,17 @@ impl Connect {
     /// Takes the login from the entry `KafkaClient` of the JAAS file in `KAFKA_OPTS`, if the properties have none.
     fn read_jaas_file(&mut self) -> Result<(), String> {
         let get = |key: &str| self.properties.get(key).map_or("", |value| value.trim());
-        let has_login = ["sasl.jaas.config", "sasl.password"].iter().any(|key| !get(key).is_empty());
+        let has_login = ["sasl.jaas.config", "sasl.password", "sasl.kerberos.keytab"]
+            .iter()
+            .any(|key| !get(key).is_empty());
         if has_login || !get("security.protocol").to_uppercase().starts_with("SASL") {
             return Ok(());
         }
         let options = env::var(ottla_core::jaas::VARIABLE).unwrap_or_default();
         let file = ottla_core::jaas::File::named_in(&options, &ottla_net::env::read_config_file)?;
-        if let Some(module) = file.and_then(|file| file.client(get("sasl.mechanism"))) {
+        let mechanism =
+            [get("sasl.mechanism"), get("sasl.mechanisms")].into_iter().find(|name| !name.is_empty());
+        if let Some(module) = file.and_then(|file| file.client(mechanism.unwrap_or("GSSAPI"))) {
             self.properties.insert("sasl.jaas.config".into(), module.to_setting().expose().clone());
         }
         Ok(())

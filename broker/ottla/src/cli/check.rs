@@ -13,11 +13,11 @@ use clap::{Args, ValueEnum, value_parser};
 use ottla_check::{Config, Criteria, Operator, Report, Verdict};
 use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
+use ottla_net::platform::ignores_hangup;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
     Connect, EXIT_USAGE, Failure, Output, printable, report,
-    serve::ignores_hangup,
     terminal::{interruption, note},
     topic::settings,
 };
@@ -55,7 +55,7 @@ struct Workload {
     /// The acknowledgements that the producer without idempotence waits for. The other producers need `all`.
     #[arg(long, value_enum, default_value_t = Acks::All, allow_negative_numbers = true)]
     acks: Acks,
-    /// Number of partitions of each topic.
+    /// Number of partitions of each topic. From 3 on, it is raised so that each broker leads one.
     #[arg(long, short, default_value_t = 3, value_parser = value_parser!(u16).range(1..=1000))]
     partitions: u16,
     /// Number of replicas per partition (default: 3, or all brokers if there are fewer).

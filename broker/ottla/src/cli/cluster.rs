@@ -85,6 +85,8 @@ enum ClusterCommand {
     },
     /// Checks that stopping a node costs no quorum and leaves every partition its min.insync.replicas.
     CanStop(super::can_stop::CanStopArguments),
+    /// Checks an upgrade of the Helm chart against the cluster, and creates its secrets. The chart runs this.
+    Prepare(super::kubernetes::prepare::PrepareArguments),
     /// Restarts a stopped node of a local cluster.
     Start {
         /// The node id.
@@ -137,7 +139,7 @@ impl ClusterArguments {
                 | ClusterCommand::AdoptStore { connect, .. }
                 | ClusterCommand::Finalize { connect },
             ) => Some(connect),
-            Some(ClusterCommand::Start { .. }) | None => None,
+            Some(ClusterCommand::Start { .. } | ClusterCommand::Prepare(_)) | None => None,
         }
     }
 }
@@ -241,6 +243,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
         }
         Some(ClusterCommand::Scale(arguments)) => super::scale::main(&env, &arguments, output).await,
         Some(ClusterCommand::CanStop(arguments)) => super::can_stop::main(&env, &arguments, output).await,
+        Some(ClusterCommand::Prepare(arguments)) => super::kubernetes::prepare::main(&env, &arguments).await,
         Some(ClusterCommand::Start { node, dir }) => start_again(&env, node, &dir).await,
         Some(ClusterCommand::AdoptStore { connect, take_over }) => {
             super::store::adopt(&connect.client(&env).await?, take_over, output).await

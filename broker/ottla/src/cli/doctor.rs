@@ -12,8 +12,9 @@ use clap::Args;
 use ottla_broker::real;
 use ottla_core::env::Env;
 use ottla_net::env::TokioEnv;
+use ottla_net::platform::{self, FileSystem};
 use rustix::{
-    fs::{statfs, statvfs},
+    fs::statvfs,
     process::{Resource, getrlimit},
 };
 use serde_json::json;
@@ -70,15 +71,16 @@ fn clock() -> Option<Finding> {
     Some(Finding::new(what.to_owned(), is_set, "timedatectl set-ntp true"))
 }
 
-/// File systems by their magic numbers (statfs(2)) that keep no records, or not as a broker needs it.
+/// File systems that keep no records, or not as a broker needs it.
 fn file_system(dir: &Path) -> Result<Finding, Failure> {
-    let (kind, mend) = match statfs(dir)?.f_type as u64 {
-        0x0102_1994 => ("in memory (tmpfs)", "set log.dirs to a directory on a disk"),
-        0x794c_7630 => ("a container's own layer (overlayfs)", "mount a volume for log.dirs"),
-        0x6969 | 0xff53_4d42 | 0xfe53_4d42 => ("on a network (NFS or SMB)", "set log.dirs to a local disk"),
+    let (kind, mend) = match platform::file_system(dir)? {
+        FileSystem::Memory => ("in memory (tmpfs)", "set log.dirs to a directory on a disk"),
+        FileSystem::Overlay => ("a container's own layer (overlayfs)", "mount a volume for log.dirs"),
+        FileSystem::Network => ("on a network (NFS or SMB)", "set log.dirs to a local disk"),
         _ if dir.starts_with("/tmp") || dir.starts_with("/var/tmp") => {
             ("temporary, and the system removes old files there", "set log.dirs to a persistent directory")
         }
+        _ if platform::is_portable() => ("of a kind that was not checked", ""),
         _ => ("a disk", ""),
     };
     Ok(Finding::new(format!("{} is {kind}", dir.display()), mend.is_empty(), mend))

@@ -20,9 +20,10 @@ use ottla_core::{
     env::{Env, net::is_loopback, until},
 };
 use ottla_net::env::{TokioEnv, read_config_file};
+use ottla_net::platform::{self, ignores_hangup};
 use ottla_security::Protocol;
 use rustix::{
-    process::{Resource, Signal, getppid, getrlimit, set_parent_process_death_signal},
+    process::{Resource, Signal, getppid, getrlimit},
     system::uname,
 };
 use serde_json::json;
@@ -208,7 +209,7 @@ fn describe(panic: &PanicHookInfo<'_>) -> String {
 pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Output) -> ExitCode {
     if let Some(parent) = arguments.ends_with {
         // Where the kernel cannot tell, the node goes on alone.
-        let _ = set_parent_process_death_signal(Some(Signal::TERM));
+        platform::signal_at_parent_death(Signal::TERM);
         if getppid().is_none_or(|now| now.as_raw_nonzero().get() != parent) {
             return ExitCode::FAILURE;
         }
@@ -346,14 +347,7 @@ fn is_named(listener: &str, name: &str) -> bool {
     listener.split("://").next().is_some_and(|own| own.eq_ignore_ascii_case(name))
 }
 
-/// Whether this process was started to ignore SIGHUP, as `nohup` does: the first bit of `SigIgn` (proc(5)).
-pub(super) fn ignores_hangup() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 1)
-}
-
-/// The signal's number on Linux.
+/// The signal's number on Linux and macOS.
 const SIGXFSZ: i32 = 25;
 
 /// How a process ends that was told to hang up: as a shell reports it (128 and the signal's number), and the JVM does. A

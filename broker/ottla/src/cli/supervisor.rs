@@ -2,10 +2,7 @@
 
 use std::{
     env,
-    os::{
-        linux::net::SocketAddrExt,
-        unix::net::{SocketAddr, UnixDatagram},
-    },
+    os::unix::net::{SocketAddr, UnixDatagram},
     time::Duration,
 };
 
@@ -22,7 +19,7 @@ impl Supervisor {
         let socket = || {
             let place = env::var("NOTIFY_SOCKET").ok()?;
             let address = match place.strip_prefix('@') {
-                Some(name) => SocketAddr::from_abstract_name(name),
+                Some(name) => ottla_net::platform::abstract_address(name),
                 None => SocketAddr::from_pathname(&place),
             };
             let socket = UnixDatagram::unbound().ok()?;

@@ -226,7 +226,7 @@ fn group_configs(settings: &Settings, own: &BTreeMap<String, String>) -> Vec<Ent
             value: given.cloned().unwrap_or(fallback),
             source,
             described_source: source,
-            is_null: false,
+            is_null: given.is_none() && setting.default.is_none(),
             has_effect: true,
             kind: setting.kind,
             read_only: false,

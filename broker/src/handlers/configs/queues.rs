@@ -70,7 +70,7 @@ pub(super) fn authorize<'a>(
     let is_controlled = !requester.is_unrestricted || image.access().acls().count() > 0;
     if !after(LETTER_TOPIC).is_empty() && is_controlled {
         require(Operation::Write, after(LETTER_TOPIC), LETTER_TOPIC)?;
-        author = Some(format!("{} {}", requester.host, requester.principal));
+        author = Some(ottla_core::share::config::dead_letter_author(requester));
     }
     if author.as_deref().unwrap_or_default() != before(DEAD_LETTER_AUTHOR) {
         decided.push(Record::Config(Config {

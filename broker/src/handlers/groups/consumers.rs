@@ -284,7 +284,8 @@ fn described(found: ConsumerDescription, image: &Image) -> DescribedGroup {
     DescribedGroup {
         group_state: Str::from(found.state.to_owned()),
         group_epoch: found.epoch,
-        assignment_epoch: found.target_epoch,
+        // An empty group has no assignment to wait for.
+        assignment_epoch: if found.members.is_empty() { found.epoch } else { found.target_epoch },
         assignor_name: Str::from(found.assignor.to_owned()),
         members: found.members.into_iter().map(member).collect(),
         ..DescribedGroup::default()

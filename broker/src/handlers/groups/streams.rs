@@ -36,6 +36,8 @@ use super::{Client, GroupApis, kept, unanswered};
 use crate::handlers::{caller::Caller, message};
 
 const SUBTOPOLOGY_ID_MAX_BYTES: usize = 64;
+/// Kafka's default. The offsets that members report serve only warm-up tasks, so they are ignored.
+const TASK_OFFSET_INTERVAL_MS: i32 = 60_000;
 
 pub(super) fn refused<T>(code: ErrorCode, why: impl Into<String>) -> Result<T, Refused> {
     Err(Refused { code, why: why.into() })
@@ -206,8 +208,6 @@ fn check(request: &StreamsGroupHeartbeatRequest) -> Result<(), Refused> {
         ),
         (!is_join && request.topology.is_some(), "Topology can only be provided when (re-)joining."),
         (request.instance_id.is_some(), "Static membership is not yet supported."),
-        (request.task_offsets.is_some(), "TaskOffsets are not supported yet."),
-        (request.task_end_offsets.is_some(), "TaskEndOffsets are not supported yet."),
         (
             request.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty()),
             "WarmupTasks are not supported yet.",
@@ -347,6 +347,7 @@ fn response_of(request: &StreamsGroupHeartbeatRequest, beaten: Beaten) -> Stream
         member_id: request.member_id.clone(),
         member_epoch: beaten.epoch,
         heartbeat_interval_ms: beaten.interval_ms,
+        task_offset_interval_ms: if beaten.epoch < 0 { 0 } else { TASK_OFFSET_INTERVAL_MS },
         status: Some(beaten.statuses.into_iter().map(status).collect()),
         active_tasks: beaten.assignment.as_ref().map(|tasks| ids(&tasks.active)),
         standby_tasks: beaten.assignment.as_ref().map(|tasks| ids(&tasks.standby)),

@@ -142,7 +142,11 @@ fn described(Description { stored, layout, .. }: &Description) -> DescribedGroup
     DescribedGroup {
         group_state: stored.state().into(),
         group_epoch: stored.group_epoch(),
-        assignment_epoch: stored.target_epoch(),
+        assignment_epoch: if stored.members.is_empty() {
+            stored.group_epoch()
+        } else {
+            stored.target_epoch()
+        },
         topology: stored.topology.as_ref().map(|known| topology(known, layout.as_ref())),
         members: stored.members.iter().map(member).collect(),
         ..DescribedGroup::default()

@@ -165,7 +165,7 @@ async fn write<E: Env>(
 /// Says why the user who has configured the letters could not have moved this queue's records to `topic`.
 fn denial<E: Env>(queue: &Queue<E>, topic: &str, config: &ShareGroupConfig) -> Option<String> {
     let Some((principal, host)) = &config.dead_letter_author else { return possible_leak(queue, topic) };
-    let author = queue.context.policy.requester(principal, host);
+    let author = queue.context.policy.member(principal, &config.dead_letter_author_groups, host);
     let image = queue.context.common.channel.quorum.image();
     let (operation, denied) = [(Operation::Read, queue.log.topic.as_str()), (Operation::Write, topic)]
         .into_iter()

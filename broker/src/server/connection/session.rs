@@ -38,9 +38,14 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         }
         let users = Users { broker: &broker, listener, listener_type: self.origin.listener_type };
         let dialog = self.renewal.as_mut().expect("the frame belongs to a renewal");
-        match dialog.step(&users, &self.origin, &frame.freeze(), &mut self.reply)? {
+        match dialog.step(&users, &self.origin, &frame.freeze(), &mut self.reply).await? {
             Progress::Continues => {}
-            Progress::Done(_, session) => (self.session, self.renewal) = (Some(session), None),
+            Progress::Done(requester, session) => {
+                // The new token may have other groups.
+                self.origin.requester = requester;
+                self.session = Some(session);
+                self.renewal = None;
+            }
             Progress::Failed => {
                 broker.env.sleep(broker.settings.latest().connections.failure_delay).await;
                 return self.send().await.and(Err(Close::Done));

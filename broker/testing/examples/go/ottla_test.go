@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
@@ -12,33 +13,52 @@ import (
 	"testing"
 )
 
-// Ottla is a cluster that ends with its test.
-type Ottla struct{ Bootstrap, Registry, Control string }
+// Ottla is a running cluster.
+type Ottla struct {
+	Bootstrap, Registry, Control string
+	// Stop ends the cluster. It fails if a fault never fired.
+	Stop     func() error
+	messages bytes.Buffer
+}
 
-// StartOttla starts a cluster. The arguments are options of `ottla test`.
-func StartOttla(t testing.TB, options ...string) *Ottla {
-	t.Helper()
-	var messages bytes.Buffer
+// RunOttla starts a cluster that tests share, as in TestMain. The arguments are options of `ottla test`.
+func RunOttla(options ...string) (*Ottla, error) {
+	var ottla Ottla
 	process := exec.Command(cmp.Or(os.Getenv("OTTLA"), "ottla"), append([]string{"test"}, options...)...)
-	process.Stderr = &messages
+	process.Stderr = &ottla.messages
 	input, inputErr := process.StdinPipe()
 	output, outputErr := process.StdoutPipe()
 	if err := errors.Join(inputErr, outputErr, process.Start()); err != nil {
+		return nil, err
+	}
+	ottla.Stop = func() error {
+		input.Close() // The cluster ends when its standard input closes.
+		if err := process.Wait(); err != nil {
+			return fmt.Errorf("ottla test failed: %w: %s", err, &ottla.messages)
+		}
+		return nil
+	}
+	if err := json.NewDecoder(output).Decode(&ottla); err != nil {
+		return nil, errors.Join(err, ottla.Stop())
+	}
+	return &ottla, nil
+}
+
+// StartOttla starts a cluster that ends with its test.
+func StartOttla(t testing.TB, options ...string) *Ottla {
+	t.Helper()
+	ottla, err := RunOttla(options...)
+	if err != nil {
 		t.Fatalf("ottla test did not start: %v", err)
 	}
 	t.Cleanup(func() {
-		input.Close() // The cluster ends when its standard input closes.
-		if err := process.Wait(); err != nil {
-			t.Errorf("ottla test failed: %v: %s", err, &messages)
+		if err := ottla.Stop(); err != nil {
+			t.Error(err)
 		} else if t.Failed() {
-			t.Log(&messages)
+			t.Log(&ottla.messages)
 		}
 	})
-	var ottla Ottla
-	if err := json.NewDecoder(output).Decode(&ottla); err != nil {
-		t.Fatalf("ottla test did not start: %v", err)
-	}
-	return &ottla
+	return ottla
 }
 
 // Seeds returns the address of each node.

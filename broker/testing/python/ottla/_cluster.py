@@ -10,8 +10,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from types import TracebackType
 
+from ._chaos import RUN, Seed
 from ._control import Fault, request
-from ._errors import Error
+from ._errors import ChaosNotApplied, Error
 from ._process import Process
 from ._program import find_program
 
@@ -35,16 +36,24 @@ class Cluster:
         nodes: int = 1,
         *,
         settings: Mapping[str, str | int | float | bool] | None = None,
-        chaos: int | None = None,
+        chaos: int | Seed | None = Seed.OF_THE_RUN,
+        port: int | None = None,
+        registry_port: int | None = None,
         program: str | os.PathLike[str] | None = None,
     ) -> None:
-        """Starts one to five nodes, each with `settings`. `chaos` is a seed for random faults.
+        """Starts one to five nodes, each with `settings`. Node 1 listens on `port`, and the others on the next ones.
+
+        `chaos` is a seed for random faults. The default is that of `pytest --ottla-chaos`, and None turns them off.
 
         Raises `Error` if the program is missing, refuses an option or is not ready within two minutes."""
         __tracebackhide__ = True
         command = [os.fspath(program or find_program()), "test", f"--nodes={nodes}"]
         command += [_setting(name, value) for name, value in (settings or {}).items()]
-        command += [] if chaos is None else [f"--chaos={chaos}"]
+        self._seed = RUN.seed if isinstance(chaos, Seed) else chaos
+        self._inherits_seed = isinstance(chaos, Seed)
+        self._has_ended_normally = False
+        options = {"chaos": self._seed, "port": port, "registry-port": registry_port}
+        command += [f"--{name}={value}" for name, value in options.items() if value is not None]
         self._given: set[int] = set()
         self._process = Process(command)
         try:
@@ -55,6 +64,8 @@ class Cluster:
             with contextlib.suppress(Error):
                 self.stop()
             raise Error(f"`{command[0]} test` printed {self._process.first_line!r} in place of its addresses") from None
+        if self._seed is not None:
+            RUN.outcomes.append(self._was_hit)
 
     def fault(self, line: str) -> list[Fault]:
         """Applies one or more lines of faults, such as `kill leader of orders-0`, and returns what became of them.
@@ -79,7 +90,15 @@ class Cluster:
 
         Raises `FaultNotApplied` if a fault never fired or had failed, and `Error` if the cluster did not end normally."""
         __tracebackhide__ = True
-        self._process.stop()
+        if self._process.is_stopped():
+            return
+        try:
+            self._process.stop()
+            self._has_ended_normally = True
+        except ChaosNotApplied:
+            # A suite may have short tests. The plug-in fails the run if no cluster was hit.
+            if not self._inherits_seed:
+                raise
 
     def __enter__(self) -> Cluster:  # noqa: PYI034, because Python 3.9 has no Self
         return self
@@ -98,6 +117,14 @@ class Cluster:
 
     def __repr__(self) -> str:
         return f"<ottla.Cluster at {getattr(self, 'bootstrap', 'no address yet')}>"
+
+    def _was_hit(self) -> bool:
+        """Whether a random fault has hit a node or a request."""
+        if self._process.is_stopped():
+            return self._has_ended_normally
+        with contextlib.suppress(Error):
+            return any(fault.id not in self._given and fault.node is not None for fault in self.faults())
+        return False
 
     def _unapplied(self) -> list[Fault]:
         """Returns the faults given to `fault` that have not happened. Random faults need not fire."""

@@ -11,3 +11,7 @@ class FaultRefused(Error):
 
 class FaultNotApplied(Error):
     """A fault was still waiting, or had failed, when the cluster ended."""
+
+
+class ChaosNotApplied(FaultNotApplied):
+    """The cluster had a seed for random faults, but ended before one had hit anything."""

@@ -10,12 +10,13 @@ import subprocess
 import tempfile
 import time
 
-from ._errors import Error, FaultNotApplied
+from ._errors import ChaosNotApplied, Error, FaultNotApplied
 
 # How long the cluster may take to start or to end. It normally needs a fraction of a second.
 TIMEOUT_S = 120
 # The status with which `ottla test` reports a fault that was still waiting or had failed.
 FAULT_NOT_APPLIED = 3
+CHAOS_NOT_APPLIED = 4
 
 
 class Process:
@@ -66,6 +67,8 @@ class Process:
         status = self._end()
         if status == FAULT_NOT_APPLIED:
             raise FaultNotApplied(self._failure("ended with a fault that was not applied"))
+        if status == CHAOS_NOT_APPLIED:
+            raise ChaosNotApplied(self._failure("ended before its first random fault"))
         if status != 0:
             raise Error(self._failure(f"failed ({_describe(status)})"))
 

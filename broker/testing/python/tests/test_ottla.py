@@ -163,3 +163,35 @@ def test_markers_and_the_option_choose_the_cluster(pytester):
     result = pytester.runpytest_subprocess("--ottla-chaos=7")
     result.assert_outcomes(passed=1, failed=1)
     result.stdout.fnmatch_lines(["*_ test_fails _*", "*Ottla faults, with chaos seed 7*"])
+
+
+@pytest.mark.parametrize("workers", [[], ["-n2"]])
+def test_chaos_reaches_a_shared_cluster_or_fails_the_run(pytester, workers):
+    pytester.makeini("[pytest]\nottla_nodes = 2")
+    pytester.makepyfile("""
+        import time
+
+        def test_shared(ottla_session):
+            assert len(ottla_session.bootstrap.split(",")) == 2
+            while not any(fault.node for fault in ottla_session.faults()):
+                time.sleep(0.1)
+
+        def test_without_cluster():
+            assert time.time()
+    """)
+    result = pytester.runpytest_subprocess("--ottla-chaos=7", *workers, timeout=120)
+    assert result.ret == 0 and "hit 1 of 1 clusters" in result.stdout.str()
+    result = pytester.runpytest_subprocess("--ottla-chaos=7", "-k", "without_cluster", *workers)
+    assert result.ret == 1 and "no fault was injected" in result.stdout.str()
+
+
+def test_a_fixed_port_is_used_or_refused():
+    # The socket keeps the port from other programs, but lets the cluster listen there.
+    with socket.socket() as reserved:
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        port = reserved.getsockname()[1]
+        with Cluster(port=port) as cluster:
+            assert cluster.bootstrap == f"127.0.0.1:{port}"
+            with pytest.raises(Error, match="Choose another --port"):
+                Cluster(port=port)

@@ -12,6 +12,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
+use ottla_net::platform;
 use parking_lot::Mutex;
 
 use super::report;
@@ -24,12 +25,12 @@ pub(super) struct Directory {
 
 /// A command for a hidden subcommand of this program.
 pub(super) fn child_command(name: &str) -> Command {
-    // This path names the running program even after a build has replaced its file. In a group of its own, the child gets no
-    // signal that is meant for `ottla test`.
-    let mut command = Command::new("/proc/self/exe");
+    // In a group of its own, the child gets no signal that is meant for `ottla test`.
+    let mut command = Command::new(platform::own_program());
     command.arg0("ottla").args(["child", name]).process_group(0);
     // Variables such as KAFKA_LISTENERS would configure a node.
-    let kept = ["LD_LIBRARY_PATH", "LLVM_PROFILE_FILE", "RUST_BACKTRACE", "RUST_LOG"];
+    let kept =
+        ["LD_LIBRARY_PATH", "LLVM_PROFILE_FILE", "RUST_BACKTRACE", "RUST_LOG", platform::PORTABLE_VARIABLE];
     command.env_clear().envs(kept.into_iter().filter_map(|name| Some((name, env::var_os(name)?))));
     command
 }

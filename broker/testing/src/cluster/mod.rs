@@ -95,9 +95,17 @@ impl Cluster {
     pub fn create(env: &TokioEnv, options: Options) -> Result<Cluster, String> {
         let proxy = Proxy::new();
         let addresses = (1..=options.nodes())
-            .map(|node| Ok((node, Addresses::take(&proxy, node)?)))
-            .collect::<io::Result<BTreeMap<_, _>>>()
-            .map_err(|e| format!("cannot take a port on 127.0.0.1: {e}"))?;
+            .map(|node| {
+                let port = options.port_of(node);
+                match Addresses::take(&proxy, node, port) {
+                    Ok(addresses) => Ok((node, addresses)),
+                    Err(e) if port != 0 => {
+                        Err(format!("cannot listen on 127.0.0.1:{port}: {e}. Choose another --port"))
+                    }
+                    Err(e) => Err(format!("cannot take a port on 127.0.0.1: {e}")),
+                }
+            })
+            .collect::<Result<BTreeMap<_, _>, _>>()?;
         let directory = Directory::create(env.random_u64())?;
         let nodes = addresses.keys().map(|node| (*node, Node::default())).collect();
         let state = Mutex::new(State { nodes, ..State::default() });
@@ -287,10 +295,14 @@ impl Cluster {
         }
         let Shared { options, directory, addresses, .. } = &*self.0;
         let settings = options.of_node(node, addresses, &directory.log_dir(node));
-        let process = Process::spawn(&settings, directory, node)
+        let peers = addresses.values().flat_map(|peer| {
+            [Listener::Nodes, Listener::Controller].map(|listener| peer.advertised(listener))
+        });
+        addresses[&node].prepare_start();
+        let process = Process::spawn(&settings, peers, directory, node)
             .map(Arc::new)
             .map_err(|e| format!("cannot start node {node}: {e}"))?;
-        self.0.proxy.set_process(node, process.id());
+
         Ok(self.change(node, |node| {
             node.process = Some(process.clone());
             (process, node.is_disk_full)

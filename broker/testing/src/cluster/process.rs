@@ -1,5 +1,6 @@
 //! One run of a node: its process, its pipe, and how it ended.
 
+use std::net::SocketAddr;
 use std::{
     collections::BTreeMap,
     fs::{File, OpenOptions},
@@ -23,6 +24,7 @@ use super::{
     directory::{Directory, child_command},
     pipe::{self, Command, Outcome, Request, Response},
 };
+use crate::proxy::mark_of;
 
 /// How much of a failed node's log is shown.
 const LOG_TAIL_LINES: usize = 20;
@@ -54,7 +56,12 @@ pub(super) struct Exit {
 }
 
 impl Process {
-    pub(super) fn spawn(settings: &[String], directory: &Directory, node: i32) -> io::Result<Process> {
+    pub(super) fn spawn(
+        settings: &[String],
+        peers: impl Iterator<Item = SocketAddr>,
+        directory: &Directory,
+        node: i32,
+    ) -> io::Result<Process> {
         let path = directory.log_file(node);
         let log = OpenOptions::new().create(true).append(true).open(&path)?;
         let start = log.metadata()?.len();
@@ -63,6 +70,8 @@ impl Process {
         let responses = UnixStream::from_std(requests.try_clone()?)?;
         let child = child_command("node")
             .arg(format!("--parent={}", std::process::id()))
+            .arg(format!("--mark={}", mark_of(node)))
+            .args(peers.map(|peer| format!("--peer={peer}")))
             .args(settings.iter().map(|setting| format!("--set={setting}")))
             .stdin(OwnedFd::from(stdin))
             .stdout(directory.janitor_pipe()?)
@@ -109,10 +118,6 @@ impl Process {
             self.waiting.lock().insert(id, sender);
         }
         async { response.await.unwrap_or_else(|_| Err("the node has ended".to_owned())) }
-    }
-
-    pub(super) fn id(&self) -> u32 {
-        self.child.lock().id()
     }
 
     pub(super) fn signal(&self, signal: Signal) {

@@ -45,7 +45,7 @@ const RESERVED: &[(&[&str], &str)] = &[
             "inter.broker.listener.name",
             "schema.registry.listeners",
         ],
-        "a test cluster chooses free ports, and prints its addresses",
+        "a test cluster chooses free ports, and prints its addresses. Use --port or --registry-port for fixed ones",
     ),
     (
         &["log.dir", "log.dirs", "metadata.log.dir", "ottla.format.directory"],
@@ -82,6 +82,7 @@ const RESERVED: &[(&[&str], &str)] = &[
 #[derive(Clone, Debug)]
 pub struct Options {
     nodes: u8,
+    first_port: Option<u16>,
     settings: Vec<String>,
 }
 
@@ -110,7 +111,18 @@ impl Options {
                 "--set default.replication.factor: {replicas} replicas need as many nodes: lower it, or raise --nodes"
             ));
         }
-        Ok(Options { nodes, settings: settings.to_vec() })
+        Ok(Options { nodes, first_port: None, settings: settings.to_vec() })
+    }
+
+    /// Gives node 1 this port for clients, and the other nodes the next ones.
+    #[must_use]
+    pub fn with_first_port(self, first_port: Option<u16>) -> Options {
+        Options { first_port, ..self }
+    }
+
+    /// A node's port for clients, or 0 for a free one.
+    pub(super) fn port_of(&self, node: i32) -> u16 {
+        self.first_port.map_or(0, |first| first.saturating_add(node as u16 - 1))
     }
 
     pub(super) fn nodes(&self) -> i32 {

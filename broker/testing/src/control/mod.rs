@@ -54,6 +54,11 @@ impl Control {
         format!("http://{HOST}:{}", self.port)
     }
 
+    /// Whether a random fault has hit a node or a request.
+    pub fn has_applied_chaos(&self) -> bool {
+        self.engine.record().has_applied_chaos()
+    }
+
     /// Returns one message for each fault that is still waiting, has failed, or has hit nothing.
     pub fn finish(self) -> Vec<String> {
         self.engine.record().complaints()

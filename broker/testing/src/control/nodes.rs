@@ -134,7 +134,10 @@ impl Turn<'_> {
                 Condition::Down
             }
             Action::Pause => cluster.pause(node).await.map(|()| Condition::Paused)?,
-            Action::Isolate => cluster.proxy().isolate(node, true).map(|()| Condition::Isolated)?,
+            Action::Isolate => {
+                cluster.proxy().isolate(node, true);
+                Condition::Isolated
+            }
             Action::FillDisk => cluster.fill_disk(node, true).await.map(|()| Condition::DiskFull)?,
             Action::Stop => cluster.stop(node).await.map(|()| Condition::Down)?,
             Action::Start => return self.undo(Condition::Down).await,
@@ -181,7 +184,10 @@ impl Turn<'_> {
         self.conditions.lock().remove(&condition);
         let (cluster, node) = (self.cluster, self.node);
         match condition {
-            Condition::Isolated => cluster.proxy().isolate(node, false),
+            Condition::Isolated => {
+                cluster.proxy().isolate(node, false);
+                Ok(())
+            }
             Condition::Paused => cluster.resume(node).await,
             Condition::DiskFull => cluster.fill_disk(node, false).await,
             Condition::Down => cluster.start(node).await,

@@ -159,6 +159,12 @@ impl Record {
         self.0.lock().by_id.iter().map(|(id, entry)| entry.report(*id)).collect()
     }
 
+    pub(super) fn has_applied_chaos(&self) -> bool {
+        let has_hit =
+            |entry: &Entry| matches!(entry.state, State::Applying) || entry.outcome().node.is_some();
+        self.0.lock().by_id.values().any(|entry| entry.origin == Origin::Chaos && has_hit(entry))
+    }
+
     /// Returns a message for each fault that a test has asked for and not received.
     pub(super) fn complaints(&self) -> Vec<String> {
         self.0.lock().by_id.values().filter_map(Entry::complaint).collect()

@@ -9,13 +9,12 @@
 //! | `failure` | Writes responses with an error. |
 //! | `topics` | Finds the topics of a request, also where it has only their ids. |
 //! | `request`, `session`, `frames` | Read requests, follow fetch sessions, and split a stream into frames. |
-//! | `openers` | Finds out which node has opened a connection. |
 
 mod clients;
 mod failure;
 mod frames;
 mod nodes;
-mod openers;
+
 mod port;
 mod request;
 mod rules;
@@ -29,6 +28,7 @@ use ottla_net::messages::ApiKey;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+pub(crate) use self::nodes::mark_of;
 pub(crate) use self::rules::{Effect, Held, Hit, Moment, Rule, Selector};
 use self::{nodes::Isolation, port::Port, rules::Rules};
 
@@ -54,16 +54,19 @@ impl Proxy {
         Proxy::default()
     }
 
-    /// Takes a free loopback port for a listener, and keeps it as long as the proxy lives. Connections to it wait until the
+    /// Takes a loopback port for a listener, a free one for 0, and keeps it as long as the proxy lives. Connections to it wait until the
     /// first call of [`Proxy::route`], so that nodes which start together do not have to retry.
-    pub(crate) fn listen(&self, node: i32, listener: Listener) -> io::Result<SocketAddr> {
+    pub(crate) fn listen(&self, node: i32, listener: Listener, port: u16) -> io::Result<SocketAddr> {
         let (rules, isolation) = (self.rules.clone(), self.isolation.clone());
-        let port = Port::open(Arc::new(move |opener, target| match listener {
-            Listener::Clients => clients::forward(rules.clone(), node, opener, target).boxed(),
-            Listener::Nodes | Listener::Controller => {
-                nodes::forward(isolation.clone(), node, opener, target).boxed()
-            }
-        }))?;
+        let port = Port::open(
+            port,
+            Arc::new(move |opener, target| match listener {
+                Listener::Clients => clients::forward(rules.clone(), node, opener, target).boxed(),
+                Listener::Nodes | Listener::Controller => {
+                    nodes::forward(isolation.clone(), node, opener, target).boxed()
+                }
+            }),
+        )?;
         let address = port.address();
         self.ports.lock().insert((node, listener), port);
         Ok(address)
@@ -82,20 +85,9 @@ impl Proxy {
         }
     }
 
-    /// Names the process of a node, by which [`Proxy::isolate`] recognizes the connections that the node opens. Call it right
-    /// after the process is spawned, before any `await`.
-    pub(crate) fn set_process(&self, node: i32, pid: u32) {
-        self.isolation.set_process(node, pid);
-    }
-
     /// Silently stops all traffic between a node and the other nodes, or lets it flow again on new connections.
-    ///
-    /// # Errors
-    /// The system does not show which process owns a connection. Ending an isolation cannot fail.
-    pub(crate) fn isolate(&self, node: i32, is_isolated: bool) -> Result<(), String> {
-        self.isolation.set(node, is_isolated).map_err(|error| {
-            format!("cannot isolate node {node}, because /proc/net/tcp cannot be read: {error}")
-        })
+    pub(crate) fn isolate(&self, node: i32, is_isolated: bool) {
+        self.isolation.set(node, is_isolated);
     }
 
     /// Refuses a rule that could never be honoured. A trigger has no `effect`.

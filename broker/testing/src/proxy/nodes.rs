@@ -1,39 +1,42 @@
 //! Connections to the listeners for nodes and controllers. Their bytes are forwarded unread, unless a node is isolated.
 
-use std::{collections::BTreeSet, io, pin::pin, sync::Arc, time::Instant};
+use std::{collections::BTreeSet, pin::pin, sync::Arc};
 
 use futures_util::{FutureExt, future::join};
 use ottla_base::env::until;
-use parking_lot::Mutex;
-use tokio::{io::copy_bidirectional_with_sizes, net::TcpStream, sync::watch, task::spawn_blocking};
+use tokio::io::AsyncReadExt;
+use tokio::{io::copy_bidirectional_with_sizes, net::TcpStream, sync::watch};
 
-use super::{
-    frames::discard,
-    openers::{Opener, Openers},
-};
+use super::frames::discard;
 
 /// The buffer of each direction.
 const BUFFER_BYTES: usize = 64 << 10;
+
+/// A node begins each connection with its id and this bit, which the length of a Kafka request never has.
+const MARK: u8 = 0x80;
+
+/// The byte with which a node begins its connections.
+pub(crate) fn mark_of(node: i32) -> u8 {
+    MARK | node as u8
+}
+
+/// Takes the mark of the node that has opened a connection. A client has none.
+async fn read_opener(stream: &mut TcpStream) -> Option<i32> {
+    let mut first = [0];
+    stream.peek(&mut first).await.ok().filter(|_| first[0] & MARK != 0)?;
+    Some((stream.read_u8().await.ok()? & !MARK).into())
+}
 
 /// Which nodes are cut off from all others.
 #[derive(Default)]
 pub(super) struct Isolation {
     nodes: watch::Sender<BTreeSet<i32>>,
-    openers: Mutex<Openers>,
 }
 
 impl Isolation {
-    pub(super) fn set_process(&self, node: i32, pid: u32) {
-        self.openers.lock().set_process(node, pid);
-    }
-
-    pub(super) fn set(&self, node: i32, is_isolated: bool) -> io::Result<()> {
-        if is_isolated {
-            self.openers.lock().scan()?;
-        }
+    pub(super) fn set(&self, node: i32, is_isolated: bool) {
         self.nodes
             .send_if_modified(|nodes| if is_isolated { nodes.insert(node) } else { nodes.remove(&node) });
-        Ok(())
     }
 }
 
@@ -53,8 +56,7 @@ pub(super) async fn forward(
     mut target: TcpStream,
 ) {
     let mut isolated = isolation.nodes.subscribe();
-    let Some(Cut { other, is_new }) =
-        copy_until_cut(&isolation, &mut isolated, node, &mut accepted, &mut target).await
+    let Some(Cut { other, is_new }) = copy_until_cut(&mut isolated, node, &mut accepted, &mut target).await
     else {
         return;
     };
@@ -72,28 +74,18 @@ pub(super) async fn forward(
 
 /// Returns once either end is isolated, or with `None` if the connection has ended.
 async fn copy_until_cut(
-    isolation: &Arc<Isolation>,
     isolated: &mut watch::Receiver<BTreeSet<i32>>,
     node: i32,
     accepted: &mut TcpStream,
     target: &mut TcpStream,
 ) -> Option<Cut> {
-    let (from, to, accepted_at) = (accepted.peer_addr().ok()?, accepted.local_addr().ok()?, Instant::now());
+    let opener = read_opener(accepted).await;
     let mut copy =
         pin!(copy_bidirectional_with_sizes(accepted, target, BUFFER_BYTES, BUFFER_BYTES).map(drop));
-    // Looked up at the first isolation, which most tests never have.
-    let mut opener = None;
     let mut is_new = true;
     loop {
         let nodes = isolated.borrow_and_update().clone();
-        if opener.is_none() && !nodes.is_empty() {
-            // The other connections go on meanwhile, or the nodes would time out and open ever more.
-            let isolation = isolation.clone();
-            let found = spawn_blocking(move || isolation.openers.lock().find(from, to, accepted_at));
-            opener = Some(found.await.ok()??);
-            continue;
-        }
-        if let Some(Opener::Node(other)) = opener
+        if let Some(other) = opener
             && other != node
             && (nodes.contains(&node) || nodes.contains(&other))
         {

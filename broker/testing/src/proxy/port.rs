@@ -9,6 +9,7 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
+use ottla_net::platform;
 use rustix::net::Shutdown;
 use tokio::{
     net::{TcpListener, TcpSocket, TcpStream},
@@ -34,11 +35,11 @@ pub(super) struct Port {
 }
 
 impl Port {
-    pub(super) fn open(forward: Forward) -> io::Result<Port> {
-        // Linux takes back a port of its own choice when the socket stops listening, but not one that was asked for by number.
-        let chooser = bind((Ipv4Addr::LOCALHOST, 0).into())?;
+    pub(super) fn open(port: u16, forward: Forward) -> io::Result<Port> {
+        let chooser = bind((Ipv4Addr::LOCALHOST, port).into())?;
         let address = chooser.local_addr()?;
-        let socket = bind(address)?;
+        // Linux takes back a port of its own choice when the socket stops listening, but not one that was asked for by number.
+        let socket = if platform::can_reserve_ports() { bind(address)? } else { chooser };
         rustix::net::listen(&socket, BACKLOG)?;
         let runtime = Handle::try_current().map_err(io::Error::other)?;
         Ok(Port { socket, address, forward, runtime, accepting: None })
@@ -48,16 +49,17 @@ impl Port {
         self.address
     }
 
-    /// Forwards new connections to an address, or has the kernel refuse them.
+    /// Forwards new connections to an address, or refuses them. If the port cannot stay reserved without
+    /// listening, they are accepted and closed.
     pub(super) fn route(&mut self, to: Option<SocketAddr>) -> io::Result<()> {
         if let Some(accepting) = self.accepting.take() {
             accepting.abort();
         }
-        let Some(to) = to else {
+        if to.is_none() && platform::can_reserve_ports() {
             // This fails only if the socket has stopped listening before.
             let _ = rustix::net::shutdown(&self.socket, Shutdown::Read);
             return Ok(());
-        };
+        }
         rustix::net::listen(&self.socket, BACKLOG)?;
         // Each period has its own descriptor, because tokio remembers that one was shut down.
         let _entered = self.runtime.enter();
@@ -82,12 +84,13 @@ fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
     Ok(socket)
 }
 
-async fn accept(listener: TcpListener, to: SocketAddr, forward: Forward) {
+async fn accept(listener: TcpListener, to: Option<SocketAddr>, forward: Forward) {
     loop {
         let Ok((opener, _)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_RETRY).await;
             continue;
         };
+        let Some(to) = to else { continue };
         let forward = forward.clone();
         tokio::spawn(async move {
             // If the node has just died, the connection is closed, as the node's own would have been.

@@ -142,6 +142,9 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.validate.compressed", Boolean, Some("false"), Any, false)
         .effect(Records, "Whether the broker decompresses every compressed batch to validate its records, as Kafka does. With \
             `false`, most are checked only by header, checksum and counts, which saves CPU."),
+    row("sasl.oauthbearer.groups.claim.name", String, Some(""), Any, false)
+        .effect(Authorization, "The claim of a token that lists its user's groups, such as `groups` or `realm_access.roles`. \
+            ACLs and `super.users` name them as `Group:NAME`."),
     row("schema.registry.allow.anonymous", Boolean, Some("false"), Any, false)
         .effect(Schemas, "Lets the schema registry start without authentication on an address that other hosts can reach."),
     row("schema.registry.client.config", String, Some(""), Any, false)
@@ -174,14 +177,9 @@ pub(in crate::config) const THROTTLES: &[Key] = &[
         .effect(Replication, "The maximum rate at which this broker copies replicas between its log directories."),
 ];
 
-/// Keys that Kafka has added since 4.3.
+/// Keys that Kafka has added since 4.4.
 #[rustfmt::skip]
 pub(in crate::config) const NEWER: &[Key] = &[
-    row("errors.deadletterqueue.auto.create.topics.enable", Boolean, Some("false"), Any, true)
-        .effect(Queues, "Whether the broker creates a share group's dead-letter topic if it is missing."),
-    row("errors.deadletterqueue.topic.name.prefix", String, Some("dlq."), Any, true)
-        .effect(Queues, "The prefix that the name of a share group's dead-letter topic must have. If it is empty, any name is \
-            allowed."),
     row("group.share.max.release.backoff.ms", Int, Some("60000"), AtLeast(0), false)
         .effect(Queues, "The highest value to which a group can set `share.release.backoff.ms` and \
             `share.release.backoff.max.ms`."),
@@ -298,6 +296,11 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("delete.topic.enable", Boolean, Some("true"), Any, false)
         .effect(Topics, "Whether topics can be deleted. With `false`, every request to delete one is rejected."),
     row("early.start.listeners", List, None, Any, false),
+    row("errors.deadletterqueue.auto.create.topics.enable", Boolean, Some("false"), Any, true)
+        .effect(Queues, "Whether the broker creates a share group's dead-letter topic if it is missing."),
+    row("errors.deadletterqueue.topic.name.prefix", String, Some("dlq."), Any, true)
+        .effect(Queues, "The prefix that the name of a share group's dead-letter topic must have. If it is empty, any name is \
+            allowed."),
     row("fetch.max.bytes", Int, Some("57671680"), AtLeast(1024), false)
         .effect(Network, "The maximum amount of record data in a fetch response, whatever the client asks for. The first batch \
             is returned even if it is larger."),
@@ -395,6 +398,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Queues, "A member of a share group that sends no heartbeat for this long is removed."),
     row("group.streams.assignment.interval.ms", Int, Some("1000"), AtLeast(0), true)
         .effect(Groups, "In a streams group, the minimum time between two computations of the assignment."),
+    row("group.streams.assignors", List, Some("sticky"), Any, false),
     row("group.streams.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false)
         .effect(Groups, "How often the members of a streams group send a heartbeat."),
     row("group.streams.initial.rebalance.delay.ms", Int, Some("3000"), AtLeast(0), false)
@@ -417,8 +421,10 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Groups, "The lowest value to which a group can set its own `streams.session.timeout.ms`."),
     row("group.streams.num.standby.replicas", Int, Some("0"), AtLeast(0), false)
         .effect(Groups, "In a streams group, how many other instances keep a copy of each task's state."),
+    row("group.streams.rack.aware.assignment.tags", List, Some(""), Any, false),
     row("group.streams.session.timeout.ms", Int, Some("45000"), AtLeast(1), false)
         .effect(Groups, "A member of a streams group that sends no heartbeat for this long is removed, and its tasks go to the others."),
+    row("group.streams.topology.description.plugin.class", Class, None, Any, false),
     row("initial.broker.registration.timeout.ms", Int, Some("60000"), Any, false),
     row("inter.broker.listener.name", String, None, Any, false)
         .effect(Network, "The listener that brokers use to reach each other, mainly for replication. If it is not set, they \
@@ -500,6 +506,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Records, "Whether records keep the producer's timestamp (`CreateTime`) or get the time at which the leader \
             appends them (`LogAppendTime`)."),
     row("log.preallocate", Boolean, Some("false"), Any, true),
+    row("log.remote.copy.lag.bytes", Long, Some("-1"), AtLeast(-1), true),
+    row("log.remote.copy.lag.ms", Long, Some("0"), AtLeast(-1), true),
     row("log.retention.bytes", Long, Some("-1"), Any, true)
         .effect(Retention, "Under the `delete` policy, the oldest segments of each partition are deleted as long as this much \
             data remains. -1 means no size limit."),
@@ -538,6 +546,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Network, "The maximum number of open connections from one IP address."),
     row("max.connections.per.ip.overrides", String, Some(""), Any, true)
         .effect(Network, "Addresses with another limit than `max.connections.per.ip`, as in `10.0.0.7:200,10.0.0.8:0`."),
+    row("max.decompressed.message.bytes", Int, Some("2147483639"), Between(1, 2147483639), true),
     row("max.incremental.fetch.session.cache.slots", Int, Some("1000"), AtLeast(0), false)
         .effect(Network, "The maximum number of fetch sessions that the broker caches. A client without a session must list \
             all its partitions in every fetch."),
@@ -682,15 +691,18 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("request.timeout.ms", Int, Some("30000"), Any, false),
     row("sasl.client.callback.handler.class", Class, None, Any, false),
     row("sasl.enabled.mechanisms", List, Some("GSSAPI"), Any, true)
-        .effect(Authentication, "The mechanisms that a SASL listener accepts: any of `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` and \
-            `OAUTHBEARER`. Kafka's default is not supported."),
+        .effect(Authentication, "The mechanisms that a SASL listener accepts: any of `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512`, \
+            `OAUTHBEARER` and `GSSAPI` (Kerberos)."),
     row("sasl.jaas.config", Password, None, Any, true)
         .effect(Authentication, "The users of PLAIN, as options `user_NAME`, and the `username` and `password` with which this node \
-            authenticates to other nodes."),
+            authenticates to other nodes. For Kerberos, the node's `keyTab` and `principal`."),
     row("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), Any, true),
     row("sasl.kerberos.min.time.before.relogin", Long, Some("60000"), Any, true),
-    row("sasl.kerberos.principal.to.local.rules", List, Some("DEFAULT"), Any, true),
-    row("sasl.kerberos.service.name", String, None, Any, true),
+    row("sasl.kerberos.principal.to.local.rules", List, Some("DEFAULT"), Any, true)
+        .effect(Authentication, "The rules that turn a Kerberos principal into a user name. `DEFAULT` takes the first component \
+            of a principal in the default realm."),
+    row("sasl.kerberos.service.name", String, None, Any, true)
+        .effect(Authentication, "The first component of the other nodes' Kerberos principals, usually `kafka`."),
     row("sasl.kerberos.ticket.renew.jitter", Double, Some("0.05"), Any, true),
     row("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), Any, true),
     row("sasl.login.callback.handler.class", Class, None, Any, false)
@@ -708,6 +720,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Authentication, "The mechanism with which this node authenticates to controllers, if their listener uses SASL."),
     row("sasl.mechanism.inter.broker.protocol", String, Some("GSSAPI"), Any, true)
         .effect(Authentication, "The mechanism with which this node authenticates to brokers, if the inter-broker listener uses SASL."),
+    row("sasl.oauthbearer.allow.unverified.audience", Boolean, Some("false"), Any, false),
+    row("sasl.oauthbearer.allow.unverified.issuer", Boolean, Some("false"), Any, false),
     row("sasl.oauthbearer.assertion.algorithm", String, Some("RS256"), Any, false),
     row("sasl.oauthbearer.assertion.claim.aud", String, None, Any, false),
     row("sasl.oauthbearer.assertion.claim.exp.seconds", Int, Some("300"), Between(0, 86400), false),

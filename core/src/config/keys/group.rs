@@ -1,6 +1,6 @@
 //! The keys of a group.
 
-use super::{Check::*, Key, Kind::*, Subject::*, topic};
+use super::{Check::*, Key, Kind::*, Subject::*, row, topic};
 
 /// Kafka's keys.
 #[rustfmt::skip]
@@ -14,6 +14,13 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     topic("consumer.session.timeout.ms", Int, "45000", AtLeast(1), &["group.consumer.session.timeout.ms"])
         .effect(Groups, "In the consumer protocol, a member that sends no heartbeat for this long is removed, and its \
             partitions go to the other members."),
+    topic("errors.deadletterqueue.copy.record.enable", Boolean, "false", Any, &[])
+        .effect(Queues, "Whether a dead letter has the key and value of its record. Otherwise it has only headers that say \
+            where the record is."),
+    topic("errors.deadletterqueue.topic.name", String, "", Any, &[])
+        .effect(Queues, "The topic that gets a dead letter for each record that was rejected or has reached the delivery \
+            limit. The name must begin with the broker's `errors.deadletterqueue.topic.name.prefix`. If it is empty, there are no \
+            dead letters."),
     topic("share.assignment.interval.ms", Int, "1000", AtLeast(0), &["group.share.assignment.interval.ms"])
         .effect(Queues, "In a share group, the minimum time between two computations of the assignment."),
     topic("share.auto.offset.reset", String, "latest", Any, &[])
@@ -39,26 +46,22 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Queues, "A member of a share group that sends no heartbeat for this long is removed."),
     topic("streams.assignment.interval.ms", Int, "1000", AtLeast(0), &["group.streams.assignment.interval.ms"])
         .effect(Groups, "In a streams group, the minimum time between two computations of the assignment."),
+    row("streams.assignor.name", String, None, OneOf(&["sticky"]), true)
+        .effect(Groups, "The assignor of a streams group's tasks. `sticky` is the only one."),
     topic("streams.heartbeat.interval.ms", Int, "5000", AtLeast(1), &["group.streams.heartbeat.interval.ms"])
         .effect(Groups, "How often the members of a streams group send a heartbeat."),
     topic("streams.initial.rebalance.delay.ms", Int, "3000", AtLeast(0), &["group.streams.initial.rebalance.delay.ms"])
         .effect(Groups, "How long an empty streams group waits for more members before its first assignment."),
     topic("streams.num.standby.replicas", Int, "0", AtLeast(0), &["group.streams.num.standby.replicas"])
         .effect(Groups, "In a streams group, how many other instances keep a copy of each task's state."),
+    topic("streams.rack.aware.assignment.tags", List, "", Any, &["group.streams.rack.aware.assignment.tags"]),
     topic("streams.session.timeout.ms", Int, "45000", AtLeast(1), &["group.streams.session.timeout.ms"])
         .effect(Groups, "A member of a streams group that sends no heartbeat for this long is removed, and its tasks go to the others."),
 ];
 
-/// Keys that Kafka has added since 4.3.
+/// Keys that Kafka has added since 4.4.
 #[rustfmt::skip]
 pub(in crate::config) const NEWER: &[Key] = &[
-    topic("errors.deadletterqueue.copy.record.enable", Boolean, "false", Any, &[])
-        .effect(Queues, "Whether a dead letter has the key and value of its record. Otherwise it has only headers that say \
-            where the record is."),
-    topic("errors.deadletterqueue.topic.name", String, "", Any, &[])
-        .effect(Queues, "The topic that gets a dead letter for each record that was rejected or has reached the delivery \
-            limit. The name must begin with the broker's `errors.deadletterqueue.topic.name.prefix`. If it is empty, there are no \
-            dead letters."),
     topic("share.release.backoff.max.ms", Int, "60000", AtLeast(0), &["group.share.max.release.backoff.ms"])
         .effect(Queues, "The longest wait of an exponential backoff."),
     topic("share.release.backoff.mode", String, "off", OneOf(&["off", "fixed", "exponential"]), &[])

@@ -65,7 +65,7 @@ impl Scope {
             Scope::Broker => {
                 &[broker::KAFKA, broker::THROTTLES, broker::INTERNAL, broker::NEWER, broker::OTTLA]
             }
-            Scope::Topic => &[topic::KAFKA, topic::INTERNAL, topic::NEWER, topic::OTTLA, topic::CONFLUENT],
+            Scope::Topic => &[topic::KAFKA, topic::INTERNAL, topic::OTTLA, topic::CONFLUENT],
             Scope::Group => &[group::KAFKA, group::NEWER, group::OTTLA],
         };
         tables.iter().copied().flatten()

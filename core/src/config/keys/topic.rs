@@ -29,13 +29,6 @@ pub(in crate::config) const CONFLUENT: &[Key] = &[
         .effect(Schemas, "How the subject of validated values is named. Only the default is supported."),
 ];
 
-/// Keys that Kafka has added since 4.3.
-#[rustfmt::skip]
-pub(in crate::config) const NEWER: &[Key] = &[
-    topic("errors.deadletterqueue.group.enable", Boolean, "false", Any, &[])
-        .effect(Queues, "Whether share groups may write their dead letters to this topic."),
-];
-
 /// Keys that Kafka accepts and does not document.
 #[rustfmt::skip]
 pub(in crate::config) const INTERNAL: &[Key] = &[
@@ -61,6 +54,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     topic("delete.retention.ms", Long, "86400000", AtLeast(0), &["log.cleaner.delete.retention.ms"])
         .effect(Compaction, "The minimum time that a tombstone stays after compaction first reaches it. A consumer \
             that falls further behind can miss the deletion."),
+    topic("errors.deadletterqueue.group.enable", Boolean, "false", Any, &[])
+        .effect(Queues, "Whether share groups may write their dead letters to this topic."),
     topic("file.delete.delay.ms", Long, "60000", AtLeast(0), &["log.segment.delete.delay.ms"])
         .effect(Segments, "How long the files of a deleted segment stay on disk before they are removed."),
     topic("flush.messages", Long, "9223372036854775807", AtLeast(1), &["log.flush.interval.messages"])
@@ -87,6 +82,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     topic("max.compaction.lag.ms", Long, "9223372036854775807", AtLeast(1), &["log.cleaner.max.compaction.lag.ms"])
         .effect(Compaction, "A partition with uncompacted records older than this is compacted whatever its dirty ratio. It takes \
             effect only once a later write has rolled their segment."),
+    topic("max.decompressed.message.bytes", Int, "2147483639", Between(1, 2147483639), &["max.decompressed.message.bytes"]),
     topic("max.message.bytes", Int, "1048588", AtLeast(0), &["message.max.bytes"])
         .effect(Records, "The maximum size of a record batch, after compression. A larger one is rejected with \
             `MESSAGE_TOO_LARGE`."),
@@ -108,6 +104,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Durability, "The number of replicas that must be in sync to commit a record, or all replicas of a partition that \
             has fewer. Below it, `acks=all` writes are rejected and consumers see no new records."),
     topic("preallocate", Boolean, "false", Any, &["log.preallocate"]),
+    topic("remote.copy.lag.bytes", Long, "-1", AtLeast(-1), &["log.remote.copy.lag.bytes"]),
+    topic("remote.copy.lag.ms", Long, "0", AtLeast(-1), &["log.remote.copy.lag.ms"]),
     topic("remote.log.copy.disable", Boolean, "false", Any, &[])
         .effect(Tiering, "Stops the uploads of a tiered topic. Its remote records stay readable until retention deletes \
             them. Local retention must then equal the total."),

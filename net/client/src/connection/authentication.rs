@@ -2,9 +2,11 @@
 //!
 //! Its requests are written directly to the stream, because a broker accepts no other request between them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use ottla_base::types::Mono;
 use ottla_base::{
     env::{Chunk, Env, OutQueue, Stream, until},
     errors::ErrorCode,
@@ -19,6 +21,7 @@ use ottla_net::{
     },
     wire::Message,
 };
+use ottla_security::kerberos::{self, Initiator};
 use ottla_security::sasl::{self, Mechanism};
 use tokio::sync::oneshot;
 
@@ -39,6 +42,7 @@ impl<E: Env> Line<E> {
         let nonce = sasl::random_text(|| self.env.random_u64());
         // A slow issuer must not use up the time that the broker allows for the exchange.
         let first = match login {
+            Login::Kerberos(initiator) => return Box::pin(self.present_ticket(stream, initiator)).await,
             Login::Plain(message) | Login::FixedBearer(message) => message.clone(),
             Login::Scram(client) => client.first(&nonce).into(),
             Login::Bearer(tokens, extensions) => {
@@ -47,11 +51,11 @@ impl<E: Env> Line<E> {
         };
         self.handshake(stream, login.mechanism()).await?;
         let began = self.env.now();
-        let mut response = self.step(stream, first.expose()).await?;
+        let mut response = self.step(stream, first.expose().as_bytes()).await?;
         if let Login::Scram(client) = login {
             let (proof, signature) =
                 client.prove(&nonce, &response.auth_bytes).map_err(|why| self.refused(&why))?;
-            response = self.step(stream, &proof).await?;
+            response = self.step(stream, proof.as_bytes()).await?;
             if !signature.is_in(&response.auth_bytes) {
                 return Err(
                     self.refused("the broker cannot prove that it knows this user: it may be an impostor")
@@ -62,9 +66,40 @@ impl<E: Env> Line<E> {
                 "the broker has refused the token, and its log says why: check expiry, issuer and audience",
             ));
         }
+        self.schedule_renewal(began, &response);
+        Ok(())
+    }
+
+    async fn present_ticket(
+        &self,
+        stream: &StreamOf<E>,
+        initiator: &Arc<Initiator>,
+    ) -> Result<(), ClientError> {
+        let failed = |error: kerberos::Error| {
+            if error.is_transient() {
+                ClientError::Connect(format!("{}: {error}", self.address))
+            } else {
+                self.refused(&error.to_string())
+            }
+        };
+        let host =
+            self.address.rsplit_once(':').map_or(&*self.address, |(host, _)| host).trim_matches(['[', ']']);
+        let (mut exchange, ticket) = initiator.clone().begin(&self.env, host).await.map_err(failed)?;
+        self.handshake(stream, Mechanism::Gssapi).await?;
+        let began = self.env.now();
+        let reply = self.step(stream, &ticket).await;
+        if matches!(reply, Err(ClientError::Broker(..))) {
+            initiator.discard_tickets().await;
+        }
+        let offer = self.step(stream, &exchange.verify_server(&reply?.auth_bytes).map_err(failed)?).await?;
+        let response = self.step(stream, &exchange.finish(&offer.auth_bytes).map_err(failed)?).await?;
+        self.schedule_renewal(began, &response);
+        Ok(())
+    }
+
+    fn schedule_renewal(&self, began: Mono, response: &SaslAuthenticateResponse) {
         let lifetime = Duration::from_millis(response.session_lifetime_ms.clamp(0, u32::MAX.into()) as u64);
         self.state().renew_at = (!lifetime.is_zero()).then(|| began + lifetime * 3 / 4);
-        Ok(())
     }
 
     fn refused(&self, why: &str) -> ClientError {
@@ -93,9 +128,9 @@ impl<E: Env> Line<E> {
     async fn step(
         &self,
         stream: &StreamOf<E>,
-        message: &str,
+        message: &[u8],
     ) -> Result<SaslAuthenticateResponse, ClientError> {
-        let request = SaslAuthenticateRequest { auth_bytes: Bytes::copy_from_slice(message.as_bytes()) };
+        let request = SaslAuthenticateRequest { auth_bytes: Bytes::copy_from_slice(message) };
         let response: SaslAuthenticateResponse =
             self.exchange(stream, ApiId::SaslAuthenticate, &request).await?;
         if response.error_code == 0 {

@@ -97,5 +97,5 @@ pub fn security(settings: &Settings) -> Result<Security, ClientError> {
             bundle.get(&format!("{FILE}{path}")).ok_or(io::Error::other("it is not stored with the link"))?;
         STANDARD.decode(text).map_err(io::Error::other)
     };
-    Security::load(&properties, &stored)
+    Security::read(&properties, &stored, true)
 }

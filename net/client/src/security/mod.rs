@@ -26,6 +26,7 @@ use std::{collections::BTreeMap, fmt, future, io, sync::Arc};
 
 use ottla_base::env::{Env, ReadFile, Stream};
 pub use ottla_base::secret::Secret;
+use ottla_security::kerberos::Initiator;
 pub use ottla_security::{Properties, sasl::Scram};
 use ottla_security::{
     Protocol,
@@ -52,6 +53,7 @@ pub(crate) enum Login {
     Bearer(Tokens, BTreeMap<String, Secret>),
     /// The whole first message of OAUTHBEARER.
     FixedBearer(Secret),
+    Kerberos(Arc<Initiator>),
 }
 
 impl fmt::Debug for Security {
@@ -79,6 +81,15 @@ impl Security {
     /// # Errors
     /// A setting is invalid or missing, or a file cannot be read.
     pub fn load(properties: &Properties, files: ReadFile<'_>) -> Result<Security, ClientError> {
+        Security::read(properties, files, false)
+    }
+
+    /// If `is_confined`, Kerberos may use no keytab or ticket of this machine.
+    pub(crate) fn read(
+        properties: &Properties,
+        files: ReadFile<'_>,
+        is_confined: bool,
+    ) -> Result<Security, ClientError> {
         const TELLING: [&str; 6] = [
             "sasl.jaas.config",
             "sasl.password",
@@ -96,7 +107,8 @@ impl Security {
             }
             let protocol = protocol.unwrap_or_default();
             let tls = protocol.has_tls().then(|| Tls::load(Role::Client, properties, files)).transpose()?;
-            let login = protocol.has_sasl().then(|| Login::read(properties, files)).transpose()?;
+            let login =
+                protocol.has_sasl().then(|| Login::read(properties, files, is_confined)).transpose()?;
             Ok(Security { tls: tls.map(Arc::new), login: login.map(Arc::new) })
         };
         load().map_err(ClientError::Misuse)
@@ -167,7 +179,7 @@ pub(crate) fn tls_error(address: &str, error: &io::Error) -> Option<ClientError>
 }
 
 impl Login {
-    fn read(properties: &Properties, files: ReadFile<'_>) -> Result<Login, String> {
+    fn read(properties: &Properties, files: ReadFile<'_>, is_confined: bool) -> Result<Login, String> {
         let name = properties.get("sasl.mechanism").or(properties.get("sasl.mechanisms")).unwrap_or("GSSAPI");
         let mechanism = name.parse().map_err(|why| format!("sasl.mechanism: {why}"))?;
         let jaas: Jaas = properties.parse("sasl.jaas.config")?.unwrap_or_default();
@@ -184,6 +196,7 @@ impl Login {
             Mechanism::Scram(scram) => {
                 Login::Scram(ScramClient::new(scram, option("username")?, option("password")?.into()))
             }
+            Mechanism::Gssapi => Login::Kerberos(Arc::new(Initiator::load(properties, files, is_confined)?)),
             _ => Login::Bearer(Tokens::read(properties, &jaas, files)?, jaas.with_prefix("extension_")),
         })
     }
@@ -191,6 +204,7 @@ impl Login {
     pub(crate) fn mechanism(&self) -> Mechanism {
         match self {
             Login::Plain(_) => Mechanism::Plain,
+            Login::Kerberos(_) => Mechanism::Gssapi,
             Login::Scram(client) => Mechanism::Scram(client.scram),
             Login::Bearer(..) | Login::FixedBearer(_) => Mechanism::OAuthBearer,
         }

@@ -65,7 +65,7 @@ impl Root {
         let create = || -> io::Result<Staged> {
             make_dir(&staging)?;
             let mut random = [0; 16];
-            rustix::rand::getrandom(&mut random[..], rustix::rand::GetRandomFlags::empty())?;
+            getrandom::fill(&mut random)?;
             let path = staging.join(format!("{:032x}", u128::from_be_bytes(random)));
             Ok(Staged { file: File::create_new(&path)?, path })
         };

@@ -57,9 +57,12 @@ impl FromStr for Jaas {
             return Err("write only what is between the braces of the JAAS entry".into());
         }
         let module = Module::take(&mut text)?;
-        if !["PLAIN", "SCRAM-SHA-256", "OAUTHBEARER"].iter().any(|mechanism| module.is_for(mechanism)) {
+        if !["PLAIN", "SCRAM-SHA-256", "OAUTHBEARER", "GSSAPI"]
+            .iter()
+            .any(|mechanism| module.is_for(mechanism))
+        {
             return Err(format!(
-                "the login module must be org.apache.kafka.common.security.{}",
+                "the login module must be org.apache.kafka.common.security.{}, or Java's Krb5LoginModule",
                 MODULES.join(" or ")
             ));
         }

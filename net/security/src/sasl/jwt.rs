@@ -27,6 +27,7 @@ pub struct Validator {
     issuer: String,
     audiences: Vec<String>,
     user_claim: String,
+    groups_claim: Option<String>,
     skew_ms: i64,
     keys: RwLock<Arc<[Key]>>,
     /// Why keys of the last document are not used. Each reason is logged once.
@@ -42,6 +43,7 @@ impl Validator {
     /// # Errors
     /// The keys, the issuer or the audience are not named.
     pub fn new(properties: &Properties) -> Result<Validator, String> {
+        const GROUPS_CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
         const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
         let required = |key, otherwise| {
             properties
@@ -53,6 +55,12 @@ impl Validator {
         let issuer =
             required("sasl.oauthbearer.expected.issuer", "tokens of other tenants would be accepted")?;
         required(AUDIENCE, "tokens for other services would be accepted")?;
+        let groups_claim = properties.get(GROUPS_CLAIM).map(str::to_owned);
+        if groups_claim.as_ref().is_some_and(|name| name.contains(['$', '[', '*'])) {
+            return Err(format!(
+                "{GROUPS_CLAIM}: JSONPath is not supported: write a path such as realm_access.roles"
+            ));
+        }
         Ok(Validator {
             url,
             issuer,
@@ -65,6 +73,7 @@ impl Validator {
             unknown_key: Notify::new(),
             audiences: properties.list(AUDIENCE).into_iter().map(str::to_owned).collect(),
             user_claim: properties.get("sasl.oauthbearer.sub.claim.name").unwrap_or("sub").into(),
+            groups_claim,
             skew_ms: i64::from(properties.parse::<u32>("sasl.oauthbearer.clock.skew.seconds")?.unwrap_or(30))
                 * 1_000,
             keys: RwLock::default(),
@@ -131,6 +140,12 @@ impl Validator {
             .filter(|user| !user.trim().is_empty())
             .ok_or("the token lacks the claim in sasl.oauthbearer.sub.claim.name")?;
         Ok((user.into(), Duration::from_millis(left_ms as u64)))
+    }
+
+    /// The groups in a token that has been validated.
+    pub(super) fn groups(&self, token: &str) -> Result<Vec<String>, &'static str> {
+        let Some(name) = &self.groups_claim else { return Ok(Vec::new()) };
+        super::groups::read(&unverified_claims(token).ok_or("the token's claims are malformed")?, name)
     }
 
     fn verify_signature(&self, token: &str) -> Result<(), &'static str> {

@@ -13,6 +13,7 @@ pub enum Mechanism {
     Plain,
     Scram(Scram),
     OAuthBearer,
+    Gssapi,
 }
 
 /// A variant of SCRAM, with its number on the wire.
@@ -26,8 +27,13 @@ pub enum Scram {
 
 impl Mechanism {
     /// Every supported mechanism.
-    pub const VALUES: &[Mechanism] =
-        &[Self::Plain, Self::Scram(Scram::Sha256), Self::Scram(Scram::Sha512), Self::OAuthBearer];
+    pub const VALUES: &[Mechanism] = &[
+        Self::Plain,
+        Self::Scram(Scram::Sha256),
+        Self::Scram(Scram::Sha512),
+        Self::OAuthBearer,
+        Self::Gssapi,
+    ];
 
     /// The registered name.
     pub fn name(self) -> &'static str {
@@ -35,6 +41,7 @@ impl Mechanism {
             Mechanism::Plain => "PLAIN",
             Mechanism::Scram(scram) => scram.name(),
             Mechanism::OAuthBearer => "OAUTHBEARER",
+            Mechanism::Gssapi => "GSSAPI",
         }
     }
 }
@@ -51,9 +58,9 @@ impl FromStr for Mechanism {
     fn from_str(name: &str) -> Result<Mechanism, String> {
         Self::VALUES.iter().copied().find(|mechanism| mechanism.name().eq_ignore_ascii_case(name)).ok_or_else(
             || {
-                let name =
-                    if name == "GSSAPI" { "GSSAPI (Kerberos), which is Kafka's default," } else { name };
-                format!("{name} is not supported: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+                format!(
+                    "{name} is not supported: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI"
+                )
             },
         )
     }

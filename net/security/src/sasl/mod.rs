@@ -2,6 +2,7 @@
 
 pub mod client;
 mod credential;
+mod groups;
 mod gs2;
 mod jaas;
 mod jwk;

@@ -44,6 +44,14 @@ pub struct Authenticated {
     pub user: String,
     /// How long the credential stays valid, if it expires.
     pub valid_for: Option<Duration>,
+    /// The groups that the user's token names.
+    pub groups: Vec<String>,
+}
+
+impl Authenticated {
+    pub(crate) fn new(user: String) -> Authenticated {
+        Authenticated { user, valid_for: None, groups: Vec::new() }
+    }
 }
 
 /// A failed authentication.
@@ -102,6 +110,7 @@ impl Server {
         let message = str::from_utf8(message).map_err(|_| malformed())?;
         let (authorization_id, authenticated) = match mechanism {
             Mechanism::Scram(scram) => return challenge(scram, message, context),
+            Mechanism::Gssapi => return Err(failure("", "GSSAPI needs a Kerberos acceptor")),
             Mechanism::Plain => {
                 let [id, user, password] = message.splitn(4, '\0').collect::<Vec<_>>()[..] else {
                     return Err(malformed());
@@ -125,7 +134,7 @@ impl Server {
         let [expected, given] = [known.map_or("", |known| known.expose()), password]
             .map(|text| Scram::Sha256.hash(text.as_bytes()));
         match (known, expected == given && !password.is_empty()) {
-            (Some(_), true) => Ok(Authenticated { user: user.into(), valid_for: None }),
+            (Some(_), true) => Ok(Authenticated::new(user.into())),
             (Some(_), false) => Err(failure(user, WRONG_PASSWORD)),
             (None, _) => Err(failure(user, UNKNOWN_USER)),
         }
@@ -136,14 +145,10 @@ impl Server {
     /// # Errors
     /// The token is invalid.
     pub fn check_token(&self, token: &str, context: &dyn Context) -> Result<Authenticated, Failure> {
-        let validated = self
-            .tokens
-            .as_ref()
-            .ok_or("OAUTHBEARER is not enabled")
-            .and_then(|tokens| tokens.validate(token, context.now()));
-        validated
-            .map(|(user, left)| Authenticated { user, valid_for: Some(left) })
-            .map_err(|reason| failure("", reason))
+        let tokens = self.tokens.as_ref().ok_or_else(|| failure("", "OAUTHBEARER is not enabled"))?;
+        let (user, left) = tokens.validate(token, context.now()).map_err(|reason| failure("", reason))?;
+        let groups = tokens.groups(token).map_err(|reason| failure("", reason))?;
+        Ok(Authenticated { user, valid_for: Some(left), groups })
     }
 
     /// Checks a password outside of SASL, against every enabled mechanism. For SCRAM this takes milliseconds.
@@ -163,10 +168,10 @@ impl Server {
                 Credential::of_password(scram, password, &stored.salt, stored.iterations).stored_key
                     == stored.stored_key
             }
-            Mechanism::OAuthBearer => false,
+            Mechanism::OAuthBearer | Mechanism::Gssapi => false,
         };
         match self.mechanisms.iter().any(is_right) {
-            true => Ok(Authenticated { user: user.into(), valid_for: None }),
+            true => Ok(Authenticated::new(user.into())),
             false => Err(failure(user, "the user or the password is wrong")),
         }
     }
@@ -246,6 +251,6 @@ impl Pending {
             return Err(failure(user, reason));
         }
         let signature = BASE64_STANDARD.encode(scram.hmac(&credential.server_key, &transcript).expose());
-        Ok(Step::Done(format!("v={signature}"), Authenticated { user: self.user, valid_for: None }))
+        Ok(Step::Done(format!("v={signature}"), Authenticated::new(self.user)))
     }
 }

@@ -2,6 +2,8 @@
 
 use std::str::Chars;
 
+use fancy_regex::Regex;
+
 /// Java's predefined classes match only ASCII.
 const CLASSES: [(char, &str); 3] = [('w', "word"), ('d', "digit"), ('s', "space")];
 const POSIX: [&str; 13] = [
@@ -9,8 +11,50 @@ const POSIX: [&str; 13] = [
     "XDigit", "Space",
 ];
 
+/// Compiles a pattern that may match a part of a text.
+pub(crate) fn compile(pattern: &str) -> Result<Regex, String> {
+    Regex::new(&translate(pattern)).map_err(|e| unsupported(pattern, &e))
+}
+
+/// Compiles a pattern that has to match a whole text.
+pub(crate) fn compile_whole(pattern: &str) -> Result<Regex, String> {
+    Regex::new(&format!("^(?:{})$", translate(pattern))).map_err(|e| unsupported(pattern, &e))
+}
+
+fn unsupported(pattern: &str, error: &fancy_regex::Error) -> String {
+    format!("'{pattern}' is not supported: {}", error.to_string().lines().last().unwrap_or_default())
+}
+
+/// Translates the replacement for the matches of `pattern`.
+pub(crate) fn replacement(pattern: &Regex, java_replacement: &str) -> String {
+    // Java reads the longest number that is a group, and Kafka keeps a reference to a missing group as text.
+    let (mut replacement, mut rest) = (String::new(), java_replacement.chars());
+    while let Some(c) = rest.next() {
+        let digits = rest.as_str().bytes().take_while(u8::is_ascii_digit).take(3).count();
+        let group = (1..=digits).rev().find_map(|length| {
+            Some((
+                length,
+                rest.as_str()[..length]
+                    .parse()
+                    .ok()
+                    .filter(|group: &usize| *group < pattern.captures_len())?,
+            ))
+        });
+        match (c, group) {
+            ('$', Some((length, group))) => {
+                replacement += &format!("${{{group}}}");
+                rest.nth(length - 1);
+            }
+            ('$', None) if !rest.as_str().starts_with('{') => replacement += "$$",
+            ('\\', _) => replacement.extend(rest.next().map(|c| c.to_string().replace('$', "$$"))),
+            _ => replacement.push(c),
+        }
+    }
+    replacement
+}
+
 /// A pattern for fancy-regex with the meaning that `pattern` has in Java.
-pub(super) fn translate(pattern: &str) -> String {
+fn translate(pattern: &str) -> String {
     let (mut translated, mut rest, mut depth) = (String::new(), pattern.chars(), 0usize);
     while let Some(c) = rest.next() {
         match c {

@@ -4,7 +4,7 @@ mod chain;
 mod context;
 mod encrypted_key;
 mod explain;
-mod java_pattern;
+pub(crate) mod java_pattern;
 mod jks;
 mod normalize;
 mod own_trust;

@@ -138,36 +138,9 @@ fn split_at_slash(text: &str) -> Option<(&str, &str)> {
 }
 
 fn replace(pattern: &str, java_replacement: &str, case: fn(&str) -> String) -> Result<Rule, String> {
-    let compile = |text: &str| {
-        Regex::new(text).map(Box::new).map_err(|e| {
-            format!("'{pattern}' is not supported: {}", e.to_string().lines().last().unwrap_or_default())
-        })
-    };
-    let translated = java_pattern::translate(pattern);
-    let (pattern, whole) = (compile(&translated)?, compile(&format!("^(?:{translated})$"))?);
-    // Java reads the longest number that is a group, and Kafka keeps a reference to a missing group as text.
-    let (mut replacement, mut rest) = (String::new(), java_replacement.chars());
-    while let Some(c) = rest.next() {
-        let digits = rest.as_str().bytes().take_while(u8::is_ascii_digit).take(3).count();
-        let group = (1..=digits).rev().find_map(|length| {
-            Some((
-                length,
-                rest.as_str()[..length]
-                    .parse()
-                    .ok()
-                    .filter(|group: &usize| *group < pattern.captures_len())?,
-            ))
-        });
-        match (c, group) {
-            ('$', Some((length, group))) => {
-                replacement += &format!("${{{group}}}");
-                rest.nth(length - 1);
-            }
-            ('$', None) if !rest.as_str().starts_with('{') => replacement += "$$",
-            ('\\', _) => replacement.extend(rest.next().map(|c| c.to_string().replace('$', "$$"))),
-            _ => replacement.push(c),
-        }
-    }
+    let whole = Box::new(java_pattern::compile_whole(pattern)?);
+    let pattern = Box::new(java_pattern::compile(pattern)?);
+    let replacement = java_pattern::replacement(&pattern, java_replacement);
     Ok(Rule::Replace { whole, pattern, replacement, case })
 }
 

@@ -139,7 +139,7 @@ fn an_unknown_user_gets_a_stable_challenge() {
 
 #[test]
 fn cve_2025_27818_no_other_login_module_is_accepted() {
-    for module in ["JndiLoginModule", "LdapLoginModule", "Krb5LoginModule"] {
+    for module in ["JndiLoginModule", "LdapLoginModule"] {
         assert!(
             format!("com.sun.security.auth.module.{module} required;")
                 .parse::<Jaas>()

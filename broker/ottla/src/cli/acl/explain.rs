@@ -42,6 +42,9 @@ pub(super) struct Question {
     /// The client's IP address (default: one that no ACL names).
     #[arg(long)]
     host: Option<IpAddr>,
+    /// A group that the user's token names. May be repeated.
+    #[arg(long, value_name = "NAME")]
+    member_of: Vec<String>,
 }
 
 async fn policy(client: &Client) -> Result<Policy, Failure> {
@@ -75,7 +78,7 @@ async fn policy(client: &Client) -> Result<Policy, Failure> {
 }
 
 pub(super) async fn main(client: &Client, question: &Question, output: Output) -> Result<(), Failure> {
-    let Question { principal, operation, resources, host } = question;
+    let Question { principal, operation, resources, host, member_of } = question;
     let [(kind, name)] = resources.required()?[..] else { return Err("name only one resource".into()) };
     if !kind.operations().contains(operation) {
         return Err(misfit(kind));
@@ -85,7 +88,11 @@ pub(super) async fn main(client: &Client, question: &Question, output: Output) -
         if policy.is_enforced() { client.describe_acls(&AclFilter::default()).await? } else { Vec::new() };
     let (acls, requester) = (
         Acls::from_iter(&all),
-        policy.requester(principal, &host.map(|ip| ip.to_canonical().to_string()).unwrap_or_default()),
+        policy.member(
+            principal,
+            member_of,
+            &host.map(|ip| ip.to_canonical().to_string()).unwrap_or_default(),
+        ),
     );
     // The right to create or delete on the cluster covers every topic.
     let of_cluster = (kind == ResourceType::Topic
@@ -111,7 +118,7 @@ pub(super) async fn main(client: &Client, question: &Question, output: Output) -
     let is_related = |acl: &&Acl| {
         acl.resource_type == kind
             && acl.covers(name)
-            && [principal, EVERYONE].contains(&&*acl.principal)
+            && ([principal, EVERYONE].contains(&&*acl.principal) || acl.principal.starts_with("Group:"))
             && Some(*acl) != deciding
     };
     let related = all.iter().filter(is_related);

@@ -1,7 +1,8 @@
 //! Expands one grant, as `ottla acl allow` and `ottla apply` take it, into ACLs.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::collections::BTreeSet;
 
+use ottla_core::acl::Hosts;
 use ottla_core::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 
 use super::resources::misfit;
@@ -15,7 +16,7 @@ pub(in crate::cli) struct Grant<'a> {
     pub(in crate::cli) operations: &'a [Operation],
     pub(in crate::cli) producer: bool,
     pub(in crate::cli) consumer: bool,
-    pub(in crate::cli) host: Option<IpAddr>,
+    pub(in crate::cli) host: Option<Hosts>,
 }
 
 impl Grant<'_> {
@@ -24,7 +25,7 @@ impl Grant<'_> {
         let mut operations: BTreeSet<Operation> = self.operations.iter().copied().collect();
         operations.extend(self.producer.then_some(Operation::Write));
         operations.extend(self.consumer.then_some(Operation::Read));
-        let host = self.host.map_or(WILDCARD.into(), |ip| ip.to_canonical().to_string());
+        let host = self.host.map_or(WILDCARD.into(), |hosts| hosts.to_string());
         let mut acls = Vec::new();
         for &(kind, name) in self.resources {
             if name.ends_with('*') && (self.prefixed || name != WILDCARD) {

@@ -7,11 +7,11 @@ mod resources;
 use std::{
     collections::BTreeSet,
     io::{IsTerminal, Write, stdin, stdout},
-    net::IpAddr,
 };
 
 use clap::{Args, Subcommand};
 use ottla_client::{Client, TokioEnv};
+use ottla_core::acl::Hosts;
 use ottla_core::acl::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType};
 use serde_json::{Value, json};
 
@@ -70,9 +70,9 @@ struct NewAcls {
     /// What a consumer needs: Read on the topics and groups.
     #[arg(long)]
     consumer: bool,
-    /// The client's IP address (default: any).
+    /// The client's IP address, or a range such as 10.0.0.0/8 (default: any).
     #[arg(long)]
-    host: Option<IpAddr>,
+    host: Option<Hosts>,
 }
 
 #[derive(Args)]

@@ -13,6 +13,7 @@ use ottla_client::{
     quota::{Entity, QuotaKind},
     security::{Scram, Secret},
 };
+use ottla_core::acl::Hosts;
 use ottla_core::{
     config::{self, Kind, keys::Scope},
     types::is_internal,
@@ -277,12 +278,12 @@ fn acls(node: &Node) -> Result<Vec<Acl>, String> {
         operations: &operations,
         producer,
         consumer,
-        host: node.get("host").filter(|host| host.text() != Ok("*")).map(address).transpose()?,
+        host: node.get("host").filter(|host| host.text() != Ok("*")).map(address::<Hosts>).transpose()?,
     };
     grant.acls("prefixed: true", "list each topic by itself").map_err(|why| node.error(why))
 }
 
-fn address(node: &Node) -> Result<IpAddr, String> {
+fn address<T: std::str::FromStr>(node: &Node) -> Result<T, String> {
     let text = node.text()?;
     text.parse().map_err(|_| node.error(format_args!("'{text}' is not an IP address")))
 }
@@ -293,7 +294,7 @@ fn entity(node: &Node) -> Result<Entity, String> {
     for (kind, named, default) in ENTITY_KEYS {
         let name = match (node.get(named), node.flag(default)?) {
             (Some(_), true) => return Err(node.error(format_args!("use only one of {named} and {default}"))),
-            (Some(ip), false) if kind == "ip" => Some(address(ip)?.to_canonical().to_string()),
+            (Some(ip), false) if kind == "ip" => Some(address::<IpAddr>(ip)?.to_canonical().to_string()),
             (Some(given), false) => {
                 let name = given.name()?;
                 Some(name.strip_prefix("User:").filter(|_| kind == "user").unwrap_or(name).to_owned())

@@ -15,6 +15,7 @@ mod state;
 mod tests;
 mod yaml;
 
+use std::path::Path;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::{IsTerminal, Write, stdin, stdout},
@@ -63,6 +64,9 @@ pub(super) struct ApplyArguments {
     /// Lets --delete delete everything of a kind of which the file lists nothing.
     #[arg(long, requires = "delete")]
     allow_empty: bool,
+    /// A user whose entries a tool has added to the file. A section with only such entries counts as empty.
+    #[arg(long = "generated-user", value_name = "NAME", requires = "delete")]
+    generated_users: Vec<String>,
     /// Changes nothing, and exits with status 3 if the cluster differs from the file.
     #[arg(long, conflicts_with = "execute")]
     check: bool,
@@ -87,6 +91,7 @@ pub(super) fn main(arguments: &ApplyArguments, output: Output) -> ExitCode {
         let options = Options {
             delete: &arguments.delete,
             allow_empty: arguments.allow_empty,
+            generated_users: &arguments.generated_users,
             caller: caller.as_deref(),
         };
         Run { arguments, file: File::read(path)?, options, output }.apply(&env).await
@@ -95,6 +100,24 @@ pub(super) fn main(arguments: &ApplyArguments, output: Output) -> ExitCode {
         super::report(output, &why.to_string());
         ExitCode::FAILURE
     })
+}
+
+/// The topics that `--delete topics` would delete with this file.
+pub(super) async fn unlisted_topics(client: &Client, path: &Path) -> Result<Vec<String>, Failure> {
+    let file = File::read(path)?;
+    let scope = Scope {
+        topics: BTreeSet::new(),
+        all_topics: true,
+        links: true,
+        users: false,
+        acls: false,
+        needs_authorizer: false,
+        quotas: false,
+        caller: None,
+    };
+    let state = State::read(client, &scope).await.map_err(|refusal| refusal.why)?;
+    let unlisted = Protection { file: &file, caller: None }.unlisted_topics(&state);
+    Ok(unlisted.deletable.into_iter().map(str::to_owned).collect())
 }
 
 async fn export(client: &Client, caller: Option<&str>, output: Output) -> Result<(), Failure> {
@@ -118,6 +141,10 @@ async fn export(client: &Client, caller: Option<&str>, output: Output) -> Result
             printable(&acl.to_string())
         ));
     }
+    let linked = state.topics.iter().filter(|(name, topic)| topic.is_managed && !name.starts_with("__"));
+    linked.for_each(|(name, _)| {
+        note(format_args!("note: {name} follows a link or is internal, and is not exported"))
+    });
     // Somebody else may apply the file, so it lists the caller too.
     let export = Export::of(&state, &Protection { file: &File::default(), caller: None });
     let text = match output {

@@ -41,6 +41,7 @@ impl Kind {
 pub(super) struct Options<'a> {
     pub(super) delete: &'a [Kind],
     pub(super) allow_empty: bool,
+    pub(super) generated_users: &'a [String],
     pub(super) caller: Option<&'a str>,
 }
 
@@ -112,10 +113,17 @@ impl Planner<'_> {
                 }),
             }
         }
-        for (name, found) in state.topics.iter().filter(|(name, _)| !file.topics.contains_key(*name)) {
-            if !self.protection.covers_topic(name, found) && self.deletes(Kind::Topics) {
-                self.plan.changes.push(Change::DeleteTopic { name: name.clone() });
+        let unlisted = self.protection.unlisted_topics(state);
+        for name in unlisted.deletable {
+            if self.deletes(Kind::Topics) {
+                self.plan.changes.push(Change::DeleteTopic { name: name.into() });
             }
+        }
+        if self.options.delete.contains(&Kind::Topics) && !unlisted.spared.is_empty() {
+            self.plan.notes.push(format!(
+                "not in the file, but kept because they look internal or mirrored: {}",
+                unlisted.spared.join(", ")
+            ));
         }
         if state.may_hide_topics {
             self.plan
@@ -262,14 +270,18 @@ impl Planner<'_> {
     /// Notes what stays, and refuses deletions that look like accidents.
     fn review_deletions(&mut self) {
         let file = self.file;
+        let is_generated =
+            |user: &str| self.options.generated_users.iter().any(|generated| generated == user);
         for (&kind, &count) in &self.unlisted {
             let (option, noun) = kind.words();
             let things = counted(count, noun);
             let is_empty = match kind {
                 Kind::Topics => file.topics.is_empty(),
                 Kind::Configs => false,
-                Kind::Users => file.users.is_empty(),
-                Kind::Acls => file.acls.is_empty(),
+                Kind::Users => file.users.keys().all(|user| is_generated(user)),
+                Kind::Acls => {
+                    file.acls.iter().all(|acl| acl.principal.strip_prefix("User:").is_some_and(is_generated))
+                }
                 Kind::Quotas => file.quotas.is_empty(),
             };
             if !self.options.delete.contains(&kind) {

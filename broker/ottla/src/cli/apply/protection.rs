@@ -10,7 +10,7 @@ use ottla_security::sasl::Jaas;
 
 use super::{
     file::{File, can_express},
-    state::Topic,
+    state::{State, Topic},
 };
 use crate::cli::secure::SERVICES_USER;
 
@@ -25,6 +25,32 @@ const INTERNAL_SUFFIXES: [&str; 6] = [
 ];
 const CONNECT_SUFFIXES: [&str; 6] = ["config", "configs", "offset", "offsets", "status", "statuses"];
 
+#[derive(Default)]
+pub(super) struct UnlistedTopics<'a> {
+    pub(super) deletable: Vec<&'a str>,
+    /// Those whose names suggest that a mirror, Connect, a registry or a streams application owns them.
+    pub(super) spared: Vec<&'a str>,
+}
+
+/// A guess, which may only prevent the topic's deletion.
+fn looks_internal(name: &str, topic: &Topic) -> bool {
+    // The names of Connect's topics can be chosen, but the topics must be compacted.
+    let is_compacted = topic.overrides.get("cleanup.policy").is_some_and(|policy| policy == "compact");
+    let is_of_connect = (is_compacted || name.contains("connect"))
+        && name.rsplit(['-', '.', '_']).next().is_some_and(|last| CONNECT_SUFFIXES.contains(&last));
+    is_of_connect
+        || name == "heartbeats"
+        || name.starts_with('_')
+        || name.starts_with("mm2-")
+        || INTERNAL_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+}
+
+/// The source cluster that a mirror's own topic names. The topic stays when the mirror is turned off.
+fn mirror_source(name: &str) -> Option<&str> {
+    let name = name.strip_suffix(".internal")?;
+    name.strip_prefix("mm2-offsets.").or(name.strip_suffix(".checkpoints"))
+}
+
 pub(super) struct Protection<'a> {
     pub(super) file: &'a File,
     /// The user who runs the command, if that is known.
@@ -33,17 +59,27 @@ pub(super) struct Protection<'a> {
 
 impl Protection<'_> {
     pub(super) fn covers_topic(&self, name: &str, topic: &Topic) -> bool {
-        // The names of Connect's topics can be chosen, but the topics must be compacted.
-        let is_compacted = topic.overrides.get("cleanup.policy").is_some_and(|policy| policy == "compact");
-        let is_of_connect = (is_compacted || name.contains("connect"))
-            && name.rsplit(['-', '.', '_']).next().is_some_and(|last| CONNECT_SUFFIXES.contains(&last));
-        topic.is_managed
-            || is_of_connect
-            || name == "heartbeats"
-            || name.starts_with('_')
-            || name.starts_with("mm2-")
-            || INTERNAL_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
-            || self.file.ignored_topics.matches(name)
+        topic.is_managed || self.file.ignored_topics.matches(name)
+    }
+
+    /// The topics that the file neither lists nor protects.
+    pub(super) fn unlisted_topics<'a>(&self, state: &'a State) -> UnlistedTopics<'a> {
+        let sources: Vec<&str> = state.topics.keys().filter_map(|name| mirror_source(name)).collect();
+        let mut found = UnlistedTopics::default();
+        for (name, topic) in &state.topics {
+            if self.file.topics.contains_key(name) || self.covers_topic(name, topic) {
+                continue;
+            }
+            let is_copy = sources
+                .iter()
+                .any(|source| name.strip_prefix(source).is_some_and(|rest| rest.starts_with('.')));
+            if is_copy || looks_internal(name, topic) {
+                found.spared.push(name)
+            } else {
+                found.deletable.push(name)
+            }
+        }
+        found
     }
 
     pub(super) fn covers_user(&self, name: &str) -> bool {

@@ -20,6 +20,7 @@ use futures_util::future::{BoxFuture, select_all};
 use ottla_client::{Env, TokioEnv};
 use ottla_core::env::until;
 use ottla_http::{Peer, Request, Response, StatusCode};
+use ottla_net::platform;
 use ottla_registry::access::User;
 use parking_lot::Mutex;
 use tokio::{
@@ -102,9 +103,8 @@ impl Process {
         responses: Arc<Semaphore>,
     ) -> io::Result<Arc<Process>> {
         let ((socket, stdin), (errors, stderr)) = (channel()?, channel()?);
-        // This path names the running program even after an upgrade has replaced its file. In a group of its own, the child does
-        // not get the terminal's signals.
-        let child = Command::new("/proc/self/exe")
+        // In a group of its own, the child does not get the terminal's signals.
+        let child = Command::new(platform::own_program())
             .arg0("ottla")
             .args(["child", kind.argument()])
             .process_group(0)

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    fs, io,
+    io,
     os::{fd::AsFd, unix},
     process::ExitCode,
     sync::Arc,
@@ -12,9 +12,10 @@ use futures_util::future::BoxFuture;
 use ottla_client::{Env, TokioEnv};
 use ottla_core::env::until;
 use ottla_http::{Peer, Request, Response};
+use ottla_net::platform;
 use ottla_registry::access::User;
 use parking_lot::Mutex;
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, set_parent_process_death_signal, setrlimit};
+use rustix::process::{Resource, Rlimit, Signal, setrlimit};
 use serde::de::DeserializeOwned;
 use tokio::{
     io::{AsyncRead, BufReader},
@@ -40,10 +41,8 @@ type Create<C> = fn(&TokioEnv, C) -> Result<Handler, String>;
 /// The `main` of a child.
 pub(in crate::cli) fn run<C: DeserializeOwned + 'static>(kind: Kind, create: Create<C>) -> ExitCode {
     // The closed socket ends a child too, but not one that is stuck.
-    let _ = set_parent_process_death_signal(Some(Signal::KILL));
-    // Both are conveniences: the name for `top`, and the first place when the machine or the container is out of memory.
-    let _ = fs::write("/proc/self/comm", format!("ottla-{}", kind.argument()));
-    let _ = fs::write("/proc/self/oom_score_adj", "1000");
+    platform::signal_at_parent_death(Signal::KILL);
+    platform::name_process(&format!("ottla-{}", kind.argument()));
     // tokio would swallow a task's panic, and leave its request without a response.
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -66,8 +65,7 @@ pub(in crate::cli) fn run<C: DeserializeOwned + 'static>(kind: Kind, create: Cre
 
 /// Limits the heap and the stacks. A limit that the parent has inherited stays if it is lower.
 fn limit_memory(bytes: u64) -> io::Result<()> {
-    let bytes = getrlimit(Resource::Data).current.map_or(bytes, |inherited| inherited.min(bytes));
-    setrlimit(Resource::Data, Rlimit { current: Some(bytes), maximum: Some(bytes) })?;
+    platform::limit_memory(bytes)?;
     // A core dump would delay the restart, and store users' passwords.
     Ok(setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })?)
 }

@@ -115,7 +115,9 @@ fn configure(settings: &BrokerConfig, node: &Running<TokioEnv>, host: &str) -> R
     let mut client =
         ClientConfig::from_properties(&properties.iter().collect()).map_err(|why| why.to_string())?;
     if client.bootstrap.is_empty() {
-        client.bootstrap = node.bootstrap(&shared.listener);
+        // Another listener may advertise addresses that work only outside, as in a container.
+        let is_unsecured = !shared.is_secured && settings.given(SECURITY_LISTENER).is_none();
+        client.bootstrap = node.bootstrap(if is_unsecured { &shared.inter_broker } else { &shared.listener });
     }
     let mut config = ConsoleConfig::new(client, properties);
     config.has_tls =
@@ -127,6 +129,11 @@ fn configure(settings: &BrokerConfig, node: &Running<TokioEnv>, host: &str) -> R
             return Err(format!(
                 "the listener {} has no anonymous clients: name the console's credentials in {CLIENT_CONFIG}",
                 shared.listener
+            ));
+        }
+        Some(mechanisms) if mechanisms.is_empty() => {
+            return Err(format!(
+                "a sign-in cannot use Kerberos: add SCRAM or OAUTHBEARER to a listener, and name it in {SECURITY_LISTENER}"
             ));
         }
         Some(_)

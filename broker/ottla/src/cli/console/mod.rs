@@ -39,6 +39,9 @@ fn mechanisms(properties: &BTreeMap<String, String>) -> Result<Option<Vec<Mechan
         .parse("sasl.mechanism")?
         .or(given.parse("sasl.mechanisms")?)
         .ok_or("sasl.mechanism is missing")?;
+    // A browser cannot present its ticket to the brokers.
+    let own =
+        if own == Mechanism::Gssapi { Mechanism::Scram(ottla_security::sasl::Scram::Sha512) } else { own };
     let is_sibling = |other: &Mechanism| {
         *other != own && matches!((own, other), (Mechanism::Scram(_), Mechanism::Scram(_)))
     };

@@ -10,6 +10,7 @@ use std::{
 use futures_util::future::{FutureExt, select_all};
 use ottla_core::env::Env;
 use ottla_net::env::TokioEnv;
+use ottla_net::platform::ignores_hangup;
 use rustix::{
     event::{PollFd, PollFlags, poll},
     fs::{FileType, fstat},
@@ -21,8 +22,6 @@ use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     sync::oneshot,
 };
-
-use crate::cli::serve::ignores_hangup;
 
 /// How often the parent is checked. The kernel's parent-death signal is of no use here: it comes when the thread that started
 /// this process ends, and JUnit and Go start processes from threads that end early.

@@ -24,6 +24,8 @@ use super::{
 
 /// A fault was still waiting, or had failed, when the cluster ended.
 const EXIT_FAULT_NOT_APPLIED: u8 = 3;
+/// With `--chaos`, no random fault had hit anything when the cluster ended.
+const EXIT_NO_CHAOS: u8 = 4;
 
 #[derive(Args)]
 pub(super) struct TestArguments {
@@ -36,6 +38,12 @@ pub(super) struct TestArguments {
     /// Applies random faults, which this number chooses, and prints each to standard error.
     #[arg(long, value_name = "SEED")]
     chaos: Option<u64>,
+    /// The clients' port of node 1. Further nodes take the next ports (default: free ports).
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=65_531))]
+    port: Option<u16>,
+    /// The schema registry's port (default: a free port).
+    #[arg(long, value_name = "PORT")]
+    registry_port: Option<u16>,
 }
 
 /// The line on standard output.
@@ -72,7 +80,7 @@ pub(super) fn main(arguments: &TestArguments, output: Output) -> ExitCode {
 
 /// The janitor's `main`.
 pub(super) fn janitor(directory: &Path) -> ExitCode {
-    name_process("ottla-janitor");
+    ottla_net::platform::name_process("ottla-janitor");
     match ottla_testing::run_janitor(directory) {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
@@ -86,23 +94,34 @@ async fn run(env: &TokioEnv, arguments: &TestArguments) -> Result<ExitCode, NotS
     let options = Options::new(arguments.nodes, &arguments.settings).map_err(NotStarted::Refused)?;
     check_settings(&arguments.settings).map_err(NotStarted::Refused)?;
     let ending = Ending::watch().map_err(|e| NotStarted::Failed(format!("cannot watch for the end: {e}")))?;
-    let cluster = Cluster::create(env, options).map_err(NotStarted::Failed)?;
+    let cluster =
+        Cluster::create(env, options.with_first_port(arguments.port)).map_err(NotStarted::Failed)?;
 
     let outcome = match select(Box::pin(start(env, &cluster, arguments)), Box::pin(ending.wait(env))).await {
-        Either::Left((Ok((control, _registry)), ending)) => Ok((ending.await, control.finish())),
+        Either::Left((Ok((control, _registry)), ending)) => {
+            Ok((ending.await, control.has_applied_chaos(), control.finish()))
+        }
         Either::Left((Err(why), _)) => Err(why),
-        Either::Right((cause, _)) => Ok((cause, Vec::new())),
+        Either::Right((cause, _)) => Ok((cause, false, Vec::new())),
     };
     // Clean up before writing anything: standard error may be a full pipe.
     let failures = cluster.end();
     failures.iter().for_each(|failure| say(failure));
-    let (cause, faults) = outcome?;
+    let (cause, has_applied_chaos, faults) = outcome?;
+    let lacks_chaos = arguments.chaos.is_some() && !has_applied_chaos;
+    if lacks_chaos {
+        say(
+            "--chaos has injected no fault: let the test run for some seconds, or share the cluster among tests",
+        );
+    }
     faults.iter().for_each(|fault| say(fault));
     say(&format!("{cause}: the cluster has ended"));
     Ok(if !failures.is_empty() {
         ExitCode::FAILURE
     } else if !faults.is_empty() {
         ExitCode::from(EXIT_FAULT_NOT_APPLIED)
+    } else if lacks_chaos {
+        ExitCode::from(EXIT_NO_CHAOS)
     } else {
         ExitCode::SUCCESS
     })
@@ -115,11 +134,17 @@ async fn start(
     arguments: &TestArguments,
 ) -> Result<(Control, impl Sized + use<>), NotStarted> {
     let mut settings = arguments.settings.clone();
-    settings.push(format!("{}=http://127.0.0.1:0", registry::LISTENERS));
+    settings.push(format!(
+        "{}=http://127.0.0.1:{}",
+        registry::LISTENERS,
+        arguments.registry_port.unwrap_or(0)
+    ));
     let registry = registry::local::start(&cluster.service_client(), &BTreeMap::new(), &settings, None)
         .await
         .map_err(NotStarted::Refused)?
-        .ok_or_else(|| NotStarted::Failed("the schema registry cannot listen".to_owned()))?;
+        .ok_or_else(|| {
+            NotStarted::Failed("the schema registry cannot listen: check --registry-port".to_owned())
+        })?;
     cluster.start_all().await.map_err(|e| {
         if e.is_refusal { NotStarted::Refused(e.message) } else { NotStarted::Failed(e.message) }
     })?;
@@ -153,9 +178,4 @@ fn check_settings(settings: &[String]) -> Result<(), String> {
 
 fn say(message: &str) {
     note(format_args!("ottla test: {}", message.lines().map(printable).collect::<Vec<_>>().join("\n")));
-}
-
-/// Gives a child a name for `top`, where it would appear as `exe`.
-fn name_process(name: &str) {
-    let _ = std::fs::write("/proc/self/comm", name);
 }

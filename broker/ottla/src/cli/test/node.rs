@@ -1,5 +1,6 @@
 //! A node of `ottla test`: `ottla serve`, with a pipe through which its parent fills the disk and compacts topics.
 
+use std::net::SocketAddr;
 use std::{
     io::{self, stdin},
     os::{fd::AsFd, unix},
@@ -11,8 +12,9 @@ use clap::Args;
 use ottla_broker::{Broker, testing};
 use ottla_core::env::Env;
 use ottla_net::env::TokioEnv;
+use ottla_net::platform;
 use ottla_testing::pipe::{self, Command, Outcome, Request, Response};
-use rustix::process::{Signal, getppid, set_parent_process_death_signal};
+use rustix::process::{Signal, getppid};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     net::UnixStream,
@@ -29,6 +31,12 @@ pub(in crate::cli) struct NodeArguments {
     /// The process id of `ottla test`.
     #[arg(long)]
     parent: i32,
+    /// An address at which the proxy stands for a node.
+    #[arg(long = "peer")]
+    peers: Vec<SocketAddr>,
+    /// The byte by which the proxy recognizes this node's connections.
+    #[arg(long)]
+    mark: u8,
     /// A setting, as name=value.
     #[arg(long = "set")]
     settings: Vec<String>,
@@ -36,11 +44,12 @@ pub(in crate::cli) struct NodeArguments {
 
 pub(in crate::cli) fn main(arguments: NodeArguments) -> ExitCode {
     // Only SIGKILL ends a paused node. The parent may have died before this call.
-    let _ = set_parent_process_death_signal(Some(Signal::KILL));
+    platform::signal_at_parent_death(Signal::KILL);
     if getppid().is_none_or(|parent| parent.as_raw_nonzero().get() != arguments.parent) {
         return ExitCode::FAILURE;
     }
-    super::name_process("ottla-node");
+    platform::name_process("ottla-node");
+    ottla_net::env::mark_connections(arguments.peers, arguments.mark);
     serve::main(&ServeArguments::with_hook(arguments.settings, serve_pipe), Output::Text, Output::Text)
 }
 

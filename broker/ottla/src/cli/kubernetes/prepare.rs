@@ -1,0 +1,181 @@
+//! `ottla cluster prepare`: the hook that makes the chart's decisions before each installation, upgrade and rollback.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
+
+use clap::Args;
+use ottla_client::{Client, ClientConfig};
+use ottla_core::env::Env;
+use ottla_http::Method;
+use ottla_net::{env::TokioEnv, platform};
+use serde_json::Value;
+
+use super::{
+    api::Api, certificates, layout::Installed, passwords, release::Release, rollout, secrets::Secrets,
+    settings,
+};
+use crate::cli::{Failure, apply, terminal::note};
+
+const PAUSE: Duration = Duration::from_secs(1);
+/// After this time, a request goes to another broker.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const CLIENT_FILE: &str = "node-client.properties";
+
+#[derive(Args)]
+pub(in crate::cli) struct PrepareArguments {
+    /// The directory in which the chart describes the release.
+    dir: PathBuf,
+    /// How long to wait for a cluster that is healthy enough to restart.
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = humantime::parse_duration)]
+    wait: Duration,
+    /// Goes on although the cluster is unhealthy, or the settings cannot be verified. For repairs.
+    #[arg(long)]
+    force: bool,
+}
+
+pub(in crate::cli) async fn main(env: &TokioEnv, arguments: &PrepareArguments) -> Result<(), Failure> {
+    let api = Api::of_this_pod(env)?;
+    let release = read_release(&arguments.dir.join("release.json"))?;
+    let installed = Installed::find(&api, &release).await?;
+    installed.as_ref().map_or(Ok(()), |installed| installed.check_change(&release))?;
+    let running = installed.as_ref().filter(|installed| installed.is_running());
+
+    // Volumes hold passwords, but only running nodes depend on their authorities.
+    let mut secrets = Secrets::new(&api, &release);
+    passwords::provide(
+        env,
+        &mut secrets,
+        &release,
+        installed.as_ref().map_or(&[], |old| &old.layout.secrets),
+    )
+    .await?;
+    certificates::provide(env, &mut secrets, &release, running.map_or(&[], |old| &old.layout.secrets))
+        .await?;
+
+    let hook = Hook { env, api: &api, release: &release, arguments };
+    hook.check_settings(&secrets, running.is_some()).await?;
+    if let Some(installed) = &installed {
+        if release.guards_topics {
+            hook.guard_topics().await?;
+        }
+        hook.unless_forced(hook.await_health(installed).await)?;
+        if release.layout.brokers < installed.layout.brokers {
+            hook.drain().await?;
+        }
+    }
+    secrets.commit().await?;
+    note(format_args!("{} is prepared", release.name));
+    Ok(())
+}
+
+fn read_release(path: &Path) -> Result<Release, String> {
+    let bytes = fs::read(path).map_err(|e| format!("{}: {e}", path.display()))?;
+    serde_json::from_slice(&bytes)
+        .map_err(|e| format!("{}: {e}: use the chart of this image's version", path.display()))
+}
+
+struct Hook<'a> {
+    env: &'a TokioEnv,
+    api: &'a Api,
+    release: &'a Release,
+    arguments: &'a PrepareArguments,
+}
+
+impl Hook<'_> {
+    fn client(&self) -> Result<Client, Failure> {
+        let client = Client::from_file(&*self.arguments.dir.join(CLIENT_FILE).to_string_lossy())?;
+        Ok(client.reconfigured(ClientConfig { request_timeout: REQUEST_TIMEOUT, ..client.config().clone() }))
+    }
+
+    fn unless_forced(&self, result: Result<(), Failure>) -> Result<(), Failure> {
+        match result {
+            Err(why) if self.arguments.force => {
+                note(format_args!("warning: upgrade.force overrides this: {why}"))
+            }
+            Err(why) => {
+                return Err(
+                    format!("{why}\nNothing was changed. To go on anyway, set upgrade.force=true").into()
+                );
+            }
+            Ok(()) => {}
+        }
+        Ok(())
+    }
+
+    async fn check_settings(&self, secrets: &Secrets<'_>, is_running: bool) -> Result<(), Failure> {
+        let missing = settings::write_files(secrets, self.release).await?;
+        let checked = match missing.first() {
+            Some(secret) => {
+                Err(format!("the nodes need the secret {secret}, which does not exist yet").into())
+            }
+            None => settings::check(self.release, &self.arguments.dir),
+        };
+        match checked {
+            // What is missing may come with this installation, which has no node to lose.
+            Err(why) if !is_running && (self.release.has_extras || !missing.is_empty()) => {
+                note(format_args!("warning: the settings are not verified: {why}"));
+                Ok(())
+            }
+            Err(why) if missing.is_empty() && !self.release.has_extras => Err(why),
+            checked => self.unless_forced(checked),
+        }
+    }
+
+    /// Lets `apply.delete` remove only topics that the installed values list. Others may have been migrated here.
+    async fn guard_topics(&self) -> Result<(), Failure> {
+        let found =
+            async { apply::unlisted_topics(&self.client()?, &self.arguments.dir.join("topics.json")).await };
+        let mut unlisted = found.await.map_err(|why| format!("cannot tell which topics would be deleted: {why}. Remove topics from apply.delete until the cluster runs"))?;
+        let applied = self.api.get(&self.release.object("configmaps", "apply")).await?.unwrap_or_default();
+        let applied: Value =
+            serde_json::from_str(applied["data"]["cluster.json"].as_str().unwrap_or("null"))?;
+        unlisted.retain(|name| {
+            applied["topics"].as_array().into_iter().flatten().all(|topic| topic["name"] != *name)
+        });
+        if unlisted.is_empty() {
+            return Ok(());
+        }
+        Err(format!("apply.delete would delete topics that the installed values do not list: {}. Add them to topics or \
+             to apply.ignore.topics. To delete them, set apply.deleteUnlisted=true", unlisted.join(", ")).into())
+    }
+
+    async fn await_health(&self, installed: &Installed) -> Result<(), Failure> {
+        // cert-manager may not have issued the nodes' certificate yet.
+        let client = match self.client() {
+            Err(_) if !installed.is_running() => return Ok(()),
+            client => client?,
+        };
+        let began = self.env.now();
+        let mut reported = String::new();
+        while let Err(why) = rollout::check(self.api, &client, self.release, &installed.replicas).await {
+            if self.arguments.force || self.env.now().since(began) >= self.arguments.wait {
+                return Err(why.into());
+            }
+            if why != reported {
+                note(format_args!("waiting: {why}"));
+            }
+            reported = why;
+            self.env.sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+
+    async fn drain(&self) -> Result<(), Failure> {
+        // A job outlives Helm's timeout, and would move replicas onto the brokers that are being emptied.
+        let job = self.release.object("jobs", "scale");
+        self.api.send(Method::DELETE, &format!("{job}?propagationPolicy=Foreground"), None).await?;
+        while self.api.get(&job).await?.is_some() {
+            self.env.sleep(PAUSE).await;
+        }
+        let status = Command::new(platform::own_program())
+            .args(["cluster", "scale", "--drain-only", "--command-config"])
+            .arg(self.arguments.dir.join(CLIENT_FILE))
+            .args(self.release.drain.iter().flatten())
+            .status()?;
+        if status.success() { Ok(()) } else { Err("the brokers were not drained, so their pods stay".into()) }
+    }
+}
