@@ -1,13 +1,16 @@
 # The guide is docs/operations/kubernetes.md.
 
 image:
-  # No image is published: build one with broker/ottla/package.py, and push it to your registry.
+  # No image is published: build one from broker/Dockerfile, and push it to your registry.
   repository: ottla
   # The default is the chart's appVersion. To pin a digest, write TAG@sha256:DIGEST.
   tag: ""
   pullPolicy: IfNotPresent
   # Names of secrets.
   pullSecrets: []
+
+# The start of all names. The default is the release's name, or RELEASE-ottla in a parent chart. It cannot change later.
+fullnameOverride: ""
 
 clusterDomain: cluster.local
 
@@ -85,12 +88,19 @@ disruptionBudget:
 # How long a terminating node waits until it can stop without harm to the quorum or a partition.
 safeStopSeconds: 120
 
+# The checks before each upgrade.
+upgrade:
+  # How long to wait for a cluster that is healthy enough to restart.
+  wait: 1m
+  # Upgrades an unhealthy cluster too. Set it only for a repair.
+  force: false
+
 scaling:
   # Bytes per second that each broker may copy, as in 50MB. Empty sets no limit, but does not lift that of an unfinished run.
   throttle: ""
   # How long a hook may take. Give Helm a longer --timeout.
   timeout: 1h
-  # The hook that empties brokers before their pods go. Turn it off only for the first sync with Argo CD.
+  # Whether brokers are emptied before their pods go. Without it, their number cannot fall.
   drainHook: true
   # A ValidatingAdmissionPolicy that refuses `kubectl scale`. Creating it needs cluster-wide rights.
   admissionPolicy: true
@@ -182,6 +192,8 @@ apply:
   delete: []
   # Lets an empty section delete everything of its kind.
   allowEmpty: false
+  # Also deletes topics that the installed values do not list. Otherwise such a topic stops the upgrade.
+  deleteUnlisted: false
   # Never deleted. A trailing * makes a prefix.
   ignore:
     topics: []

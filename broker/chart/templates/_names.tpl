@@ -1,16 +1,25 @@
 {{/* Names, labels and addresses. */}}
 
+{{/* The start of every object's name. As a dependency, the chart leaves the release's name to its parent. */}}
+{{- define "ottla.name" -}}
+{{ .Values.fullnameOverride | default (ternary .Release.Name (print .Release.Name "-" .Chart.Name | lower) .Chart.IsRoot) }}
+{{- end }}
+
+{{- define "ottla.owner" -}}
+{{ .Release.Name }}/{{ .Chart.Name }}
+{{- end }}
+
 {{/* Takes (list ROOT COMPONENT). These never change, since selectors and claim templates cannot. */}}
 {{- define "ottla.selector" -}}
 app.kubernetes.io/name: ottla
-app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/instance: {{ (include "ottla.name" (first .)) | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
 {{/* The name, namespace and labels of an object. Takes (list ROOT SUFFIX COMPONENT). */}}
 {{- define "ottla.metadata" -}}
 {{- $root := first . -}}
-name: {{ list $root.Release.Name (index . 1) | compact | join "-" | quote }}
+name: {{ list (include "ottla.name" $root) (index . 1) | compact | join "-" | quote }}
 namespace: {{ $root.Release.Namespace | quote }}
 labels:
   {{- include "ottla.selector" (list $root (last .)) | nindent 2 }}
@@ -20,13 +29,13 @@ labels:
 {{/* Takes (list ROOT SUFFIX): the full host name of a service. */}}
 {{- define "ottla.host" -}}
 {{- $root := first . -}}
-{{ list $root.Release.Name (last .) | compact | join "-" }}.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
+{{ list (include "ottla.name" $root) (last .) | compact | join "-" }}.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
 {{- end }}
 
 {{/* Takes (list ROOT SUFFIX): all names of a service, as a JSON list. */}}
 {{- define "ottla.hosts" -}}
 {{- $root := first . }}
-{{- $name := list $root.Release.Name (last .) | compact | join "-" }}
+{{- $name := list (include "ottla.name" $root) (last .) | compact | join "-" }}
 {{- $qualified := printf "%s.%s" $name $root.Release.Namespace }}
 {{- list $name $qualified (print $qualified ".svc") (include "ottla.host" .) | toJson }}
 {{- end }}
@@ -36,7 +45,7 @@ labels:
 {{- $voters := list }}
 {{- range until (int .Values.controllers.count) }}
   {{- $id := add . (ternary 1000 0 $separate) }}
-  {{- $pod := printf "%s-%s-%d" $.Release.Name (ternary "controller" "broker" $separate) $id }}
+  {{- $pod := printf "%s-%s-%d" (include "ottla.name" $) (ternary "controller" "broker" $separate) $id }}
   {{- $voters = append $voters (printf "%d@%s.%s:9093" $id $pod (include "ottla.host" (list $ "nodes"))) }}
 {{- end }}
 {{- join "," $voters }}
@@ -49,7 +58,7 @@ labels:
 {{- $count := max $root.Values.replicationFactor (ternary 1 $root.Values.controllers.count $root.Values.controllers.separate) }}
 {{- $addresses := list }}
 {{- range until (int $count) }}
-  {{- $addresses = append $addresses (printf "%s-broker-%d.%s:%d" $root.Release.Name . (include "ottla.host" (list $root "nodes")) $port) }}
+  {{- $addresses = append $addresses (printf "%s-broker-%d.%s:%d" (include "ottla.name" $root) . (include "ottla.host" (list $root "nodes")) $port) }}
 {{- end }}
 {{- join "," $addresses }}
 {{- end }}
@@ -81,7 +90,7 @@ labels:
 {{- $root := first . }}
 {{- $tls := $root.Values.tls }}
 {{- $given := get (dict "clients" $tls.clients.existingSecret "nodes" $tls.nodes.existingSecret "connect" $root.Values.connect.tlsSecret) (last .) }}
-{{- $given | default (printf "%s-%s-%s" $root.Release.Name (last .) (ternary "issued" "tls" $tls.certManager.enabled)) }}
+{{- $given | default (printf "%s-%s-%s" (include "ottla.name" $root) (last .) (ternary "issued" "tls" $tls.certManager.enabled)) }}
 {{- end }}
 
 {{/* The certificates that the chart or cert-manager issues, as a JSON list. */}}
@@ -136,25 +145,9 @@ labels:
   {{- $_ := set $all .name (dict "given" .existingSecret "suffix" (print "user-" .name) "value" $value "mechanisms" .mechanisms) }}
 {{- end }}
 {{- range $all }}
-  {{- $_ := set . "secret" (.given | default (printf "%s-%s" $.Release.Name .suffix)) }}
+  {{- $_ := set . "secret" (.given | default (printf "%s-%s" (include "ottla.name" $) .suffix)) }}
 {{- end }}
 {{- toJson $all }}
-{{- end }}
-
-{{/* What the installed release looks like, as JSON: from its StatefulSet or, after an uninstallation, from the record that stays. */}}
-{{- define "ottla.installed" -}}
-{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-broker") }}
-{{- $record := lookup "v1" "ConfigMap" .Release.Namespace (print .Release.Name "-formed") }}
-{{- $layout := dig "metadata" "annotations" "ottla/layout" "" $set | default (dig "data" "layout" "{}" $record) | fromJson }}
-{{- if $set }}
-  {{- $_ := set $layout "running" true }}
-  {{- $_ := set $layout "brokers" $set.spec.replicas }}
-  {{- $_ := set $layout "externalChecksum" (dig "spec" "template" "metadata" "annotations" "checksum/external" "" $set) }}
-{{- else if $record }}
-  {{- $size := lookup "v1" "ConfigMap" .Release.Namespace (print .Release.Name "-size") }}
-  {{- $_ := set $layout "brokers" (max $layout.brokers (dig "data" "brokers" "0" $size)) }}
-{{- end }}
-{{- toJson $layout }}
 {{- end }}
 
 {{/* What a later upgrade or installation is compared with. */}}
@@ -163,9 +156,7 @@ labels:
 {{- $secrets := list }}
 {{- range include "ottla.logins" . | fromJson }}{{ $secrets = append $secrets .secret }}{{ end }}
 {{- range list "clients" "nodes" }}{{ $secrets = append $secrets (include "ottla.tlsSecret" (list $ .)) }}{{ end }}
-{{- $external := list }}
-{{- range include "ottla.external" . | fromJsonArray }}{{ $external = append $external .address }}{{ end }}
 {{- dict "brokers" .Values.brokers.count "voters" $controllers.count "separate" $controllers.separate
     "brokerStorage" .Values.brokers.storage "controllerStorage" $controllers.storage
-    "nodesSecret" (include "ottla.tlsSecret" (list . "nodes")) "secrets" $secrets "external" $external | toJson }}
+    "nodesSecret" (include "ottla.tlsSecret" (list . "nodes")) "secrets" $secrets | toJson }}
 {{- end }}

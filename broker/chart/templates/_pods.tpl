@@ -20,7 +20,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- $component := index . 1 -}}
 {{- /* A service named ottla would otherwise set OTTLA_* variables, which nodes take for settings. */ -}}
 enableServiceLinks: false
-automountServiceAccountToken: {{ and (eq $component "broker") (eq $root.Values.rack.source "node") }}
+automountServiceAccountToken: {{ or (eq $component "prepare") (and (eq $component "broker") (eq $root.Values.rack.source "node")) }}
 securityContext: {{- toYaml $root.Values.podSecurityContext | nindent 2 }}
 {{- with $root.Values.image.pullSecrets }}
 imagePullSecrets:
@@ -33,7 +33,7 @@ imagePullSecrets:
 {{ $key }}: {{ toJson $value }}
 {{- end }}
 {{- end }}
-{{- if ne $component "hook" }}
+{{- if not (has $component (list "hook" "prepare")) }}
 topologySpreadConstraints:
   {{- range $kind, $label := dict "zones" $root.Values.rack.label "hosts" "kubernetes.io/hostname" }}
   {{- $rule := get $root.Values.spread $kind }}

@@ -207,3 +207,21 @@ ssl.key.location=/etc/ottla/tls-nodes/tls.key
 {{- if .Values.registry.enabled }}{{ printf "schema.registry.url=https://%s:8081\n" (include "ottla.host" (list . "")) }}{{ end }}
 {{- if .Values.connect.enabled }}{{ printf "connect.url=https://%s:8083\n" (include "ottla.host" (list . "connect")) }}{{ end }}
 {{- end }}
+
+{{/* The files of /etc/ottla/config, as YAML. Only commands and pods of earlier charts read the nodes' settings there. */}}
+{{- define "ottla.configFiles" -}}
+{{- $files := dict "broker.properties" (include "ottla.nodeProperties" (list . "broker")) }}
+{{- $_ := set $files "admin.properties" (include "ottla.adminProperties" .) }}
+{{- $_ := set $files "node-client.properties" (include "ottla.nodeClientProperties" .) }}
+{{- if .Values.controllers.separate }}
+  {{- $_ := set $files "controller.properties" (include "ottla.nodeProperties" (list . "controller")) }}
+{{- end }}
+{{- if .Values.external.enabled }}
+  {{- $listeners := list }}
+  {{- range $id, $broker := include "ottla.external" . | fromJsonArray }}
+    {{- $listeners = append $listeners (printf "%d@EXTERNAL://%s" $id .address) }}
+  {{- end }}
+  {{- $_ := set $files "external-listeners" (join "," $listeners) }}
+{{- end }}
+{{- toYaml $files }}
+{{- end }}

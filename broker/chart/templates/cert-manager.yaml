@@ -19,16 +19,16 @@ spec:
   duration: 87600h
   # With the same key, certificates from before and after a renewal trust each other.
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
-  secretName: {{ $.Release.Name }}-{{ $authority }}
+  secretName: {{ include "ottla.name" $ }}-{{ $authority }}
   secretTemplate:
     labels: {{- include "ottla.selector" (list $ "certificate") | nindent 6 }}
-  issuerRef: {name: {{ $.Release.Name }}-self-signed, kind: Issuer}
+  issuerRef: {name: {{ include "ottla.name" $ }}-self-signed, kind: Issuer}
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata: {{- include "ottla.metadata" (list $ $authority "certificate") | nindent 2 }}
 spec:
-  ca: {secretName: {{ $.Release.Name }}-{{ $authority }}}
+  ca: {secretName: {{ include "ottla.name" $ }}-{{ $authority }}}
 {{- end }}
 ---
 apiVersion: cert-manager.io/v1
@@ -47,6 +47,6 @@ spec:
   secretName: {{ include "ottla.tlsSecret" (list $ .kind) }}
   secretTemplate:
     labels: {{- include "ottla.selector" (list $ "certificate") | nindent 6 }}
-  issuerRef: {{ $issuer | default (dict "name" (printf "%s-%s" $.Release.Name $authority) "kind" "Issuer") | toJson }}
+  issuerRef: {{ $issuer | default (dict "name" (printf "%s-%s" (include "ottla.name" $) $authority) "kind" "Issuer") | toJson }}
 {{- end }}
 {{- end }}

@@ -4,8 +4,11 @@
 {{- $voters := int $values.controllers.count }}
 {{- $factor := int $values.replicationFactor }}
 
-{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" .Release.Name) }}
-  {{- fail "the release's name starts those of services and pods: begin it with a letter, and use at most 40 lower-case letters, digits and hyphens" }}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" (include "ottla.name" .)) }}
+  {{- fail "the release's name starts those of services and pods: begin it with a letter, and use at most 40 lower-case letters, digits and hyphens, or set fullnameOverride" }}
+{{- end }}
+{{- if and .Chart.IsRoot (eq (toString $values.enabled) "false") }}
+  {{- fail "enabled is only for the condition of a dependency: remove it, or uninstall the release" }}
 {{- end }}
 {{- if regexMatch "^(@|[^@]*:)" $values.image.tag }}
   {{- fail "image.tag is not a tag: give a digest as TAG@sha256:DIGEST, and the image's name in image.repository" }}
@@ -63,7 +66,7 @@
 {{- $known := .Files.Lines "files/settings.txt" }}
 {{- range $name := list "config" "secretConfig" }}
   {{- range $key, $_ := get $values $name }}
-    {{- $plain := regexReplaceAll "^listener\\.name\\.(clients|external|nodes|controller)\\.((plain|oauthbearer|scram-sha-[0-9]+)\\.)?" $key "" }}
+    {{- $plain := regexReplaceAll "^listener\\.name\\.(clients|external|nodes|controller)\\.((gssapi|plain|oauthbearer|scram-sha-[0-9]+)\\.)?" $key "" }}
     {{- if not (or (has $plain $known) (hasPrefix "config.providers" $key)) }}
       {{- fail (printf "%s: %s is misspelled, or has no effect in Ottla: see docs/reference/configuration.md" $name $key) }}
     {{- end }}
@@ -115,19 +118,7 @@
   {{- if and .clients.existingSecret $values.connect.enabled (not $values.connect.tlsSecret) }}
     {{- fail "connect.tlsSecret is required with tls.clients.existingSecret, since the chart cannot issue a certificate that your clients trust" }}
   {{- end }}
-  {{- $authorities := list }}
-  {{- range $kind, $given := pick . "clients" "nodes" }}
-    {{- $found := and .existingSecret (lookup "v1" "Secret" $.Release.Namespace .existingSecret) }}
-    {{- if $found }}
-      {{- range list "ca.crt" "tls.crt" "tls.key" (and .combinedPem "tls-combined.pem") | compact }}
-        {{- if not (dig "data" . "" $found) }}{{ fail (printf "tls.%s.existingSecret: %s lacks the key %s" $kind $given.existingSecret .) }}{{ end }}
-      {{- end }}
-      {{- $authorities = append $authorities (get $found.data "ca.crt") }}
-    {{- end }}
-  {{- end }}
-  {{- if or (and .nodes.existingSecret (has .nodes.existingSecret (list .clients.existingSecret $values.connect.tlsSecret))) (ne (len $authorities) (len (uniq $authorities))) }}
+  {{- if and .nodes.existingSecret (has .nodes.existingSecret (list .clients.existingSecret $values.connect.tlsSecret)) }}
     {{- fail "tls.nodes.existingSecret must come from an authority of its own: whoever can get a certificate with its subject is a super user" }}
   {{- end }}
 {{- end }}
-
-{{- include "ottla.checkChange" . }}

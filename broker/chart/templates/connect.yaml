@@ -80,7 +80,7 @@ spec:
             {{- with $connect.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
-          configMap: {name: {{ .Release.Name }}-connect}
+          configMap: {name: {{ include "ottla.name" . }}-connect}
         {{- include "ottla.loginVolumes" (list . "ottla-connect") | nindent 8 }}
         {{- include "ottla.secretVolume" (list "tls-connect" (include "ottla.tlsSecret" (list . "connect")) "tls.crt" "tls.key") | nindent 8 }}
         {{- range $index, $name := $connect.secrets }}

@@ -13,14 +13,7 @@
 {{- range list "connect" "mirror" "metrics" }}
   {{- if hasKey $logins (print "ottla-" .) }}{{ $acls = concat $acls (include (print "ottla.acls." .) $ | fromYamlArray) }}{{ end }}
 {{- end }}
-{{- $ownTopics := list (get .Values.config "schema.registry.topic" | default "_schemas") }}
-{{- if .Values.connect.enabled }}
-  {{- $ownTopics = concat $ownTopics (list "connect-configs" "connect-offsets" "connect-status") }}
-{{- end }}
-{{- if .Values.mirror.enabled }}
-  {{- $ownTopics = concat $ownTopics (list "heartbeats" "mm2-*" (print .Values.mirror.source.name ".*")) }}
-{{- end }}
-{{- $ignore := dict "topics" (concat $ownTopics $apply.ignore.topics) "users" (prepend $apply.ignore.users "admin") }}
+{{- $ignore := dict "topics" (include "ottla.ignoredTopics" . | fromJsonArray) "users" (prepend $apply.ignore.users "admin") }}
 {{- $file := dict "topics" .Values.topics "users" $users "acls" $acls "quotas" .Values.quotas "ignore" $ignore }}
 {{- /* The file is applied as admin, since only a listener with SASL shows which passwords have changed. */}}
 {{- $files := dict
@@ -61,6 +54,9 @@ spec:
             - --wait=2m
             {{- with $apply.delete }}
             - --delete={{ join "," . }}
+            {{- range list "connect" "mirror" "metrics" }}
+            - --generated-user=ottla-{{ . }}
+            {{- end }}
             {{- end }}
             {{- if $apply.allowEmpty }}
             - --allow-empty
@@ -69,7 +65,7 @@ spec:
           volumeMounts: {{- list "config" "login" "tls-clients" (and $passwords "passwords") | compact | include "ottla.mounts" | trim | nindent 12 }}
       volumes:
         - name: config
-          configMap: {name: {{ .Release.Name }}-apply}
+          configMap: {name: {{ include "ottla.name" . }}-apply}
         {{- include "ottla.loginVolumes" (list . "admin") | nindent 8 }}
         {{- with $passwords }}
         - name: passwords

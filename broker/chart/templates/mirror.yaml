@@ -2,7 +2,7 @@
 {{- if $mirror.enabled }}
 {{- $source := $mirror.source }}
 {{- $from := $source.name }}
-{{- $to := .Release.Name }}
+{{- $to := include "ottla.name" . }}
 {{- $hasSasl := hasPrefix "SASL" $source.securityProtocol }}
 {{- if not $source.bootstrapServers }}{{ fail "mirror.source.bootstrapServers is required" }}{{ end }}
 {{- if eq $from $to }}{{ fail "mirror.source.name must differ from the release's name, which is that of the target" }}{{ end }}
@@ -95,7 +95,7 @@ spec:
             {{- with $mirror.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
-          configMap: {name: {{ .Release.Name }}-mirror}
+          configMap: {name: {{ include "ottla.name" . }}-mirror}
         {{- include "ottla.loginVolumes" (list . "ottla-mirror") | nindent 8 }}
         {{- range $volumes }}{{ include "ottla.secretVolume" . | nindent 8 }}{{ end }}
         {{- with $mirror.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}

@@ -7,7 +7,7 @@ metadata:
   {{- end }}
 automountServiceAccountToken: false
 {{- if eq .Values.rack.source "node" }}
-{{- $name := printf "ottla:%s:%s" .Release.Namespace .Release.Name }}
+{{- $name := printf "ottla:%s:%s" .Release.Namespace (include "ottla.name" .) }}
 ---
 # Lets a broker read the zone of its Kubernetes node.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -25,5 +25,5 @@ metadata:
   labels: {{- include "ottla.selector" (list . "broker") | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $name }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ quote .Release.Name }}, namespace: {{ quote .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ quote (include "ottla.name" .) }}, namespace: {{ quote .Release.Namespace }}}
 {{- end }}

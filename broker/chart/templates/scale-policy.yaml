@@ -1,5 +1,5 @@
 {{- if .Values.scaling.admissionPolicy }}
-{{- $name := printf "%s.%s.scale.ottla" .Release.Name .Release.Namespace }}
+{{- $name := printf "%s.%s.scale.ottla" (include "ottla.name" .) .Release.Namespace }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -13,7 +13,7 @@ spec:
         apiVersions: [v1]
         operations: [UPDATE]
         resources: [statefulsets, statefulsets/scale]
-        resourceNames: [{{ .Release.Name }}-broker, {{ .Release.Name }}-controller]
+        resourceNames: [{{ include "ottla.name" . }}-broker, {{ include "ottla.name" . }}-controller]
   variables:
     # A Scale object leaves out a count of 0.
     - {name: old, expression: "has(oldObject.spec) && has(oldObject.spec.replicas) ? oldObject.spec.replicas : 0"}

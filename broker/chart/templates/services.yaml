@@ -7,7 +7,7 @@ spec:
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: ottla
-    app.kubernetes.io/instance: {{ quote .Release.Name }}
+    app.kubernetes.io/instance: {{ quote (include "ottla.name" .) }}
     ottla/node: "true"
   ports:
     - {name: tcp-nodes, port: 9091}
@@ -58,7 +58,7 @@ spec:
   {{- end }}
   selector:
     {{- include "ottla.selector" (list $ "broker") | nindent 4 }}
-    statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-broker-{{ $id }}
+    statefulset.kubernetes.io/pod-name: {{ include "ottla.name" $ }}-broker-{{ $id }}
   ports:
     - name: tcp-external
       port: {{ int $external.port }}
