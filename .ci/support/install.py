@@ -97,7 +97,10 @@ def jars(*artifacts: str) -> str:
 
 def kafka_jars(*names: str, others: Iterable[str] = ()) -> str:
     """Returns the class path of artifacts of Apache Kafka, with a logging backend and any `others`."""
-    artifacts = [f"org.apache.kafka:{name}:{versions.KAFKA}" for name in names]
+    connectors = ("connect-file", "connect-mirror", "connect-mirror-client")
+    artifacts = [
+        f"org.apache.kafka:{name}:{versions.KAFKA_CONNECTORS if name in connectors else versions.KAFKA}" for name in names
+    ]
     return jars(*artifacts, *others, f"org.apache.logging.log4j:log4j-slf4j-impl:{versions.LOG4J}")
 
 
@@ -161,6 +164,18 @@ def micromamba(root: Path, *arguments: object) -> str:
     done = subprocess.run([program, *map(str, arguments)], capture_output=True, text=True, env=variables, check=False)
     assert done.returncode == 0, f"{' '.join(done.args)}: {done.stdout[-1500:]}{done.stderr[-3000:]}"
     return done.stdout
+
+
+def conda_prefix(name: str, *packages: str) -> Path:
+    """Returns a prefix with packages of conda-forge, whose programs are in its bin/."""
+
+    def fill(folder: Path) -> None:
+        root = folder / "conda"
+        root.mkdir()
+        micromamba(root, "create", "-y", "-q", "-p", folder / "prefix", "-c", "conda-forge", *packages)
+        shutil.rmtree(root)
+
+    return cache.entry(name, packages, fill) / "prefix"
 
 
 def seaweedfs() -> Path:

@@ -12,6 +12,8 @@ import threading
 BLOCK_SIZE = 100
 # The first port of each script's block.
 BLOCKS = {
+    "platforms": 21300,
+    "kerberos": 21400,
     "check": 21500,
     "tiered": 21600,
     "tiered-benchmark": 21700,

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Makes a package of a built `ottla` in this directory: `package.py deb|image|wheel PROGRAM [SIMULATOR]`.
+"""Makes a package of a built `ottla` in this directory: `package.py deb|image|rootfs|wheel PROGRAM [SIMULATOR]`.
 
 The deb holds the program, a service for systemd, man pages and completions.
 The wheel holds the program, and the Python package with its pytest plug-in.
-The image holds the program, and `bash`, a few core utilities, the C library and the trusted authorities of the machine that made it.
+The image holds the program, and from this Debian system: `bash`, a few core utilities, the C and Kerberos libraries, the time
+zones and the trusted authorities. `rootfs` writes the same files as a directory, for the Dockerfile.
 SIMULATOR is a built `chaos`, which the package then holds for `ottla chaos`."""
 
 from __future__ import annotations
@@ -33,6 +34,10 @@ BUILD_SIMULATOR = "run `cargo build --profile sim -p ottla-chaos`, and give targ
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 # The user of Apache Kafka's image has this id too, so volumes that were prepared for it fit.
 USER = 1000
+ZONES = Path("/usr/share/zoneinfo")
+AUTHORITIES = Path("/etc/ssl/certs/ca-certificates.crt")
+# The Debian packages of which the image has files.
+SYSTEM_PACKAGES = "bash ca-certificates coreutils libc6 libcom-err2 libgcc-s1 libkeyutils1 libkrb5-3 libtinfo6 tzdata"
 
 SETTINGS = """\
 # The settings of this node, by Kafka's names. `ottla serve --check --config FILE` checks them.
@@ -102,6 +107,11 @@ def python_version(program: Path) -> str:
     return version(program).replace("-dev", ".dev0")
 
 
+def notices(simulator: Path | None) -> bytes:
+    """The licence notices of the linked crates."""
+    return said(Path(sys.executable), str(HERE / "notices.py"), "ottla", *(["ottla-chaos"] if simulator else []))
+
+
 def put(path: Path, content: bytes, mode: int = 0o644) -> None:
     """Writes a file with its directories."""
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -136,13 +146,14 @@ def deb(program: Path, simulator: Path | None, out: Path) -> Path:
         for shell, place in places.items():
             put(root / place, said(program, "generate", "completions", shell, *([] if is_first else ["--names"])))
         put(root / "usr/share/doc/ottla/copyright", (HERE.parents[1] / "LICENSE").read_bytes())
+        put(root / "usr/share/doc/ottla/NOTICES", notices(simulator))
         put(root / "DEBIAN/conffiles", b"/etc/ottla/server.properties\n")
         for script, text in SCRIPTS.items():
             put(root / "DEBIAN" / script, text.encode(), 0o755)
         control = (
             f"Package: ottla\nVersion: {debian_version(program)}\nArchitecture: {architecture}\n"
             "Maintainer: The Ottla developers <ottla@localhost>\nSection: net\nPriority: optional\n"
-            f"Depends: libc6 (>= {libc(program, simulator)}), libgcc-s1, adduser\nDescription: {SUMMARY}\n"
+            f"Depends: libc6 (>= {libc(program, simulator)}), libgcc-s1, adduser\nSuggests: libgssapi-krb5-2\nDescription: {SUMMARY}\n"
             " Every client and tool of Apache Kafka works with it unmodified.\n"
         )
         put(root / "DEBIAN/control", control.encode())
@@ -179,6 +190,8 @@ def wheel(program: Path, simulator: Path | None, out: Path) -> Path:
             f"Description-Content-Type: text/markdown\n\n{MANUAL.read_text()}".encode(),
             0o644,
         ),
+        f"{info}/LICENSE": ((HERE.parents[1] / "LICENSE").read_bytes(), 0o644),
+        f"{info}/NOTICES": (notices(simulator), 0o644),
         f"{info}/WHEEL": (
             f"Wheel-Version: 1.0\nGenerator: package.py\nRoot-Is-Purelib: false\nTag: {tag}\n".encode(),
             0o644,
@@ -228,10 +241,20 @@ def layer(program: Path, simulator: Path | None) -> bytes:
     programs = {"usr/bin/ottla": program} | {tool: Path("/", tool) for tool in tools}
     if simulator:
         programs[f"usr/lib/ottla/{SIMULATOR}"] = simulator
+    # `ldd` does not list it, because it is loaded on demand.
+    kerberos = Path(f"/usr/lib/{platform.machine()}-linux-gnu/libgssapi_krb5.so.2")
+    if kerberos.exists():
+        programs[str(kerberos)[1:]] = kerberos
+    else:
+        note("the image will have no Kerberos: install libgssapi-krb5-2")
     libraries = re.findall(r"\s(/\S+) \(0x", said(Path("ldd"), *map(str, programs.values())).decode())
-    licenses = [Path("/usr/share/doc", name, "copyright") for name in ("bash", "coreutils", "libc6", "libgcc-s1", "libtinfo6")]
+    licenses = [Path("/usr/share/doc", name, "copyright") for name in SYSTEM_PACKAGES.split()]
+    licenses += Path("/usr/share/common-licenses").glob("*")
+    zones = [path for path in ZONES.rglob("*") if path.is_file() and not {"posix", "right", "localtime"} & set(path.parts)]
+    if not zones or not AUTHORITIES.exists():
+        note("the image will lack time zones or trusted authorities: install tzdata and ca-certificates")
     # Without public authorities, a node could not verify an object store or a token issuer.
-    optional = [*licenses, Path("/etc/ssl/certs/ca-certificates.crt")]
+    optional = [*licenses, *zones, AUTHORITIES]
     copied = programs | {str(path)[1:]: path for path in [*map(Path, libraries), *filter(Path.exists, optional)]}
     files: dict[str, bytes | str] = {place: path.read_bytes() for place, path in copied.items()}
     files |= {
@@ -241,11 +264,20 @@ def layer(program: Path, simulator: Path | None) -> bytes:
         "etc/confluent/docker/launch": "/etc/kafka/docker/run",
         "etc/passwd": f"root:x:0:0::/:/bin/sh\nottla:x:{USER}:{USER}::/var/lib/kafka:/bin/sh\n".encode(),
         "etc/group": f"root:x:0:\nottla:x:{USER}:\n".encode(),
+        "usr/share/doc/ottla/NOTICES": notices(simulator),
         "etc/nsswitch.conf": b"hosts: files dns\n",
         "usr/share/doc/ottla/copyright": (HERE.parents[1] / "LICENSE").read_bytes(),
     }
     writable = dict.fromkeys(("var/lib/kafka/data", "opt/kafka"), (USER, 0o770))
-    return tar(files, writable | {"tmp": (0, 0o1777), "mnt/shared/config": (0, 0o755)})
+    return tar(files, writable | {"tmp": (0, 0o1777), "var/tmp": (0, 0o1777), "mnt/shared/config": (0, 0o755)})
+
+
+def rootfs(program: Path, simulator: Path | None, out: Path) -> Path:
+    """The image's files in a new directory. Only root can give them their owners."""
+    root = out / "rootfs"
+    root.mkdir()
+    subprocess.run(["tar", "--extract", "--numeric-owner"], input=layer(program, simulator), cwd=root, check=True)
+    return root
 
 
 def image(program: Path, simulator: Path | None, out: Path) -> Path:
@@ -320,9 +352,11 @@ def note(message: str) -> None:
 
 
 def main() -> int:
-    kinds = {"deb": deb, "image": image, "wheel": wheel}
+    kinds = {"deb": deb, "image": image, "rootfs": rootfs, "wheel": wheel}
     if len(sys.argv) not in (3, 4) or sys.argv[1] not in kinds or not os.access(sys.argv[2], os.X_OK):
-        usage = "package.py deb|image|wheel PROGRAM [SIMULATOR], where PROGRAM is a built ottla and SIMULATOR a built chaos"
+        usage = (
+            "package.py deb|image|rootfs|wheel PROGRAM [SIMULATOR], where PROGRAM is a built ottla and SIMULATOR a built chaos"
+        )
         print(f"usage: {usage}", file=sys.stderr)
         return 2
     kind, program = sys.argv[1], Path(sys.argv[2]).resolve()

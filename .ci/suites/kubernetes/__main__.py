@@ -8,7 +8,9 @@ its own, on the files of Ottla's image. Not implemented are seccomp profiles, ne
     lifecycle  the default chart forms a secured cluster. Under `ottla check` it is upgraded, grows to five brokers and shrinks
                again, refuses unsafe steps, loses all pods at once, and loses a volume. Without any volume, it waits
     features   separate controllers, several disks, tiered storage, Connect, a mirror and outside access
-    values     the API server accepts the guide's values as restricted pods; bad values fail; text stays text; secrets stay
+    values     the API server accepts the guide's values as restricted pods; bad values fail; text stays text
+    decisions  the hook `prepare` keeps secrets, and refuses bad settings, deletions and changes that a cluster cannot follow
+    compose    the Dockerfile's last step, and the services of both Compose files
 
 --up runs no check, but keeps an empty cluster until it is interrupted, and prints how to use it.
 
@@ -25,12 +27,18 @@ from support import checks, install, options
 from support.ports import Ports
 from support.processes import Programs, supervised
 
-from suites.kubernetes import features, lifecycle, sandbox, values
+from suites.kubernetes import compose, decisions, features, lifecycle, sandbox, values
 from suites.kubernetes.cluster import Cluster
 from suites.kubernetes.release import Release
 
 # The slowest come first.
-CHECKS = {"lifecycle": lifecycle.check, "features": features.check, "values": values.check}
+CHECKS = {
+    "lifecycle": lifecycle.check,
+    "features": features.check,
+    "values": values.check,
+    "decisions": decisions.check,
+    "compose": compose.check,
+}
 AT_ONCE = 2
 # The sandbox has its own network, so any ports will do.
 FIRST_PORT = 20000
@@ -92,5 +100,6 @@ sandbox.require_namespaces()
 programs = install.kubernetes()
 if not arguments.up:
     install.seaweedfs()
+    compose.program()
 with options.run_directory(arguments.work) as directory:
     sys.exit(sandbox.run_again(directory, programs))

@@ -125,7 +125,8 @@ class Lifecycle:
             # Helm's time may also be up before it has created the job.
             slow = {"brokers": {"count": 3}, "scaling": {"throttle": "1kB"}}
             release.helm_refusal("upgrade", {**self.values, **slow}, "--wait", SHORT_TIMEOUT)
-            expect(release.kubectl("get", "jobs", "--output=json"), '"--throttle=1kB"')
+            expect(release.kubectl("get", "configmaps", "--output=json"), "--throttle=1kB")
+            assert self.running_hooks(), "no job runs"
 
         release.eventually(time_out)
         release.wait_for_output(self.admin, ["reassign", "list"], "ballast")
@@ -166,6 +167,20 @@ class Lifecycle:
             volume = release.cluster.processes.folder / "volumes" / claims[f"disk-0-{BROKERS}-{broker}"]["spec"]["volumeName"]
             replicas = [path.name for path in volume.glob("log/*-[0-9]") if path.name.startswith(("orders", "ottla-check"))]
             assert bool(replicas) == (broker in VOTERS), f"broker {broker} has the replicas {replicas}"
+
+    def refuse_to_roll(self) -> None:
+        """While the first broker cannot be scheduled, an upgrade would stop the last one too."""
+        release, first = self.release, f"{BROKERS}-0"
+        zone = cloud.ZONES[release.pods()[first]["spec"]["nodeName"]]
+        nodes = [node for node, own in cloud.ZONES.items() if own == zone]
+        release.kubectl("cordon", *nodes)
+        try:
+            release.kubectl("delete", "pod", first)
+            changed = {**self.values, "image": {"tag": "later"}, "upgrade": {"wait": "1s"}}
+            expect(release.helm_refusal("upgrade", changed), f"{first} is not ready", "upgrade.force")
+        finally:
+            release.kubectl("uncordon", *nodes)
+        self.whole()
 
     def try_eviction(self, pod: str) -> str | None:
         """Returns the reason of a refusal."""
@@ -259,6 +274,7 @@ def check(release: Release) -> str:
         "unsafe ways to shrink are refused": life.refuse_to_shrink,
         "a drain that has outlived Helm is abandoned": life.abandon_drain,
         "from five brokers to three": life.shrink,
+        "an upgrade waits for a broker that is down": life.refuse_to_roll,
         "a second broker is neither evicted nor stopped": life.evict,
         "all pods are replaced at once": life.delete_all,
         "a lost volume is rebuilt": life.lose_volume,

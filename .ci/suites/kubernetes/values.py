@@ -5,12 +5,13 @@ from __future__ import annotations
 import functools
 import json
 import re
+import shutil
 from collections.abc import Iterator
 
 from support.paths import ROOT
 
 from suites.kubernetes.api import Object, path_of
-from suites.kubernetes.release import CHART, NAME, SHORT_TIMEOUT, Release, expect
+from suites.kubernetes.release import CHART, NAME, Release, expect
 
 GUIDE = ROOT / "docs/operations/kubernetes.md"
 SOURCE = {"bootstrapServers": "source:9092", "username": "mirror", "passwordSecret": "source", "caSecret": "source"}
@@ -62,13 +63,6 @@ BAD_VALUES: list[tuple[Object, list[str]]] = [
     ({"external": {"enabled": True, "host": "kafka.example.test"}}, ["the same address"]),
     ({"tls": {"clients": {"existingSecret": "one"}, "nodes": {"existingSecret": "one"}}}, ["an authority of its own"]),
     ({"mirror": {"enabled": True, "source": {"bootstrapServers": "source:9092"}}}, ["needs username and passwordSecret"]),
-]
-# The same for upgrades of a release with the default layout.
-BAD_CHANGES: list[tuple[Object, list[str]]] = [
-    ({"controllers": {"separate": True}}, ["controllers.separate"]),
-    ({"controllers": {"count": 1}}, ["formed with 3 voters"]),
-    ({"brokers": {"storage": {"disks": 2}}}, ["brokers.storage", "Change the volumes"]),
-    ({"tls": {"certManager": {"enabled": True}}}, ["would not trust restarted nodes"]),
 ]
 AWKWARD = " \"double\" 'single' \\n # {{ .Release.Name }} $(HOME) é\nsuper.users=User:eve\r\n---\nkind: Pod"
 
@@ -183,61 +177,20 @@ def check_text(release: Release) -> None:
     assert "super.users=User:eve" not in lines and "log.retention.ms=604800000" in lines, lines
 
 
-def check_outside_names(release: Release, values: Object) -> None:
-    """A new name gets a certificate from the same authority. Only a changed address restarts the brokers."""
-
-    def upgrade(*hosts: str) -> tuple[Object, dict[str, str]]:
-        outside = {"brokers": {"count": len(hosts)}, "external": {"enabled": True, "hosts": hosts}}
-        release.helm("upgrade", {**values, **outside}, "--no-hooks")
-        brokers = json.loads(release.kubectl("get", "statefulset", f"{NAME}-broker", "--output=json"))
-        return brokers["spec"]["template"], release.secrets()[f"{NAME}-clients-tls"]
-
-    pod, certificate = upgrade("a.test", "b.test", "c.test")
-    same_pod, extended = upgrade("a.test", "b.test", "c.test", "192.0.2.4")
-    assert same_pod == pod, "an added broker restarts the others"
-    assert extended["ca.crt"] == certificate["ca.crt"] and extended["tls.crt"] != certificate["tls.crt"]
-    assert upgrade("a.test", "b.test", "z.test", "192.0.2.4")[0] != pod, "a broker keeps its old address"
-
-
-def check_unfinished_growth(release: Release) -> None:
-    """An installation needs the brokers of a scale-up whose hook has not ended. No container runs, so it cannot end."""
-
-    def brokers() -> Object:
-        return json.loads(release.kubectl("get", "statefulset", f"{NAME}-broker", "--output=json"))
-
-    def grow() -> None:
-        # Helm's time may also be up before it has changed anything.
-        release.helm_refusal("upgrade", {"brokers": {"count": 5}}, SHORT_TIMEOUT)
-        assert brokers()["spec"]["replicas"] == 5
-
-    release.helm("install", {}, "--no-hooks")
-    layout = brokers()["metadata"]["annotations"]["ottla/layout"]
-    release.kubectl("create", "configmap", f"{NAME}-formed", f"--from-literal=layout={layout}")
-    release.eventually(grow)
-    release.processes.output(*release.tool("helm"), "uninstall", NAME)
-    expect(release.helm_refusal("install", {"brokers": {"count": 4}}, "--no-hooks"), "the volumes of 5 brokers")
-    release.kubectl("delete", "--ignore-not-found", f"job/{NAME}-scale", f"configmap/{NAME}-formed")
-
-
-def check_secrets(release: Release) -> None:
-    """Upgrades, and an installation over the volumes of an earlier one, keep what was generated."""
-    values = {"users": [{"name": "billing"}], "connect": {"enabled": True}}
-    release.helm("install", values, "--no-hooks")
-    before = release.secrets()
-    assert {f"{NAME}-{name}" for name in ("admin", "user-billing", "clients-tls", "nodes-tls")} <= set(before), list(before)
-    release.helm("upgrade", {**values, "image": {"tag": "next"}, "brokers": {"count": 4}}, "--no-hooks")
-    assert release.secrets() == before, "an upgrade has changed a secret"
-    for change, words in BAD_CHANGES:
-        expect(release.helm_refusal("upgrade", {**values, **change}, "--no-hooks"), *words)
-    release.processes.output(*release.tool("helm"), "uninstall", NAME)
-    release.helm("install", values, "--no-hooks")
-    assert release.secrets() == before, "a second installation has changed a secret"
-    check_outside_names(release, values)
-    release.kubectl("delete", "secret", f"{NAME}-nodes-ca")
-    expect(release.helm_refusal("upgrade", values, "--no-hooks"), f"{NAME}-nodes-ca was not found")
-    release.kubectl("delete", "secret", f"{NAME}-admin")
-    expect(release.helm_refusal("upgrade", values, "--no-hooks"), f"{NAME}-admin was not found")
-    release.processes.output(*release.tool("helm"), "uninstall", NAME)
+def check_rendering(release: Release) -> None:
+    """A tool that only renders the chart gets the same objects each time, also in a parent chart."""
+    parent = release.processes.folder / "shop"
+    release.processes.output("helm", "create", parent)
+    shutil.copytree(CHART, parent / "charts/ottla")
+    values = release.file("parent.json", json.dumps({"ottla": {**ALL_OPTIONS, "enabled": True}}))
+    first, second = (
+        release.processes.output(*release.tool("helm"), "template", "shop", parent, "--skip-tests", "-f", values)
+        for _ in range(2)
+    )
+    assert first == second, "two renderings differ"
+    names = [(found["kind"], found["metadata"]["name"]) for found in admit(release, first)]
+    assert len(names) == len(set(names)) and ("Service", "shop-ottla") in names, names
+    assert not [file for file in CHART.glob("templates/*") if "lookup " in file.read_text()], "a template asks the cluster"
 
 
 def check_version(release: Release) -> None:
@@ -250,8 +203,6 @@ def check(release: Release) -> str:
     accepted = check_accepted(release)
     check_refused(release)
     check_text(release)
-    with release.cluster.kubelet.holding(release.namespace):
-        check_unfinished_growth(release)
-        check_secrets(release)
+    check_rendering(release)
     check_version(release)
-    return f"{accepted}; {len(BAD_VALUES) + len(BAD_CHANGES)} bad ones are refused"
+    return f"{accepted}; {len(BAD_VALUES)} bad ones are refused"

@@ -1,0 +1,1 @@
+"""Checks of Kerberos with a real KDC."""

@@ -1,0 +1,77 @@
+"""Logins that fail for a reason, and logins that have to be renewed."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+from suites.kerberos.realm import BROKER, CLIENT, MODULE, Realm
+
+
+def check_reasons(realm: Realm) -> None:
+    processes = realm.processes
+    address, admin = realm.start_ottla(1, {}), realm.client("admin")
+    cached = processes.properties("cached", {**CLIENT, "sasl.jaas.config": f"{MODULE} useTicketCache=true;"})
+
+    def refused(reason: str, login: Path, *wrapper: str, command: tuple[object, ...] = ("topic", "list")) -> None:
+        done = processes.attempt(*wrapper, *realm.ottla(address, login, *command))
+        assert done.returncode != 0 and reason in done.stderr, done
+
+    def changed(old: str, new: str) -> Path:
+        file = processes.folder / "changed.properties"
+        file.write_text(admin.read_text().replace(old, new))
+        return file
+
+    def later(time: str) -> list[str]:
+        return ["faketime", "--exclude-monotonic", "-f", f"+{time}"]
+
+    refused("there is no ticket", cached)
+    processes.output("kinit", "-l", "1h", "-kt", realm.keytab("admin"), "admin")
+    processes.output(*realm.ottla(address, cached, "topic", "list"))
+    refused("the ticket has expired", cached, *later("2h"))
+    refused("on the broker: the clocks", cached, *later("20m"))
+    refused("the clocks", admin, *later("20m"))
+    refused("has no key for eve@", changed('"admin@', '"eve@'))
+    refused("is not a keytab", changed("admin.keytab", "krb5.conf"))
+    refused("does not know the broker's principal", changed("name=kafka", "name=other"))
+    realm.add("other/localhost")
+    refused("on the broker: the ticket is for another principal", changed("name=kafka", "name=other"))
+    realm.add("admin/b/c")
+    refused("no rule in sasl.kerberos.principal.to.local.rules", realm.client("admin/b/c"))
+    # The brokers' own tickets are not for the users who create links.
+    refused(
+        "needs a keytab", admin, command=("link", "create", "x", "--source", address, "--topics=x", "--source-config", cached)
+    )
+
+    realm.admin("cpw", "-randkey", BROKER)
+    refused("on the broker: the keytab's key is not the KDC's", admin)
+    realm.export(BROKER)
+    processes.output(*realm.ottla(address, admin, "topic", "list"))
+    realm.admin("cpw", "-randkey", "admin")
+    refused("the keytab's key is not the KDC's", admin)
+    realm.kdc.kill()
+    refused("no KDC can be reached", admin)
+
+
+def check_renewal(realm: Realm) -> None:
+    processes = realm.processes
+    realm.add("admin/brief", "-maxlife", "6s")
+    address = realm.start_ottla(1, {"connections.max.reauth.ms": 2000})
+    admin = realm.client("admin")
+    processes.output(*realm.ottla(address, admin, "produce", "orders"), input="first\n")
+    command = realm.ottla(address, realm.client("admin/brief"), "consume", "orders", "--follow")
+    consumer = processes.launch("consumer", command, stdin=subprocess.DEVNULL)
+
+    def wait_for_tickets(count: int) -> None:
+        def issued() -> int:
+            assert consumer.poll() is None, processes.log("consumer")
+            return sum("ISSUE" in line and "brief@OTTLA.TEST for krbtgt" in line for line in processes.log("kdc").splitlines())
+
+        processes.wait("the client gets no new ticket", lambda: issued() >= count)
+
+    wait_for_tickets(2)
+    realm.export(BROKER)
+    realm.export("admin/brief")
+    wait_for_tickets(4)
+    processes.output(*realm.ottla(address, admin, "produce", "orders"), input="last\n")
+    processes.wait("the consumer reads no more", lambda: "last" in processes.log("consumer"))

@@ -1,0 +1,69 @@
+"""What the hook `prepare` decides, on a cluster of one voter."""
+
+from __future__ import annotations
+
+from suites.kubernetes.api import Object
+from suites.kubernetes.release import NAME, Release, expect
+
+VALUES: Object = {
+    "brokers": {"count": 1},
+    "controllers": {"count": 1},
+    "replicationFactor": 1,
+    "minInsyncReplicas": 1,
+    "safeStopSeconds": 0,
+    "users": [{"name": "billing"}],
+    "topics": [{"name": "orders"}, {"name": "obsolete"}],
+}
+DELETING = {"apply": {"delete": ["topics"]}, "topics": [{"name": "orders"}]}
+# Each with the words that the error must have.
+BAD_CHANGES: list[tuple[Object, str]] = [
+    ({"controllers": {"count": 1, "separate": True}}, "controllers.separate"),
+    ({"controllers": {"count": 3}, "brokers": {"count": 3}}, "formed with 1 voters"),
+    ({"brokers": {"count": 1, "storage": {"disks": 2}}}, "Change the volumes"),
+    ({"tls": {"certManager": {"enabled": True}}}, "would not trust restarted nodes"),
+    ({"config": {"log.retention.hours": "7d"}, "tls": {"renewal": "now"}}, "log.retention.hours"),
+    ({"secretConfig": {"ottla.link.secret": {"secret": "absent", "key": "text"}}}, "need the secret absent"),
+    ({"fullnameOverride": "other"}, f"fullnameOverride={NAME}"),
+    (DELETING, "do not list: migrated."),
+]
+
+
+def check_upgrades(release: Release) -> None:
+    admin, secrets, pods = release.login(), release.secrets(), release.uids()
+    release.ottla(admin, "topic", "create", "migrated", "--if-not-exists")
+    for change, words in BAD_CHANGES:
+        expect(release.helm_refusal("upgrade", {**VALUES, **change}), words)
+    assert release.secrets() == secrets, "a refused upgrade has changed a secret"
+
+    listed = [{"name": "orders"}, {"name": "migrated"}]
+    release.helm(
+        "upgrade", {**VALUES, **DELETING, "topics": listed, "tls": {"clients": {"extraNames": ["192.0.2.4"]}}}, "--wait"
+    )
+    topics = {topic["name"] for topic in release.ask(admin, "topic", "list")}
+    assert "migrated" in topics and "obsolete" not in topics, topics
+    changed = {(name, key) for name, data in release.secrets().items() for key in data if data[key] != secrets[name][key]}
+    assert changed == {(f"{NAME}-clients-tls", key) for key in ("tls.crt", "tls.key", "tls-combined.pem")}, changed
+    release.processes.output(*release.tool("helm"), "rollback", NAME, 1, "--wait")
+    assert release.uids() == pods, "the broker has restarted"
+
+
+def check_reinstallation(release: Release) -> None:
+    """An installation over the volumes of an earlier one keeps its secrets, and needs all its brokers."""
+    secrets = release.secrets()
+    release.processes.output(*release.tool("helm"), "uninstall", NAME, "--wait")
+    # The state after a scale-up whose last hook has not ended.
+    release.kubectl("patch", "configmap", f"{NAME}-size", '--patch={"data": {"brokers": "2"}}')
+    expect(release.helm_refusal("install", VALUES), "the volumes of 2 brokers")
+    release.helm("upgrade", {**VALUES, "brokers": {"count": 2}}, "--install", "--wait")
+    assert release.secrets() == secrets, "a second installation has changed a secret"
+    release.wait_for_output(release.login(), ["topic", "list"], "migrated")
+
+
+def check(release: Release) -> str:
+    release.helm("install", VALUES, "--wait")
+    check_upgrades(release)
+    check_reinstallation(release)
+    for lost in ("nodes-ca", "user-billing"):
+        release.kubectl("delete", "secret", f"{NAME}-{lost}")
+        expect(release.helm_refusal("upgrade", VALUES), f"{NAME}-{lost} was not found")
+    return f"{len(BAD_CHANGES)} bad changes are refused"

@@ -1,0 +1,1 @@
+"""Checks of the platforms other than Linux on x86-64."""
