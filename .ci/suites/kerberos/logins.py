@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import re
+import signal
 import subprocess
 from pathlib import Path
 
 from suites.kerberos.realm import BROKER, CLIENT, MODULE, Realm
+
+TICKET_SECONDS = 6
 
 
 def check_reasons(realm: Realm) -> None:
@@ -55,23 +59,24 @@ def check_reasons(realm: Realm) -> None:
 
 def check_renewal(realm: Realm) -> None:
     processes = realm.processes
-    realm.add("admin/brief", "-maxlife", "6s")
+    realm.add("admin/brief", "-maxlife", f"{TICKET_SECONDS}s")
     address = realm.start_ottla(1, {"connections.max.reauth.ms": 2000})
     admin = realm.client("admin")
     processes.output(*realm.ottla(address, admin, "produce", "orders"), input="first\n")
     command = realm.ottla(address, realm.client("admin/brief"), "consume", "orders", "--follow")
     consumer = processes.launch("consumer", command, stdin=subprocess.DEVNULL)
 
-    def wait_for_tickets(count: int) -> None:
-        def issued() -> int:
-            assert consumer.poll() is None, processes.log("consumer")
-            return sum("ISSUE" in line and "brief@OTTLA.TEST for krbtgt" in line for line in processes.log("kdc").splitlines())
+    def has_outlived_a_ticket() -> bool:
+        assert consumer.poll() is None, processes.log("consumer")
+        issued = re.findall(r"ISSUE: authtime (\d+).*brief@OTTLA.TEST for krbtgt", processes.log("kdc"))
+        return int(issued[-1]) - int(issued[0]) > TICKET_SECONDS
 
-        processes.wait("the client gets no new ticket", lambda: issued() >= count)
-
-    wait_for_tickets(2)
+    processes.wait("the consumer reads nothing", lambda: "first" in processes.log("consumer"))
+    # The KDC has a new key a moment before the keytab does.
+    consumer.send_signal(signal.SIGSTOP)
     realm.export(BROKER)
     realm.export("admin/brief")
-    wait_for_tickets(4)
+    consumer.send_signal(signal.SIGCONT)
+    processes.wait("the client gets no new ticket", has_outlived_a_ticket)
     processes.output(*realm.ottla(address, admin, "produce", "orders"), input="last\n")
     processes.wait("the consumer reads no more", lambda: "last" in processes.log("consumer"))

@@ -53,7 +53,7 @@ enum AclCommand {
 
 #[derive(Args)]
 struct NewAcls {
-    /// A user name, a principal such as User:CN=billing, or * for everyone.
+    /// A user name, a principal such as User:CN=billing or Group:admins, or * for everyone.
     #[arg(value_parser = principal)]
     principal: String,
     #[command(flatten)]

@@ -321,3 +321,14 @@ fn a_plan_reaches_the_file_safely_from_any_state() {
     });
     checked.unwrap();
 }
+
+#[test]
+fn a_guess_only_spares_a_topic_from_deletion() {
+    let names = ["east.orders", "eastern", "mm2-offsets.east.internal", "product-changelog"];
+    let topics = names.map(|name| (name.to_owned(), Topic { replicas: vec![1], ..Topic::default() }));
+    let state = State { topics: topics.into(), ..State::default() };
+    assert!(file_of(&state).topics.keys().eq(names));
+    let Plan { changes, notes } = planned(&File::default(), &state, &[Kind::Topics], true).unwrap();
+    assert!(matches!(&changes[..], [Change::DeleteTopic { name }] if name == "eastern"));
+    assert!(notes[0].contains("east.orders") && notes[0].contains("product-changelog"));
+}

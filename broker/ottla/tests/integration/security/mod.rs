@@ -7,6 +7,7 @@ mod configuration;
 mod connect;
 mod console;
 mod deployments;
+mod groups;
 mod http;
 mod link_access;
 mod link_secret;
