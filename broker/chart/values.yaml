@@ -94,6 +94,8 @@ upgrade:
   wait: 1m
   # Upgrades an unhealthy cluster too. Set it only for a repair.
   force: false
+  # Runs `ottla serve --check`. Turn it off if the hook cannot mount extraVolumes, or if the upgrade brings a secret.
+  checkSettings: true
 
 scaling:
   # Bytes per second that each broker may copy, as in 50MB. Empty sets no limit, but does not lift that of an unfinished run.
@@ -192,7 +194,7 @@ apply:
   delete: []
   # Lets an empty section delete everything of its kind.
   allowEmpty: false
-  # Also deletes topics that the installed values do not list. Otherwise such a topic stops the upgrade.
+  # Also deletes topics that the installed values do not list. Otherwise only those that an upgrade removes from them.
   deleteUnlisted: false
   # Never deleted. A trailing * makes a prefix.
   ignore:

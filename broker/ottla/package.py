@@ -172,7 +172,8 @@ def libc(*programs: Path | None) -> str:
 def wheel(program: Path, simulator: Path | None, out: Path) -> Path:
     """A package for pip: the program, and the Python package that starts it for tests."""
     name = f"ottla-{python_version(program)}"
-    tag = f"py3-none-manylinux_{libc(program, simulator).replace('.', '_')}_{platform.machine()}"
+    system = "macosx_11_0" if sys.platform == "darwin" else f"manylinux_{libc(program, simulator).replace('.', '_')}"
+    tag = f"py3-none-{system}_{platform.machine()}"
     package = out / f"{name}-{tag}.whl"
     info = f"{name}.dist-info"
     files = {f"{name}.data/scripts/ottla": (program.read_bytes(), 0o755)}

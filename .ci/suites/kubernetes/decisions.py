@@ -24,7 +24,6 @@ BAD_CHANGES: list[tuple[Object, str]] = [
     ({"config": {"log.retention.hours": "7d"}, "tls": {"renewal": "now"}}, "log.retention.hours"),
     ({"secretConfig": {"ottla.link.secret": {"secret": "absent", "key": "text"}}}, "need the secret absent"),
     ({"fullnameOverride": "other"}, f"fullnameOverride={NAME}"),
-    (DELETING, "do not list: migrated."),
 ]
 
 
@@ -35,9 +34,8 @@ def check_upgrades(release: Release) -> None:
         expect(release.helm_refusal("upgrade", {**VALUES, **change}), words)
     assert release.secrets() == secrets, "a refused upgrade has changed a secret"
 
-    listed = [{"name": "orders"}, {"name": "migrated"}]
     release.helm(
-        "upgrade", {**VALUES, **DELETING, "topics": listed, "tls": {"clients": {"extraNames": ["192.0.2.4"]}}}, "--wait"
+        "upgrade", {**VALUES, **DELETING,  "tls": {"clients": {"extraNames": ["192.0.2.4"]}}}, "--wait"
     )
     topics = {topic["name"] for topic in release.ask(admin, "topic", "list")}
     assert "migrated" in topics and "obsolete" not in topics, topics

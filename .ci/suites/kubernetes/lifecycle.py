@@ -122,14 +122,13 @@ class Lifecycle:
         release.ottla(self.admin, "produce", "ballast", stdin=base64.encodebytes(random.randbytes(BALLAST_BYTES)).decode())
 
         def time_out() -> None:
-            # Helm's time may also be up before it has created the job.
+            # Helm's time may also be up before the drain has begun. The next attempt then ends that job.
+            release.doomed |= self.running_hooks()
             slow = {"brokers": {"count": 3}, "scaling": {"throttle": "1kB"}}
             release.helm_refusal("upgrade", {**self.values, **slow}, "--wait", SHORT_TIMEOUT)
-            expect(release.kubectl("get", "configmaps", "--output=json"), "--throttle=1kB")
-            assert self.running_hooks(), "no job runs"
+            expect(release.ottla(self.admin, "reassign", "list"), "ballast")
 
         release.eventually(time_out)
-        release.wait_for_output(self.admin, ["reassign", "list"], "ballast")
         release.wait("the leaving brokers are not cordoned", lambda: len(self.cordoned()) == 2)
         drains = self.running_hooks()
         assert drains, "the drain has ended"

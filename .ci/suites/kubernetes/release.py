@@ -24,7 +24,7 @@ NAME = "demo"
 # A rolling upgrade takes a multiple of a single step's time.
 HELM_SECONDS = 3 * waiting.DEADLINE_SECONDS
 # For a hook that cannot end.
-SHORT_TIMEOUT = "--timeout=3s"
+SHORT_TIMEOUT = "--timeout=20s"
 # The kubelet's warnings that a working release causes too.
 HARMLESS = ("Unhealthy", "FailedMount")
 

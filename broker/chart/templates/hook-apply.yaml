@@ -58,10 +58,17 @@ spec:
             - --generated-user=ottla-{{ . }}
             {{- end }}
             {{- end }}
+            {{- if and (has "topics" $apply.delete) (not $apply.deleteUnlisted) }}
+            - --deletable-topics=$(DELETABLE_TOPICS)
+            {{- end }}
             {{- if $apply.allowEmpty }}
             - --allow-empty
             {{- end }}
             - --command-config=/etc/ottla/config/admin.properties
+          env:
+            - name: DELETABLE_TOPICS
+              valueFrom:
+                configMapKeyRef: {name: {{ include "ottla.name" . }}-deletable, key: topics, optional: true}
           volumeMounts: {{- list "config" "login" "tls-clients" (and $passwords "passwords") | compact | include "ottla.mounts" | trim | nindent 12 }}
       volumes:
         - name: config

@@ -41,18 +41,32 @@
   {{- end }}
 {{- end }}
 
+{{- $topics := list }}
+{{- range .Values.topics }}{{ $topics = append $topics .name }}{{ end }}
+{{- $checksSettings := ne (toString (.Values.upgrade).checkSettings) "false" }}
 {{- $release := dict "name" $name "namespace" .Release.Namespace "owner" (include "ottla.owner" .)
     "layout" (include "ottla.layout" . | fromJson) "nodes" $nodes "logins" $logins "certificates" $certificates "files" $files
     "hasExtras" (not (empty (concat .Values.extraEnv .Values.extraVolumes)))
-    "guardsTopics" (and (has "topics" .Values.apply.delete) (not .Values.apply.deleteUnlisted)) }}
+    "checksSettings" $checksSettings "topics" $topics }}
 {{- if .Values.scaling.drainHook }}{{ $_ := set $release "drain" (include "ottla.scaleOptions" . | fromYamlArray) }}{{ end }}
-{{- $topics := dict "topics" .Values.topics "ignore" (dict "topics" (include "ottla.ignoredTopics" . | fromJsonArray)) }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "ottla.prepareMetadata" . | nindent 2 }}
 data:
   {{- include "ottla.configFiles" . | nindent 2 }}
-  {{- dict "release.json" (toPrettyJson $release) "topics.json" (toPrettyJson $topics) | toYaml | nindent 2 }}
+  {{- dict "release.json" (toPrettyJson $release) | toYaml | nindent 2 }}
+---
+# The command lists here the topics that the hook `apply` may delete.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "ottla.metadata" (list . "deletable" "config") | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
+    helm.sh/hook-weight: "-1"
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  topics: ""
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -70,6 +84,8 @@ rules:
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
   {{- end }}
   - {apiGroups: [""], resources: [configmaps], verbs: [get], resourceNames: [{{ $name }}-apply, {{ $name }}-formed, {{ $name }}-size]}
+  - {apiGroups: [""], resources: [configmaps], verbs: [get], resourceNames: [{{ .Release.Name }}-formed]}
+  - {apiGroups: [""], resources: [configmaps], verbs: [patch], resourceNames: [{{ $name }}-deletable]}
   - {apiGroups: [""], resources: [pods], verbs: [list]}
   - {apiGroups: [apps], resources: [statefulsets], verbs: [list]}
   - {apiGroups: [batch], resources: [jobs], verbs: [get, delete], resourceNames: [{{ $name }}-scale]}
@@ -107,7 +123,7 @@ spec:
             {{- if (.Values.upgrade).force }}
             - --force
             {{- end }}
-          {{- with .Values.extraEnv }}
+          {{- with and $checksSettings .Values.extraEnv }}
           env: {{- include "ottla.optional" . | nindent 12 }}
           {{- end }}
           volumeMounts:
@@ -115,11 +131,11 @@ spec:
             {{- range $volumes }}
             - {name: {{ . }}, mountPath: /etc/ottla/{{ . }}}
             {{- end }}
-            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- with and $checksSettings .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}-prepare}
         {{- range $volumes }}
         - {name: {{ . }}, emptyDir: {medium: Memory}}
         {{- end }}
-        {{- with .Values.extraVolumes }}{{ include "ottla.optional" . | nindent 8 }}{{ end }}
+        {{- with and $checksSettings .Values.extraVolumes }}{{ include "ottla.optional" . | nindent 8 }}{{ end }}

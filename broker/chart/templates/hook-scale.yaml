@@ -42,6 +42,7 @@ kind: ConfigMap
 metadata:
   {{- include "ottla.metadata" (list . "formed" "config") | nindent 2 }}
   annotations:
+    ottla/owner: {{ include "ottla.owner" . | quote }}
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-weight: "1"
     helm.sh/hook-delete-policy: before-hook-creation

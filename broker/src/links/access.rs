@@ -8,6 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use ottla_client::{ClientError, link::Operation};
+use ottla_core::acl::{Acl, Permission};
 use ottla_core::{
     acl::{ANONYMOUS, EVERYONE},
     config::BrokerConfig,
@@ -98,7 +99,22 @@ async fn copy_from<E: Env>(link: &Link<E>, source: &Source<E>) -> Result<(), Str
         .await
         .map_err(|e| format!("users cannot be listed: {}", source.explain(&e)))?;
     *link.source_users.lock() = Some(users);
-    Ok(())
+    let copied = access.acls.iter().flatten().filter(|acl| is_copied(&image, &link.name, selections, acl));
+    check_denials(&link.common.settings.latest().config, copied)
+}
+
+/// Reports a denial that a custom authorizer may enforce in the source, but that matches no client here.
+fn check_denials<'a>(config: &BrokerConfig, mut acls: impl Iterator<Item = &'a Acl>) -> Result<(), String> {
+    const CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
+    let has_groups = config.all_given().any(|(name, value)| name.ends_with(CLAIM) && !value.is_empty());
+    let can_match =
+        |principal: &str| principal.starts_with("User:") || has_groups && principal.starts_with("Group:");
+    match acls.find(|acl| acl.permission == Permission::Deny && !can_match(&acl.principal)) {
+        Some(acl) => Err(format!(
+            "the ACL '{acl}' matches no client here: replace it in the source with denials of users, or set {CLAIM}"
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Refuses a source that has none of the link's topics any more. One that has lost its disks has no ACLs or quotas either.

@@ -162,8 +162,10 @@ fn make_durable(dir: &Path) -> io::Result<()> {
 /// Syncs a file, or a directory with everything in it.
 fn sync_tree(path: &Path) -> io::Result<()> {
     let file = match fs::File::open(path) {
-        // The node cannot use it either. An example is `lost+found`.
-        Err(e) if e.kind() == io::ErrorKind::PermissionDenied => return Ok(()),
+        // The node cannot use it either. Examples are `lost+found` and a dangling link.
+        Err(e) if matches!(e.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::NotFound) => {
+            return Ok(());
+        }
         file => file?,
     };
     if file.metadata()?.is_dir() {

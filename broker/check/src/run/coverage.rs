@@ -49,6 +49,12 @@ pub(super) async fn gaps<E: Env>(run: &Run<'_, E>) -> Option<String> {
     gaps.extend(
         live.difference(&used).map(|broker| format!("broker {broker} has no replica of the check's topics")),
     );
+    // Only newer clusters list the brokers that are down.
+    if let Some(Ok(cluster)) = until(run.env().sleep(CATCH_UP_WITHIN), client.describe_cluster()).await {
+        let unused =
+            cluster.brokers.iter().filter(|broker| broker.is_fenced && !used.contains(&broker.broker_id));
+        gaps.extend(unused.map(|broker| format!("broker {} is down, and was not checked", broker.broker_id)));
+    }
     (!gaps.is_empty()).then(|| gaps.join("; "))
 }
 

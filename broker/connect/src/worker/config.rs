@@ -6,6 +6,8 @@ use ottla_base::{
     env::{Env, ReadFile},
     types::TopicName,
 };
+use ottla_client::ClientError;
+use ottla_client::security::Properties;
 use ottla_client::{Client, ClientConfig, Security};
 use ottla_security::tls::Reloader;
 
@@ -199,6 +201,31 @@ impl WorkerConfig {
         shared.iter().chain(own.iter().filter(|(name, _)| self.allows(name))).collect()
     }
 
+    /// Refuses a Kerberos login that a connector has chosen. Naming a keytab or a ticket cache proves no identity,
+    /// so the connector could act as any principal of the worker's machine.
+    fn check_kerberos(&self, task: &Properties) -> Result<(), ClientError> {
+        let mechanism = task.get("sasl.mechanism").or(task.get("sasl.mechanisms")).unwrap_or("GSSAPI");
+        let has_sasl =
+            task.get("security.protocol").is_some_and(|protocol| protocol.to_uppercase().starts_with("SASL"));
+        let worker: Properties = self.all.iter().collect();
+        let is_of_role = |role| {
+            LOGIN
+                .iter()
+                .all(|name| task.get(name) == worker.get(&format!("{role}{name}")).or(worker.get(name)))
+        };
+        let is_of_worker = ["", "producer.", "consumer.", "admin."].into_iter().any(is_of_role);
+        if has_sasl
+            && mechanism.eq_ignore_ascii_case("GSSAPI")
+            && !is_of_worker
+            && worker.get(OVERRIDE_POLICY).is_none()
+        {
+            return Err(ClientError::Misuse(format!(
+                "a connector with its own Kerberos login could use any keytab of this machine: set {OVERRIDE_POLICY} on the worker to allow that"
+            )));
+        }
+        Ok(())
+    }
+
     /// A client with its own connections. It logs in like the worker, unless `settings` say otherwise.
     pub(crate) fn task_client<E: Env>(&self, env: &E, id: String, settings: &Config) -> Result<Client<E>> {
         let security = match settings
@@ -207,6 +234,7 @@ impl WorkerConfig {
         {
             true => {
                 let properties = self.all.iter().chain(settings.iter()).collect();
+                self.check_kerberos(&properties)?;
                 let own = Security::load(&properties, &|path| env.read_config_file(path))?;
                 // A thread for each task would be too many.
                 env.spawn("certificates", Reloader::default().watch(&id, own.tls()).run(env.clone()));

@@ -133,11 +133,13 @@ impl Security {
         Security { login: Some(Arc::new(Login::FixedBearer(message.into()))), ..self }
     }
 
-    /// Authenticates as another user: with the same variant of SCRAM if that is configured, otherwise with PLAIN.
+    /// Authenticates as another user: with the same variant of SCRAM if that is configured, with SCRAM-SHA-512
+    /// in place of Kerberos, and otherwise with PLAIN.
     #[must_use]
     pub fn with_password(self, user: &str, password: Secret) -> Security {
         let login = match self.login.as_deref() {
             Some(Login::Scram(client)) => Login::Scram(ScramClient::new(client.scram, user, password)),
+            Some(Login::Kerberos(_)) => Login::Scram(ScramClient::new(Scram::Sha512, user, password)),
             _ => Login::Plain(sasl::client::plain(user, &password)),
         };
         Security { login: Some(Arc::new(login)), ..self }

@@ -285,7 +285,7 @@ fn acls(node: &Node) -> Result<Vec<Acl>, String> {
 
 fn address<T: std::str::FromStr>(node: &Node) -> Result<T, String> {
     let text = node.text()?;
-    text.parse().map_err(|_| node.error(format_args!("'{text}' is not an IP address")))
+    text.parse().map_err(|_| node.error(format_args!("'{text}' is not an IP address, or for an ACL a range")))
 }
 
 fn entity(node: &Node) -> Result<Entity, String> {

@@ -15,7 +15,6 @@ mod state;
 mod tests;
 mod yaml;
 
-use std::path::Path;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::{IsTerminal, Write, stdin, stdout},
@@ -67,6 +66,9 @@ pub(super) struct ApplyArguments {
     /// A user whose entries a tool has added to the file. A section with only such entries counts as empty.
     #[arg(long = "generated-user", value_name = "NAME", requires = "delete")]
     generated_users: Vec<String>,
+    /// Lets --delete topics delete only these, comma-separated. Other unlisted topics are kept, with a note.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "delete")]
+    deletable_topics: Option<Vec<String>>,
     /// Changes nothing, and exits with status 3 if the cluster differs from the file.
     #[arg(long, conflicts_with = "execute")]
     check: bool,
@@ -92,6 +94,7 @@ pub(super) fn main(arguments: &ApplyArguments, output: Output) -> ExitCode {
             delete: &arguments.delete,
             allow_empty: arguments.allow_empty,
             generated_users: &arguments.generated_users,
+            deletable_topics: arguments.deletable_topics.as_deref(),
             caller: caller.as_deref(),
         };
         Run { arguments, file: File::read(path)?, options, output }.apply(&env).await
@@ -100,24 +103,6 @@ pub(super) fn main(arguments: &ApplyArguments, output: Output) -> ExitCode {
         super::report(output, &why.to_string());
         ExitCode::FAILURE
     })
-}
-
-/// The topics that `--delete topics` would delete with this file.
-pub(super) async fn unlisted_topics(client: &Client, path: &Path) -> Result<Vec<String>, Failure> {
-    let file = File::read(path)?;
-    let scope = Scope {
-        topics: BTreeSet::new(),
-        all_topics: true,
-        links: true,
-        users: false,
-        acls: false,
-        needs_authorizer: false,
-        quotas: false,
-        caller: None,
-    };
-    let state = State::read(client, &scope).await.map_err(|refusal| refusal.why)?;
-    let unlisted = Protection { file: &file, caller: None }.unlisted_topics(&state);
-    Ok(unlisted.deletable.into_iter().map(str::to_owned).collect())
 }
 
 async fn export(client: &Client, caller: Option<&str>, output: Output) -> Result<(), Failure> {

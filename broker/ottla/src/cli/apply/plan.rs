@@ -42,6 +42,7 @@ pub(super) struct Options<'a> {
     pub(super) delete: &'a [Kind],
     pub(super) allow_empty: bool,
     pub(super) generated_users: &'a [String],
+    pub(super) deletable_topics: Option<&'a [String]>,
     pub(super) caller: Option<&'a str>,
 }
 
@@ -115,7 +116,11 @@ impl Planner<'_> {
         }
         let unlisted = self.protection.unlisted_topics(state);
         for name in unlisted.deletable {
-            if self.deletes(Kind::Topics) {
+            if self.options.deletable_topics.is_some_and(|allowed| allowed.iter().all(|one| one != name)) {
+                self.plan
+                    .notes
+                    .push(format!("not in the file, but kept because --deletable-topics lacks it: {name}"));
+            } else if self.deletes(Kind::Topics) {
                 self.plan.changes.push(Change::DeleteTopic { name: name.into() });
             }
         }

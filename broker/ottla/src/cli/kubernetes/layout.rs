@@ -29,7 +29,13 @@ impl Installed {
         let stored = set("broker")
             .map_or(&formed["data"]["layout"], |set| &set["metadata"]["annotations"]["ottla/layout"]);
         if set("broker").is_none() {
-            sets.iter().try_for_each(|set| refuse_renaming(set, release))?;
+            sets.iter().try_for_each(|set| refuse_renaming(set, "-broker", release))?;
+        }
+        if stored.is_null() {
+            let helm_release = release.owner.split('/').next().unwrap_or_default();
+            let earlier =
+                api.get(&format!("{}/{helm_release}-formed", release.collection("configmaps"))).await?;
+            refuse_renaming(&earlier.unwrap_or_default(), "-formed", release)?;
         }
         let Some(stored) = stored.as_str() else { return Ok(None) };
         let mut layout: Layout =
@@ -105,11 +111,11 @@ impl Installed {
 }
 
 /// Under another name, the release would replace its cluster with an empty one.
-fn refuse_renaming(set: &Value, release: &Release) -> Result<(), String> {
-    let Some(name) = set["metadata"]["name"].as_str().and_then(|name| name.strip_suffix("-broker")) else {
+fn refuse_renaming(object: &Value, suffix: &str, release: &Release) -> Result<(), String> {
+    let Some(name) = object["metadata"]["name"].as_str().and_then(|name| name.strip_suffix(suffix)) else {
         return Ok(());
     };
-    let is_own = match set["metadata"]["annotations"]["ottla/owner"].as_str() {
+    let is_own = match object["metadata"]["annotations"]["ottla/owner"].as_str() {
         Some(owner) => owner == release.owner,
         // Earlier charts always used the release's name.
         None => release.owner.split('/').next() == Some(name),

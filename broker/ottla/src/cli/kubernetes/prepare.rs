@@ -12,13 +12,13 @@ use ottla_client::{Client, ClientConfig};
 use ottla_core::env::Env;
 use ottla_http::Method;
 use ottla_net::{env::TokioEnv, platform};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     api::Api, certificates, layout::Installed, passwords, release::Release, rollout, secrets::Secrets,
     settings,
 };
-use crate::cli::{Failure, apply, terminal::note};
+use crate::cli::{Failure, terminal::note};
 
 const PAUSE: Duration = Duration::from_secs(1);
 /// After this time, a request goes to another broker.
@@ -32,7 +32,7 @@ pub(in crate::cli) struct PrepareArguments {
     /// How long to wait for a cluster that is healthy enough to restart.
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = humantime::parse_duration)]
     wait: Duration,
-    /// Goes on although the cluster is unhealthy, or the settings cannot be verified. For repairs.
+    /// Goes on although the cluster is unhealthy. For repairs.
     #[arg(long)]
     force: bool,
 }
@@ -59,9 +59,7 @@ pub(in crate::cli) async fn main(env: &TokioEnv, arguments: &PrepareArguments) -
     let hook = Hook { env, api: &api, release: &release, arguments };
     hook.check_settings(&secrets, running.is_some()).await?;
     if let Some(installed) = &installed {
-        if release.guards_topics {
-            hook.guard_topics().await?;
-        }
+        hook.approve_deletions().await?;
         hook.unless_forced(hook.await_health(installed).await)?;
         if release.layout.brokers < installed.layout.brokers {
             hook.drain().await?;
@@ -108,6 +106,10 @@ impl Hook<'_> {
 
     async fn check_settings(&self, secrets: &Secrets<'_>, is_running: bool) -> Result<(), Failure> {
         let missing = settings::write_files(secrets, self.release).await?;
+        if !self.release.checks_settings {
+            note("warning: upgrade.checkSettings is off");
+            return Ok(());
+        }
         let checked = match missing.first() {
             Some(secret) => {
                 Err(format!("the nodes need the secret {secret}, which does not exist yet").into())
@@ -120,27 +122,26 @@ impl Hook<'_> {
                 note(format_args!("warning: the settings are not verified: {why}"));
                 Ok(())
             }
-            Err(why) if missing.is_empty() && !self.release.has_extras => Err(why),
-            checked => self.unless_forced(checked),
+            Err(why) if self.release.has_extras || !missing.is_empty() => {
+                Err(format!("{why}\nIf this upgrade brings what is missing, set upgrade.checkSettings=false")
+                    .into())
+            }
+            checked => checked,
         }
     }
 
-    /// Lets `apply.delete` remove only topics that the installed values list. Others may have been migrated here.
-    async fn guard_topics(&self) -> Result<(), Failure> {
-        let found =
-            async { apply::unlisted_topics(&self.client()?, &self.arguments.dir.join("topics.json")).await };
-        let mut unlisted = found.await.map_err(|why| format!("cannot tell which topics would be deleted: {why}. Remove topics from apply.delete until the cluster runs"))?;
+    /// Lets `apply.delete` remove only the topics that this change takes out of the values. Others may have been
+    /// migrated here.
+    async fn approve_deletions(&self) -> Result<(), Failure> {
         let applied = self.api.get(&self.release.object("configmaps", "apply")).await?.unwrap_or_default();
         let applied: Value =
             serde_json::from_str(applied["data"]["cluster.json"].as_str().unwrap_or("null"))?;
-        unlisted.retain(|name| {
-            applied["topics"].as_array().into_iter().flatten().all(|topic| topic["name"] != *name)
-        });
-        if unlisted.is_empty() {
-            return Ok(());
-        }
-        Err(format!("apply.delete would delete topics that the installed values do not list: {}. Add them to topics or \
-             to apply.ignore.topics. To delete them, set apply.deleteUnlisted=true", unlisted.join(", ")).into())
+        let names =
+            applied["topics"].as_array().into_iter().flatten().filter_map(|topic| topic["name"].as_str());
+        let removed: Vec<&str> = names.filter(|name| !self.release.topics.contains(*name)).collect();
+        let patch = json!({ "data": { "topics": removed.join(",") } });
+        self.api.send(Method::PATCH, &self.release.object("configmaps", "deletable"), Some(&patch)).await?;
+        Ok(())
     }
 
     async fn await_health(&self, installed: &Installed) -> Result<(), Failure> {

@@ -1,6 +1,6 @@
 //! What the chart is about to install. `templates/hook-prepare.yaml` writes it from the values alone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -24,7 +24,8 @@ pub(super) struct Release {
     pub(super) files: BTreeMap<String, SecretKey>,
     /// Whether nodes have further volumes or variables, whose sources may be installed together with them.
     pub(super) has_extras: bool,
-    pub(super) guards_topics: bool,
+    pub(super) checks_settings: bool,
+    pub(super) topics: BTreeSet<String>,
     /// The options of `ottla cluster scale`, unless draining is turned off.
     pub(super) drain: Option<Vec<String>>,
 }
