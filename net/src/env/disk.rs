@@ -389,7 +389,7 @@ impl Disk for TokioDisk {
     }
 
     fn sync_foreign(&self) -> io::Result<()> {
-        self.home.sync_contents()
+        self.home.sync_file_system().unwrap_or(Ok(()))
     }
 
     fn try_sync_all(&self) -> bool {

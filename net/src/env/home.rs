@@ -76,15 +76,7 @@ impl Home {
 
     /// Syncs the whole file system: that takes no further descriptor.
     pub(super) fn sync_file_system(&self) -> Option<io::Result<()>> {
-        platform::sync_file_system(&self.opened.get()?.dir)
-    }
-
-    /// Syncs everything in the directory, including what other programs have written.
-    pub(super) fn sync_contents(&self) -> io::Result<()> {
-        if self.opened.get().is_none() {
-            return Ok(());
-        }
-        self.sync_file_system().unwrap_or_else(|| sync_tree(&self.root))
+        self.opened.get().map(|opened| platform::sync_file_system(&opened.dir))
     }
 
     /// The mount that the directory was locked in, or 0.
@@ -157,21 +149,6 @@ fn make_durable(dir: &Path) -> io::Result<()> {
         Err(e) => Err(e),
         Ok(()) => fs::File::open(above)?.sync_all(),
     }
-}
-
-/// Syncs a file, or a directory with everything in it.
-fn sync_tree(path: &Path) -> io::Result<()> {
-    let file = match fs::File::open(path) {
-        // The node cannot use it either. Examples are `lost+found` and a dangling link.
-        Err(e) if matches!(e.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::NotFound) => {
-            return Ok(());
-        }
-        file => file?,
-    };
-    if file.metadata()?.is_dir() {
-        fs::read_dir(path)?.try_for_each(|entry| sync_tree(&entry?.path()))?;
-    }
-    file.sync_all()
 }
 
 #[cfg(test)]

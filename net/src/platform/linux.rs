@@ -60,8 +60,8 @@ pub(super) fn open_cached(dir: &File, path: &str) -> io::Result<File> {
     Ok(rustix::fs::openat2(dir, path, flags, Mode::empty(), ResolveFlags::CACHED)?.into())
 }
 
-pub(super) fn sync_file_system(dir: &File) -> Option<io::Result<()>> {
-    Some(rustix::fs::syncfs(dir).map_err(io::Error::from))
+pub(super) fn sync_file_system(dir: &File) -> io::Result<()> {
+    Ok(rustix::fs::syncfs(dir)?)
 }
 
 /// The kernel creates a directory in `/sys/fs` for each mount, with a new inode. The mount ids of statx(2)

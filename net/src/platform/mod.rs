@@ -80,8 +80,8 @@ dispatch! {
     pub(crate) fn read_cached(file: &File, at: u64, buf: &mut [u8]) -> io::Result<usize>;
     /// Opens a file below `dir` for reading, if the kernel has cached its name. Allocates nothing.
     pub(crate) fn open_cached(dir: &File, path: &str) -> io::Result<File>;
-    /// Syncs the whole file system without opening a file. `None` if the system cannot.
-    pub(crate) fn sync_file_system(dir: &File) -> Option<io::Result<()>>;
+    /// Syncs the whole file system without opening a file.
+    pub(crate) fn sync_file_system(dir: &File) -> io::Result<()>;
     /// Identifies the mount of a device, which changes when its page cache is lost.
     pub(crate) fn mount_id(device: u64) -> Option<u64>;
     /// The kind of the file system that has `path`.

@@ -1,4 +1,4 @@
-//! The variant that needs only POSIX. The parent module describes each function.
+//! The variant that needs only POSIX, but for `sync_file_system`. The parent module describes each function.
 //!
 //! Hints to the kernel do nothing here. The callers of an unsupported function have a slower way, which they
 //! also take on a Linux file system that lacks the feature.
@@ -42,9 +42,26 @@ pub(super) fn open_cached(_: &File, _: &str) -> io::Result<File> {
     Err(Unsupported.into())
 }
 
-pub(super) fn sync_file_system(_: &File) -> Option<io::Result<()>> {
-    None
+#[cfg(target_vendor = "apple")]
+#[allow(unsafe_code)]
+pub(super) fn sync_file_system(dir: &File) -> io::Result<()> {
+    use std::{ffi::c_int, os::fd::AsRawFd};
+    const SYNC_VOLUME_FULLSYNC: c_int = 1;
+    const SYNC_VOLUME_WAIT: c_int = 2;
+    // SAFETY: this is the declaration in unistd.h, and the function takes no pointer.
+    unsafe extern "C" {
+        safe fn fsync_volume_np(fd: c_int, flags: c_int) -> c_int;
+    }
+    match fsync_volume_np(dir.as_raw_fd(), SYNC_VOLUME_FULLSYNC | SYNC_VOLUME_WAIT) {
+        0 => Ok(()),
+        -1 => Err(io::Error::last_os_error()),
+        code => Err(io::Error::from_raw_os_error(code)),
+    }
 }
+
+/// POSIX has no such call: its sync(2) need not wait.
+#[cfg(target_os = "linux")]
+pub(super) use super::linux::sync_file_system;
 
 pub(super) fn mount_id(_: u64) -> Option<u64> {
     None

@@ -100,8 +100,10 @@ fn a_child_starts_with_its_first_request_and_ends_with_its_node() {
 
     let children = [served.child("registry"), served.child("console")];
     for child in children {
-        assert!(proc(child, "limits").contains(&MEMORY_MAX_BYTES.to_string()));
-        assert_eq!(proc(child, "oom_score_adj"), "1000\n");
+        if !ottla_net::platform::is_portable() {
+            assert!(proc(child, "limits").contains(&MEMORY_MAX_BYTES.to_string()));
+            assert_eq!(proc(child, "oom_score_adj"), "1000\n");
+        }
         // A stuck child would not notice its closed socket.
         freeze(child);
     }

@@ -142,7 +142,7 @@ fn commands_refuse_a_lockout_and_acls_that_match_nothing() {
     for (line, why) in [
         ("user delete admin", "locked out"),
         ("acl deny a --consumer --topic a,b", "repeat --topic"),
-        ("acl deny Group:a --consumer --topic a", "no groups"),
+        ("acl deny Group:* --consumer --topic a", "one group"),
     ] {
         assert!(secured.refuses(line).contains(why), "{line}");
     }

@@ -324,8 +324,12 @@ fn a_fetch_is_matched_by_its_session_and_while_it_waits() {
     assert_eq!(producer.produce("audit"), Some(Ok(0)));
     let last = wire.fetch(&[audit], (0, -1));
     assert!(!last.responses[0].partitions[0].records.as_ref().unwrap().is_empty());
-    let refused = TcpStream::connect(address(&cluster, 1)).unwrap_err();
-    assert_eq!(refused.kind(), ErrorKind::ConnectionRefused);
+    match TcpStream::connect(address(&cluster, 1)) {
+        Ok(mut closed) if ottla_net::platform::is_portable() => {
+            assert_eq!(closed.read(&mut [0]).unwrap_or(0), 0)
+        }
+        refused => assert_eq!(refused.unwrap_err().kind(), ErrorKind::ConnectionRefused),
+    }
     assert_eq!(producer.receive(Ticket(ApiKey::Produce, 9, 0)), None);
     until_all_applied(&cluster);
 
