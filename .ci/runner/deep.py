@@ -93,6 +93,7 @@ SUITES = [
         "target/debug/ottla-compare --ottla target/release/ottla --only fetch,lines --rounds 1 --warm-up 0",
         needs=(*RELEASE, "build-references"),
     ),
+    computing("publishing", "The crates, the workflows, release.py and `cargo install --git`", ".ci/launch publishing", BOTH),
     computing("platforms-darwin", "The code compiles for macOS", ".ci/launch platforms --only darwin", ("programs",)),
     computing("platforms-arm64", "A build for arm64 runs under QEMU", ".ci/launch platforms --only arm64", ("programs",)),
     Step(

@@ -12,6 +12,7 @@ import threading
 BLOCK_SIZE = 100
 # The first port of each script's block.
 BLOCKS = {
+    "publishing": 21200,
     "platforms": 21300,
     "kerberos": 21400,
     "check": 21500,
