@@ -1,7 +1,8 @@
 //! The sentence that a violation breaks, quoted from the manual.
 
 /// The pages that say what must hold.
-const INVARIANTS: &str = include_str!("../../docs/internals/invariants.md");
+// A link into the manual, which `cargo package` replaces with the file.
+const INVARIANTS: &str = include_str!("../invariants.md");
 
 /// The sentence of `docs/internals/invariants.md` for the id of a violation.
 pub(crate) fn promise(id: &str) -> Option<String> {

@@ -16,7 +16,7 @@ use crate::{
 
 const PAGE_OBJECTS: usize = 1000;
 /// The timeout for a request that gets no response, unless its caller cancels it first.
-const SILENCE: Duration = Duration::from_secs(120);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 const SLOW_MAX: Duration = Duration::from_secs(5);
 
 /// The latency and the random faults of a bucket. Probabilities are per million requests, and 0 by default.
@@ -150,7 +150,7 @@ pub(crate) enum Class {
 }
 
 /// The planned outcome of a request. Times are relative to when it is sent.
-pub(crate) struct Fate {
+pub(crate) struct RequestPlan {
     /// The time at which the request takes effect, or `None` if it has no effect.
     pub(crate) effect: Option<Duration>,
     /// The time at which the caller gets a result or an error.
@@ -172,7 +172,7 @@ pub(crate) enum Write {
 /// Receives the result of a write when it takes effect.
 pub(crate) type Outcome = Arc<OnceLock<Result<(), StoreError>>>;
 
-pub(crate) struct UnderWay {
+pub(crate) struct InFlightWrite {
     node: Arc<str>,
     key: String,
     write: Write,
@@ -184,7 +184,7 @@ pub(crate) struct Bucket {
     /// The key and the starting time of each open upload.
     pub(crate) uploads: BTreeMap<u64, (String, i64)>,
     /// The writes in flight, ordered by due time and then by send order.
-    pub(crate) under_way: BTreeMap<(u64, u64), UnderWay>,
+    pub(crate) in_flight: BTreeMap<(u64, u64), InFlightWrite>,
     pub(crate) history: Vec<Change>,
     pub(crate) faults: StoreFaults,
     pub(crate) outage: Option<Outage>,
@@ -201,7 +201,7 @@ impl Bucket {
         Bucket {
             objects: BTreeMap::new(),
             uploads: BTreeMap::new(),
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             history: Vec::new(),
             faults: StoreFaults::default(),
             outage: None,
@@ -224,20 +224,20 @@ impl Bucket {
         Duration::from_micros(self.random.range(1, (most.as_micros() as u64).max(1)))
     }
 
-    fn travel_time(&mut self) -> Duration {
+    fn latency(&mut self) -> Duration {
         let most = if self.random.chance(self.faults.slow) { SLOW_MAX } else { self.faults.latency_max };
         self.up_to(most)
     }
 
     /// Decides what happens to a request that `node` sends now.
-    pub(crate) fn draw_fate(&mut self, node: &str, class: Class) -> Fate {
+    pub(crate) fn plan_request(&mut self, node: &str, class: Class) -> RequestPlan {
         use StoreErrorKind::{Denied, NoBucket, Throttled, Unavailable};
         self.counts.requests += 1;
         self.counts.gets += u64::from(class == Class::Get);
         let faults = self.faults;
-        let arrival = self.travel_time();
-        let response = arrival + self.travel_time();
-        let failure = |effect, response, kind, message: &str| Fate {
+        let arrival = self.latency();
+        let response = arrival + self.latency();
+        let failure = |effect, response, kind, message: &str| RequestPlan {
             effect,
             response,
             error: Some(StoreError::new(kind, message)),
@@ -249,7 +249,7 @@ impl Bucket {
             self.counts.failures += 1;
             return match outage {
                 Outage::Refused => failure(None, response, Unavailable, "the store refused the connection"),
-                Outage::Silent => failure(None, SILENCE, Unavailable, "the store did not respond"),
+                Outage::Silent => failure(None, RESPONSE_TIMEOUT, Unavailable, "the store did not respond"),
                 Outage::Throttled => failure(None, response, Throttled, "the store asks for fewer requests"),
                 Outage::Denied => failure(None, response, Denied, "the store rejected the access key"),
                 Outage::NoBucket => failure(None, response, NoBucket, "the bucket does not exist"),
@@ -272,25 +272,26 @@ impl Bucket {
         }
         if self.random.chance(faults.loses_response) {
             self.counts.lost_responses += 1;
-            let response = if self.random.chance(250_000) { SILENCE.max(response) } else { response };
+            let response =
+                if self.random.chance(250_000) { RESPONSE_TIMEOUT.max(response) } else { response };
             return failure(Some(arrival), response, Unavailable, "the response was lost");
         }
-        Fate { effect: Some(arrival), response, error: None }
+        RequestPlan { effect: Some(arrival), response, error: None }
     }
 
     /// Schedules a write to take effect at `due_ns`.
     pub(crate) fn send(&mut self, due_ns: u64, node: Arc<str>, key: &str, write: Write) -> Outcome {
         let (number, outcome) = (self.next_number(), Outcome::default());
-        let under_way = UnderWay { node, key: key.to_owned(), write, outcome: outcome.clone() };
-        self.under_way.insert((due_ns, number), under_way);
+        let in_flight = InFlightWrite { node, key: key.to_owned(), write, outcome: outcome.clone() };
+        self.in_flight.insert((due_ns, number), in_flight);
         outcome
     }
 
     /// Applies the writes that are due. This needs no background task, because a write cannot be observed
     /// until the bucket is next accessed.
     pub(crate) fn advance(&mut self, now_ns: u64, now_ms: i64) {
-        while let Some(entry) = self.under_way.first_entry().filter(|entry| entry.key().0 <= now_ns) {
-            let ((due_ns, _), UnderWay { node, key, write, outcome }) = entry.remove_entry();
+        while let Some(entry) = self.in_flight.first_entry().filter(|entry| entry.key().0 <= now_ns) {
+            let ((due_ns, _), InFlightWrite { node, key, write, outcome }) = entry.remove_entry();
             self.now_ms = now_ms - (now_ns / 1_000_000 - due_ns / 1_000_000) as i64;
             let result = self.apply(node, key, write);
             outcome.get_or_init(|| result);

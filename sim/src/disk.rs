@@ -35,7 +35,7 @@ use crate::{
     world::{
         Counts, Life, State, World,
         observer::Step,
-        timers::{Awaited, SimSleep},
+        timers::{IoWaiter, SimSleep},
     },
     written,
 };
@@ -75,7 +75,7 @@ pub struct SimRegion {
 pub struct SimTicket {
     disk: SimDisk,
     due_ns: u64,
-    awaited: Awaited,
+    awaited: IoWaiter,
     what: What,
 }
 
@@ -105,7 +105,7 @@ impl SimDisk {
         let State { disks, counts, .. } = &mut *state;
         let disk = disks.get_mut(&*self.key).expect("it was opened");
         disk.settle(now, 0);
-        disk.settle_syncs(now);
+        disk.complete_syncs(now);
         work(disk, counts, now)
     }
 
@@ -129,7 +129,7 @@ impl SimDisk {
     }
 
     fn ticket(&self, due_ns: u64, what: What) -> SimTicket {
-        SimTicket { disk: self.clone(), due_ns, awaited: Awaited::default(), what }
+        SimTicket { disk: self.clone(), due_ns, awaited: IoWaiter::default(), what }
     }
 
     /// The names of files, for readers of the trace.
@@ -553,7 +553,7 @@ impl Disk for SimDisk {
         let (inode, len, hash) = (file.inode, bytes.len(), hash(&bytes));
         self.env_world.trace_numbers(&self.life.node, &[inode as u64, at, hash], || {
             let path = self.names(&[inode]);
-            for remark in written::remarks(&path, &bytes) {
+            for remark in written::annotations(&path, &bytes) {
                 self.env_world.remark(&self.life.node, format_args!("{remark}"));
             }
             format!(
@@ -574,7 +574,7 @@ impl Disk for SimDisk {
             let capacity = disk.faults.capacity_bytes;
             let is_full = capacity != u64::MAX
                 && capacity.saturating_add(RESERVED_BYTES) < disk.used_bytes() + bytes.len() as u64;
-            let is_taken = disk.draws.chance(disk.faults.room_taken) && disk.needs_room(file.inode);
+            let is_taken = disk.draws.chance(disk.faults.room_taken) && disk.is_large_file(file.inode);
             if is_taken || is_full {
                 counts.failed_operations += 1;
                 return Err(io::Error::new(

@@ -44,7 +44,7 @@ impl World {
         let now = self.now_ns();
         let mut state = self.state();
         state.disks.iter_mut().filter(|(key, _)| is_of(key, node)).find_map(|(_, disk)| {
-            disk.settle_syncs(now);
+            disk.complete_syncs(now);
             let Entry::File(inode) = disk.durable_names.get(path)? else { return None };
             let has_directory = parent(path).is_empty() || disk.durable_names.contains_key(parent(path));
             has_directory.then(|| disk.inodes[*inode].durable.clone())
@@ -57,7 +57,7 @@ impl World {
 
         let own = state.disks.iter_mut().filter(|(key, _)| is_of(key, node));
         let mut found = own.map(|(_, disk)| {
-            disk.settle_syncs(now);
+            disk.complete_syncs(now);
             disk.durability(path, inode, at as usize, bytes)
         });
         found.find(|found| *found != Durability::Replaced).unwrap_or(Durability::Replaced)

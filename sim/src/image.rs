@@ -141,7 +141,7 @@ pub(crate) struct DiskState {
     /// The disk space used by other programs.
     pub(crate) foreign_bytes: u64,
     pub(crate) draws: Stream,
-    pub(crate) crash_draws: Stream,
+    pub(crate) crash_random: Stream,
 }
 
 /// Whether `name` selects the disk `key`. `name` is either a node or a single disk, such as `b1:data`.
@@ -178,7 +178,7 @@ pub(crate) fn apply_change(names: &mut BTreeMap<String, Entry>, change: &NameCha
         }
         NameChange::Rename(from, to) => {
             for path in tree(names, from) {
-                let entry = names.remove(&path).expect("it was listed");
+                let entry = names.remove(&path).expect("the path exists");
                 names.insert(format!("{to}{}", &path[from.len()..]), entry);
             }
         }
@@ -187,7 +187,7 @@ pub(crate) fn apply_change(names: &mut BTreeMap<String, Entry>, change: &NameCha
 
 /// Updates the `earlier` unsynced changes when `change` renames or removes their directory, so that its
 /// entries move or disappear with it. Another directory may reuse the path before those entries are synced.
-fn follow(earlier: Vec<NameChange>, change: &NameChange) -> Vec<NameChange> {
+fn rebase_changes(earlier: Vec<NameChange>, change: &NameChange) -> Vec<NameChange> {
     let (from, to) = match change {
         NameChange::Rename(from, to) => (from, Some(to)),
         NameChange::Set(path, None) => (path, None),
@@ -263,7 +263,7 @@ impl DiskState {
             failed_for: None,
             foreign_bytes: 0,
             draws: draws.long_stream("disk", entity),
-            crash_draws: draws.stream("disk crash", entity),
+            crash_random: draws.stream("disk crash", entity),
         }
     }
 
@@ -359,14 +359,14 @@ impl DiskState {
 
     pub(crate) fn change(&mut self, change: NameChange) {
         let (NameChange::Set(path, _) | NameChange::Rename(_, path)) = &change;
-        self.label(path, false);
+        self.set_paths(path, false);
         apply_change(&mut self.names, &change);
-        self.label(path, true);
+        self.set_paths(path, true);
         self.changes.push(change);
     }
 
     /// Sets `path` in the inodes at and below `root`, or clears it if `is_named` is false.
-    fn label(&mut self, root: &String, is_named: bool) {
+    fn set_paths(&mut self, root: &String, is_named: bool) {
         for path in tree(&self.names, root) {
             if let Entry::File(id) = self.names[&path] {
                 self.inodes[id].path = if is_named { path.into() } else { Arc::default() };
@@ -376,12 +376,12 @@ impl DiskState {
 
     /// Stops the device at this moment: syncs that are not due yet never complete.
     pub(crate) fn freeze(&mut self, now_ns: u64) {
-        self.settle_syncs(now_ns);
+        self.complete_syncs(now_ns);
         self.syncs.iter_mut().for_each(|sync| sync.due_ns = u64::MAX);
     }
 
     /// Completes the syncs that are due, in time order, whether or not a task is waiting for them.
-    pub(crate) fn settle_syncs(&mut self, now_ns: u64) {
+    pub(crate) fn complete_syncs(&mut self, now_ns: u64) {
         while let Some(sync) = self.syncs.pop_front_if(|sync| sync.due_ns <= now_ns) {
             self.end_sync(sync);
         }
@@ -390,16 +390,16 @@ impl DiskState {
     /// Applies pending writes to the cached image if they are due by `now_ns` or numbered up to `through`.
     pub(crate) fn settle(&mut self, now_ns: u64, through: u64) {
         while self.writes.front().is_some_and(|w| w.due_ns <= now_ns || w.number <= through) {
-            let write = self.writes.pop_front().expect("it is there");
+            let write = self.writes.pop_front().expect("a write is pending");
             self.inodes[write.inode].write(write.at, &write.bytes);
         }
     }
 
     pub(crate) fn crash(&mut self, how: Crash, now_ns: u64, counts: &mut Counts) {
-        self.settle_syncs(now_ns);
+        self.complete_syncs(now_ns);
         (self.locked_by, self.last_sync_ns) = (None, 0);
         // The kernel completes a random prefix of the writes in flight.
-        let kept = self.crash_draws.below(self.writes.len() as u64 + 1) as usize;
+        let kept = self.crash_random.below(self.writes.len() as u64 + 1) as usize;
         let through = if kept == 0 { 0 } else { self.writes[kept - 1].number };
         self.settle(0, through);
         self.writes.clear();
@@ -430,11 +430,11 @@ impl DiskState {
         // The sectors of syncs in flight survive at random, like all other dirty sectors.
         self.abandon_syncs();
         // Vary the severity: a power loss may discard all unsynced data, little of it or, most often, a part.
-        let keep_percent = [0, 0, 50, 50, 50, 90, 100][self.crash_draws.below(7) as usize];
+        let keep_percent = [0, 0, 50, 50, 50, 90, 100][self.crash_random.below(7) as usize];
         for inode in &mut self.inodes {
             let (mut kept, mut lost) = (0u64, 0u64);
             for sector in std::mem::take(&mut inode.dirty) {
-                if self.crash_draws.below(100) < keep_percent {
+                if self.crash_random.below(100) < keep_percent {
                     let bytes = Inode::sector(&inode.cached, sector);
                     inode.put_durable(sector, &bytes);
                     kept += 1;
@@ -442,7 +442,7 @@ impl DiskState {
                     lost += 1;
                 }
             }
-            if std::mem::take(&mut inode.len_dirty) && self.crash_draws.below(100) < keep_percent.max(20) {
+            if std::mem::take(&mut inode.len_dirty) && self.crash_random.below(100) < keep_percent.max(20) {
                 inode.durable.resize(inode.cached.len(), 0);
             }
             if 0 < kept && 0 < lost {
@@ -451,7 +451,7 @@ impl DiskState {
             inode.cached.clone_from(&inode.durable);
         }
         for change in std::mem::take(&mut self.changes) {
-            if self.crash_draws.below(100) < keep_percent.max(30) {
+            if self.crash_random.below(100) < keep_percent.max(30) {
                 apply_change(&mut self.durable_names, &change);
             } else {
                 counts.lost_entries += 1;
@@ -499,7 +499,7 @@ impl DiskState {
         let changes = if dirs.is_empty() { Vec::new() } else { std::mem::take(&mut self.changes) };
         for change in changes {
             if sync.dirs.iter().any(|dir| dir == change_dir(&change)) {
-                self.changes = follow(std::mem::take(&mut self.changes), &change);
+                self.changes = rebase_changes(std::mem::take(&mut self.changes), &change);
                 sync.names.push(change);
             } else {
                 self.changes.push(change);
@@ -510,9 +510,9 @@ impl DiskState {
 
     /// Makes every change durable at once.
     pub(crate) fn sync_all(&mut self, now_ns: u64) {
-        self.settle_syncs(u64::MAX);
+        self.complete_syncs(u64::MAX);
         self.begin_sync(&Vec::from_iter(0..self.inodes.len()), &[], now_ns, false);
-        self.settle_syncs(now_ns);
+        self.complete_syncs(now_ns);
         self.changes.clear();
         self.durable_names = self.names.clone();
     }
@@ -543,7 +543,7 @@ impl DiskState {
 
     /// Whether a file is a segment, the journal or a checkpoint of the directory. Other files are small, so
     /// the `room_taken` fault does not affect them.
-    pub(crate) fn needs_room(&self, inode: usize) -> bool {
+    pub(crate) fn is_large_file(&self, inode: usize) -> bool {
         let is_large = |path: &str| {
             path.ends_with(".log")
                 || path.ends_with("-offset-checkpoint.tmp")

@@ -46,7 +46,7 @@ impl World {
             let mut disks = own.clone();
             for (path, disk) in &mut disks {
                 let entity = fnv(format!("{name}:{path}").as_bytes()) ^ (number << 8 | n);
-                disk.crash_draws = draws.stream("crash image", entity);
+                disk.crash_random = draws.stream("crash image", entity);
                 // Disable faults, so that they do not affect the inspection of the image.
                 (disk.faults, disk.failed_for) = (DiskFaults::default(), None);
                 disk.inodes.iter_mut().for_each(|inode| inode.unreadable.clear());
@@ -62,7 +62,7 @@ impl World {
         let mut state = self.state();
         let (draws, prefix) = (state.draws, format!("{name}:"));
         for (path, disk) in state.disks.iter_mut().filter(|(path, _)| path.starts_with(&prefix)) {
-            disk.crash_draws = draws.stream("varied crash", fnv(path.as_bytes()) ^ variant);
+            disk.crash_random = draws.stream("varied crash", fnv(path.as_bytes()) ^ variant);
         }
     }
 

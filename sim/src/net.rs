@@ -28,7 +28,7 @@ use crate::{
         Life, World,
         links::{Pipe, Port, WINDOW_BYTES},
         observer::{Message, Segment, Step},
-        timers::{Awaited, SimSleep},
+        timers::{IoWaiter, SimSleep},
     },
 };
 
@@ -49,7 +49,7 @@ impl Drop for Reading<'_> {
     fn drop(&mut self) {
         // The lock is poisoned after a panic.
         if let Ok(mut inner) = self.0.inner.lock() {
-            inner.reader = Awaited::default();
+            inner.reader = IoWaiter::default();
         }
     }
 }
@@ -183,7 +183,7 @@ impl SimNetwork {
         };
         let pipe = |from: &Arc<str>, to: &Arc<str>, link| {
             let (inner, room) = (Mutex::default(), Notify::new());
-            Arc::new(Pipe { from: from.clone(), to: to.clone(), link, inner, room })
+            Arc::new(Pipe { from: from.clone(), to: to.clone(), link, inner, writable: room })
         };
         let (there, back) = (pipe(own, to, out), pipe(to, own, inn));
         let frames = Arc::<Mutex<Frames>>::default();
@@ -281,7 +281,7 @@ impl SimStream {
                 }
             }
             let reset = self.network.sleep_until(reset_ns.unwrap_or(u64::MAX));
-            until(reset, self.out.room.notified()).await;
+            until(reset, self.out.writable.notified()).await;
         }
     }
 
@@ -344,7 +344,7 @@ impl SimStream {
         let is_lost = 1_000 * state.net.faults.latency_max_us < latency;
         drop(state);
         let mut inner = self.out.lock();
-        let arrival_ns = if inner.silent || blocked || inner.held {
+        let arrival_ns = if inner.is_peer_gone || blocked || inner.held {
             u64::MAX
         } else {
             inner.last_arrival_ns.max(now + latency + delay.as_nanos() as u64)
@@ -363,7 +363,7 @@ impl SimStream {
                 format_args!("network: loses a segment to {to}, which comes {} ms late", latency / 1_000_000),
             );
         }
-        if inner.silent {
+        if inner.is_peer_gone {
             if !blocked && self.network.world.is_up(to) {
                 // The kernel that came back knows nothing of the connection.
                 drop(inner);
@@ -420,8 +420,8 @@ impl Drop for SimStream {
         inner.reader.wake();
         drop(inner);
         // Bytes that the peer still sends find nobody.
-        self.inn.lock().silent = true;
-        self.inn.room.notify_one();
+        self.inn.lock().is_peer_gone = true;
+        self.inn.writable.notify_one();
     }
 }
 
@@ -448,7 +448,7 @@ impl Stream for SimStream {
                 return Poll::Pending;
             }
             if WINDOW_BYTES <= inner.bytes {
-                self.inn.room.notify_one();
+                self.inn.writable.notify_one();
             }
             let room = (buf.capacity() - buf.len()).min(max_bytes);
             Poll::Ready(Ok(inner.take(now, low_water, room, buf)))

@@ -32,25 +32,25 @@ pub(crate) fn with_offsets(path: String, bytes: &[u8]) -> String {
 }
 
 /// Returns the trace annotations for a write.
-pub(crate) fn remarks(path: &str, bytes: &[u8]) -> Vec<String> {
+pub(crate) fn annotations(path: &str, bytes: &[u8]) -> Vec<String> {
     path.strip_suffix(".cleaned")
         .map_or_else(|| of_transactions(path, bytes), |path| of_compaction(path, bytes))
 }
 
 /// Returns an annotation for each offset range that compaction has left without records.
 fn of_compaction(path: &str, bytes: &[u8]) -> Vec<String> {
-    let mut told = Vec::new();
+    let mut lines = Vec::new();
     for batch in batches_of(path, bytes) {
         let (plain, mut from) = (plain(&batch).unwrap_or_default(), batch.base_offset());
         let kept = records(&plain).map(|record| batch.base_offset() + record.offset_delta);
         for next in kept.chain([batch.last_offset() + 1]) {
             if from < next {
-                told.push(format!("{}: compacts offsets {from} to {} away", parent(path), next.0 - 1));
+                lines.push(format!("{}: compacts offsets {from} to {} away", parent(path), next.0 - 1));
             }
             from = next + 1;
         }
     }
-    told
+    lines
 }
 
 /// The data that a log segment has lost in a crash.
@@ -84,7 +84,7 @@ pub(crate) fn losses(before: &DiskState, after: &DiskState) -> Vec<Loss> {
 /// Returns an annotation for each transactional record and marker. Omits records whose values are not short,
 /// printable text.
 fn of_transactions(path: &str, bytes: &[u8]) -> Vec<String> {
-    let (partition, mut told) = (parent(path), Vec::new());
+    let (partition, mut lines) = (parent(path), Vec::new());
     for batch in batches_of(path, bytes).filter(BatchView::is_transactional) {
         let (producer, epoch) = (batch.producer_id().map_or(-1, |id| id.0), batch.producer_epoch());
         for record in records(&plain(&batch).unwrap_or_default()) {
@@ -97,10 +97,10 @@ fn of_transactions(path: &str, bytes: &[u8]) -> Vec<String> {
                 (None, None) => continue,
             };
             let offset = batch.base_offset() + record.offset_delta;
-            told.push(format!(
+            lines.push(format!(
                 "batch: writes {what} to {partition} at offset {offset}, for producer {producer} in epoch {epoch}"
             ));
         }
     }
-    told
+    lines
 }

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+pub(crate) use ottla_admin::mirror_status::LANES;
 use ottla_base::{env::Env, types::Mono};
 use ottla_client::{
     Client, ClientError, ErrorCode, Str, Uuid,
@@ -22,8 +23,6 @@ use crate::{
     translation::Syncs,
 };
 
-/// The number of lanes decides which transactional id a partition has, so it can never change.
-pub(crate) const LANES: i32 = 8;
 /// A failure that a retry may end is reported once it has lasted this long. Changes of leaders take less.
 pub(crate) const GRACE: Duration = Duration::from_secs(5);
 /// The most problems that one task reports.

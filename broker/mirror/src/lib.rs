@@ -35,4 +35,5 @@ mod translation;
 
 pub use config::{Config, FlowConfig};
 pub use mirror::Mirror;
-pub use report::{FlowStatus, flows_into};
+#[doc(inline)]
+pub use ottla_admin::mirror_status::{FlowStatus, flows_into};

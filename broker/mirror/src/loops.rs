@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_admin::mirror_status;
 use ottla_base::env::Env;
 use ottla_client::{ClientError, Str, Uuid, messages::generated::metadata::MetadataResponse};
 
-use crate::{config::filter::Filter, flow::Flow, report};
+use crate::{config::filter::Filter, flow::Flow};
 
 /// A flow that writes into this flow's source.
 struct Upstream {
@@ -43,15 +44,17 @@ impl<'a> Loops<'a> {
             |name: &&'_ str| Some(name.strip_prefix("mm2-offsets.")?.strip_suffix(".internal")?.to_owned());
         let aliases: BTreeSet<String> = names
             .iter()
-            .filter_map(|name| report::source_of(name).map(str::to_owned).or(positions(name)))
+            .filter_map(|name| mirror_status::source_of(name).map(str::to_owned).or(positions(name)))
             .collect();
         // The prefix shows what came from a cluster that has the same name in both files.
         for alias in
             aliases.into_iter().filter(|alias| config.policy.is_identity || *alias != config.target.alias)
         {
             // Clusters from one template can share an id.
-            let can_tell = names.contains(&*report::topic(&alias)) && source.cluster_id != target.cluster_id;
-            let status = if can_tell { report::selection(&flow.source, &alias).await } else { Ok(None) };
+            let can_tell =
+                names.contains(&*mirror_status::topic(&alias)) && source.cluster_id != target.cluster_id;
+            let status =
+                if can_tell { mirror_status::selection(&flow.source, &alias).await } else { Ok(None) };
             if let Some(e) = status.as_ref().err().filter(|e| e.is_retriable()) {
                 failure = Some(unsure(flow, e));
             }
@@ -62,7 +65,7 @@ impl<'a> Loops<'a> {
                     .map(|(other, _)| target.cluster_id.as_deref() == Some(&other.source_cluster)),
                 same_names: status
                     .filter(|(_, is_running)| *is_running)
-                    .and_then(|(other, _)| other.same_names()),
+                    .and_then(|(other, _)| crate::selection::same_names(&other)),
                 alias,
             });
         }

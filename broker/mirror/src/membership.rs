@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use ottla_admin::mirror_status;
 use ottla_base::env::{Env, until};
 use ottla_client::{
     assignor::Assignor,
@@ -65,7 +66,7 @@ impl<E: Env> Owned<E> {
 /// Runs the lanes that the group assigns to this instance, until `stopping` is cancelled.
 pub(crate) async fn run<E: Env>(flow: &Arc<Flow<E>>, stopping: &CancellationToken) {
     let (env, config) = (flow.env(), flow.config());
-    let topic = report::topic(&config.source.alias);
+    let topic = mirror_status::topic(&config.source.alias);
     let group = GroupConfig {
         assignor: Assignor::CooperativeSticky,
         session_timeout: config.session_timeout,

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::{join, join_all, join4};
+use ottla_admin::mirror_status::{self, FlowStatus};
 use ottla_base::env::{Env, until};
 use ottla_client::{ClientError, ErrorCode};
 use ottla_security::tls::Reloader;
@@ -15,7 +16,7 @@ use crate::{
     heartbeats,
     lane::{mirror_maker, positions},
     membership,
-    report::{self, FlowStatus, own_status},
+    report::{self, own_status},
     settings_sync::{copy_acls, copy_configs, while_leading},
     syncs, topics,
 };
@@ -92,16 +93,18 @@ impl<E: Env> Mirror<E> {
     pub async fn status(&self) -> Vec<FlowStatus> {
         let mut all = Vec::new();
         for flow in &self.flows {
-            let status = report::read(&flow.target, &flow.config().source.alias).await.unwrap_or_else(|e| {
-                let why = match e {
-                    ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _) => {
-                        "it has never run: start `ottla mirror`".into()
-                    }
-                    e => flow.at_target(&e),
-                };
-                FlowStatus { problems: vec![why], ..Default::default() }
-            });
-            all.push(FlowStatus { flow: flow.config().name(), ..status });
+            let mut status =
+                mirror_status::read(&flow.target, &flow.config().source.alias).await.unwrap_or_else(|e| {
+                    let why = match e {
+                        ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _) => {
+                            "it has never run: start `ottla mirror`".into()
+                        }
+                        e => flow.at_target(&e),
+                    };
+                    report::with_problems(vec![why])
+                });
+            status.flow = flow.config().name();
+            all.push(status);
         }
         all
     }

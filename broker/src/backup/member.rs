@@ -231,7 +231,9 @@ impl<E: Env> Member<E> {
         look: impl FnOnce(&S),
     ) -> Result<(), String> {
         let partition = driver.partition();
-        driver.look(look).ok_or_else(|| format!("{}-{} is not loaded", partition.topic, partition.index))?;
+        driver
+            .inspect(look)
+            .ok_or_else(|| format!("{}-{} is not loaded", partition.topic, partition.index))?;
         self.common.env.yield_now().await;
         Ok(())
     }

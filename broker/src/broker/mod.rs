@@ -6,7 +6,7 @@ pub(crate) mod session_tracking;
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, atomic::AtomicBool},
+    sync::{Arc, atomic::AtomicBool},
 };
 
 use ottla_core::{
@@ -14,6 +14,7 @@ use ottla_core::{
     env::Env,
     types::{NodeId, PartitionId},
 };
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -63,7 +64,7 @@ pub struct Broker<E: Env> {
     pub(crate) backup: Arc<Backup<E>>,
     pub(crate) health: Arc<Reporter<E>>,
     /// The lost partitions that an operator has given up, until they have been started empty.
-    pub(crate) abandoned: parking_lot::Mutex<BTreeSet<PartitionId>>,
+    pub(crate) abandoned: Mutex<BTreeSet<PartitionId>>,
     pub(crate) fetchers: Arc<Fetchers<E>>,
     pub(crate) in_sync: Arc<InSync<E>>,
     /// Bounds what replicas that catch up fetch from this broker.
@@ -98,7 +99,7 @@ pub struct Broker<E: Env> {
     /// Notified when the next heartbeat has news.
     pub(crate) wake_heartbeats: Notify,
     /// Notified when a secondary log directory has gone offline.
-    pub(crate) wake_withdrawals: Notify,
+    pub(crate) wake_withdrawals: Arc<Notify>,
     pub(crate) stopping: CancellationToken,
 }
 
@@ -171,7 +172,7 @@ impl<E: Env> Broker<E> {
             reads,
             backup,
             health,
-            abandoned: parking_lot::Mutex::default(),
+            abandoned: Mutex::default(),
             fetchers,
             in_sync,
             throttle,
@@ -190,7 +191,7 @@ impl<E: Env> Broker<E> {
             registers: false.into(),
             is_leaving: false.into(),
             wake_heartbeats: Notify::new(),
-            wake_withdrawals: Notify::new(),
+            wake_withdrawals: Arc::default(),
             stopping,
         })
     }

@@ -3,17 +3,14 @@
 //! Each heartbeat carries the clock, and the controller answers how far it is ahead. Between two heartbeats a jump of the
 //! wall clock shows against the monotonic clock.
 
-use std::sync::{
-    Mutex,
-    atomic::{AtomicI64, Ordering},
-};
+use std::sync::atomic::{AtomicI64, Ordering};
 
-use crate::common::NO_PANIC;
 use ottla_core::{
     env::Env,
     log::retention_clock::{DIFFERENCE_MAX_MS, Expiry},
     types::{Mono, Timestamp},
 };
+use parking_lot::Mutex;
 
 /// The clock of this node, compared with the clocks of the other brokers.
 #[derive(Default)]
@@ -55,7 +52,7 @@ impl ComparedClock {
     /// The same for a caller that has just read the monotonic clock.
     pub(crate) fn wall_at<E: Env>(&self, env: &E, now: Mono) -> Timestamp {
         let wall = env.wall();
-        let compared = *self.compared.lock().expect(NO_PANIC);
+        let compared = *self.compared.lock();
         let skew_ms = compared.map_or(0, |compared| compared.at(wall, now));
         if skew_ms < -DIFFERENCE_MAX_MS { Timestamp(wall.0.saturating_sub(skew_ms)) } else { wall }
     }
@@ -63,7 +60,7 @@ impl ComparedClock {
     /// How far this node's wall clock is ahead of its peers' clocks, in milliseconds; negative if it is behind, `None` if there
     /// is no peer to compare it with. The time that a heartbeat takes to the controller is an error of it.
     pub(crate) fn skew_ms<E: Env>(&self, env: &E) -> Option<i64> {
-        let compared = *self.compared.lock().expect(NO_PANIC);
+        let compared = *self.compared.lock();
         compared
             .filter(|compared| compared.skew_ms.is_some())
             .map(|compared| compared.at(env.wall(), env.now()))
@@ -71,15 +68,15 @@ impl ComparedClock {
 
     /// Takes the controller's answer to a heartbeat of this time: how far this clock was ahead, if it knows another one.
     pub(crate) fn hear_skew(&self, wall: Timestamp, now: Mono, skew_ms: Option<i64>) {
-        *self.compared.lock().expect(NO_PANIC) = Some(Compared { skew_ms, wall, now });
+        *self.compared.lock() = Some(Compared { skew_ms, wall, now });
     }
 
     pub(crate) fn expiry(&self) -> Expiry {
-        self.expiry.lock().expect(NO_PANIC).unwrap_or(Expiry::by(Timestamp(0)))
+        self.expiry.lock().unwrap_or(Expiry::by(Timestamp(0)))
     }
 
     pub(crate) fn set_expiry(&self, expiry: Expiry) {
-        *self.expiry.lock().expect(NO_PANIC) = Some(expiry);
+        *self.expiry.lock() = Some(expiry);
     }
 
     pub(crate) fn doubted_ms(&self) -> i64 {
@@ -93,12 +90,12 @@ impl ComparedClock {
     /// Takes the controller's answer: the least that another broker doubts, if it has heard one.
     pub(crate) fn hear_doubted(&self, ms: Option<i64>) {
         if ms.is_some() {
-            *self.doubted_by_others.lock().expect(NO_PANIC) = ms;
+            *self.doubted_by_others.lock() = ms;
         }
     }
 
     pub(crate) fn doubted_by_others(&self) -> Option<i64> {
-        *self.doubted_by_others.lock().expect(NO_PANIC)
+        *self.doubted_by_others.lock()
     }
 }
 

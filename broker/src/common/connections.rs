@@ -3,15 +3,12 @@
 //! The 64 connections beyond the limits are for nodes, and for clients that ask for metadata or change settings and are idle for less
 //! than 5 s. Of the 32 descriptors that are kept for nodes, half serve brokers that share their listener with clients.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_core::{quota::Bucket, types::Mono};
+use parking_lot::Mutex;
 
-use super::{NO_PANIC, metrics::Metrics, published::Published, settings::Settings};
+use super::{metrics::Metrics, published::Published, settings::Settings};
 
 /// The open connections of a node.
 pub(crate) struct Connections {
@@ -62,7 +59,7 @@ impl Connections {
         is_on_reserve: bool,
         evict: impl Fn(Option<&str>, Option<&str>) -> bool,
     ) -> Admission {
-        let mut counts = self.counts.lock().expect(NO_PANIC);
+        let mut counts = self.counts.lock();
         let all: usize = counts.by_host.values().sum();
         let mine = counts.by_host.get(host).copied().unwrap_or_default();
         let limits = &self.settings.latest().connections;
@@ -93,14 +90,14 @@ impl Connections {
     /// Whether a listener or the node has as many connections as it may.
     pub(crate) fn is_at_limit(&self, listener: &str) -> bool {
         let limits = &self.settings.latest().connections;
-        let open = &self.counts.lock().expect(NO_PANIC).by_listener;
+        let open = &self.counts.lock().by_listener;
         open.values().sum::<usize>() >= limits.count_max
             || limits.count_by_listener_max.get(listener).is_some_and(|most| open.get(listener) >= Some(most))
     }
 
     /// Counts a new connection against the rates, and returns how long its listener has to pause.
     pub(crate) fn pause(&self, listener: &str, is_for_nodes: bool, saved: Duration, now: Mono) -> Duration {
-        let (limits, mut counts) = (&self.settings.latest().connections, self.counts.lock().expect(NO_PANIC));
+        let (limits, mut counts) = (&self.settings.latest().connections, self.counts.lock());
         let rates = [
             (listener, limits.rate_by_listener_max.get(listener)),
             ("", (!is_for_nodes).then_some(&limits.rate_max)),
@@ -118,24 +115,24 @@ impl Connections {
 
     /// A number that no other connection to this node has.
     pub(crate) fn next_id(&self) -> u64 {
-        let mut counts = self.counts.lock().expect(NO_PANIC);
+        let mut counts = self.counts.lock();
         counts.last_id += 1;
         counts.last_id
     }
 
     /// A connection beyond the limit is a node's, and stays.
     pub(crate) fn keep_extra(&self) {
-        self.counts.lock().expect(NO_PANIC).extra -= 1;
+        self.counts.lock().extra -= 1;
     }
 
     /// The number of open connections, by the listener's name.
     pub(crate) fn by_listener(&self) -> BTreeMap<String, usize> {
-        self.counts.lock().expect(NO_PANIC).by_listener.clone()
+        self.counts.lock().by_listener.clone()
     }
 
     /// A connection has ended.
     pub(crate) fn leave(&self, host: &str, listener: &str, is_extra: bool) {
-        let mut counts = self.counts.lock().expect(NO_PANIC);
+        let mut counts = self.counts.lock();
         if let Some(count) = counts.by_listener.get_mut(listener) {
             *count -= 1;
         }

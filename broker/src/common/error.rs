@@ -28,7 +28,7 @@ impl StartError {
 }
 
 /// The pause before something is written again for which there was no room.
-pub(crate) const ROOM_PAUSE: Duration = Duration::from_secs(1);
+pub(crate) const DISK_FULL_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Takes a step of a start again and again while it lacks room on the disk, or a descriptor.
 pub(crate) async fn with_room<F>(env: &impl Env, doing: &str, step: impl Fn() -> F) -> Result<(), StartError>
@@ -48,7 +48,7 @@ where
             }
             result => return result.map_err(|e| StartError::disk(doing, e)),
         }
-        env.sleep(ROOM_PAUSE).await;
+        env.sleep(DISK_FULL_BACKOFF).await;
     }
 }
 

@@ -1,11 +1,8 @@
 //! The levels of the process's log, which an operator changes while the broker runs.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, OnceLock},
-};
+use std::{collections::BTreeMap, sync::OnceLock};
 
-use super::NO_PANIC;
+use parking_lot::Mutex;
 
 /// Kafka's levels. FATAL counts as ERROR.
 pub(crate) const LEVELS: [&str; 6] = ["DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"];
@@ -59,7 +56,7 @@ impl Loggers {
 
     /// Returns each logger with the level that counts for it.
     pub(crate) fn levels(&self) -> Vec<(&'static str, String)> {
-        let own = self.own.lock().expect(NO_PANIC);
+        let own = self.own.lock();
         let first = self.log.get().map_or("", |(directives, _)| directives);
         let first = first
             .split(',')
@@ -77,7 +74,7 @@ impl Loggers {
 
     /// Sets the levels of loggers; one without a level has its first one again.
     pub(crate) fn set(&self, changes: &[(&'static str, Option<String>)]) {
-        let mut own = self.own.lock().expect(NO_PANIC);
+        let mut own = self.own.lock();
         for (name, level) in changes {
             match level {
                 Some(level) => own.insert(name, level.clone()),
@@ -107,12 +104,12 @@ mod tests {
         assert_eq!(Loggers::find("ottla_broker::quorum"), Some("ottla_broker.quorum"));
         assert_eq!(level(ROOT), "ERROR");
         let into = told.clone();
-        let apply = move |directives: &str| directives.clone_into(&mut into.lock().unwrap());
+        let apply = move |directives: &str| directives.clone_into(&mut into.lock());
         loggers.attach("warn,ottla=info".into(), Box::new(apply));
         assert_eq!((level(ROOT), level("ottla_broker.quorum")), ("WARN".into(), "INFO".into()));
         loggers.set(&[(ROOT, Some("FATAL".into())), ("ottla_broker.quorum", Some("TRACE".into()))]);
         assert_eq!((level(ROOT), level("ottla_broker.quorum")), ("FATAL".into(), "TRACE".into()));
-        assert_eq!(*told.lock().unwrap(), "warn,ottla=info,ottla_broker::quorum=TRACE,ERROR");
+        assert_eq!(*told.lock(), "warn,ottla=info,ottla_broker::quorum=TRACE,ERROR");
         loggers.set(&[("ottla_broker.quorum", None)]);
         assert_eq!(level("ottla_broker.quorum"), "INFO");
     }

@@ -3,16 +3,12 @@
 //! The log names refusals at most once a second for each client. `ottla_core_held_max_seconds` covers about the last minute.
 //! `ottla_partitions_offline` also counts partitions that are served only in part.
 
-use std::{
-    array,
-    collections::BTreeMap,
-    sync::{Mutex, OnceLock},
-    time::Duration,
-};
+use std::{array, collections::BTreeMap, sync::OnceLock, time::Duration};
 
 use bytes::Bytes;
 use ottla_core::types::{Mono, Offset};
 use ottla_net::messages::ApiId;
+use parking_lot::Mutex;
 use prometheus_client::{
     encoding::{EncodeLabelSet, text},
     metrics::{
@@ -25,7 +21,6 @@ use prometheus_client::{
 };
 
 use super::{
-    NO_PANIC,
     security_metrics::SecurityMetrics,
     timing::{PHASES, Timed, latencies},
 };
@@ -370,12 +365,12 @@ impl Metrics {
 
     /// Whether a refusal of this peer may be logged now: each peer's at most once a second.
     pub(crate) fn may_log(&self, host: &str, now: Mono) -> bool {
-        is_due(&mut self.logged.lock().expect(NO_PANIC), host, now, LOG_INTERVAL)
+        is_due(&mut self.logged.lock(), host, now, LOG_INTERVAL)
     }
 
     /// Warns of what clients bring about again and again, at most once a minute.
     pub(crate) fn warn_once(&self, sentence: &str, now: Mono) {
-        if is_due(&mut self.said.lock().expect(NO_PANIC), sentence, now, SAY_INTERVAL) {
+        if is_due(&mut self.said.lock(), sentence, now, SAY_INTERVAL) {
             tracing::warn!("{sentence}");
         }
     }
@@ -429,6 +424,6 @@ mod tests {
         assert!(metrics.may_log("a", Mono(0)) && metrics.may_log("b", Mono(1)));
         assert!(!metrics.may_log("a", Mono(second - 1)) && metrics.may_log("a", Mono(second)));
         (0..2_000).for_each(|n| _ = metrics.may_log(&format!("peer-{n}"), Mono(second)));
-        assert!(metrics.logged.lock().unwrap().len() <= LOGGED_PEERS_MAX);
+        assert!(metrics.logged.lock().len() <= LOGGED_PEERS_MAX);
     }
 }

@@ -15,6 +15,3 @@ pub(crate) mod timing;
 pub(crate) mod topology;
 
 pub use error::StartError;
-
-/// Why a lock is never poisoned.
-pub(crate) const NO_PANIC: &str = "a panic under a lock ends the process";

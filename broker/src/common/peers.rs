@@ -6,19 +6,19 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, AtomicI32, Ordering},
     },
     time::Duration,
 };
 
-use crate::common::NO_PANIC;
 use ottla_client::{ClientConfig, ClientError, Security, connection::Connection};
 use ottla_core::env::{Env, until};
 use ottla_net::{
     messages::{ApiId, ApiKey},
     wire::Message,
 };
+use parking_lot::Mutex;
 
 /// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,7 +74,7 @@ impl<E: Env> Line<E> {
 
     /// The connection, if it was made and neither side has closed it.
     fn alive(&self) -> Option<Arc<Connection<E>>> {
-        self.latest.lock().expect(NO_PANIC).clone().filter(|connection| !connection.is_closed())
+        self.latest.lock().clone().filter(|connection| !connection.is_closed())
     }
 }
 
@@ -106,7 +106,7 @@ impl<E: Env> Peers<E> {
     }
 
     fn line(&self, address: &str, purpose: ConnectionPurpose) -> Arc<Line<E>> {
-        let mut lines = self.lines.lock().expect(NO_PANIC);
+        let mut lines = self.lines.lock();
         lines.entry((address.to_owned(), purpose)).or_insert_with(|| Arc::new(Line::new())).clone()
     }
 
@@ -132,7 +132,7 @@ impl<E: Env> Peers<E> {
             &self.security,
         )
         .await;
-        let mut failed = self.failed.lock().expect(NO_PANIC);
+        let mut failed = self.failed.lock();
         match &opened {
             Err(ClientError::Connect(why)) => drop(failed.insert(address.to_owned(), why.clone())),
             Err(e) if !e.is_retriable() => {
@@ -144,7 +144,7 @@ impl<E: Env> Peers<E> {
         }
         drop(failed);
         let opened = opened?;
-        *line.latest.lock().expect(NO_PANIC) = Some(opened.clone());
+        *line.latest.lock() = Some(opened.clone());
         // After it can be found: either `close` closes it, or it is closed here.
         if self.is_closed.load(Ordering::SeqCst) {
             opened.close();
@@ -194,26 +194,26 @@ impl<E: Env> Peers<E> {
 
     /// The last connection that was opened, which may have ended since.
     pub(crate) fn latest(&self, address: &str, purpose: ConnectionPurpose) -> Option<Arc<Connection<E>>> {
-        self.line(address, purpose).latest.lock().expect(NO_PANIC).clone()
+        self.line(address, purpose).latest.lock().clone()
     }
 
     /// Why the last connection to an address could not be made, with the address.
     pub(crate) fn why_failed(&self, address: &str) -> Option<String> {
-        self.failed.lock().expect(NO_PANIC).get(address).cloned()
+        self.failed.lock().get(address).cloned()
     }
 
     /// Whether a listener for clients answers at an address.
     pub(crate) fn serves_clients(&self, address: &str) -> bool {
         let line = self.line(address, ConnectionPurpose::Metadata);
-        let latest = line.latest.lock().expect(NO_PANIC).clone();
+        let latest = line.latest.lock().clone();
         latest.is_some_and(|connection| connection.version(ApiKey::Produce).is_ok())
     }
 
     /// Closes all of them, for good.
     pub(crate) fn close(&self) {
         self.is_closed.store(true, Ordering::SeqCst);
-        for line in std::mem::take(&mut *self.lines.lock().expect(NO_PANIC)).values() {
-            line.latest.lock().expect(NO_PANIC).iter().for_each(|connection| connection.close());
+        for line in std::mem::take(&mut *self.lines.lock()).values() {
+            line.latest.lock().iter().for_each(|connection| connection.close());
         }
     }
 }

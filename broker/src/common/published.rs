@@ -1,8 +1,8 @@
 //! The committed metadata and the settings, as they are now for everybody in this process.
 
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 
-use crate::common::NO_PANIC;
+use parking_lot::RwLock;
 
 /// The latest of something that is only ever replaced whole.
 #[derive(Default)]
@@ -15,11 +15,11 @@ impl<T> Published<T> {
 
     /// As it is by now.
     pub(crate) fn latest(&self) -> Arc<T> {
-        self.0.read().expect(NO_PANIC).clone()
+        self.0.read().clone()
     }
 
     /// From now on it is this.
     pub(crate) fn publish(&self, next: Arc<T>) {
-        *self.0.write().expect(NO_PANIC) = next;
+        *self.0.write() = next;
     }
 }

@@ -104,7 +104,7 @@ pub(crate) struct ReplicationSettings {
     /// A follower that has not had all of the log for so long is not in sync.
     pub(crate) lag_max: Duration,
     /// Longest time in which nothing arrives from a leader.
-    pub(crate) silence_max: Duration,
+    pub(crate) contact_gap_max: Duration,
     /// Longest time that one answer may take.
     pub(crate) fetch_timeout: Duration,
     pub(crate) fetch_max_bytes: i32,
@@ -389,7 +389,7 @@ impl ReplicationSettings {
         let wait_max = Duration::from_millis(wait_max_ms.max(0) as u64);
         ReplicationSettings {
             lag_max: ms(config, "replica.lag.time.max.ms"),
-            silence_max: fetch_timeout.min(wait_max + SILENCE_MAX),
+            contact_gap_max: fetch_timeout.min(wait_max + SILENCE_MAX),
             fetch_timeout,
             fetch_max_bytes: number("replica.fetch.max.bytes") as i32,
             response_max_bytes: number("replica.fetch.response.max.bytes").min(RECORDS_MAX_BYTES as i64)

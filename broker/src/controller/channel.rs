@@ -56,7 +56,7 @@ use ottla_net::{
     wire::{Message, Str},
 };
 
-use super::{Controller, reach::Reach};
+use super::{Controller, reach::Connectivity};
 use crate::{
     common::{
         peers::{ConnectionPurpose, Peers},
@@ -74,9 +74,9 @@ pub(crate) const OUTAGES: [(Outage, Uuid); 2] =
 /// The feature with which a broker advertises the kinds of metadata record that it supports.
 pub(crate) const METADATA_KINDS: &str = "ottla.metadata.records";
 /// The timeout for requests to the controller.
-const WITHIN: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a pending request checks whether the active controller has changed.
-const SUCCESSOR_LOOK: Duration = Duration::from_millis(100);
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A broker's connections to the controller and other brokers, and its registration state.
 pub(crate) struct Channel<E: Env> {
@@ -84,7 +84,7 @@ pub(crate) struct Channel<E: Env> {
     pub(crate) node: NodeId,
     pub(crate) quorum: Arc<Quorum<E>>,
     /// The local controller, used while it is the active one.
-    pub(crate) here: Controller<E>,
+    pub(crate) local: Controller<E>,
     /// The connections to controllers.
     peers: Peers<E>,
     /// The connections to brokers, whose listener may have different security settings.
@@ -93,7 +93,7 @@ pub(crate) struct Channel<E: Env> {
     pub(crate) inter_broker: String,
     /// The broker epoch, -1 before this broker is registered.
     epoch: AtomicI64,
-    pub(crate) reach: Reach,
+    pub(crate) reach: Connectivity,
 }
 
 impl<E: Env> Channel<E> {
@@ -102,13 +102,13 @@ impl<E: Env> Channel<E> {
         node: NodeId,
         inter_broker: String,
         quorum: Arc<Quorum<E>>,
-        here: Controller<E>,
+        local: Controller<E>,
         security: &NodeSecurity,
     ) -> Arc<Channel<E>> {
         let [peers, brokers] =
             [&security.to_controllers, &security.to_brokers].map(|to| Peers::new(env.clone(), to.clone()));
-        let (epoch, reach) = ((-1).into(), Reach::default());
-        Arc::new(Channel { env, node, quorum, here, peers, brokers, inter_broker, epoch, reach })
+        let (epoch, reach) = ((-1).into(), Connectivity::default());
+        Arc::new(Channel { env, node, quorum, local, peers, brokers, inter_broker, epoch, reach })
     }
 
     /// The broker epoch, -1 before this broker is registered.
@@ -117,7 +117,7 @@ impl<E: Env> Channel<E> {
     }
 
     /// Sets the epoch in which this broker is registered.
-    pub(crate) fn is_registered(&self, epoch: BrokerEpoch) {
+    pub(crate) fn set_epoch(&self, epoch: BrokerEpoch) {
         self.epoch.store(epoch.0, Ordering::Relaxed);
     }
 
@@ -161,7 +161,7 @@ impl<E: Env> Channel<E> {
 
     /// The controller, if it is active in this process.
     fn active_here(&self) -> Option<&Controller<E>> {
-        self.quorum.is_active().then_some(&self.here)
+        self.quorum.is_active().then_some(&self.local)
     }
 
     /// Sends a request to the active controller on another node.
@@ -176,7 +176,7 @@ impl<E: Env> Channel<E> {
     ) -> Result<A, ClientError> {
         let not_known = || ClientError::Broker(ErrorCode::NotController, "the quorum has no leader".into());
         let address = self.quorum.leader_address().ok_or_else(not_known)?;
-        self.peers.ask(&address, purpose, key, request, WITHIN).await
+        self.peers.ask(&address, purpose, key, request, REQUEST_TIMEOUT).await
     }
 
     /// Forwards a client's request to the active controller. If `is_restricted` is set, the request is not
@@ -191,9 +191,13 @@ impl<E: Env> Channel<E> {
             .leader_address()
             .ok_or_else(|| ClientError::Connect("the quorum has no leader".into()))?;
         if is_restricted {
-            self.peers.serves(&address, ConnectionPurpose::Forward, ApiKey::CreateAcls, WITHIN).await?;
+            self.peers
+                .serves(&address, ConnectionPurpose::Forward, ApiKey::CreateAcls, REQUEST_TIMEOUT)
+                .await?;
         }
-        self.peers.ask(&address, ConnectionPurpose::Forward, ApiKey::Envelope, envelope, WITHIN).await
+        self.peers
+            .ask(&address, ConnectionPurpose::Forward, ApiKey::Envelope, envelope, REQUEST_TIMEOUT)
+            .await
     }
 
     /// Sends a request to another broker. `Api::is_sent_by_nodes` must list the API, or that broker treats
@@ -227,7 +231,7 @@ impl<E: Env> Channel<E> {
         let asked = self.quorum.leader().1;
         let replaced = async {
             while self.quorum.leader().1.is_none_or(|leader| Some(leader) == asked) {
-                self.env.sleep(SUCCESSOR_LOOK).await;
+                self.env.sleep(LEADER_POLL_INTERVAL).await;
             }
         };
         until(replaced, call).await.and_then(Result::ok).ok_or(ErrorCode::NotController)
@@ -238,8 +242,8 @@ impl<E: Env> Channel<E> {
     /// # Errors
     /// The controller rejects the registration or is unreachable.
     pub(crate) async fn register(&self, registration: &Registration) -> Result<BrokerEpoch, ErrorCode> {
-        if let Some(here) = self.active_here() {
-            return here.register(registration).await;
+        if let Some(local) = self.active_here() {
+            return local.register(registration).await;
         }
         let listener = |e: &Endpoint| Listener {
             name: Str::from(e.listener.clone()),
@@ -289,8 +293,8 @@ impl<E: Env> Channel<E> {
     /// # Errors
     /// The controller does not know this registration, or is unreachable.
     pub(crate) async fn heartbeat(&self, beat: &Heartbeat) -> Result<HeartbeatReply, ErrorCode> {
-        if let Some(here) = self.active_here() {
-            return here.heartbeat(beat).await;
+        if let Some(local) = self.active_here() {
+            return local.heartbeat(beat).await;
         }
         let request = BrokerHeartbeatRequest {
             broker_id: beat.node.0,
@@ -321,8 +325,8 @@ impl<E: Env> Channel<E> {
     /// # Errors
     /// The controller does not know this registration, or is unreachable.
     pub(crate) async fn report_health(&self, report: &Report) -> Result<(), ErrorCode> {
-        if let Some(here) = self.active_here() {
-            return here.supervisor.review(Some((self.node, report))).await;
+        if let Some(local) = self.active_here() {
+            return local.supervisor.review(Some((self.node, report))).await;
         }
         let request = ReportHealthRequest { broker_id: self.node.0, report: report.encode_to_vec().into() };
         let response: ReportHealthResponse =
@@ -333,8 +337,8 @@ impl<E: Env> Channel<E> {
     /// Asks the controller to commit an object store change. The local metadata may not reflect it yet on
     /// return.
     pub(crate) async fn change_store(&self, change: &Change) -> Result<(), String> {
-        if let Some(here) = self.active_here() {
-            return here.change_store(change).await.map_err(|refusal| refusal.message);
+        if let Some(local) = self.active_here() {
+            return local.change_store(change).await.map_err(|refusal| refusal.message);
         }
         let request = ChangeStoreRequest { broker_id: self.node.0, change: change.encode_to_vec().into() };
         let asked = self.ask(ApiId::ChangeStore, &request, ConnectionPurpose::Backup).await;
@@ -347,8 +351,8 @@ impl<E: Env> Channel<E> {
     /// # Errors
     /// The controller rejects the whole request or is unreachable.
     pub(crate) async fn propose(&self, proposals: &[Proposal]) -> Result<Vec<ErrorCode>, ErrorCode> {
-        if let Some(here) = self.active_here() {
-            let outcomes = here.propose(self.node, self.epoch(), proposals).await?;
+        if let Some(local) = self.active_here() {
+            let outcomes = local.propose(self.node, self.epoch(), proposals).await?;
             return Ok(outcomes
                 .into_iter()
                 .map(|outcome| outcome.err().unwrap_or(ErrorCode::None))
@@ -363,7 +367,7 @@ impl<E: Env> Channel<E> {
                 broker_id: *broker_id,
                 broker_epoch: broker_epoch.0,
             };
-            topics.last_mut().expect("it was just made").partitions.push(PartitionData {
+            topics.last_mut().expect("the topic entry was just pushed").partitions.push(PartitionData {
                 partition_index: proposal.index.0,
                 leader_epoch: proposal.leader_epoch.0,
                 new_isr_with_epochs: proposal.in_sync.iter().map(state).collect(),
@@ -387,8 +391,8 @@ impl<E: Env> Channel<E> {
         partitions: &BTreeSet<PartitionId>,
         outage: Outage,
     ) -> Result<(), ErrorCode> {
-        if let Some(here) = self.active_here() {
-            return here.withdraw(self.node, self.epoch(), partitions, outage).await;
+        if let Some(local) = self.active_here() {
+            return local.withdraw(self.node, self.epoch(), partitions, outage).await;
         }
         let mut topics: Vec<dirs::TopicData> = Vec::new();
         for PartitionId { topic, index } in partitions {
@@ -397,7 +401,7 @@ impl<E: Env> Channel<E> {
             }
             topics
                 .last_mut()
-                .expect("it was just made")
+                .expect("the topic entry was just pushed")
                 .partitions
                 .push(dirs::PartitionData { partition_index: index.0 });
         }
@@ -415,8 +419,8 @@ impl<E: Env> Channel<E> {
     /// # Errors
     /// The controller does not know this broker, or is unreachable.
     pub(crate) async fn producer_ids(&self) -> Result<Range<i64>, ErrorCode> {
-        if let Some(here) = self.active_here() {
-            return here.producer_ids(self.node, self.epoch()).await;
+        if let Some(local) = self.active_here() {
+            return local.producer_ids(self.node, self.epoch()).await;
         }
         let request = AllocateProducerIdsRequest { broker_id: self.node.0, broker_epoch: self.epoch().0 };
         let response: AllocateProducerIdsResponse =
@@ -432,9 +436,9 @@ impl<E: Env> Channel<E> {
     /// A node runs an earlier release, or the controller is unreachable.
     pub(crate) async fn finalize(&self) -> Result<(), String> {
         let (name, level) = (records::Feature::VERSION, records::Feature::VERSION_TRANSACTIONS);
-        if let Some(here) = self.active_here() {
+        if let Some(local) = self.active_here() {
             let change = FeatureChange { name: name.into(), level, may_lower: false };
-            return here.update_features(&[change], false).await.map_err(|refusal| refusal.message);
+            return local.update_features(&[change], false).await.map_err(|refusal| refusal.message);
         }
         let update =
             FeatureUpdateKey { feature: name.into(), max_version_level: level, ..Default::default() };
@@ -446,8 +450,8 @@ impl<E: Env> Channel<E> {
 
     /// Creates topics, and returns a result for each.
     pub(crate) async fn create_topics(&self, new: Vec<(NewTopic, Uuid)>) -> Vec<Result<(), Refusal>> {
-        if let Some(here) = self.active_here() {
-            let created = here.create_topics(&new, false).await;
+        if let Some(local) = self.active_here() {
+            let created = local.create_topics(&new, false).await;
             return created.into_iter().map(|made| made.map(|_| ())).collect();
         }
         let topic = |(new, _): &(NewTopic, Uuid)| CreatableTopic {

@@ -69,11 +69,11 @@ impl<E: Env> Controller<E> {
         self.settings.latest().topic_defaults
     }
 
-    /// Runs `look` on the leader's image, and returns the result once that image is committed.
+    /// Runs `read` on the leader's image, and returns the result once that image is committed.
     ///
     /// # Errors
     /// This node is not the controller.
-    pub(crate) async fn look<T>(&self, look: impl FnOnce(&Image) -> T) -> Result<T, ErrorCode> {
+    pub(crate) async fn read<T>(&self, look: impl FnOnce(&Image) -> T) -> Result<T, ErrorCode> {
         self.quorum.command(|image, _, _| (Vec::new(), look(image))).await
     }
 
@@ -86,7 +86,7 @@ impl<E: Env> Controller<E> {
             Ok((records, result)) => (records, Ok(result)),
             Err(refusal) => (Vec::new(), Err(refusal)),
         });
-        decided.await.map_err(unwritten)?
+        decided.await.map_err(write_refusal)?
     }
 
     pub(crate) async fn change_store(&self, change: &controller::store::Change) -> Result<(), Refusal> {
@@ -105,7 +105,7 @@ impl<E: Env> Controller<E> {
         let oldest = self.quorum.oldest_voter();
         let decide = |image: &Image, resource: &R| readable(oldest, decide(image, resource)?);
         let decided = self.quorum.command(|image, _, _| {
-            let (records, outcomes) = in_turn(image, resources, decide);
+            let (records, outcomes) = decide_in_order(image, resources, decide);
             (if validate_only { Vec::new() } else { records }, outcomes)
         });
         decided.await.unwrap_or_else(|code| resources.iter().map(|_| controller::refuse(code, "")).collect())
@@ -196,7 +196,7 @@ impl<E: Env> Controller<E> {
                 return (Vec::new(), Err(ErrorCode::StaleBrokerEpoch));
             }
             let (mut image, mut records) = (image.clone(), Vec::new());
-            let judge = |proposal: &Proposal| {
+            let validate = |proposal: &Proposal| {
                 let topic = image.topic_by_id(proposal.topic);
                 let unclean = topic.is_some_and(|topic| allows_unclean(topic, unclean_default));
                 let (record, result) = elections::decide(&image, from, proposal, unclean);
@@ -208,7 +208,7 @@ impl<E: Env> Controller<E> {
                 let partition = image.partition(proposal.topic, proposal.index);
                 partition.cloned().ok_or(ErrorCode::UnknownTopicOrPartition)
             };
-            let outcomes = proposals.iter().map(judge).collect();
+            let outcomes = proposals.iter().map(validate).collect();
             (records, Ok(outcomes))
         });
         decided.await?
@@ -288,14 +288,14 @@ impl<E: Env> Controller<E> {
             let mut preview = image.clone();
             records.iter().for_each(|record| preview.replay(record));
             let created = |((new, _), outcome): (&(NewTopic, Uuid), Result<(), Refusal>)| {
-                outcome.map(|()| preview.topic(&new.name).cloned().expect("it was just made"))
+                outcome.map(|()| preview.topic(&new.name).cloned().expect("the topic was just created"))
             };
             let created: Vec<_> = new.iter().zip(outcomes).map(created).collect();
             (if validate_only { Vec::new() } else { records }, created)
         };
         match self.quorum.command(|image, _, _| decide(image)).await {
             Ok(created) => created,
-            Err(code) => new.iter().map(|_| Err(unwritten(code))).collect(),
+            Err(code) => new.iter().map(|_| Err(write_refusal(code))).collect(),
         }
     }
 
@@ -329,7 +329,7 @@ impl<E: Env> Controller<E> {
             Ok(records) => (if validate_only { Vec::new() } else { records }, Ok(())),
             Err(refusal) => (Vec::new(), Err(refusal)),
         };
-        self.quorum.command(|image, _, _| decide(image)).await.map_err(unwritten)?
+        self.quorum.command(|image, _, _| decide(image)).await.map_err(write_refusal)?
     }
 }
 
@@ -346,12 +346,12 @@ fn readable(oldest: Option<(NodeId, i16)>, records: Vec<Record>) -> Result<Vec<R
     }
 }
 
-fn unwritten(code: ErrorCode) -> Refusal {
+fn write_refusal(code: ErrorCode) -> Refusal {
     Refusal { code, message: "The metadata log cannot be written.".into() }
 }
 
 /// Processes requests in order, each against an image that includes the records of the earlier ones.
-fn in_turn<P, R: IntoIterator<Item = Record>, T>(
+fn decide_in_order<P, R: IntoIterator<Item = Record>, T>(
     image: &Image,
     asked: &[P],
     mut decide: impl FnMut(&Image, &P) -> Result<R, T>,

@@ -7,13 +7,13 @@ use ottla_core::{
     types::PartitionIndex,
 };
 
-use super::{Controller, in_turn};
+use super::{Controller, decide_in_order};
 
 /// A request about one partition.
-pub(crate) struct Wanted<'a, T> {
+pub(crate) struct PartitionRequest<'a, T> {
     pub(crate) topic: &'a str,
     pub(crate) index: PartitionIndex,
-    pub(crate) wish: T,
+    pub(crate) change: T,
 }
 
 /// The outcome for each partition; an error if this node is not the controller.
@@ -21,9 +21,9 @@ type Outcomes = Result<Vec<Result<(), Refusal>>, ErrorCode>;
 
 impl<E: Env> Controller<E> {
     /// Elects leaders.
-    pub(crate) async fn elect(&self, wanted: &[Wanted<'_, Election>]) -> Outcomes {
+    pub(crate) async fn elect(&self, wanted: &[PartitionRequest<'_, Election>]) -> Outcomes {
         let decide = |image: &Image| {
-            in_turn(image, wanted, |image, w| elect(image, w.topic, w.index, w.wish).map(Some))
+            decide_in_order(image, wanted, |image, w| elect(image, w.topic, w.index, w.change).map(Some))
         };
         self.quorum.command(|image, _, _| decide(image)).await
     }
@@ -31,11 +31,13 @@ impl<E: Env> Controller<E> {
     /// Reassigns partitions. A target of `None` cancels the reassignment in progress.
     pub(crate) async fn reassign(
         &self,
-        wanted: &[Wanted<'_, Option<&[i32]>>],
+        wanted: &[PartitionRequest<'_, Option<&[i32]>>],
         may_change_count: bool,
     ) -> Outcomes {
         let decide = |image: &Image| {
-            in_turn(image, wanted, |image, w| reassign(image, w.topic, w.index, w.wish, may_change_count))
+            decide_in_order(image, wanted, |image, w| {
+                reassign(image, w.topic, w.index, w.change, may_change_count)
+            })
         };
         self.quorum.command(|image, _, _| decide(image)).await
     }

@@ -5,16 +5,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
+    sync::atomic::{AtomicBool, AtomicU64, Ordering},
     time::Duration,
 };
 
 use ottla_core::types::{Mono, NodeId};
-
-use crate::common::NO_PANIC;
+use parking_lot::Mutex;
 
 /// How long a leader is reported to clients as unavailable after the connection to it is lost. By then either
 /// a new leader is elected, or only this broker cannot reach the old one.
@@ -25,7 +21,7 @@ const JUST_FENCED: Duration = Duration::from_secs(3);
 
 /// The state of a broker's connections to other nodes.
 #[derive(Default)]
-pub(crate) struct Reach {
+pub(crate) struct Connectivity {
     /// The leaders that are currently disconnected, with the time at which each connection was lost.
     lost: Mutex<BTreeMap<NodeId, Mono>>,
     /// When this node learned that each of these brokers was fenced.
@@ -39,15 +35,15 @@ pub(crate) struct Reach {
     is_stuck: AtomicBool,
 }
 
-impl Reach {
+impl Connectivity {
     /// Records that the connection to `leader` was lost or could not be established.
     pub(crate) fn lost_leader(&self, leader: NodeId, now: Mono) {
-        self.lost.lock().expect(NO_PANIC).entry(leader).or_insert(now);
+        self.lost.lock().entry(leader).or_insert(now);
     }
 
     /// Records that `leader` is reachable again, or is no longer followed.
     pub(crate) fn found_leader(&self, leader: NodeId) {
-        self.lost.lock().expect(NO_PANIC).remove(&leader);
+        self.lost.lock().remove(&leader);
     }
 
     /// Returns the leaders lost within `LOST_MAX`. Clients that look them up are asked to retry, because an
@@ -58,27 +54,27 @@ impl Reach {
 
     /// Whether fetching from a leader has failed, and no new connection has been made.
     pub(crate) fn is_lost(&self, leader: NodeId) -> bool {
-        self.lost.lock().expect(NO_PANIC).contains_key(&leader)
+        self.lost.lock().contains_key(&leader)
     }
 
     /// Leaders that were lost less than `time` ago.
     pub(crate) fn lost_within(&self, now: Mono, time: Duration) -> BTreeSet<NodeId> {
-        let lost = self.lost.lock().expect(NO_PANIC);
+        let lost = self.lost.lock();
         lost.iter().filter(|(_, since)| now.since(**since) < time).map(|(leader, _)| *leader).collect()
     }
 
     /// Records that the controller has fenced `node`.
     pub(crate) fn note_fenced(&self, node: NodeId, now: Mono) {
-        self.fenced.lock().expect(NO_PANIC).insert(node, now);
+        self.fenced.lock().insert(node, now);
     }
 
     /// Whether `node` was fenced within `JUST_FENCED`.
     pub(crate) fn was_just_fenced(&self, node: NodeId, now: Mono) -> bool {
-        self.fenced.lock().expect(NO_PANIC).get(&node).is_some_and(|at| now.since(*at) < JUST_FENCED)
+        self.fenced.lock().get(&node).is_some_and(|at| now.since(*at) < JUST_FENCED)
     }
 
     /// Records a heartbeat response from the controller.
-    pub(crate) fn heard_controller(&self, now: Mono) {
+    pub(crate) fn record_heartbeat_response(&self, now: Mono) {
         self.controller_heard_at.store(now.0, Ordering::Relaxed);
         self.is_deposed.store(false, Ordering::Relaxed);
     }
@@ -105,7 +101,7 @@ mod tests {
 
     #[test]
     fn a_lost_leader_is_hidden_for_a_second() {
-        let (reach, leader) = (Reach::default(), NodeId(2));
+        let (reach, leader) = (Connectivity::default(), NodeId(2));
         let at = |ms: u64| Mono(ms * 1_000_000);
         reach.lost_leader(leader, at(0));
         // A second failure does not restart the timer.

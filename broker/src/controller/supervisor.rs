@@ -22,7 +22,7 @@ use crate::{common::settings::Settings, quorum::Quorum};
 const REVIEW_EVERY: Duration = Duration::from_secs(1);
 
 /// How long periodic reviews continue after the last report of high latency.
-const COMPLAINT_LASTS: Duration = Duration::from_secs(10);
+const REVIEW_WINDOW: Duration = Duration::from_secs(10);
 
 /// The time allowed for a recovered replica to rejoin its in-sync sets before the preferred leader election.
 const REJOIN_TIME: Duration = Duration::from_secs(5);
@@ -32,7 +32,7 @@ const REJOIN_TIME: Duration = Duration::from_secs(5);
 const RESIGN_WINDOW: Duration = Duration::from_secs(30);
 
 /// The state that is reset with each quorum epoch.
-struct Term {
+struct EpochState {
     epoch: LeaderEpoch,
     demotions: Demotions,
     /// The end of the metadata log after the partitions were last checked.
@@ -41,7 +41,7 @@ struct Term {
 
 #[derive(Default)]
 struct State {
-    term: Option<Term>,
+    term: Option<EpochState>,
     reviews_until: Mono,
     /// When each of the last two resignations stops counting, the earlier one first.
     may_resign_at: [Mono; 2],
@@ -97,16 +97,19 @@ impl<E: Env> Supervisor<E> {
     /// # Errors
     /// This node is not the controller, or the broker is not registered in the report's epoch.
     pub(crate) async fn review(&self, report: Option<(NodeId, &Report)>) -> Result<(), ErrorCode> {
-        let epoch = self.quorum.controls().ok_or(ErrorCode::NotController)?;
+        let epoch = self.quorum.active_epoch().ok_or(ErrorCode::NotController)?;
         let now = self.env.now();
         let settings = self.settings().demotion;
         let unclean = self.quorum.unclean();
-        let heard = self.heard();
+        let heard = self.fetch_ages();
         let decide = |image: &Image, end: i64| {
             let State { term, reviews_until, usage, .. } = &mut *self.state.lock();
             term.take_if(|term| term.epoch != epoch);
-            let term =
-                term.get_or_insert_with(|| Term { epoch, demotions: Demotions::new(now), rerouted_at: -1 });
+            let term = term.get_or_insert_with(|| EpochState {
+                epoch,
+                demotions: Demotions::new(now),
+                rerouted_at: -1,
+            });
             let mut records = Vec::new();
             if let Some((node, report)) = report {
                 check_sender(image, node, report)?;
@@ -114,7 +117,7 @@ impl<E: Env> Supervisor<E> {
                     return Ok(Outcome::default());
                 }
                 if report.latencies.has_complaint(settings.limit_ms) {
-                    *reviews_until = now + COMPLAINT_LASTS;
+                    *reviews_until = now + REVIEW_WINDOW;
                 }
                 usage.extend((!report.usage.is_empty()).then(|| (node, (now, report.usage.clone()))));
                 records = health_changes::store(image, node, report);
@@ -151,7 +154,7 @@ impl<E: Env> Supervisor<E> {
     }
 
     /// The time since each node's last fetch of the metadata.
-    fn heard(&self) -> BTreeMap<NodeId, Duration> {
+    fn fetch_ages(&self) -> BTreeMap<NodeId, Duration> {
         let (voters, observers) = self.quorum.progress();
         let mut heard = BTreeMap::from([(self.quorum.replica().node, Duration::ZERO)]);
         for (node, ago) in

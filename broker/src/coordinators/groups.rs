@@ -26,7 +26,7 @@ use tokio::sync::Notify;
 
 use super::{
     Coordinators,
-    shard::{ShardDriver, Unanswered},
+    shard::{ShardDriver, ShardError},
     witnesses,
 };
 use crate::{
@@ -49,7 +49,7 @@ impl<E: Env> GroupDriver<E> {
     ///
     /// # Errors
     /// As [`ShardDriver::ask`].
-    pub(crate) async fn ask_base(&self, request: Request) -> Result<Answer, Unanswered> {
+    pub(crate) async fn ask_base(&self, request: Request) -> Result<Answer, ShardError> {
         self.ask_base_with(|_| request).await
     }
 
@@ -60,7 +60,7 @@ impl<E: Env> GroupDriver<E> {
     pub(crate) async fn ask_base_with(
         &self,
         make: impl FnOnce(&mut GroupCoordinator) -> Request,
-    ) -> Result<Answer, Unanswered> {
+    ) -> Result<Answer, ShardError> {
         match self.ask_with(|coordinator| share::Request::Base(make(coordinator.base_mut()))).await? {
             share::Answer::Base(answer) => Ok(answer),
             other => unreachable!("{other:?} is about a share group"),
@@ -77,7 +77,7 @@ pub(crate) struct Groups<E: Env> {
     pub(crate) may_have_work: Arc<Notify>,
     /// Set while committed offsets beyond the log ends are being corrected after a restore from a backup.
     /// Consumers must not resume from those offsets.
-    is_settling: AtomicBool,
+    is_restoring: AtomicBool,
 }
 
 /// Group event counters of a broker, since its current coordinators started.
@@ -124,16 +124,16 @@ impl<E: Env> Groups<E> {
                 let (replicas, loaded) = (replicas.clone(), loaded.clone());
                 Box::pin(async move {
                     loaded.notify_one();
-                    forget_deleted(replicas, driver).await;
+                    delete_orphaned_offsets(replicas, driver).await;
                 })
             },
         );
-        Arc::new(Groups { common: common.clone(), coordinators, may_have_work, is_settling: false.into() })
+        Arc::new(Groups { common: common.clone(), coordinators, may_have_work, is_restoring: false.into() })
     }
 
     /// Sets whether offsets are being corrected.
-    pub(crate) fn settles(&self, is_settling: bool) {
-        self.is_settling.store(is_settling, Ordering::Relaxed);
+    pub(crate) fn set_restoring(&self, is_restoring: bool) {
+        self.is_restoring.store(is_restoring, Ordering::Relaxed);
     }
 
     /// Returns the names of the assignors that members may request.
@@ -151,7 +151,7 @@ impl<E: Env> Groups<E> {
     pub(crate) fn stats(&self) -> GroupStats {
         let mut stats = GroupStats::default();
         for driver in self.coordinators.running() {
-            let counts = driver.look(Coordinator::counts).unwrap_or_default();
+            let counts = driver.inspect(Coordinator::counts).unwrap_or_default();
             stats.rebalances += counts.rebalances;
             stats.evictions += counts.evictions;
             stats.fenced += counts.fenced;
@@ -178,9 +178,9 @@ impl<E: Env> Groups<E> {
     ///
     /// # Errors
     /// The topic does not exist yet, another broker leads the partition, or offsets are being corrected.
-    pub(crate) fn coordinator(&self, group: &str) -> Result<Arc<GroupDriver<E>>, Unanswered> {
-        match self.is_settling.load(Ordering::Relaxed) && !self.common.channel.reach.is_deposed() {
-            true => Err(Unanswered::Loading),
+    pub(crate) fn coordinator(&self, group: &str) -> Result<Arc<GroupDriver<E>>, ShardError> {
+        match self.is_restoring.load(Ordering::Relaxed) && !self.common.channel.reach.is_deposed() {
+            true => Err(ShardError::Loading),
             false => self.coordinators.of(group).inspect(|driver| self.prepare(driver)),
         }
     }
@@ -212,7 +212,7 @@ impl<E: Env> Groups<E> {
         &self,
         group: &str,
         since: Mono,
-    ) -> Result<Arc<GroupDriver<E>>, Unanswered> {
+    ) -> Result<Arc<GroupDriver<E>>, ShardError> {
         let driver = self.coordinator(group)?;
         witnesses::confirm(&self.common, &driver, since).await?;
         Ok(driver)
@@ -234,13 +234,13 @@ impl<E: Env> Groups<E> {
     /// Starts the coordinators of the changed partitions that this broker now leads, and stops those of the
     /// others.
     pub(crate) fn settle(&self, changed: &[Arc<Partition<E>>]) {
-        self.coordinators.settle(changed);
+        self.coordinators.on_leadership_change(changed);
     }
 
     /// Returns a message that names the setting which prevents the topic's creation, if the topic is needed
     /// and missing.
-    pub(crate) fn unmade(&self) -> Option<String> {
-        self.coordinators.unmade()
+    pub(crate) fn creation_error(&self) -> Option<String> {
+        self.coordinators.creation_error()
     }
 
     /// Creates the internal topic if it does not exist.
@@ -270,17 +270,20 @@ impl<E: Env> Groups<E> {
                 };
                 // Retry, because this broker leads no partition until the controller admits it, and the
                 // coordinator must then load its log.
-                if !matches!(asked, Err(Unanswered::Moved | Unanswered::Loading | Unanswered::TooFewInSync)) {
+                if !matches!(
+                    asked,
+                    Err(ShardError::NotCoordinator | ShardError::Loading | ShardError::TooFewInSync)
+                ) {
                     break;
                 }
                 env.sleep(Duration::from_millis(20)).await;
             }
         }
-        self.settles(false);
+        self.set_restoring(false);
     }
 
     /// Deletes the offsets that groups have committed for a deleted topic.
-    pub(crate) async fn forget_topic(self: Arc<Self>, topic: String, id: Uuid) {
+    pub(crate) async fn delete_topic_offsets(self: Arc<Self>, topic: String, id: Uuid) {
         for (n, driver) in (1u32..).zip(self.start_all()) {
             // Yield, because thousands of topics may be deleted at once, each with its own task.
             if n.is_multiple_of(SHARDS_AT_ONCE) {
@@ -295,8 +298,8 @@ impl<E: Env> Groups<E> {
 
 /// Deletes the committed offsets of topics that no longer exist. They are left behind if a broker stops
 /// between deleting a topic and deleting its offsets, and must not apply to a new topic with the same name.
-async fn forget_deleted<E: Env>(replicas: Arc<ReplicaManager<E>>, driver: Arc<GroupDriver<E>>) {
-    let topics = driver.look(|coordinator| coordinator.base().committed_topics()).unwrap_or_default();
+async fn delete_orphaned_offsets<E: Env>(replicas: Arc<ReplicaManager<E>>, driver: Arc<GroupDriver<E>>) {
+    let topics = driver.inspect(|coordinator| coordinator.base().committed_topics()).unwrap_or_default();
     for topic in topics.into_iter().filter(|topic| replicas.partition_count(topic) == 0) {
         if let Err(why) = driver.ask_base(Request::TopicDeleted(topic.clone(), None)).await {
             tracing::debug!("offsets of deleted topic {topic} remain until they expire: {why}");

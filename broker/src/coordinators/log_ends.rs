@@ -32,7 +32,7 @@ use crate::storage::time_search::find_timestamp;
 use crate::{common::peers::ConnectionPurpose, controller::Common};
 
 /// The timeout of each request to a leader.
-const WITHIN: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The start or end offset of a partition's log.
 #[derive(Clone, Copy)]
@@ -45,11 +45,11 @@ pub(super) struct End {
 pub(super) type Ends = BTreeMap<PartitionId, Result<End, ErrorCode>>;
 
 /// The partitions of one leader, by their topic's name, with the topic's id.
-type Led = BTreeMap<Str, (Uuid, Vec<PartitionIndex>)>;
+type PartitionsByTopic = BTreeMap<Str, (Uuid, Vec<PartitionIndex>)>;
 
 /// The purpose of a lookup, which determines the offset that it returns.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Use {
+pub(super) enum Purpose {
     /// The high watermark, for a report.
     Lag,
     /// The log start offset, for a report.
@@ -59,9 +59,9 @@ pub(super) enum Use {
 }
 
 /// Returns an entry for each partition.
-pub(super) async fn log_ends<E: Env>(common: &Common<E>, partitions: &[PartitionId], used: Use) -> Ends {
+pub(super) async fn log_ends<E: Env>(common: &Common<E>, partitions: &[PartitionId], used: Purpose) -> Ends {
     let (image, mut ends) = (common.channel.quorum.image(), Ends::new());
-    let mut elsewhere: BTreeMap<NodeId, Led> = BTreeMap::new();
+    let mut elsewhere: BTreeMap<NodeId, PartitionsByTopic> = BTreeMap::new();
     for id in partitions {
         let leader = image.partition(id.topic, id.index).and_then(|partition| partition.leader);
         let mut end = Err(ErrorCode::LeaderNotAvailable);
@@ -84,15 +84,15 @@ pub(super) async fn log_ends<E: Env>(common: &Common<E>, partitions: &[Partition
     ends
 }
 
-fn end_here<E: Env>(common: &Common<E>, id: PartitionId, used: Use) -> Result<End, ErrorCode> {
+fn end_here<E: Env>(common: &Common<E>, id: PartitionId, used: Purpose) -> Result<End, ErrorCode> {
     let partition = common.replicas.find_by_id(id.topic, id.index).ok_or(ErrorCode::LeaderNotAvailable)?;
     partition.note_asked();
     let positions = partition.positions()?;
     let offset = match used {
-        Use::Retained => positions.log_start,
+        Purpose::Retained => positions.log_start,
         _ if !positions.is_current => return Err(ErrorCode::OffsetNotAvailable),
-        Use::Start { is_read_committed: true } => positions.last_stable,
-        Use::Start { is_read_committed: false } | Use::Lag => positions.high_watermark,
+        Purpose::Start { is_read_committed: true } => positions.last_stable,
+        Purpose::Start { is_read_committed: false } | Purpose::Lag => positions.high_watermark,
     };
     Ok(End { offset, epoch: Some(positions.epoch) })
 }
@@ -100,19 +100,19 @@ fn end_here<E: Env>(common: &Common<E>, id: PartitionId, used: Use) -> Result<En
 async fn ask_leader<E: Env>(
     common: &Common<E>,
     leader: NodeId,
-    mut led: Led,
-    used: Use,
+    mut led: PartitionsByTopic,
+    used: Purpose,
 ) -> Result<Ends, ClientError> {
     let (channel, purpose) = (&common.channel, ConnectionPurpose::LogEnds);
     // ListOffsets identifies topics by name, so check their ids first. A leader that still has an earlier
     // topic of that name would make the group skip records.
-    if matches!(used, Use::Start { .. }) {
+    if matches!(used, Purpose::Start { .. }) {
         let mut request = MetadataRequest { allow_auto_topic_creation: false, ..Default::default() };
         let topics =
             led.keys().map(|name| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() });
         request.topics = Some(topics.collect());
         let response: MetadataResponse =
-            channel.ask_broker(leader, purpose, ApiKey::Metadata, &request, WITHIN).await?;
+            channel.ask_broker(leader, purpose, ApiKey::Metadata, &request, REQUEST_TIMEOUT).await?;
         for topic in response
             .topics
             .iter()
@@ -125,12 +125,12 @@ async fn ask_leader<E: Env>(
             }
         }
     }
-    let isolation_level = i8::from(used == Use::Start { is_read_committed: true });
+    let isolation_level = i8::from(used == Purpose::Start { is_read_committed: true });
     let mut request = ListOffsetsRequest { replica_id: -1, isolation_level, ..Default::default() };
     for (name, (_, indexes)) in &led {
         let asked = |index: &PartitionIndex| ListOffsetsPartition {
             partition_index: index.0,
-            timestamp: if used == Use::Retained { -2 } else { -1 },
+            timestamp: if used == Purpose::Retained { -2 } else { -1 },
             ..Default::default()
         };
         request
@@ -138,7 +138,7 @@ async fn ask_leader<E: Env>(
             .push(ListOffsetsTopic { name: name.clone(), partitions: indexes.iter().map(asked).collect() });
     }
     let response: ListOffsetsResponse =
-        channel.ask_broker(leader, purpose, ApiKey::ListOffsets, &request, WITHIN).await?;
+        channel.ask_broker(leader, purpose, ApiKey::ListOffsets, &request, REQUEST_TIMEOUT).await?;
     let mut ends = Ends::new();
     for topic in &response.topics {
         let Some((id, _)) = led.get(&topic.name) else { continue };
@@ -193,8 +193,10 @@ async fn ask_bounds<E: Env>(
         replica_id: -1,
         topics: vec![OffsetForLeaderTopic { topic: topic.into(), partitions }],
     };
-    let by_epoch: OffsetForLeaderEpochResponse =
-        channel.ask_broker(leader, purpose, ApiKey::OffsetForLeaderEpoch, &request, WITHIN).await.ok()?;
+    let by_epoch: OffsetForLeaderEpochResponse = channel
+        .ask_broker(leader, purpose, ApiKey::OffsetForLeaderEpoch, &request, REQUEST_TIMEOUT)
+        .await
+        .ok()?;
     let by_epoch = by_epoch.topics.first()?.partitions.first().filter(|found| found.error_code == 0)?;
     let partitions = vec![ListOffsetsPartition {
         partition_index: partition,
@@ -207,7 +209,7 @@ async fn ask_bounds<E: Env>(
         ..Default::default()
     };
     let by_time: ListOffsetsResponse =
-        channel.ask_broker(leader, purpose, ApiKey::ListOffsets, &request, WITHIN).await.ok()?;
+        channel.ask_broker(leader, purpose, ApiKey::ListOffsets, &request, REQUEST_TIMEOUT).await.ok()?;
     let by_time = by_time.topics.first()?.partitions.first().filter(|found| found.error_code == 0)?;
     Some([by_epoch.end_offset, by_time.offset].map(|offset| (offset >= 0).then_some(Offset(offset))))
 }

@@ -5,7 +5,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
@@ -25,29 +25,30 @@ use ottla_net::{
     },
     wire::Str,
 };
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::groups::Groups;
 use crate::{
-    common::{NO_PANIC, peers::ConnectionPurpose, settings::OFFSETS_TOPIC},
+    common::{peers::ConnectionPurpose, settings::OFFSETS_TOPIC},
     controller::Common,
     storage::partition::transactions::TransactionEnd,
 };
 
 /// The timeout for committing a marker.
-const WITHIN: Duration = Duration::from_secs(5);
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The largest number of markers in one request.
 const MARKERS_MAX: usize = 1_000;
 
 /// A partition, by topic and number.
-type Place = (String, PartitionIndex);
+type TopicPartition = (String, PartitionIndex);
 
 /// A marker that is queued for the next request.
-struct Waiting {
+struct QueuedMarker {
     ending: TransactionEnd,
     partitions: Partitions,
     /// Receives the partitions to which the marker was written.
-    written: oneshot::Sender<Vec<Place>>,
+    written: oneshot::Sender<Vec<TopicPartition>>,
 }
 
 /// Writes markers to local and remote partitions.
@@ -55,12 +56,12 @@ pub(crate) struct Markers<E: Env> {
     common: Common<E>,
     groups: Arc<Groups<E>>,
     /// The queued markers, by partition leader. A broker has an entry while a task is sending requests to it.
-    waiting: Mutex<BTreeMap<NodeId, VecDeque<Waiting>>>,
+    waiting: Mutex<BTreeMap<NodeId, VecDeque<QueuedMarker>>>,
 }
 
 /// Whether a partition no longer needs the marker. Either the write succeeded, or the partition has a later
 /// producer epoch, which can only have started after the marker was written.
-fn is_over(result: Result<(), ErrorCode>) -> bool {
+fn is_marker_done(result: Result<(), ErrorCode>) -> bool {
     matches!(result, Ok(()) | Err(ErrorCode::InvalidProducerEpoch))
 }
 
@@ -75,7 +76,7 @@ impl<E: Env> Markers<E> {
         self: &Arc<Self>,
         partitions: &Partitions,
         ending: &TransactionEnd,
-    ) -> Vec<Place> {
+    ) -> Vec<TopicPartition> {
         let (image, own) = (self.common.channel.quorum.image(), self.common.channel.node);
         let (mut done, mut here) = (Vec::new(), Vec::new());
         let mut elsewhere: BTreeMap<NodeId, Partitions> = BTreeMap::new();
@@ -102,10 +103,10 @@ impl<E: Env> Markers<E> {
             .map(|(leader, of_leader)| self.enqueue(leader, of_leader, *ending))
             .collect();
         let here = [(*ending, here)];
-        let results = self.write_here(&here).await;
+        let results = self.write_local(&here).await;
         let [(_, here)] = here;
         let written = here.into_iter().zip(results.into_iter().flatten());
-        done.extend(written.filter(|(_, result)| is_over(*result)).map(|(place, _)| place));
+        done.extend(written.filter(|(_, result)| is_marker_done(*result)).map(|(place, _)| place));
         for written in asked {
             done.extend(written.await.unwrap_or_default());
         }
@@ -113,9 +114,9 @@ impl<E: Env> Markers<E> {
     }
 
     /// Writes markers to partitions that this broker leads, and waits until they are committed.
-    pub(crate) async fn write_here(
+    pub(crate) async fn write_local(
         &self,
-        markers: &[(TransactionEnd, Vec<Place>)],
+        markers: &[(TransactionEnd, Vec<TopicPartition>)],
     ) -> Vec<Vec<Result<(), ErrorCode>>> {
         let Common { env, replicas, .. } = &self.common;
         let append = |ending: &TransactionEnd, topic: &str, index: PartitionIndex| {
@@ -126,11 +127,12 @@ impl<E: Env> Markers<E> {
             };
             Ok((partition, appended))
         };
-        let append_all = |(ending, places): &(TransactionEnd, Vec<Place>)| -> Vec<Result<_, ErrorCode>> {
-            places.iter().map(|(topic, index)| append(ending, topic, *index)).collect()
-        };
+        let append_all =
+            |(ending, places): &(TransactionEnd, Vec<TopicPartition>)| -> Vec<Result<_, ErrorCode>> {
+                places.iter().map(|(topic, index)| append(ending, topic, *index)).collect()
+            };
         let appended: Vec<_> = markers.iter().map(append_all).collect();
-        let deadline = env.now() + WITHIN;
+        let deadline = env.now() + COMMIT_TIMEOUT;
         let mut results = Vec::with_capacity(appended.len());
         for appended in appended {
             let mut of_marker = Vec::with_capacity(appended.len());
@@ -156,11 +158,11 @@ impl<E: Env> Markers<E> {
         leader: NodeId,
         partitions: Partitions,
         ending: TransactionEnd,
-    ) -> oneshot::Receiver<Vec<Place>> {
+    ) -> oneshot::Receiver<Vec<TopicPartition>> {
         let (written, receiver) = oneshot::channel();
-        let mut waiting = self.waiting.lock().expect(NO_PANIC);
+        let mut waiting = self.waiting.lock();
         let is_asked = waiting.contains_key(&leader);
-        waiting.entry(leader).or_default().push_back(Waiting { ending, partitions, written });
+        waiting.entry(leader).or_default().push_back(QueuedMarker { ending, partitions, written });
         drop(waiting);
         if !is_asked {
             let this = self.clone();
@@ -175,8 +177,8 @@ impl<E: Env> Markers<E> {
 
     /// Dequeues the markers for the next request to `leader`. Returns `None` if the queue is empty, which
     /// ends the sending task.
-    fn next(&self, leader: NodeId) -> Option<Vec<Waiting>> {
-        let mut waiting = self.waiting.lock().expect(NO_PANIC);
+    fn next(&self, leader: NodeId) -> Option<Vec<QueuedMarker>> {
+        let mut waiting = self.waiting.lock();
         let of_leader = waiting.get_mut(&leader)?;
         if of_leader.is_empty() {
             waiting.remove(&leader);
@@ -185,14 +187,14 @@ impl<E: Env> Markers<E> {
         Some(of_leader.drain(..of_leader.len().min(MARKERS_MAX)).collect())
     }
 
-    async fn send(&self, leader: NodeId, markers: Vec<Waiting>) {
+    async fn send(&self, leader: NodeId, markers: Vec<QueuedMarker>) {
         // These markers may have been queued behind a request that timed out. If the broker is gone, drop
         // them: their coordinators retry with the current leaders.
         let is_gone = self.common.channel.quorum.image().broker(leader).is_none_or(|broker| broker.is_fenced);
         if is_gone {
             return;
         }
-        let marker = |Waiting { ending, partitions, .. }: &Waiting| WritableTxnMarker {
+        let marker = |QueuedMarker { ending, partitions, .. }: &QueuedMarker| WritableTxnMarker {
             producer_id: ending.producer.0,
             producer_epoch: ending.epoch,
             transaction_result: ending.marker.is_committed,
@@ -212,7 +214,7 @@ impl<E: Env> Markers<E> {
             ConnectionPurpose::Markers,
             ApiKey::WriteTxnMarkers,
             &request,
-            2 * WITHIN,
+            2 * COMMIT_TIMEOUT,
         );
         // If there is no response, the coordinators retry the markers.
         let Ok::<WriteTxnMarkersResponse, _>(answer) = asked.await else { return };
@@ -222,8 +224,10 @@ impl<E: Env> Markers<E> {
                     ErrorCode::None => Ok(()),
                     code => Err(code),
                 };
-                let done =
-                    topic.partitions.iter().filter(move |partition| is_over(result(partition.error_code)));
+                let done = topic
+                    .partitions
+                    .iter()
+                    .filter(move |partition| is_marker_done(result(partition.error_code)));
                 done.map(|partition| (topic.name.to_string(), PartitionIndex(partition.partition_index)))
             });
             // The requesting task may have ended.

@@ -13,17 +13,13 @@ mod topic;
 pub(crate) mod transactions;
 mod witnesses;
 
-use std::{
-    collections::BTreeMap,
-    pin::Pin,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, pin::Pin, sync::Arc, time::Duration};
 
 use ottla_core::{env::Env, group::partition_of, types::PartitionIndex};
+use parking_lot::Mutex;
 
-use self::shard::{Drivable, ShardDriver, Unanswered};
-use crate::{common::NO_PANIC, controller::Common, storage::partition::Partition};
+use self::shard::{Drivable, ShardDriver, ShardError};
+use crate::{controller::Common, storage::partition::Partition};
 
 /// Work to run after a shard has replayed a non-empty log.
 type AfterLoad = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -40,12 +36,12 @@ pub(crate) struct Coordinators<E: Env, S: Drivable> {
     /// How long a reply waits for the records before it to be committed.
     commit_timeout: Duration,
     /// Creates an empty shard.
-    begin: Box<dyn Fn() -> S + Send + Sync>,
+    new_shard: Box<dyn Fn() -> S + Send + Sync>,
     /// Runs after a shard has replayed a non-empty log.
     loaded: Box<OnLoaded<E, S>>,
     drivers: Mutex<Drivers<E, S>>,
     /// A message that names the setting which last prevented the topic's creation.
-    unmade: Mutex<Option<String>>,
+    creation_error: Mutex<Option<String>>,
 }
 
 impl<E: Env, S: Drivable> Coordinators<E, S> {
@@ -54,12 +50,12 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         common: &Common<E>,
         topic: &'static str,
         commit_timeout: Duration,
-        begin: impl Fn() -> S + Send + Sync + 'static,
+        new_shard: impl Fn() -> S + Send + Sync + 'static,
         loaded: impl Fn(Arc<ShardDriver<E, S>>) -> AfterLoad + Send + Sync + 'static,
     ) -> Coordinators<E, S> {
-        let (common, drivers, unmade) = (common.clone(), Mutex::default(), Mutex::default());
-        let (begin, loaded) = (Box::new(begin), Box::new(loaded));
-        Coordinators { common, topic, commit_timeout, begin, loaded, drivers, unmade }
+        let (common, drivers, creation_error) = (common.clone(), Mutex::default(), Mutex::default());
+        let (new_shard, loaded) = (Box::new(new_shard), Box::new(loaded));
+        Coordinators { common, topic, commit_timeout, new_shard, loaded, drivers, creation_error }
     }
 
     /// Returns the topic's partition count, or 0 if it does not exist yet.
@@ -73,7 +69,7 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
     /// A shard differs from its log.
     pub(crate) async fn verify(&self, is_equal: impl Fn(&S, &S) -> bool) -> Result<(), String> {
         for driver in self.start_all() {
-            if driver.replayed((self.begin)(), &is_equal).await == Some(false) {
+            if driver.replayed((self.new_shard)(), &is_equal).await == Some(false) {
                 let partition = driver.partition();
                 return Err(format!("{}-{} is not the replay of its log", partition.topic, partition.index));
             }
@@ -88,17 +84,17 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
 
     /// Returns this broker's shards, including those that are still loading.
     pub(crate) fn running(&self) -> Vec<Arc<ShardDriver<E, S>>> {
-        self.drivers.lock().expect(NO_PANIC).values().cloned().collect()
+        self.drivers.lock().values().cloned().collect()
     }
 
     /// Returns the shard that owns `key`.
     ///
     /// # Errors
     /// The topic does not exist yet, or another broker leads the partition.
-    pub(crate) fn of(&self, key: &str) -> Result<Arc<ShardDriver<E, S>>, Unanswered> {
+    pub(crate) fn of(&self, key: &str) -> Result<Arc<ShardDriver<E, S>>, ShardError> {
         let count = self.count();
         if count == 0 || self.common.channel.reach.is_deposed() {
-            return Err(Unanswered::Moved);
+            return Err(ShardError::NotCoordinator);
         }
         self.at(PartitionIndex(partition_of(key, count)))
     }
@@ -107,8 +103,8 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
     ///
     /// # Errors
     /// Another broker leads the partition.
-    pub(crate) fn at(&self, index: PartitionIndex) -> Result<Arc<ShardDriver<E, S>>, Unanswered> {
-        self.find(index, &mut self.drivers.lock().expect(NO_PANIC))
+    pub(crate) fn at(&self, index: PartitionIndex) -> Result<Arc<ShardDriver<E, S>>, ShardError> {
+        self.find(index, &mut self.drivers.lock())
     }
 
     /// Like `at`, with the lock already held. The leader epoch is read under the lock, so that a slow caller
@@ -117,26 +113,26 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         &self,
         index: PartitionIndex,
         drivers: &mut Drivers<E, S>,
-    ) -> Result<Arc<ShardDriver<E, S>>, Unanswered> {
-        let partition = self.common.replicas.find(self.topic, index).ok_or(Unanswered::Moved)?;
-        let epoch = partition.led_epoch().ok_or(Unanswered::Moved)?;
+    ) -> Result<Arc<ShardDriver<E, S>>, ShardError> {
+        let partition = self.common.replicas.find(self.topic, index).ok_or(ShardError::NotCoordinator)?;
+        let epoch = partition.led_epoch().ok_or(ShardError::NotCoordinator)?;
         if let Some(driver) = drivers.get(&index) {
             let is_current = Arc::ptr_eq(driver.partition(), &partition) && driver.epoch() == epoch;
-            if is_current && !driver.is_over() {
+            if is_current && !driver.is_stopped() {
                 return Ok(driver.clone());
             }
             driver.end();
         }
         let driver = ShardDriver::new(&self.common, partition, epoch, self.commit_timeout);
-        driver.clone().start((self.begin)(), &self.loaded);
+        driver.clone().start((self.new_shard)(), &self.loaded);
         drivers.insert(index, driver.clone());
         Ok(driver)
     }
 
     /// Starts the shards of the changed partitions that this broker now leads, and stops those of the others.
-    pub(crate) fn settle(&self, changed: &[Arc<Partition<E>>]) {
+    pub(crate) fn on_leadership_change(&self, changed: &[Arc<Partition<E>>]) {
         for partition in changed.iter().filter(|p| p.topic.as_str() == self.topic) {
-            let mut drivers = self.drivers.lock().expect(NO_PANIC);
+            let mut drivers = self.drivers.lock();
             if self.find(partition.index, &mut drivers).is_err()
                 && let Some(driver) = drivers.remove(&partition.index)
             {

@@ -12,7 +12,7 @@ use std::{
     collections::BTreeMap,
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -32,12 +32,13 @@ use ottla_core::{
     shard::{Decided, Decision, LogRecord, Now, Shard, Ticket, Within},
     types::{LeaderEpoch, Mono, Offset},
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::AfterLoad;
 use crate::{
-    common::{NO_PANIC, clock::ComparedClock},
+    common::clock::ComparedClock,
     controller::Common,
     storage::partition::{Appended, Partition, storage_errors::READ_PAUSE, transactions::TransactionEnd},
 };
@@ -66,7 +67,7 @@ pub(crate) struct ShardDriver<E: Env, S: Shard> {
     epoch: LeaderEpoch,
     state: Mutex<State<S>>,
     /// Wakes the alarm task when the next alarm moves to an earlier time, or the shard is stopped.
-    earlier: Notify,
+    alarm_changed: Notify,
     stopping: CancellationToken,
     /// How long a reply waits for the records before it to be committed.
     commit_timeout: Duration,
@@ -89,20 +90,20 @@ enum State<S: Shard> {
 
 struct Active<S: Shard> {
     shard: S,
-    waiting: BTreeMap<Ticket, oneshot::Sender<Decree<S::Reply>>>,
+    waiting: BTreeMap<Ticket, oneshot::Sender<PendingReply<S::Reply>>>,
     tickets: u64,
     /// The time until which the alarm task sleeps.
     armed: Mono,
 }
 
 /// A pending reply, and the append that must be committed before it is sent.
-struct Decree<R> {
+struct PendingReply<R> {
     reply: R,
     after: Appended,
 }
 
 /// How many bytes of the log are replayed between yields. This takes a few milliseconds of CPU time.
-const PIECE_BYTES: u64 = 256 * 1024;
+const REPLAY_CHUNK_BYTES: u64 = 256 * 1024;
 /// The interval between progress messages during a load.
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 /// The backoff after an alarm that could not be handled.
@@ -110,34 +111,34 @@ const ALARM_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Why a shard could not serve a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Unanswered {
+pub(crate) enum ShardError {
     /// The shard's log is still being replayed, or its leader is not confirmed yet.
     Loading,
     /// Another broker leads the partition, or the log failed here.
-    Moved,
+    NotCoordinator,
     /// Records cannot be appended, because too few replicas are in sync or the disk is full.
     TooFewInSync,
     /// The records were appended but not committed in time. They may still be committed later.
-    Late,
+    CommitTimeout,
     /// The transaction that the records belong to has ended.
     Refused(ErrorCode),
 }
 
 /// Whether a batch was rejected because of its transaction's state. Such a batch leaves the log unchanged.
-fn is_of_transaction(code: ErrorCode) -> bool {
+fn is_transaction_error(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::InvalidTxnState | ErrorCode::InvalidProducerEpoch)
 }
 
-impl fmt::Display for Unanswered {
+impl fmt::Display for ShardError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Unanswered::Loading => "the coordinator is still loading",
-            Unanswered::Moved => "another broker is the coordinator",
-            Unanswered::TooFewInSync => {
+            ShardError::Loading => "the coordinator is still loading",
+            ShardError::NotCoordinator => "another broker is the coordinator",
+            ShardError::TooFewInSync => {
                 "too few replicas of the coordinator's log are in sync, or its disk is full"
             }
-            Unanswered::Late => "the coordinator's log was not committed in time",
-            Unanswered::Refused(_) => "the transaction has ended",
+            ShardError::CommitTimeout => "the coordinator's log was not committed in time",
+            ShardError::Refused(_) => "the transaction has ended",
         })
     }
 }
@@ -157,7 +158,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             partition,
             epoch,
             state: Mutex::new(State::Loading),
-            earlier: Notify::new(),
+            alarm_changed: Notify::new(),
             stopping: common.stopping.clone(),
             commit_timeout,
             loads: AtomicU64::new(0),
@@ -207,11 +208,11 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
     /// Stops the shard after the partition's leader or leader epoch has changed. Parked requests fail.
     pub(crate) fn end(&self) {
         *self.lock() = State::Ended;
-        self.earlier.notify_one();
+        self.alarm_changed.notify_one();
     }
 
     /// Whether the shard has stopped, so that a new one may be loaded from its log.
-    pub(crate) fn is_over(&self) -> bool {
+    pub(crate) fn is_stopped(&self) -> bool {
         matches!(*self.lock(), State::Ended)
     }
 
@@ -223,8 +224,8 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
     /// Sends a request to the shard, and waits for the reply.
     ///
     /// # Errors
-    /// See [`Unanswered`]. The call also fails if the broker is stopping.
-    pub(crate) async fn ask(&self, request: S::Request) -> Result<S::Reply, Unanswered> {
+    /// See [`ShardError`]. The call also fails if the broker is stopping.
+    pub(crate) async fn ask(&self, request: S::Request) -> Result<S::Reply, ShardError> {
         self.ask_with(|_| request).await
     }
 
@@ -235,13 +236,13 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
     pub(crate) async fn ask_with(
         &self,
         make: impl FnOnce(&mut S) -> S::Request,
-    ) -> Result<S::Reply, Unanswered> {
+    ) -> Result<S::Reply, ShardError> {
         let (waiter, reply) = oneshot::channel();
         self.step(|active, now, can_append, decision| {
             let request = make(&mut active.shard);
             if !can_append && !active.shard.only_reads(&request) {
                 active.shard.put_off(now, &request);
-                return Err(Unanswered::TooFewInSync);
+                return Err(ShardError::TooFewInSync);
             }
             active.tickets += 1;
             let ticket = Ticket(active.tickets);
@@ -249,15 +250,15 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             active.shard.handle(now, ticket, request, decision);
             Ok(())
         })?;
-        let stopped = Err(Unanswered::Moved);
-        let Some(Ok(Decree { reply, after })) = self.stopping.run_until_cancelled(reply).await else {
+        let stopped = Err(ShardError::NotCoordinator);
+        let Some(Ok(PendingReply { reply, after })) = self.stopping.run_until_cancelled(reply).await else {
             return stopped;
         };
         planted!("shard/replies-before-commit", return Ok(reply););
         match until(self.env.sleep(self.commit_timeout), self.partition.committed(&after)).await {
             Some(Ok(())) => {}
-            Some(Err(_)) => return Err(Unanswered::Moved),
-            None => return Err(Unanswered::Late),
+            Some(Err(_)) => return Err(ShardError::NotCoordinator),
+            None => return Err(ShardError::CommitTimeout),
         }
         self.env.race("a coordinator's change is committed, and not told").await;
         Ok(reply)
@@ -293,7 +294,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
     }
 
     /// Inspects the shard's current state, including uncommitted changes. For metrics and checks.
-    pub(crate) fn look<T>(&self, look: impl FnOnce(&S) -> T) -> Option<T> {
+    pub(crate) fn inspect<T>(&self, look: impl FnOnce(&S) -> T) -> Option<T> {
         match &*self.lock() {
             State::Active(active) => Some(look(&active.shard)),
             State::Loading | State::Ended | State::Failed => None,
@@ -322,7 +323,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         let mut unreadable = Ok(());
         let positions = self.partition.positions()?;
         let (begin, end) = (positions.log_start.max(*from), positions.high_watermark);
-        *from = self.partition.read_some(begin, end, PIECE_BYTES, |batch| {
+        *from = self.partition.read_some(begin, end, REPLAY_CHUNK_BYTES, |batch| {
             if unreadable.is_ok() {
                 unreadable = replay_batch(shard, batch);
             }
@@ -331,7 +332,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
     }
 
     fn lock(&self) -> MutexGuard<'_, State<S>> {
-        self.state.lock().expect(NO_PANIC)
+        self.state.lock()
     }
 
     fn now(&self) -> Now {
@@ -342,27 +343,27 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
     /// possible. While too few replicas are in sync, `act` must not emit records.
     fn step(
         &self,
-        act: impl FnOnce(&mut Active<S>, Now, bool, &mut Decided<S>) -> Result<(), Unanswered>,
-    ) -> Result<(), Unanswered> {
+        act: impl FnOnce(&mut Active<S>, Now, bool, &mut Decided<S>) -> Result<(), ShardError>,
+    ) -> Result<(), ShardError> {
         let mut state = self.lock();
         let active = match &mut *state {
-            State::Loading => return Err(Unanswered::Loading),
-            State::Ended | State::Failed => return Err(Unanswered::Moved),
+            State::Loading => return Err(ShardError::Loading),
+            State::Ended | State::Failed => return Err(ShardError::NotCoordinator),
             State::Active(active) => active,
         };
         let can_append = match self.partition.check_append(self.epoch) {
             Ok(()) => true,
             Err(ErrorCode::NotEnoughReplicas) => false,
-            Err(_) => return Err(Unanswered::Moved),
+            Err(_) => return Err(ShardError::NotCoordinator),
         };
         let mut decision = Decision::default();
         act(active, self.now(), can_append, &mut decision)?;
         let after = match self.append(&decision.records, decision.within) {
             Ok(after) => after,
             // The transaction has ended meanwhile: nothing was appended, and the request is refused.
-            Err(code) if decision.within.is_some() && is_of_transaction(code) => {
+            Err(code) if decision.within.is_some() && is_transaction_error(code) => {
                 decision.replies.iter().for_each(|(ticket, _)| _ = active.waiting.remove(ticket));
-                return Err(Unanswered::Refused(code));
+                return Err(ShardError::Refused(code));
             }
             Err(code) => {
                 tracing::error!(
@@ -372,7 +373,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
                     self.partition.index
                 );
                 *state = State::Ended;
-                return Err(Unanswered::Moved);
+                return Err(ShardError::NotCoordinator);
             }
         };
         if !decision.records.is_empty() {
@@ -392,13 +393,13 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         for (ticket, reply) in decision.replies {
             // If the client has stopped waiting, the reply is dropped, and the client may retry.
             if let Some(waiter) = active.waiting.remove(&ticket) {
-                let _ = waiter.send(Decree { reply, after });
+                let _ = waiter.send(PendingReply { reply, after });
             }
         }
         let next = active.shard.next_alarm();
         if next < active.armed {
             active.armed = next;
-            self.earlier.notify_one();
+            self.alarm_changed.notify_one();
         }
         Ok(())
     }
@@ -464,15 +465,15 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             tracing::info!("{}-{} is not loaded: {code}", self.partition.topic, self.partition.index);
             return self.end();
         }
-        let (mut from, mut said_at) = (Offset(0), self.env.now());
+        let (mut from, mut logged_at) = (Offset(0), self.env.now());
         let read = loop {
-            if PROGRESS_EVERY <= self.env.now().since(said_at) {
-                said_at = self.env.now();
+            if PROGRESS_EVERY <= self.env.now().since(logged_at) {
+                logged_at = self.env.now();
                 let (topic, index, end) =
                     (&self.partition.topic, self.partition.index, self.partition.last_high_watermark());
                 tracing::info!("{topic}-{index}: the coordinator has loaded up to offset {from} of {end}");
             }
-            self.partition.load(from, PIECE_BYTES).await;
+            self.partition.load(from, REPLAY_CHUNK_BYTES).await;
             match self.read_into(&mut shard, &mut from) {
                 // Yield to the heartbeats and client requests on this core.
                 Ok(Ok(true)) => self.env.yield_now().await,
@@ -507,23 +508,23 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
                 }
                 State::Loading | State::Ended | State::Failed => return,
             };
-            let earlier = self.stopping.run_until_cancelled(self.earlier.notified());
+            let alarm_changed = self.stopping.run_until_cancelled(self.alarm_changed.notified());
             let told = match armed {
-                Mono::NEVER => Some(earlier.await),
-                armed => until(self.env.sleep_until(armed), earlier).await,
+                Mono::NEVER => Some(alarm_changed.await),
+                armed => until(self.env.sleep_until(armed), alarm_changed).await,
             };
             match told {
                 Some(None) => return,
                 Some(Some(())) => {}
                 None => {
-                    let rung = self.step(|active, now, can_append, decision| {
+                    let fired = self.step(|active, now, can_append, decision| {
                         if !can_append {
-                            return Err(Unanswered::TooFewInSync);
+                            return Err(ShardError::TooFewInSync);
                         }
                         active.shard.alarm(now, decision);
                         Ok(())
                     });
-                    if rung.is_err() {
+                    if fired.is_err() {
                         // Either the shard has stopped, which the next iteration detects, or appends are not
                         // possible now.
                         let pause = self.env.sleep(ALARM_BACKOFF);

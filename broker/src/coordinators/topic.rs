@@ -11,13 +11,13 @@ use ottla_core::{
 };
 
 use super::{Coordinators, shard::Drivable};
-use crate::common::{NO_PANIC, settings::InternalTopic};
+use crate::common::settings::InternalTopic;
 
 impl<E: Env, S: Drivable> Coordinators<E, S> {
     /// Returns the topic's replication factor. An explicit setting is used as is, and the default is capped
     /// at the expected number of brokers. A broker that starts before the others therefore does not choose
     /// too few replicas.
-    fn copies(&self, topic: &InternalTopic) -> i16 {
+    fn replication_factor(&self, topic: &InternalTopic) -> i16 {
         let (defaults, quorum) = (self.common.settings.latest().topic_defaults, &self.common.channel.quorum);
         let (name, wanted) = (topic.name, topic.copies);
         if topic.are_copies_given {
@@ -43,9 +43,9 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
 
     /// Returns a message that names the setting which prevents the topic's creation, if the topic is needed
     /// and missing.
-    pub(crate) fn unmade(&self) -> Option<String> {
-        let unmade = self.unmade.lock().expect(NO_PANIC).clone();
-        unmade.filter(|_| self.count() == 0)
+    pub(crate) fn creation_error(&self) -> Option<String> {
+        let creation_error = self.creation_error.lock().clone();
+        creation_error.filter(|_| self.count() == 0)
     }
 
     /// Creates the internal topic if it does not exist.
@@ -61,7 +61,7 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         let mut new = NewTopic {
             name: name.to_owned(),
             partitions: topic.partitions,
-            replication_factor: self.copies(topic),
+            replication_factor: self.replication_factor(topic),
             assignments: Vec::new(),
             configs: vec![
                 setting("cleanup.policy", if name == STATE_TOPIC { "delete" } else { "compact" }),
@@ -85,7 +85,7 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
                             "no {} can be used until {name} can be created: {} See {}",
                             topic.serves, refusal.message, topic.copies_setting
                         );
-                        *self.unmade.lock().expect(NO_PANIC) = Some(why.clone());
+                        *self.creation_error.lock() = Some(why.clone());
                         why
                     }
                     _ => format!("{name} cannot be created: {}", refusal.message),

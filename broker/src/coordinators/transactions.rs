@@ -12,7 +12,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -37,6 +37,7 @@ use ottla_net::{
     },
     wire::Str,
 };
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{
@@ -45,11 +46,11 @@ use super::{
     groups::Groups,
     markers::Markers,
     producer_ids::ProducerIds,
-    shard::{ShardDriver, Unanswered},
+    shard::{ShardDriver, ShardError},
     witnesses,
 };
 use crate::{
-    common::{NO_PANIC, peers::ConnectionPurpose, settings::TRANSACTIONS_TOPIC},
+    common::{peers::ConnectionPurpose, settings::TRANSACTIONS_TOPIC},
     controller::Common,
     storage::partition::{Partition, transactions::TransactionEnd},
 };
@@ -59,9 +60,9 @@ use crate::{
 pub(crate) const IMPLICIT: i16 = 2;
 /// The backoff schedule for writing markers, and for starting a transaction while the previous one's markers
 /// are being written.
-const PAUSES_MS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
+const BACKOFF_MS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
 /// The timeout of a request to another broker.
-const WITHIN: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A coordinator of the transactional ids of one partition.
 type Driver<E> = ShardDriver<E, TransactionCoordinator>;
@@ -87,7 +88,7 @@ pub(crate) struct Transactions<E: Env> {
     /// Notified when a coordinator has loaded, because it may have transactions whose markers are missing.
     loaded: Arc<Notify>,
     /// Set after a restore from a backup, while the transactional ids are getting new producer ids.
-    is_settling: AtomicBool,
+    is_restoring: AtomicBool,
 }
 
 impl<E: Env> Transactions<E> {
@@ -110,7 +111,7 @@ impl<E: Env> Transactions<E> {
             },
         );
         let (markers, ending) = (Markers::new(common, groups), Mutex::default());
-        let (common, is_settling) = (common.clone(), AtomicBool::new(false));
+        let (common, is_restoring) = (common.clone(), AtomicBool::new(false));
         let gate = CommitGate::default();
         Arc::new(Transactions {
             common,
@@ -120,19 +121,19 @@ impl<E: Env> Transactions<E> {
             ending,
             gate,
             loaded,
-            is_settling,
+            is_restoring,
         })
     }
 
     /// Sets whether clients must wait for [`Transactions::renew`] to finish.
-    pub(crate) fn settles(&self, is_settling: bool) {
-        self.is_settling.store(is_settling, Ordering::Relaxed);
+    pub(crate) fn set_restoring(&self, is_restoring: bool) {
+        self.is_restoring.store(is_restoring, Ordering::Relaxed);
     }
 
     /// The coordinator of a transactional id.
-    fn of(&self, id: &str) -> Result<Arc<Driver<E>>, Unanswered> {
-        match self.is_settling.load(Ordering::Relaxed) && !self.common.channel.reach.is_deposed() {
-            true => Err(Unanswered::Loading),
+    fn of(&self, id: &str) -> Result<Arc<Driver<E>>, ShardError> {
+        match self.is_restoring.load(Ordering::Relaxed) && !self.common.channel.reach.is_deposed() {
+            true => Err(ShardError::Loading),
             false => self.coordinators.of(id),
         }
     }
@@ -149,30 +150,30 @@ impl<E: Env> Transactions<E> {
                 // coordinator must then load its log.
                 if !matches!(
                     self.renew_at(PartitionIndex(index)).await,
-                    Err(Unanswered::Moved | Unanswered::Loading | Unanswered::TooFewInSync)
+                    Err(ShardError::NotCoordinator | ShardError::Loading | ShardError::TooFewInSync)
                 ) {
                     break;
                 }
                 env.sleep(Duration::from_millis(20)).await;
             }
         }
-        self.settles(false);
+        self.set_restoring(false);
         self.loaded.notify_one();
     }
 
-    async fn renew_at(&self, index: PartitionIndex) -> Result<(), Unanswered> {
+    async fn renew_at(&self, index: PartitionIndex) -> Result<(), ShardError> {
         let driver = self.coordinators.at(index)?;
         let Answer::Listed(known) = driver.ask(Request::List).await? else { return Ok(()) };
         let mut producers = BTreeMap::new();
         for (id, _) in known {
-            producers.insert(id, self.producer_ids.next().await.map_err(|_| Unanswered::Loading)?);
+            producers.insert(id, self.producer_ids.next().await.map_err(|_| ShardError::Loading)?);
         }
         driver.ask(Request::Renew(producers)).await.map(drop)
     }
 
     /// Gives an initializing producer a new producer id if a partition may contain later epochs of its old
     /// id, which would fence it permanently.
-    pub(crate) async fn renew_if_stale(&self, id: &str) -> Result<(), Unanswered> {
+    pub(crate) async fn renew_if_stale(&self, id: &str) -> Result<(), ShardError> {
         let Some(limit) = store::stale_producers_below(&self.common.channel.quorum.image()) else {
             return Ok(());
         };
@@ -180,7 +181,7 @@ impl<E: Env> Transactions<E> {
             && known.producer.0 < limit
             && known.prepared(id).is_none()
         {
-            let fresh = self.producer_ids.next().await.map_err(|_| Unanswered::Loading)?;
+            let fresh = self.producer_ids.next().await.map_err(|_| ShardError::Loading)?;
             self.ask(id, Request::Renew([(id.to_owned(), fresh)].into())).await?;
             self.loaded.notify_one();
         }
@@ -190,7 +191,7 @@ impl<E: Env> Transactions<E> {
     /// Starts the coordinators of the changed partitions that this broker now leads, and stops those of the
     /// others.
     pub(crate) fn settle(&self, changed: &[Arc<Partition<E>>]) {
-        self.coordinators.settle(changed);
+        self.coordinators.on_leadership_change(changed);
     }
 
     /// Starts and returns the coordinators of all partitions that this broker leads, if the topic exists. New
@@ -201,8 +202,8 @@ impl<E: Env> Transactions<E> {
 
     /// Returns a message that names the setting which prevents the topic's creation, if the topic is needed
     /// and missing.
-    pub(crate) fn unmade(&self) -> Option<String> {
-        self.coordinators.unmade()
+    pub(crate) fn creation_error(&self) -> Option<String> {
+        self.coordinators.creation_error()
     }
 
     /// Whether the cluster is still at a format version without transactions.
@@ -230,14 +231,14 @@ impl<E: Env> Transactions<E> {
     ///
     /// # Errors
     /// The coordinator is on another broker, or is unavailable.
-    pub(crate) async fn ask(&self, id: &str, request: Request) -> Result<Answer, Unanswered> {
+    pub(crate) async fn ask(&self, id: &str, request: Request) -> Result<Answer, ShardError> {
         self.ask_driver(&*self.of(id)?, request).await
     }
 
     /// Sends a request to `driver`. Before returning an error that is fatal to a producer, confirms that the
     /// coordinator has no successor. The producer may have continued with a successor, which would make the
     /// state here stale.
-    async fn ask_driver(&self, driver: &Driver<E>, request: Request) -> Result<Answer, Unanswered> {
+    async fn ask_driver(&self, driver: &Driver<E>, request: Request) -> Result<Answer, ShardError> {
         use ErrorCode::{InvalidProducerIdMapping, InvalidTxnState, ProducerFenced};
         let since = self.common.env.now();
         let answer = driver.ask(request).await?;
@@ -249,7 +250,7 @@ impl<E: Env> Transactions<E> {
             _ => false,
         };
         if is_fatal {
-            witnesses::confirm(&self.common, driver, since).await.map_err(|_| Unanswered::Moved)?;
+            witnesses::confirm(&self.common, driver, since).await.map_err(|_| ShardError::NotCoordinator)?;
         }
         Ok(answer)
     }
@@ -264,7 +265,7 @@ impl<E: Env> Transactions<E> {
         self: &Arc<Self>,
         id: &str,
         make: impl Fn(Option<ProducerId>) -> Request,
-    ) -> Result<Result<(ProducerId, i16), ErrorCode>, Unanswered> {
+    ) -> Result<Result<(ProducerId, i16), ErrorCode>, ShardError> {
         let driver = self.of(id)?;
         let mut fresh = None;
         loop {
@@ -272,7 +273,7 @@ impl<E: Env> Transactions<E> {
                 Answer::Identity(identity, prepared) => {
                     prepared
                         .into_iter()
-                        .for_each(|prepared| self.carry_out(&driver, prepared, Found::ByRequest));
+                        .for_each(|prepared| self.spawn_completion(&driver, prepared, Found::ByRequest));
                     if identity == Err(ErrorCode::PolicyViolation) {
                         let why = format!(
                             "a partition of {TRANSACTIONS_TOPIC} has reached its share of the limit of {} transactional ids: reuse ids, or lower transactional.id.expiration.ms",
@@ -286,7 +287,7 @@ impl<E: Env> Transactions<E> {
                     Ok(producer) => fresh = Some(producer),
                     Err(code) => return Ok(Err(code)),
                 },
-                other => unreachable!("{other:?} is no identity"),
+                other => unreachable!("unexpected response: {other:?}"),
             }
         }
     }
@@ -296,13 +297,13 @@ impl<E: Env> Transactions<E> {
     ///
     /// # Errors
     /// The Kafka error code, if the coordinator rejects the request or is unavailable.
-    pub(crate) async fn admit(
+    pub(crate) async fn verify_or_add(
         &self,
         speaker: &Speaker,
         partitions: &Partitions,
         adds: bool,
     ) -> Result<Partitions, ErrorCode> {
-        for pause_ms in PAUSES_MS {
+        for pause_ms in BACKOFF_MS {
             match self.try_to_admit(speaker, partitions, adds).await {
                 // The previous transaction's markers are still being written.
                 Err(ErrorCode::ConcurrentTransactions) => {
@@ -327,14 +328,14 @@ impl<E: Env> Transactions<E> {
         match self.ask(&speaker.id, request).await {
             Ok(Answer::Added(added)) => added.map(|()| Partitions::new()),
             Ok(Answer::Missing(missing)) => missing,
-            Ok(other) => unreachable!("{other:?} says nothing of partitions"),
-            Err(Unanswered::Moved) => self.admit_elsewhere(speaker, partitions, adds).await,
-            Err(Unanswered::Loading) => Err(ErrorCode::CoordinatorLoadInProgress),
+            Ok(other) => unreachable!("unexpected response: {other:?}"),
+            Err(ShardError::NotCoordinator) => self.verify_or_add_remote(speaker, partitions, adds).await,
+            Err(ShardError::Loading) => Err(ErrorCode::CoordinatorLoadInProgress),
             Err(_) => Err(ErrorCode::CoordinatorNotAvailable),
         }
     }
 
-    async fn admit_elsewhere(
+    async fn verify_or_add_remote(
         &self,
         speaker: &Speaker,
         partitions: &Partitions,
@@ -363,7 +364,7 @@ impl<E: Env> Transactions<E> {
             ConnectionPurpose::Transactions,
             ApiKey::AddPartitionsToTxn,
             &request,
-            WITHIN,
+            REQUEST_TIMEOUT,
         );
         let answer: AddPartitionsToTxnResponse =
             asked.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
@@ -389,8 +390,8 @@ impl<E: Env> Transactions<E> {
 
     /// Spawns a background task that writes the markers of a transaction and completes it. The Prepare record
     /// must already be committed.
-    fn carry_out(self: &Arc<Self>, driver: &Arc<Driver<E>>, prepared: Prepared, found: Found) {
-        if !self.ending.lock().expect(NO_PANIC).insert(prepared.speaker.clone()) {
+    fn spawn_completion(self: &Arc<Self>, driver: &Arc<Driver<E>>, prepared: Prepared, found: Found) {
+        if !self.ending.lock().insert(prepared.speaker.clone()) {
             return;
         }
         let (this, driver) = (self.clone(), driver.clone());
@@ -405,7 +406,7 @@ impl<E: Env> Transactions<E> {
                 true => this.end(&driver, &prepared).await,
                 false => this.end_if_prepared(&driver, &prepared.speaker).await,
             }
-            this.ending.lock().expect(NO_PANIC).remove(&prepared.speaker);
+            this.ending.lock().remove(&prepared.speaker);
         });
     }
 
@@ -429,25 +430,25 @@ impl<E: Env> Transactions<E> {
         let (mut left, mut tries) = (prepared.partitions.clone(), 0);
         let _writing = prepared.is_committed.then(|| self.gate.begin_writing());
         while !left.is_empty() {
-            if stopping.is_cancelled() || driver.is_over() {
+            if stopping.is_cancelled() || driver.is_stopped() {
                 return;
             }
             for (topic, index) in self.markers.write(&left, &ending).await {
-                let indexes = left.get_mut(&topic).expect("it was asked for");
+                let indexes = left.get_mut(&topic).expect("the topic was in the marker request");
                 indexes.remove(&index);
             }
             left.retain(|_, indexes| !indexes.is_empty());
             if !left.is_empty() {
-                env.sleep(Duration::from_millis(PAUSES_MS[tries])).await;
-                tries = (tries + 1).min(PAUSES_MS.len() - 1);
+                env.sleep(Duration::from_millis(BACKOFF_MS[tries])).await;
+                tries = (tries + 1).min(BACKOFF_MS.len() - 1);
             }
         }
         env.race("a transaction has its markers, and is not complete").await;
         let complete = || driver.ask(Request::Complete(prepared.speaker.clone()));
         // Do not retry after `Late`: that record was appended, and a second request could complete the
         // producer's next transaction without its markers.
-        while let Err(Unanswered::TooFewInSync) = complete().await {
-            env.sleep(Duration::from_millis(PAUSES_MS[tries])).await;
+        while let Err(ShardError::TooFewInSync) = complete().await {
+            env.sleep(Duration::from_millis(BACKOFF_MS[tries])).await;
         }
     }
 
@@ -460,7 +461,7 @@ impl<E: Env> Transactions<E> {
         let env = &self.common.env;
         self.gate.close(round, env.now() + longest);
         let drained = async {
-            for pause_ms in PAUSES_MS.into_iter().chain(std::iter::repeat(PAUSES_MS[4])) {
+            for pause_ms in BACKOFF_MS.into_iter().chain(std::iter::repeat(BACKOFF_MS[4])) {
                 if self.seal_if_quiet(round).await.map_err(|why| format!("transactions: {why}"))? {
                     break;
                 }
@@ -473,9 +474,9 @@ impl<E: Env> Transactions<E> {
         until(env.sleep(longest / 3), drained).await.unwrap_or_else(late)
     }
 
-    async fn seal_if_quiet(self: &Arc<Self>, round: i64) -> Result<bool, Unanswered> {
-        if self.is_settling.load(Ordering::Relaxed) {
-            return Err(Unanswered::Loading);
+    async fn seal_if_quiet(self: &Arc<Self>, round: i64) -> Result<bool, ShardError> {
+        if self.is_restoring.load(Ordering::Relaxed) {
+            return Err(ShardError::Loading);
         }
         let (drivers, mut is_quiet) = (self.coordinators.start_all(), true);
         for driver in &drivers {
@@ -484,12 +485,12 @@ impl<E: Env> Transactions<E> {
                 if prepared.is_committed && !self.gate.is_waiting(&(prepared.speaker.clone(), driver.epoch()))
                 {
                     is_quiet = false;
-                    self.carry_out(driver, prepared, Found::BySweep);
+                    self.spawn_completion(driver, prepared, Found::BySweep);
                 }
             }
         }
         // A coordinator that has stopped may have written only some of a transaction's markers.
-        Ok(is_quiet && self.gate.seal(round) && drivers.iter().all(|driver| !driver.is_over()))
+        Ok(is_quiet && self.gate.seal(round) && drivers.iter().all(|driver| !driver.is_stopped()))
     }
 
     /// Periodically aborts timed-out transactions, and finishes those that an earlier coordinator prepared.
@@ -498,7 +499,7 @@ impl<E: Env> Transactions<E> {
         while !stopping.is_cancelled() {
             let pause = env.next_tick(settings.latest().transactions.sweep_interval);
             stopping.run_until_cancelled(until(pause, self.loaded.notified())).await;
-            if self.is_settling.load(Ordering::Relaxed) {
+            if self.is_restoring.load(Ordering::Relaxed) {
                 continue;
             }
             // This also restarts a coordinator that has stopped, for example because file descriptors ran
@@ -511,7 +512,9 @@ impl<E: Env> Transactions<E> {
                         tracing::info!(count = found.len(), first = ?first.speaker.id,
                             "aborting transactions that are open for longer than their transaction.timeout.ms");
                     }
-                    found.into_iter().for_each(|prepared| self.carry_out(&driver, prepared, Found::BySweep));
+                    found
+                        .into_iter()
+                        .for_each(|prepared| self.spawn_completion(&driver, prepared, Found::BySweep));
                 }
             }
         }

@@ -14,12 +14,12 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::shard::{Drivable, ShardDriver, Unanswered};
+use super::shard::{Drivable, ShardDriver, ShardError};
 use crate::{common::peers::ConnectionPurpose, controller::Common};
 
 /// The error while leadership is neither confirmed nor refuted. On any other OffsetFetch error code,
 /// librdkafka or the Java consumer stops retrying.
-const UNCONFIRMED: Unanswered = Unanswered::Loading;
+const UNCONFIRMED: ShardError = ShardError::Loading;
 
 /// Confirms that no other coordinator has committed anything before `since`.
 ///
@@ -30,7 +30,7 @@ pub(super) async fn confirm<E: Env, S: Drivable>(
     common: &Common<E>,
     driver: &ShardDriver<E, S>,
     since: Mono,
-) -> Result<(), Unanswered> {
+) -> Result<(), ShardError> {
     // A request for many groups needs only one confirmation.
     if driver.is_confirmed(since) {
         return Ok(());
@@ -51,10 +51,12 @@ pub(super) async fn confirm<E: Env, S: Drivable>(
             within,
         );
         let answer: MetadataResponse = asked.await.map_err(|_| UNCONFIRMED)?;
-        let mut told = answer.topics.iter().flat_map(|topic| &topic.partitions);
-        match told.find(|told| told.partition_index == partition.index.0) {
-            Some(told) if told.leader_epoch <= driver.epoch().0 => {}
-            Some(told) if told.leader_id != common.channel.node.0 => return Err(Unanswered::Moved),
+        let mut reported = answer.topics.iter().flat_map(|topic| &topic.partitions);
+        match reported.find(|reported| reported.partition_index == partition.index.0) {
+            Some(reported) if reported.leader_epoch <= driver.epoch().0 => {}
+            Some(reported) if reported.leader_id != common.channel.node.0 => {
+                return Err(ShardError::NotCoordinator);
+            }
             _ => return Err(UNCONFIRMED),
         }
     }

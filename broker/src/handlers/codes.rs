@@ -7,7 +7,7 @@ use ottla_core::errors::ErrorCode::{
 };
 use ottla_net::messages::ApiKey;
 
-use crate::coordinators::shard::Unanswered;
+use crate::coordinators::shard::ShardError;
 
 /// The codes for clients where the coordinator's log is read, is elsewhere, cannot be appended to, is not committed in time.
 type Row = (ApiKey, [ErrorCode; 4]);
@@ -46,17 +46,17 @@ const COORDINATORS: &[Row] = &[
 ];
 
 /// Returns the code for a client that asked `api`, if its coordinator does not answer.
-pub(super) fn of_coordinator(api: ApiKey, why: Unanswered) -> ErrorCode {
+pub(super) fn of_coordinator(api: ApiKey, why: ShardError) -> ErrorCode {
     let row = COORDINATORS.iter().find(|row| row.0 == api);
     let [loading, moved, too_few_in_sync, late] = row.map_or(USUAL, |row| row.1);
     match why {
-        Unanswered::Loading => loading,
-        Unanswered::Moved => moved,
-        Unanswered::TooFewInSync => too_few_in_sync,
-        Unanswered::Late => late,
+        ShardError::Loading => loading,
+        ShardError::NotCoordinator => moved,
+        ShardError::TooFewInSync => too_few_in_sync,
+        ShardError::CommitTimeout => late,
         // The transaction has ended since its coordinator was asked. The client asks again, and hears how.
-        Unanswered::Refused(ErrorCode::InvalidTxnState) => loading,
-        Unanswered::Refused(code) => code,
+        ShardError::Refused(ErrorCode::InvalidTxnState) => loading,
+        ShardError::Refused(code) => code,
     }
 }
 
@@ -77,7 +77,12 @@ mod tests {
 
     #[test]
     fn clients_of_groups_are_told_what_they_know() {
-        let whys = [Unanswered::Loading, Unanswered::Moved, Unanswered::TooFewInSync, Unanswered::Late];
+        let whys = [
+            ShardError::Loading,
+            ShardError::NotCoordinator,
+            ShardError::TooFewInSync,
+            ShardError::CommitTimeout,
+        ];
         let told = |api| whys.map(|why| of_coordinator(api, why).code());
         assert_eq!(told(ApiKey::Heartbeat), [0, 16, 15, 15]);
         assert_eq!(told(ApiKey::OffsetFetch), [14, 16, 16, 16]);

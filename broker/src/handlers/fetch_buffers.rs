@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The response for one partition.
-pub(super) struct Answer<E: Env> {
+pub(super) struct PartitionResponse<E: Env> {
     pub(super) error: ErrorCode,
     pub(super) high_watermark: i64,
     /// The last stable offset, below which every transaction has ended.
@@ -39,12 +39,12 @@ pub(super) struct Answer<E: Env> {
     /// The leader and its epoch, if another broker leads the partition (KIP-951).
     pub(super) leader: Option<(i32, i32)>,
     /// The preferred read replica for the consumer (KIP-392).
-    pub(super) nearer: Option<NodeId>,
+    pub(super) preferred_read_replica: Option<NodeId>,
 }
 
-impl<E: Env> Answer<E> {
+impl<E: Env> PartitionResponse<E> {
     pub(super) fn error(error: ErrorCode) -> Self {
-        let mut answer = Answer {
+        let mut answer = PartitionResponse {
             error,
             high_watermark: -1,
             last_stable: -1,
@@ -56,7 +56,7 @@ impl<E: Env> Answer<E> {
             is_batch_too_large: false,
             aborted: Vec::new(),
             leader: None,
-            nearer: None,
+            preferred_read_replica: None,
         };
         answer.aborted_null = !answer.is_absent();
         answer
@@ -64,7 +64,7 @@ impl<E: Env> Answer<E> {
 
     /// Whether the client must fetch from another broker or at another offset.
     pub(super) fn redirects(&self) -> bool {
-        !self.error.is_none() || self.diverging.is_some() || self.nearer.is_some()
+        !self.error.is_none() || self.diverging.is_some() || self.preferred_read_replica.is_some()
     }
 
     /// Whether a consumer is caught up, so that there is nothing to send until the partition reports a
@@ -89,7 +89,7 @@ impl<E: Env> Answer<E> {
     }
 
     /// Returns the high watermark and log start offset for the fetch session to cache.
-    pub(super) fn told(&self) -> Option<Told> {
+    pub(super) fn sent_offsets(&self) -> Option<Told> {
         self.error
             .is_none()
             .then_some(Told { high_watermark: self.high_watermark, log_start: self.log_start })
@@ -111,7 +111,7 @@ pub(crate) struct FetchBuffers<E: Env> {
     /// The fetched partitions, in the order in which they are served.
     pub(super) partitions: Vec<FetchPartition>,
     /// One response for each entry of `partitions`.
-    pub(super) answers: Vec<Answer<E>>,
+    pub(super) answers: Vec<PartitionResponse<E>>,
     /// The indexes of the partitions that the response lists.
     pub(super) listed: Vec<usize>,
     /// The session of an incremental fetch that skips idle partitions.
@@ -121,7 +121,7 @@ pub(crate) struct FetchBuffers<E: Env> {
     pub(super) own_changes: Arc<Changes>,
     pub(super) changed: Vec<PartitionId>,
     /// The indexes of a tracked fetch's partitions that are not idle.
-    pub(super) unsettled: Vec<usize>,
+    pub(super) active: Vec<usize>,
     /// Background loads of cold records, which outlive a request.
     pub(super) loads: Loads,
 }
@@ -137,7 +137,7 @@ impl<E: Env> Default for FetchBuffers<E> {
             tracked: None,
             own_changes: Arc::default(),
             changed: Vec::new(),
-            unsettled: Vec::new(),
+            active: Vec::new(),
             loads: Loads::default(),
         }
     }
@@ -150,7 +150,7 @@ impl<E: Env> FetchBuffers<E> {
         self.answers.clear();
         self.listed.clear();
         self.tracked = None;
-        self.unsettled.clear();
+        self.active.clear();
         (self.request.cluster_id, self.request.rack_id) = (None, Str::new());
         self.request.topics.iter_mut().for_each(|t| t.topic = Str::new());
         self.request.forgotten_topics_data.clear();
@@ -219,17 +219,17 @@ impl<E: Env> FetchBuffers<E> {
                 partition.is_caught_up(follower, Offset(partitions[*at].fetch_offset))
             })
         };
-        self.unsettled.extend((0..partitions.len()).filter(|at| !is_quiet(at)));
+        self.active.extend((0..partitions.len()).filter(|at| !is_quiet(at)));
     }
 
-    pub(super) fn list(&mut self, is_listed: impl Fn(&FetchPartition, &Answer<E>) -> bool) {
+    pub(super) fn list(&mut self, is_listed: impl Fn(&FetchPartition, &PartitionResponse<E>) -> bool) {
         let (partitions, answers) = (&self.partitions, &self.answers);
         self.listed.clear();
         self.listed.extend((0..partitions.len()).filter(|at| is_listed(&partitions[*at], &answers[*at])));
         // Absent partitions come last. For a consumer, unknown topic ids come before unknown partitions.
-        if answers.iter().any(Answer::is_absent) {
-            let is_follower = is_of_a_replica(&self.request);
-            let rank = |answer: &Answer<E>| match answer.error {
+        if answers.iter().any(PartitionResponse::is_absent) {
+            let is_follower = is_from_replica(&self.request);
+            let rank = |answer: &PartitionResponse<E>| match answer.error {
                 ErrorCode::UnknownTopicId if is_follower => 2,
                 ErrorCode::UnknownTopicId => 1,
                 ErrorCode::UnknownTopicOrPartition | ErrorCode::TopicAuthorizationFailed => 2,
@@ -241,6 +241,6 @@ impl<E: Env> FetchBuffers<E> {
 }
 
 /// Whether the sender of the fetch claims to be a broker.
-pub(super) fn is_of_a_replica(request: &FetchRequest) -> bool {
+pub(super) fn is_from_replica(request: &FetchRequest) -> bool {
     0 <= request.replica_id || 0 <= request.replica_state.replica_id
 }

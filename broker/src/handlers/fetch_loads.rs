@@ -17,9 +17,9 @@ use crate::storage::partition::Partition;
 /// The maximum number of partitions that one connection loads concurrently.
 const LOADS_MAX: usize = 8;
 /// A finished load that was not fetched releases its slot this long after it began.
-const KEPT_FOR: Duration = Duration::from_secs(5);
+const SLOT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A load counts as a repeat if the previous one finished within this time.
-const FRESH_FOR: Duration = Duration::from_millis(500);
+const REPEAT_WINDOW: Duration = Duration::from_millis(500);
 /// If records are evicted right after this many loads in a row, they are read directly. Otherwise the
 /// follower would never get them.
 const REPEATS_MAX: u8 = 3;
@@ -34,7 +34,7 @@ struct Load {
 
 impl Load {
     fn is_fresh(&self, from: Offset, now: Mono) -> bool {
-        self.from == from && self.ended.get().is_some_and(|at| now.since(*at) < FRESH_FOR)
+        self.from == from && self.ended.get().is_some_and(|at| now.since(*at) < REPEAT_WINDOW)
     }
 }
 
@@ -68,7 +68,7 @@ impl Loads {
             return true;
         }
         let now = env.now();
-        self.0.retain(|load| !is_done(load) || now.since(load.began) < KEPT_FOR);
+        self.0.retain(|load| !is_done(load) || now.since(load.began) < SLOT_TIMEOUT);
         if self.0.len() < LOADS_MAX {
             let (partition, signal, ended, clock) =
                 (partition.clone(), signal.clone(), Arc::new(OnceLock::new()), env.clone());

@@ -116,7 +116,7 @@ impl<E: Env> Forwarder<'_, E> {
             request.key,
             client.as_deref().unwrap_or_default()
         );
-        let silence = self.quorum.silence().unwrap_or_default().max(patience);
+        let silence = self.quorum.time_since_leader_contact().unwrap_or_default().max(patience);
         let why = format!(
             "Broker {} could not reach a controller for {} s: try another broker, or check that a majority \
              of the controllers is up.",

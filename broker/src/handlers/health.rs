@@ -27,7 +27,9 @@ pub(super) async fn report<E: Env>(
     request: &ReportHealthRequest,
 ) -> ReportHealthResponse {
     let result = match Report::decode(&request.report[..]) {
-        Ok(report) => broker.channel.here.supervisor.review(Some((NodeId(request.broker_id), &report))).await,
+        Ok(report) => {
+            broker.channel.local.supervisor.review(Some((NodeId(request.broker_id), &report))).await
+        }
         Err(_) => Err(ErrorCode::InvalidRequest),
     };
     ReportHealthResponse { error_code: result.err().map_or(0, ErrorCode::code), ..Default::default() }
@@ -54,7 +56,7 @@ pub(super) async fn acknowledge<E: Env>(
     broker: &Broker<E>,
     request: &AcknowledgeLossRequest,
 ) -> AcknowledgeLossResponse {
-    let decided = broker.channel.here.decide(|image| {
+    let decided = broker.channel.local.decide(|image| {
         let found = losses(image, &request.id, request.subject.as_deref())?;
         found.iter().for_each(|loss| tracing::warn!("an operator has acknowledged a loss: {}", loss.cause));
         Ok(found.into_iter().map(|loss| (clear(loss), loss.subject.clone().into())).unzip())

@@ -51,7 +51,7 @@ impl<'a, E: Env> LinkApis<'a, E> {
             env: &broker.env,
             links: &broker.links,
             reads: &broker.reads,
-            controller: &broker.channel.here,
+            controller: &broker.channel.local,
             replicas: &broker.replicas,
         }
     }

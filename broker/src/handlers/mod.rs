@@ -26,7 +26,7 @@ pub(crate) mod request;
 mod rules;
 mod share;
 mod store;
-mod tiers;
+pub(crate) mod tiers;
 mod topics;
 mod transactions;
 
@@ -289,7 +289,7 @@ impl<E: Env> Broker<E> {
             ApiId::ShareAcknowledge => serve!(|q| QueueApis::of(self, caller).acknowledge(q).await),
             ApiId::CountQueues => serve!(|q| QueueApis::of(self, caller).count(q)),
             ApiId::DescribeQueues => serve!(|q| Box::pin(QueueApis::of(self, caller).describe(q)).await),
-            ApiId::DescribeTiers => serve!(|q| Box::pin(self.describe_tiers(q)).await),
+            ApiId::DescribeTiers => serve!(|q| Box::pin(tiers::TierReport::of(self).describe(q)).await),
             ApiId::ReportHealth => serve!(|q| Box::pin(health::report(self, q)).await),
             ApiId::DescribeHealth => serve!(|q| Box::pin(health::describe(self, q)).await),
             ApiId::AcknowledgeLoss => serve!(|q| Box::pin(health::acknowledge(self, q)).await),

@@ -44,7 +44,7 @@ fn invalid(message: String) -> Error {
 
 pub(super) async fn change<E: Env>(broker: &Broker<E>, request: &ChangeStoreRequest) -> ChangeStoreResponse {
     let change = Change::decode(&request.change[..]).unwrap_or_default();
-    match broker.channel.here.change_store(&change).await {
+    match broker.channel.local.change_store(&change).await {
         Ok(()) => ChangeStoreResponse::default(),
         Err(refusal) => request.refused(&refusal.into()),
     }

@@ -1,7 +1,9 @@
 //! DescribeTiers, which is Ottla's own.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use ottla_core::types::NodeId;
 use ottla_core::{controller::TopicImage, env::Env, errors::ErrorCode, types::Offset};
 use ottla_net::{
     messages::generated::describe_tiers::{
@@ -11,14 +13,42 @@ use ottla_net::{
     wire::Str,
 };
 
+use crate::backup::Backup;
 use crate::broker::Broker;
+use crate::quorum::Quorum;
+use crate::remote::Remote;
+use crate::remote::read::Reads;
+use crate::storage::replicas::ReplicaManager;
 
 /// After so many partitions others may use the core.
 const LOOKS_AT_ONCE: usize = 200;
 
-impl<E: Env> Broker<E> {
+/// Describes the local and remote parts of this broker's partitions.
+pub(crate) struct TierReport<E: Env> {
+    env: E,
+    node: NodeId,
+    backup: Arc<Backup<E>>,
+    quorum: Arc<Quorum<E>>,
+    reads: Arc<Reads<E>>,
+    remote: Arc<Remote<E>>,
+    replicas: Arc<ReplicaManager<E>>,
+}
+
+impl<E: Env> TierReport<E> {
+    pub(crate) fn of(broker: &Broker<E>) -> Self {
+        TierReport {
+            env: broker.env.clone(),
+            node: broker.node,
+            backup: broker.backup.clone(),
+            quorum: broker.quorum.clone(),
+            reads: broker.reads.clone(),
+            remote: broker.remote.clone(),
+            replicas: broker.replicas.clone(),
+        }
+    }
+
     /// Describes the store, and those of the topics' tiered partitions that this broker leads.
-    pub(crate) async fn describe_tiers(&self, request: &DescribeTiersRequest) -> DescribeTiersResponse {
+    pub(crate) async fn describe(&self, request: &DescribeTiersRequest) -> DescribeTiersResponse {
         self.reads.recheck().await;
         let (image, mut topics, mut looks) = (self.quorum.image(), Vec::new(), 0);
         let names: BTreeSet<Str> = match &request.topics {

@@ -176,7 +176,7 @@ impl<E: Env> TopicApis<'_, E> {
         });
         let new: Vec<(NewTopic, Uuid)> =
             wanted.iter().map(|t| (new_topic(t), Uuid::from_random(|| self.env.random_u64()))).collect();
-        let created = self.channel.here.create_topics(&new, request.validate_only).await;
+        let created = self.channel.local.create_topics(&new, request.validate_only).await;
         for ((new, _), _) in new.iter().zip(&created).filter(|(_, outcome)| outcome.is_ok()) {
             warn_of_settings(&new.name, new.configs.iter().map(|(name, _)| name.as_str()));
         }
@@ -216,7 +216,7 @@ impl<E: Env> TopicApis<'_, E> {
 
     fn partitions_asked(&self, topic: &CreatableTopic) -> usize {
         match (topic.assignments.len(), topic.num_partitions) {
-            (0, -1) => self.channel.here.defaults().partitions as usize,
+            (0, -1) => self.channel.local.defaults().partitions as usize,
             (0, count) => count.max(0) as usize,
             (assigned, _) => assigned,
         }
@@ -314,7 +314,7 @@ impl<E: Env> TopicApis<'_, E> {
         if !self.is_within_quota(partitions, 5) {
             return Err((ErrorCode::ThrottlingQuotaExceeded, OVER_QUOTA));
         }
-        let deleted = self.channel.here.delete_topic(|image| match name {
+        let deleted = self.channel.local.delete_topic(|image| match name {
             Some(name) => image.topic(name),
             None => image.topic_by_id(id),
         });
@@ -328,7 +328,7 @@ impl<E: Env> TopicApis<'_, E> {
         let deleted =
             deleted.map_err(|code| (code, "The metadata log cannot be written."))?.ok_or(unknown)?;
         // A coordinator that waits for other replicas goes on by itself.
-        let forgotten = self.groups.clone().forget_topic(deleted.name.to_string(), deleted.id);
+        let forgotten = self.groups.clone().delete_topic_offsets(deleted.name.to_string(), deleted.id);
         until(self.env.sleep(FORGOTTEN_WITHIN), forgotten).await;
         Ok(deleted)
     }
@@ -379,7 +379,7 @@ impl<E: Env> TopicApis<'_, E> {
         if !validate_only && added <= PARTITIONS_PER_REQUEST_MAX && !self.is_within_quota(added, 3) {
             return Err(Refusal { code: ErrorCode::ThrottlingQuotaExceeded, message: OVER_QUOTA.into() });
         }
-        self.channel.here.create_partitions(&topic.name, topic.count, assignments, validate_only).await
+        self.channel.local.create_partitions(&topic.name, topic.count, assignments, validate_only).await
     }
 
     /// Deletes records here, and answers once the other replicas have deleted them too: one that leads next must not bring

@@ -64,7 +64,7 @@ use crate::{
     coordinators::{
         groups::Groups,
         producer_ids::ProducerIds,
-        shard::Unanswered,
+        shard::ShardError,
         transactions::{IMPLICIT, Transactions},
     },
     storage::{partition::transactions::TransactionEnd, replicas::ReplicaManager},
@@ -358,7 +358,7 @@ impl<E: Env> TransactionApis<'_, E> {
         };
         let markers: Vec<(TransactionEnd, Vec<(String, PartitionIndex)>)> =
             request.markers.iter().map(marker).collect();
-        let results = self.transactions.markers.write_here(&markers).await;
+        let results = self.transactions.markers.write_local(&markers).await;
         let answer = |(asked, results): (&WritableTxnMarker, Vec<Result<(), ErrorCode>>)| {
             let mut results = results.into_iter();
             let topics = asked.topics.iter().map(|topic| WritableTxnMarkerTopicResult {
@@ -440,7 +440,7 @@ impl<E: Env> TransactionApis<'_, E> {
                 // A list without these would let their transactions pass for hanging.
                 unanswered => {
                     let code = match unanswered {
-                        Err(Unanswered::Loading) => ErrorCode::CoordinatorLoadInProgress,
+                        Err(ShardError::Loading) => ErrorCode::CoordinatorLoadInProgress,
                         _ => ErrorCode::CoordinatorNotAvailable,
                     };
                     return ListTransactionsResponse { error_code: code.code(), ..Default::default() };

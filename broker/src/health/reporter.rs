@@ -133,7 +133,7 @@ impl<E: Env> Reporter<E> {
             && latencies == sent.latencies
             && !latencies.has_complaint(settings.latest().demotion.limit_ms)
             && (sent.is_well
-                && replicas.are_dirs_well()
+                && replicas.are_dirs_healthy()
                 && self.shortage().is_none()
                 && replicas.node_wide().alerts.queue_holds.lock().is_empty()
                 || self.state() == sent.state);

@@ -145,7 +145,7 @@ pub(crate) async fn decide<E: Env>(
 pub(super) async fn submit<E: Env>(common: &Common<E>, request: &AlterLinkRequest) -> Result<(), String> {
     let channel = &common.channel;
     if channel.quorum.is_active() {
-        let decided = decide(&common.env, &channel.here, request).await;
+        let decided = decide(&common.env, &channel.local, request).await;
         return decided.map_err(|refusal| format!("{} [{}]", refusal.message, refusal.code));
     }
     let response = channel.ask(ApiKey::AlterLink, request, ConnectionPurpose::Links).await;

@@ -34,7 +34,7 @@ use crate::{
     common::peers::ConnectionPurpose,
     coordinators::{
         groups::{GroupDriver, Groups},
-        shard::Unanswered,
+        shard::ShardError,
     },
 };
 
@@ -151,7 +151,7 @@ impl<'a, E: Env> Round<'a, E> {
         for name in &names {
             match self.groups.coordinator(name) {
                 Ok(_) => own.push(name.clone()),
-                Err(why) => is_complete &= !matches!(why, Unanswered::Loading),
+                Err(why) => is_complete &= !matches!(why, ShardError::Loading),
             }
         }
         let mut theirs = source.client.committed_of_groups(&own, self.is_final).await;

@@ -68,13 +68,15 @@ async fn relieve<E: Env>(broker: &Broker<E>, settings: &BalancerSettings, usage:
 /// Starts reassignments whenever this node is the active controller, until it stops.
 pub(super) async fn run_on_controller<E: Env>(broker: Arc<Broker<E>>) {
     let Broker { env, quorum, channel, stopping, .. } = &*broker;
-    let supervisor = &channel.here.supervisor;
+    let supervisor = &channel.local.supervisor;
     let mut term = None;
     while stopping.run_until_cancelled(env.next_tick(INTERVAL)).await.is_some() {
         let usage = supervisor.take_usage();
         let earlier = term.take();
         let image = quorum.image();
-        let Some(epoch) = quorum.controls().filter(|_| HealthView::of(&image).is_tracked()) else { continue };
+        let Some(epoch) = quorum.active_epoch().filter(|_| HealthView::of(&image).is_tracked()) else {
+            continue;
+        };
         let mut planned = Ok(Vec::new());
         if let Some(settings) = supervisor.settings().balancer {
             let now = env.now();

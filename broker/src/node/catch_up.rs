@@ -6,6 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use ottla_core::types::NodeId;
 use ottla_core::{
     controller::{Image, PartitionImage},
     env::until,
@@ -13,8 +14,13 @@ use ottla_core::{
     types::Mono,
 };
 use ottla_core::{env::Env, remote::keys, types::Uuid};
+use tokio_util::sync::CancellationToken;
 
 use super::empty_replicas;
+use crate::health::Reporter;
+use crate::quorum::Quorum;
+use crate::remote::Remote;
+use crate::storage::replicas::ReplicaManager;
 use crate::storage::{partition::tiering::TierState, replicas::Checkpoints};
 use crate::{broker::Broker, storage::partition::Partition};
 
@@ -38,7 +44,30 @@ fn discard_if_overtaken<E: Env>(partition: &Partition<E>, manifest: &Manifest) {
     }
 }
 
-impl<E: Env> Broker<E> {
+/// Compares the replicas of a starting node with the object store.
+pub(super) struct StoreCatchUp<E: Env> {
+    env: E,
+    node: NodeId,
+    health: Arc<Reporter<E>>,
+    quorum: Arc<Quorum<E>>,
+    remote: Arc<Remote<E>>,
+    replicas: Arc<ReplicaManager<E>>,
+    stopping: CancellationToken,
+}
+
+impl<E: Env> StoreCatchUp<E> {
+    pub(super) fn of(broker: &Broker<E>) -> Self {
+        StoreCatchUp {
+            env: broker.env.clone(),
+            node: broker.node,
+            health: broker.health.clone(),
+            quorum: broker.quorum.clone(),
+            remote: broker.remote.clone(),
+            replicas: broker.replicas.clone(),
+            stopping: broker.stopping.clone(),
+        }
+    }
+
     /// Returns whether every sole replica of a tiered topic has what its manifest has. Only a stop ends the attempts.
     pub(super) async fn catch_up_with_store(&self) -> bool {
         while !self.stopping.is_cancelled() {
@@ -142,7 +171,7 @@ impl<E: Env> Broker<E> {
             discard_if_overtaken(partition, manifest);
             if partition.is_damaged() {
                 // The registration is over, so the controller needs a report of its own.
-                self.replicas.node_wide().alerts.troubled.notify_one();
+                self.replicas.node_wide().alerts.needs_repair.notify_one();
             }
         }
         let (Some(mut image), Some(log)) = (listed().filter(is_first_leader), partition.tier_state()) else {

@@ -26,7 +26,7 @@ impl<E: Env> Broker<E> {
                     None => pending().await,
                 }
             };
-            let woken = until(pause, self.replicas.node_wide().alerts.troubled.notified());
+            let woken = until(pause, self.replicas.node_wide().alerts.needs_repair.notified());
             let Some(notified) = self.stopping.run_until_cancelled(woken).await else { return };
             let all = self.replicas.all();
             if reads_at.take_if(|at| *at <= self.env.now()).is_some() {

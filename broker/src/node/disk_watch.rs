@@ -130,7 +130,7 @@ impl<E: Env> Broker<E> {
                 continue;
             }
             self.take_offline(dir, Health::Stalled);
-            while !self.responds_in_time(dir).await || dir.is_at_work() {
+            while !self.responds_in_time(dir).await || dir.has_blocking_calls() {
                 self.env.next_tick(EVERY).await;
             }
             let taken_in = self.taken_in.lock().await;

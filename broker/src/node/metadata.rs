@@ -52,7 +52,7 @@ impl<E: Env> Broker<E> {
                         *taken_in = Some(image);
                     }
                     drop(taken_in);
-                    self.quorum.took_in(end);
+                    self.quorum.mark_applied(end);
                     self.snapshot_metadata().await;
                 }
                 Err(why) => {
@@ -157,7 +157,7 @@ impl<E: Env> Broker<E> {
             if image.topic(topic.name.as_str()).is_none() {
                 self.env.spawn(
                     "forget-offsets",
-                    self.groups.clone().forget_topic(topic.name.to_string(), topic.id),
+                    self.groups.clone().delete_topic_offsets(topic.name.to_string(), topic.id),
                 );
             }
         }
@@ -307,7 +307,7 @@ impl<E: Env> Broker<E> {
             let taken_in = self.taken_in.lock().await;
             let Some(image) = &*taken_in else { continue };
             let began = self.env.now();
-            let opened = self.replicas.open_again(image).await;
+            let opened = self.replicas.reopen_offline(image).await;
             // An attempt holds up metadata changes, so slow failures are retried less often. A slow success says nothing
             // about the next attempt: the disk has recovered.
             let wasted = if opened.is_empty() { self.env.now().since(began) } else { Duration::ZERO };
@@ -326,7 +326,7 @@ impl<E: Env> Broker<E> {
     /// Carries out the controller's alarms for as long as the node lives.
     pub(crate) async fn run_controller(self: Arc<Self>) {
         while !self.stopping.is_cancelled() {
-            let due = self.quorum.alarm();
+            let due = self.quorum.run_timers();
             let woken = until(self.env.sleep_until(due), self.quorum.changed.notified());
             self.stopping.run_until_cancelled(woken).await;
         }

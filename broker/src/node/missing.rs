@@ -24,7 +24,7 @@ pub(super) async fn run<E: Env>(broker: Arc<Broker<E>>) {
         let waiting = missing.iter().filter(|partition| !partition.is_damaged());
         waiting
             .filter(|partition| can_be_rebuilt(&image, partition.id(), broker.node))
-            .for_each(|partition| partition.give_up());
+            .for_each(|partition| partition.mark_damaged());
 
         missing.retain(|partition| abandoned.contains(&partition.id()));
         start_empty(&broker, &missing).await;

@@ -129,8 +129,8 @@ impl<E: Env> Broker<E> {
             with_room(&self.env, "writing broker-epoch", write).await?;
         }
         self.registers.store(false, Ordering::Relaxed);
-        self.channel.is_registered(epoch);
-        let registered = async { self.quorum.reached(Offset(epoch.0 + 1)).await };
+        self.channel.set_epoch(epoch);
+        let registered = async { self.quorum.wait_applied(Offset(epoch.0 + 1)).await };
         self.stopping.run_until_cancelled(registered).await;
         Ok(())
     }
@@ -197,7 +197,7 @@ impl<E: Env> Broker<E> {
             self.clock.hear_skew(wall, now, reply.clock_skew_ms);
         }
         self.clock.hear_doubted(reply.doubted_ms);
-        self.channel.reach.heard_controller(self.env.now());
+        self.channel.reach.record_heartbeat_response(self.env.now());
         Ok(reply)
     }
 
@@ -339,7 +339,7 @@ impl<E: Env> Broker<E> {
             return false;
         }
         let place = self.channel.address_of(self.node);
-        self.quorum.gives_way(&format!(
+        self.quorum.exit_as_duplicate(&format!(
             "node.id: another process has replaced node {} in the cluster while this one could not be \
              reached: it runs at {}. Stop one of them permanently and restart the other",
             self.node,

@@ -159,10 +159,10 @@ impl<E: Env> Dirs<E> {
         checkpoints.was_used_elsewhere = primary.epoch < epoch;
         checkpoints.away_since =
             (epoch < primary.epoch && epoch != BrokerEpoch::NONE).then_some(Offset(epoch.0));
-        if checkpoints.is_moved || checkpoints.is_copy {
+        if checkpoints.is_clean_copy || checkpoints.is_copy {
             disk.sync_foreign().map_err(|e| StartError::disk("syncing the copy of a log directory", e))?;
         }
-        if std::mem::take(&mut checkpoints.is_moved) {
+        if std::mem::take(&mut checkpoints.is_clean_copy) {
             original::mark_durably(&disk).await?;
         } else if !checkpoints.is_copy {
             original::mark(&disk).await?;

@@ -18,6 +18,7 @@ use ottla_security::{Protocol, sasl::random_text};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::{catch_up::StoreCatchUp, withdrawal::Withdrawals};
 use crate::{
     broker::{self, Broker},
     common::{
@@ -151,15 +152,15 @@ async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartE
     let (sync_state, believed) =
         SyncState::open(&disk).map_err(|e| StartError::disk("opening the sync state", e))?;
     let checkpoints = Checkpoints::read(&disk, !believed, cache_id(env, &disk), was_used)?;
-    if checkpoints.is_moved || checkpoints.is_copy {
+    if checkpoints.is_clean_copy || checkpoints.is_copy {
         // `cp` and `rsync` sync nothing, and the original may be deleted once this node serves.
         disk.sync_foreign().map_err(|e| StartError::disk("syncing the copy of a log directory", e))?;
     }
     // A moved directory keeps its marker while it waits for the other controllers: without it, it would lose its vote.
-    if !checkpoints.is_moved {
+    if !checkpoints.is_clean_copy {
         remove_marker(&disk, &checkpoints, sync_state.sync(&[], &[""])).await?;
     }
-    if !checkpoints.is_copy && !checkpoints.is_moved {
+    if !checkpoints.is_copy && !checkpoints.is_clean_copy {
         original::mark(&disk).await?;
     }
     let node_wide = NodeWide::new(env.clone(), &config, !others.is_empty());
@@ -343,7 +344,7 @@ impl<E: Env> Broker<E> {
                 .dirs
                 .iter()
                 .zip(&checkpoints)
-                .filter(|(_, found)| found.clean && !found.is_moved)
+                .filter(|(_, found)| found.clean && !found.is_clean_copy)
             {
                 broker.leave_clean(dir, true).await;
             }
@@ -401,7 +402,7 @@ impl<E: Env> Broker<E> {
             meta_properties(directory.cluster.as_ref(), directory.founder, topology.node, directory.id);
         let written = replace_file(disk, META_FILE, text.into()).await;
         written.map_err(|e| StartError::disk("writing meta.properties", e))?;
-        Arc::get_mut(quorum).expect("no task has it yet").give_back_vote(directory.id);
+        Arc::get_mut(quorum).expect("no task has it yet").adopt_new_directory_id(directory.id);
         if !topology.is_broker {
             // There are no partitions to be settled first.
             original::mark(disk).await?;
@@ -421,25 +422,25 @@ impl<E: Env> Broker<E> {
         let Entrance { ports, listeners, connections } = entrance;
         // The node's own listener answers by now, unless another process has its address.
         self.quorum.refuse_copy().await?;
-        self.quorum.refuse_strangers().await?;
+        self.quorum.refuse_foreign_controllers().await?;
         if topology.is_standalone {
-            self.quorum.refuse_alone()?;
+            self.quorum.refuse_standalone()?;
         }
         let env = &self.env;
         let quorum = self.quorum.clone();
-        env.spawn("name-missing", async move { quorum.name_missing().await });
+        env.spawn("name-missing", async move { quorum.warn_while_waiting().await });
         let (voters, last_epoch) = (&self.quorum.members().voters, self.last_epoch()?);
         let is_one_of_many = 1 < voters.len() && voters.has(self.quorum.replica());
         // After a crash the epoch is not known for certain, and a controller alone has none.
         let primary = &mut checkpoints[0];
         let is_known = primary.clean && last_epoch != BrokerEpoch::NONE;
         let mut is_latest = Ok(());
-        if is_one_of_many && (primary.is_moved || is_known) {
-            is_latest = self.quorum.refuse_old_directory(last_epoch, primary.is_moved).await;
+        if is_one_of_many && (primary.is_clean_copy || is_known) {
+            is_latest = self.quorum.refuse_old_directory(last_epoch, primary.is_clean_copy).await;
         }
         // Until it has been compared with the object store, it must count as a copy at the next start too.
         let awaits_store = topology.is_broker && !is_one_of_many && self.settings.latest().remote.is_some();
-        if primary.is_moved {
+        if primary.is_clean_copy {
             if is_latest.is_ok() && !awaits_store {
                 original::mark_durably(&self.disk).await?;
             }
@@ -448,13 +449,13 @@ impl<E: Env> Broker<E> {
                 .await?;
         }
         is_latest?;
-        primary.is_moved &= awaits_store;
+        primary.is_clean_copy &= awaits_store;
         env.spawn("metadata", self.clone().run_metadata());
         env.spawn("quorum", self.quorum.clone().run());
         env.spawn("controller", self.clone().run_controller());
         let this = self.clone();
         env.spawn("supervisor", async move {
-            this.stopping.run_until_cancelled(this.channel.here.supervisor.run()).await;
+            this.stopping.run_until_cancelled(this.channel.local.supervisor.run()).await;
         });
         env.spawn("balancer", balancing::run_on_controller(self.clone()));
         let joined = async {
@@ -526,9 +527,9 @@ impl<E: Env> Broker<E> {
         let (opened, report) = self.open_replicas(checkpoints).await?;
         let served_epoch = opened.broker(self.node).map_or(BrokerEpoch::NONE, |broker| broker.active_epoch);
         if checkpoints[0].is_copy || last_epoch != BrokerEpoch::NONE && last_epoch < served_epoch {
-            self.discard_old_compacted(&opened);
+            StoreCatchUp::of(self).discard_old_compacted(&opened);
         }
-        self.watch_crashed_compacted(checkpoints);
+        StoreCatchUp::of(self).watch_crashed_compacted(checkpoints);
         // Before a damaged copy is begun from scratch: an empty one looks sound.
         identity.in_doubt = self.replicas.in_doubt(checkpoints);
         if !identity.in_doubt.is_empty() {
@@ -549,18 +550,18 @@ impl<E: Env> Broker<E> {
             self.env.spawn("watch-secondary", self.clone().watch_secondary(dir.clone()));
         }
         if self.settings.latest().remote.is_some()
-            && checkpoints.iter().any(|found| found.is_copy || found.is_moved)
+            && checkpoints.iter().any(|found| found.is_copy || found.is_clean_copy)
         {
-            if !self.catch_up_with_store().await {
+            if !StoreCatchUp::of(self).catch_up_with_store().await {
                 return Err(StartError::Refused(
                     "the node was stopped while it waited for the object store".into(),
                 ));
             }
-            if std::mem::take(&mut checkpoints[0].is_moved) {
+            if std::mem::take(&mut checkpoints[0].is_clean_copy) {
                 original::mark_durably(&self.disk).await?;
             }
         } else if self.settings.latest().remote.is_some() {
-            self.compare_with_store(checkpoints).await;
+            StoreCatchUp::of(self).compare_with_store(checkpoints).await;
         }
         self.serve_replicas(&opened).await;
         let next_producer = ProducerId(self.quorum.image().next_producer_id());
@@ -571,9 +572,9 @@ impl<E: Env> Broker<E> {
         }
         let has_others = 1 < self.quorum.image().brokers().count();
         if is_copy && !has_others {
-            self.groups.settles(true);
+            self.groups.set_restoring(true);
             self.env.spawn("correct-offsets", self.groups.clone().correct_offsets());
-            self.transactions.settles(true);
+            self.transactions.set_restoring(true);
             self.env.spawn("renew-transactions", self.transactions.clone().renew());
             self.share_states.shards.fit_to_copy();
         }
@@ -585,14 +586,14 @@ impl<E: Env> Broker<E> {
         }
         for dir in online().filter(|dir| !offline.iter().any(|partition| dir.holds(partition))) {
             if dir.is_primary() {
-                with_room(&self.env, "writing the sync state", || dir.flusher.believe_cache()).await?;
+                with_room(&self.env, "writing the sync state", || dir.flusher.trust_cache()).await?;
             } else {
                 // If this fails, the next start reads from the disk again.
-                dir.unless_offline(dir.flusher.believe_cache()).await;
+                dir.unless_offline(dir.flusher.trust_cache()).await;
             }
         }
         if 1 < self.replicas.dirs.len() || offline.iter().any(|partition| partition.dir().is_none()) {
-            self.env.spawn("withdrawals", self.clone().run_withdrawals());
+            self.env.spawn("withdrawals", Withdrawals::of(self).run());
             self.env.spawn("missing-replicas", missing::run(self.clone()));
             self.env.spawn("moves", self.clone().run_moves());
         }
@@ -612,7 +613,7 @@ impl<E: Env> Broker<E> {
     pub(super) async fn settle_doubts(&self) {
         for dir in &self.replicas.dirs {
             let flusher = dir.flusher.clone();
-            dir.call(async move { flusher.settled_doubts().await }).await;
+            dir.call(async move { flusher.clear_inherited_unsynced().await }).await;
         }
     }
 
@@ -676,7 +677,7 @@ impl<E: Env> Broker<E> {
             dir.spawn_background(dir.flusher.clone().run_checkpoints(intervals.checkpoint));
             dir.spawn_background(dir.flusher.clone().run_first_checkpoints());
             dir.spawn_background(self.clone().watch_logs(dir.clone()));
-            dir.spawn("aging", dir.flusher.clone().run_aging());
+            dir.spawn("aging", dir.flusher.clone().run_flush_deadlines());
             dir.spawn_background(dir.flusher.clone().run_high_watermarks(intervals.high_watermarks));
         }
         self.env.spawn("watch-directory", self.clone().watch_directory());

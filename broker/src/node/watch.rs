@@ -35,7 +35,7 @@ impl<E: Env> Broker<E> {
         while self.stopping.run_until_cancelled(self.env.next_tick(EVERY)).await.is_some() {
             watch.step(&self.replicas, &dir);
             if dir.is_primary() {
-                self.quorum.mend_soon();
+                self.quorum.schedule_repair();
             }
         }
     }

@@ -7,14 +7,20 @@ use std::{
     time::Duration,
 };
 
+use ottla_core::types::NodeId;
 use ottla_core::{
     controller::{Image, PartitionImage, health_view::HealthView, partitions::Outage},
     env::{Env, until},
     planted,
     types::{Mono, PartitionId},
 };
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 
 use super::disk_watch::EVERY;
+use crate::controller::Channel;
+use crate::quorum::Quorum;
+use crate::storage::replicas::ReplicaManager;
 use crate::{
     broker::Broker,
     storage::{log_dir::Health, partition::Partition},
@@ -25,9 +31,32 @@ const BACKOFF: Duration = Duration::from_millis(50);
 /// How long a replica waits before it withdraws again, where the disks of the others may have failed too.
 const REST: Duration = Duration::from_secs(10);
 
-impl<E: Env> Broker<E> {
+/// The task that withdraws the replicas of offline log directories.
+pub(super) struct Withdrawals<E: Env> {
+    env: E,
+    node: NodeId,
+    channel: Arc<Channel<E>>,
+    quorum: Arc<Quorum<E>>,
+    replicas: Arc<ReplicaManager<E>>,
+    stopping: CancellationToken,
+    wake_withdrawals: Arc<Notify>,
+}
+
+impl<E: Env> Withdrawals<E> {
+    pub(super) fn of(broker: &Broker<E>) -> Self {
+        Withdrawals {
+            env: broker.env.clone(),
+            node: broker.node,
+            channel: broker.channel.clone(),
+            quorum: broker.quorum.clone(),
+            replicas: broker.replicas.clone(),
+            stopping: broker.stopping.clone(),
+            wake_withdrawals: broker.wake_withdrawals.clone(),
+        }
+    }
+
     /// Withdraws replicas for as long as the broker serves.
-    pub(super) async fn run_withdrawals(self: Arc<Self>) {
+    pub(super) async fn run(self) {
         planted!("dirs/keeps-leading", return;);
         let mut rests = BTreeMap::new();
         while !self.stopping.is_cancelled() {

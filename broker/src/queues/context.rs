@@ -1,7 +1,7 @@
 //! What all queues of a broker share.
 
 use std::sync::{
-    Arc, Mutex, MutexGuard,
+    Arc,
     atomic::{AtomicU64, AtomicUsize},
 };
 
@@ -10,12 +10,11 @@ use ottla_core::{
     env::Env,
     share::{partition::Time, sessions::ShareSessions},
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Semaphore;
 
 use super::{counters::Counts, limits::LETTER_BATCHES_MAX};
-use crate::{
-    common::NO_PANIC, controller::Common, coordinators::share_state::StateClient, remote::read::Reads,
-};
+use crate::{controller::Common, coordinators::share_state::StateClient, remote::read::Reads};
 
 pub(super) struct Context<E: Env> {
     pub(super) common: Common<E>,
@@ -54,7 +53,7 @@ impl<E: Env> Context<E> {
 
     /// Locks the sessions. The caller may hold a queue's lock, but must not take one meanwhile.
     pub(super) fn sessions(&self) -> MutexGuard<'_, ShareSessions> {
-        self.sessions.lock().expect(NO_PANIC)
+        self.sessions.lock()
     }
 
     pub(super) fn now(&self) -> Time {

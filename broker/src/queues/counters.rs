@@ -3,15 +3,15 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
 };
 
 use ottla_core::share::partition::Counters;
+use parking_lot::Mutex;
 
 use super::limits::COUNTED_GROUPS_MAX;
-use crate::common::NO_PANIC;
 
 /// The values of the label `event`.
 pub(crate) const EVENTS: [&str; 13] = [
@@ -70,18 +70,18 @@ pub(super) struct Counts(Mutex<BTreeMap<Arc<str>, Arc<GroupCounts>>>);
 impl Counts {
     /// Returns a group's counts. The groups beyond the limit share those of the empty name.
     pub(super) fn of(&self, group: &Arc<str>) -> Arc<GroupCounts> {
-        let mut groups = self.0.lock().expect(NO_PANIC);
+        let mut groups = self.0.lock();
         let has_room = groups.len() < COUNTED_GROUPS_MAX || groups.contains_key(group);
         groups.entry(if has_room { group.clone() } else { Arc::from("") }).or_default().clone()
     }
 
     /// Forgets the groups without a loaded queue.
     pub(super) fn forget_unused(&self) {
-        self.0.lock().expect(NO_PANIC).retain(|_, counts| 1 < Arc::strong_count(counts));
+        self.0.lock().retain(|_, counts| 1 < Arc::strong_count(counts));
     }
 
     pub(super) fn read(&self) -> Vec<(Arc<str>, [u64; EVENTS.len()])> {
-        let groups = self.0.lock().expect(NO_PANIC);
+        let groups = self.0.lock();
         let read = |counts: &GroupCounts| counts.0.each_ref().map(|count| count.load(Relaxed));
         groups.iter().map(|(group, counts)| (group.clone(), read(counts))).collect()
     }

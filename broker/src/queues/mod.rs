@@ -32,7 +32,7 @@ mod table;
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, MutexGuard, atomic::Ordering::Relaxed},
+    sync::{Arc, atomic::Ordering::Relaxed},
 };
 
 use ottla_core::{acl::Policy, share::state::ShareStates, types::Mono};
@@ -47,6 +47,7 @@ use ottla_core::{
 };
 use ottla_net::messages::generated::count_queues::response::QueueCounts;
 use ottla_net::messages::generated::describe_queues::response::DescribedQueuePartition;
+use parking_lot::MutexGuard;
 
 pub(crate) use self::{
     acquire::{Attempt, Delivery, Demand},
@@ -173,7 +174,7 @@ impl<E: Env> Queues<E> {
                 .shards
                 .running()
                 .iter()
-                .filter_map(|shard| shard.look(ShareStates::keys_with_letters))
+                .filter_map(|shard| shard.inspect(ShareStates::keys_with_letters))
                 .flatten(),
         );
         if !keys.is_empty() {

@@ -7,7 +7,7 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     fmt,
-    sync::{Arc, Mutex, MutexGuard, atomic::Ordering::Relaxed},
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
@@ -24,6 +24,7 @@ use ottla_core::{
     },
     types::{LeaderEpoch, Mono, Offset},
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 
 use super::read_ahead::ReadAhead;
@@ -34,7 +35,7 @@ use super::{
     refusals::{self, LOADING, NOT_LEADER, NOT_STARTED, RESET, UNLOADED},
 };
 use crate::{
-    common::{NO_PANIC, settings::Settings},
+    common::settings::Settings,
     storage::partition::{Partition, Positions},
 };
 
@@ -176,7 +177,7 @@ impl<E: Env> Queue<E> {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect(NO_PANIC)
+        self.state.lock()
     }
 
     /// Notes a request, and returns whether the queue can serve it.
@@ -588,12 +589,11 @@ impl<E: Env> Waiting<E> {
 
 impl<E: Env> Drop for Waiting<E> {
     fn drop(&mut self) {
-        // A simulated node that has panicked is dropped with its locks poisoned.
-        let Ok(mut state) = self.queue.state.lock() else { return };
+        let mut state = self.queue.state.lock();
         let place = state.waiters.iter().position(|waiter| Arc::ptr_eq(waiter, &self.signal));
         let Some(place) = place else { return };
         state.waiters.remove(place);
-        if place == 0 && !self.queue.log.is_poisoned() {
+        if place == 0 {
             self.queue.wake_first(&state);
         }
     }

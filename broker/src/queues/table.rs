@@ -1,16 +1,13 @@
 //! The queues that a broker has in memory. A queue is loaded by the first request for it, and is removed by its own task.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_core::{
     env::Env,
     share::{Refusal, state::ShareKey},
     types::{LeaderEpoch, Mono, PartitionId},
 };
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     context::Context,
@@ -19,7 +16,7 @@ use super::{
     queue::Queue,
     refusals::{self, NOT_LEADER, TOO_MANY},
 };
-use crate::{common::NO_PANIC, storage::partition::Partition};
+use crate::storage::partition::Partition;
 
 pub(super) struct Table<E: Env> {
     pub(super) context: Arc<Context<E>>,
@@ -48,7 +45,7 @@ impl<E: Env> Table<E> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Loaded<E>> {
-        self.loaded.lock().expect(NO_PANIC)
+        self.loaded.lock()
     }
 
     /// Returns a partition that this broker leads, with its leader epoch.
@@ -88,7 +85,7 @@ impl<E: Env> Table<E> {
         let (table, driven) = (self.loaded.clone(), queue.clone());
         env.spawn("queue", async move {
             driver::run(&driven).await;
-            let mut loaded = table.lock().expect(NO_PANIC);
+            let mut loaded = table.lock();
             if loaded.queues.get(&entry).is_some_and(|queue| Arc::ptr_eq(queue, &driven)) {
                 loaded.queues.remove(&entry);
             }

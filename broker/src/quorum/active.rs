@@ -15,7 +15,6 @@ use ottla_core::{
 };
 
 use super::{Quorum, decisions};
-use crate::common::NO_PANIC;
 
 /// The maximum number of preferred leader elections in one batch, as in Kafka.
 const ELECTIONS_MAX: usize = 1_000;
@@ -35,12 +34,12 @@ pub(super) struct Active {
 impl<E: Env> Quorum<E> {
     /// Whether this node is the active controller.
     pub(crate) fn is_active(&self) -> bool {
-        self.active.lock().expect(NO_PANIC).is_some()
+        self.active.lock().is_some()
     }
 
     /// The epoch in which this node is the active controller, if it is.
-    pub(crate) fn controls(&self) -> Option<LeaderEpoch> {
-        self.active.lock().expect(NO_PANIC).as_ref().map(|active| active.epoch)
+    pub(crate) fn active_epoch(&self) -> Option<LeaderEpoch> {
+        self.active.lock().as_ref().map(|active| active.epoch)
     }
 
     /// Runs `decide` on the leader's image and appends the resulting records. `decide` also receives the
@@ -58,7 +57,7 @@ impl<E: Env> Quorum<E> {
     ) -> Result<T, ErrorCode> {
         let mut appended_at = None;
         let (reply, end, epoch) = {
-            let mut active = self.active.lock().expect(NO_PANIC);
+            let mut active = self.active.lock();
             let active = active.as_mut().ok_or(ErrorCode::NotController)?;
             let (records, reply) = decide(&active.image, &mut active.sessions, active.end.0);
             if !records.is_empty() {
@@ -74,9 +73,9 @@ impl<E: Env> Quorum<E> {
                 return Ok(reply);
             }
         );
-        self.taken_in(end, epoch).await?;
+        self.wait_applied_as_leader(end, epoch).await?;
         // After a step-down, the offset may have been reached with another leader's records.
-        if self.controls() != Some(epoch) {
+        if self.active_epoch() != Some(epoch) {
             return Err(ErrorCode::NotController);
         }
         if let Some(at) = appended_at {
@@ -126,9 +125,9 @@ impl<E: Env> Quorum<E> {
 
     /// Fences brokers whose sessions have expired, and runs the preferred leader election if it is due.
     /// Returns the next deadline.
-    pub(crate) fn alarm(&self) -> Mono {
+    pub(crate) fn run_timers(&self) -> Mono {
         let now = self.env.now();
-        let mut active = self.active.lock().expect(NO_PANIC);
+        let mut active = self.active.lock();
         let Some(active) = active.as_mut() else { return Mono::NEVER };
         for node in active.sessions.overdue(&active.image, now) {
             tracing::warn!(
@@ -156,8 +155,7 @@ impl<E: Env> Quorum<E> {
 
     /// Schedules the next preferred leader election within `time`, unless automatic elections are disabled.
     pub(crate) fn rebalance_within(&self, time: Duration) {
-        if let Some(active) =
-            self.active.lock().expect(NO_PANIC).as_mut().filter(|_| self.settings.rebalance_every.is_some())
+        if let Some(active) = self.active.lock().as_mut().filter(|_| self.settings.rebalance_every.is_some())
         {
             active.rebalance_at = active.rebalance_at.min(self.env.now() + time);
             self.changed.notify_one();
@@ -170,7 +168,7 @@ impl<E: Env> Quorum<E> {
 
     /// Handles the loss of a connection on which a broker registered or sent heartbeats.
     pub(crate) fn lost_broker(&self, node: NodeId, connection: u64) {
-        if let Some(active) = self.active.lock().expect(NO_PANIC).as_mut() {
+        if let Some(active) = self.active.lock().as_mut() {
             active.sessions.lost(node, connection, self.env.now());
             self.changed.notify_one();
         }

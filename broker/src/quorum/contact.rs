@@ -9,13 +9,13 @@ use super::{Quorum, follow::WAIT_MAX};
 
 impl<E: Env> Quorum<E> {
     /// The longest gap between messages for which a leader and a follower still count as in contact.
-    fn silence_max(&self) -> Duration {
+    fn contact_gap_max(&self) -> Duration {
         self.settings.timing.fetch_timeout + WAIT_MAX
     }
 
     /// The maximum staleness of the metadata on a node where it [is recent](Quorum::is_recent).
     pub(crate) fn staleness_max(&self) -> Duration {
-        4 * self.silence_max()
+        4 * self.contact_gap_max()
     }
 
     /// Records a response from the leader, or a fetch from a voter.
@@ -27,9 +27,9 @@ impl<E: Env> Quorum<E> {
             Some(Range { start, end }) if now < *end => *start,
             // The first messages after a pause may be old ones from a socket buffer. Wait long enough for a
             // deposed leader to step down.
-            Some(_) => now + 3 * self.silence_max(),
+            Some(_) => now + 3 * self.contact_gap_max(),
         };
-        *recent = Some(start..now + self.silence_max());
+        *recent = Some(start..now + self.contact_gap_max());
     }
 
     /// Returns why this node cannot take over from another yet: its metadata is stale, or it should be a

@@ -36,11 +36,11 @@ impl Decision<'_> {
     /// An unclean election differs in two ways: the new leader is the only in-sync replica, and the old
     /// leader has failed or was being added by a reassignment that is now cancelled.
     fn is_handed_over(&self, then: &PartitionImage, now: &PartitionImage) -> bool {
-        let is_sound = |old: i32| {
+        let is_healthy = |old: i32| {
             self.after.is_active(old) && !now.damaged.contains(&old) && !then.adding.contains(&old)
         };
         1 < now.in_sync.len()
-            || then.leader.is_some_and(|old| is_sound(old.0) && !self.has_lost_directory(old))
+            || then.leader.is_some_and(|old| is_healthy(old.0) && !self.has_lost_directory(old))
     }
 
     /// Whether a broker has withdrawn the replica, or the controller knows that its directory is offline.
@@ -117,10 +117,10 @@ impl Decision<'_> {
         let cause = match of_broker(self.first) {
             Some(cause) => cause,
             None if change.replicas.is_some() => format!("the replicas move to {:?}", now.replicas),
-            None if change.damaged.is_some() => format!("the damaged copies are {:?} now", now.damaged),
+            None if change.damaged.is_some() => format!("the damaged replicas are {:?} now", now.damaged),
             None if change.leader.is_some() => "an election was due".to_owned(),
             None if let Some(new) = now.in_sync.iter().find(|node| !then.in_sync.contains(node)) => {
-                format!("the leader has taken broker {new} for in sync")
+                format!("the leader added broker {new} to the in-sync set")
             }
             None if let Some(gone) = then.in_sync.iter().find(|node| !now.in_sync.contains(node)) => {
                 format!("broker {gone} has fallen behind, or has started again")

@@ -24,7 +24,7 @@ use ottla_core::{
 use ottla_net::messages::{ApiKey, generated as m};
 
 use super::{Active, ELECTION_FILE, METADATA_OFFLINE, Quorum, image::records_of, requests};
-use crate::common::{NO_PANIC, error::ROOM_PAUSE, peers::ConnectionPurpose};
+use crate::common::{error::DISK_FULL_BACKOFF, peers::ConnectionPurpose};
 
 /// How long a starting node looks for a leader before it warns, and the interval between later warnings.
 const MISSED_AFTER: Duration = Duration::from_secs(3);
@@ -39,31 +39,31 @@ impl<E: Env> Quorum<E> {
             // Create the election state file before the first record, so that a log without the file proves
             // that it was deleted.
             let state = ElectionState { epoch: self.leader().0, voted_for: None };
-            if !self.keep(state).await {
+            if !self.persist_election_state(state).await {
                 return;
             }
         }
-        let (mut told, mut told_members, mut known) = (None, 0, self.members());
+        let (mut reported_log_end, mut reported_members_version, mut known) = (None, 0, self.members());
         let mut queue = VecDeque::from([Input::Start]);
         if self.members().voters.is_empty() && !self.only_joins {
             self.env.spawn("find-voters", self.clone().find_voters());
         }
-        while !self.is_over() {
+        while !self.has_left() {
             if let Some(why) = self.partition.offline() {
-                self.loses_log(&why);
+                self.leave_after_storage_error(&why);
                 return;
             }
             {
-                let voters = self.members.voters.lock().expect(NO_PANIC);
-                if let Some(log) = self.log_end().filter(|log| told != Some(*log)) {
-                    told = Some(log);
+                let voters = self.members.voters.lock();
+                if let Some(log) = self.log_end().filter(|log| reported_log_end != Some(*log)) {
+                    reported_log_end = Some(log);
                     queue.push_front(Input::Log(log.0, log.1));
                 }
                 // Deliver the membership before the new log end, so that the state machine commits new
                 // entries with the right voter set.
                 let (members, version) = voters.latest();
-                if told_members != version {
-                    told_members = version;
+                if reported_members_version != version {
+                    reported_members_version = version;
                     let before = std::mem::replace(&mut known, Arc::clone(members));
                     self.forget_moved(&before, members);
                     queue.push_front(Input::Members(Membership::clone(members)));
@@ -83,15 +83,15 @@ impl<E: Env> Quorum<E> {
                     self.new_leader.notify_waiters();
                 }
                 for effect in effects {
-                    if !self.carry_out(effect, &mut queue).await {
+                    if !self.execute(effect, &mut queue).await {
                         return;
                     }
                 }
                 continue;
             }
             self.partition.wait_for_persisted(&self.wake);
-            let is_same = self.members.voters.lock().expect(NO_PANIC).latest().1 == told_members;
-            if !is_same || self.log_end() != told && self.log_end().is_some() {
+            let is_same = self.members.voters.lock().latest().1 == reported_members_version;
+            if !is_same || self.log_end() != reported_log_end && self.log_end().is_some() {
                 continue;
             }
             let deadline = self.state.lock().raft.deadline();
@@ -109,10 +109,10 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Executes one effect. Returns `false` if the node had to leave the quorum.
-    async fn carry_out(self: &Arc<Self>, effect: Effect, queue: &mut VecDeque<Input>) -> bool {
+    async fn execute(self: &Arc<Self>, effect: Effect, queue: &mut VecDeque<Input>) -> bool {
         match effect {
             Effect::Persist(state) => {
-                if !self.keep(state).await {
+                if !self.persist_election_state(state).await {
                     return false;
                 }
                 if let Some(node) = state.voted_for {
@@ -124,7 +124,7 @@ impl<E: Env> Quorum<E> {
             Effect::Ask(voter, ballot) => self.env.spawn("ask-vote", self.clone().ask(voter, ballot)),
             Effect::Answer(candidate, vote) => {
                 let key = (candidate, vote.is_pre_vote);
-                if let Some(waiting) = self.state.lock().asking.remove(&key) {
+                if let Some(waiting) = self.state.lock().pending_votes.remove(&key) {
                     // If the request has timed out, the candidate will retry.
                     let _ = waiting.send(vote);
                 }
@@ -171,7 +171,7 @@ impl<E: Env> Quorum<E> {
             }
             Effect::FindLeader => self.env.spawn("find-leader", self.clone().find_leader()),
             Effect::Commit(high_watermark) => {
-                if let Some(epoch) = self.controls() {
+                if let Some(epoch) = self.active_epoch() {
                     self.env.remark(format_args!(
                         "quorum: commits up to offset {high_watermark} in epoch {epoch}"
                     ));
@@ -179,15 +179,17 @@ impl<E: Env> Quorum<E> {
                 self.partition.quorum_committed(high_watermark);
                 self.committed.notify_one();
             }
-            Effect::WriteVoters(epoch, voters) => return self.writes(epoch, Control::Voters(voters)),
-            Effect::WriteFormed(epoch) => return self.writes(epoch, Control::Formed),
-            Effect::NoChange(why) => self.answer_change(Err(why)),
+            Effect::WriteVoters(epoch, voters) => {
+                return self.append_membership(epoch, Control::Voters(voters));
+            }
+            Effect::WriteFormed(epoch) => return self.append_membership(epoch, Control::Formed),
+            Effect::NoChange(why) => self.complete_change(Err(why)),
         }
         true
     }
 
     /// Persists the epoch and the vote. Returns `false` if the node had to leave the quorum.
-    async fn keep(&self, state: ElectionState) -> bool {
+    async fn persist_election_state(&self, state: ElectionState) -> bool {
         let write = || {
             let (disk, file) = (self.disk.clone(), Bytes::from(QuorumState::to_file(state)));
             async move { replace_file(&disk, ELECTION_FILE, file).await }
@@ -200,10 +202,10 @@ impl<E: Env> Quorum<E> {
         let mut tries = 0u32;
         while let Err(e) = write().await {
             tries += 1;
-            let is_for_now = matches!(Trouble::of(&e), Trouble::Full | Trouble::Exhausted);
-            if !is_for_now || self.is_over() {
+            let is_transient = matches!(Trouble::of(&e), Trouble::Full | Trouble::Exhausted);
+            if !is_transient || self.has_left() {
                 tracing::error!(name: "write-file", "writing the quorum's state failed: {e}");
-                return self.loses_log("the quorum's state cannot be written");
+                return self.leave_after_storage_error("the quorum's state cannot be written");
             }
             if tries.is_power_of_two() {
                 tracing::error!(
@@ -211,13 +213,14 @@ impl<E: Env> Quorum<E> {
                     "this node cannot vote: writing the quorum's state failed: {e}; retrying"
                 );
             }
-            self.env.sleep(ROOM_PAUSE).await;
+            self.env.sleep(DISK_FULL_BACKOFF).await;
         }
         true
     }
 
-    fn writes(&self, epoch: LeaderEpoch, control: Control) -> bool {
-        self.write_members(epoch, &control) || self.loses_log("the voter set cannot be written to the log")
+    fn append_membership(&self, epoch: LeaderEpoch, control: Control) -> bool {
+        self.write_members(epoch, &control)
+            || self.leave_after_storage_error("the voter set cannot be written to the log")
     }
 
     async fn ask(self: Arc<Self>, voter: ReplicaKey, ballot: Ballot) {
@@ -248,7 +251,7 @@ impl<E: Env> Quorum<E> {
             for leader in &answer.node_endpoints {
                 self.learn(NodeId(leader.node_id), &leader.host, leader.port);
             }
-            self.tell(Input::Answered(vote));
+            self.enqueue(Input::Answered(vote));
         }
     }
 
@@ -261,7 +264,9 @@ impl<E: Env> Quorum<E> {
         let change = Control::LeaderChange { leader: self.node, voters: voters.nodes().collect() };
         let batch = control_batch(&[change], Offset(0), epoch, now);
         let began = self.partition.append_own(batch, epoch, now, None);
-        let Ok(began) = began else { return self.loses_log("the new epoch cannot be written to the log") };
+        let Ok(began) = began else {
+            return self.leave_after_storage_error("the new epoch cannot be written to the log");
+        };
         queue.push_back(Input::EpochBegan(began.base));
         self.state.lock().contact.first_commit.get_or_insert(began.end);
         let (from, mut image) = {
@@ -287,7 +292,7 @@ impl<E: Env> Quorum<E> {
                 name: "metadata-log",
                 "the metadata log cannot be replayed: {read:?} {unreadable:?}"
             );
-            return self.loses_log("the metadata log cannot be replayed");
+            return self.leave_after_storage_error("the metadata log cannot be replayed");
         }
         let mut sessions = Sessions::new(&image, self.session_timeout, self.env.now());
         if let Some((_, lost)) = self.state.lock().contact.lost {
@@ -318,39 +323,39 @@ impl<E: Env> Quorum<E> {
         let min_in_sync = self.settings.min_in_sync.unwrap_or(active.image.controllers_min_in_sync().max(1));
         records.extend(brokers::defaults(&active.image, min_in_sync));
         if !records.is_empty() && self.append(&mut active, &records).is_err() {
-            return self.loses_log("the metadata log cannot be written");
+            return self.leave_after_storage_error("the metadata log cannot be written");
         }
-        *self.active.lock().expect(NO_PANIC) = Some(active);
+        *self.active.lock() = Some(active);
         tracing::info!(%epoch, "this node is the controller");
         self.changed.notify_one();
         self.env.spawn("begin-epoch", self.clone().announce(epoch));
-        self.env.spawn("keep-own-place", self.clone().keep_own_place(epoch));
+        self.env.spawn("keep-own-place", self.clone().update_own_endpoints(epoch));
         true
     }
 
-    pub(super) fn gives_up(&self, why: &str) -> bool {
+    pub(super) fn leave_quorum(&self, why: &str) -> bool {
         tracing::error!(name: "metadata-log", "{why}; this node has left the quorum");
         self.env.trace(format_args!("leaves the quorum: {why}"));
         self.partition.fail(why);
         self.state.lock().why_ended.get_or_insert_with(|| why.to_owned());
         self.ended.cancel();
         self.state.lock().inbox.clear();
-        self.active.lock().expect(NO_PANIC).take();
+        self.active.lock().take();
         self.wake_waiting();
         false
     }
 
     /// Leaves the quorum after a storage error, which a restart may resolve.
-    fn loses_log(&self, why: &str) -> bool {
-        self.gives_up(&format!("{METADATA_OFFLINE}: {why}"))
+    fn leave_after_storage_error(&self, why: &str) -> bool {
+        self.leave_quorum(&format!("{METADATA_OFFLINE}: {why}"))
     }
 
     fn step_down(&self) {
         let (epoch, _) = self.leader();
         tracing::info!(%epoch, "this node is no longer the controller");
         self.env.remark(format_args!("quorum: steps down"));
-        self.active.lock().expect(NO_PANIC).take();
-        self.hears();
+        self.active.lock().take();
+        self.record_leader_contact();
         self.state.lock().followers.observers.clear();
         self.partition.lead_quorum(epoch, false);
         self.wake_waiting();
@@ -395,8 +400,8 @@ impl<E: Env> Quorum<E> {
     /// Polls other nodes until a leader is known.
     async fn find_leader(self: Arc<Self>) {
         while !std::mem::replace(&mut self.state.lock().tasks.finds_leader, true) {
-            while self.leader().1.is_none() && !self.is_over() {
-                if self.leaves_as_copy().await {
+            while self.leader().1.is_none() && !self.has_left() {
+                if self.leave_if_duplicate().await {
                     return;
                 }
                 let most = (self.settings.timing.election_timeout.as_nanos() as u64 / 4).max(1);
@@ -408,28 +413,28 @@ impl<E: Env> Quorum<E> {
                     break;
                 }
                 let contact = &contacts[(self.env.random_u64() % contacts.len() as u64) as usize];
-                self.ask_who_leads(contact).await;
-                self.meet(contact).await;
+                self.request_leader(contact).await;
+                self.identify_contact(contact).await;
             }
             self.state.lock().tasks.finds_leader = false;
             // If the leader was lost again before the flag was cleared, no other search has started, so this
             // one must continue.
-            if self.leader().1.is_some() || self.is_over() || self.contacts().is_empty() {
+            if self.leader().1.is_some() || self.has_left() || self.contacts().is_empty() {
                 return;
             }
         }
     }
 
     /// Logs periodic warnings while there is no leader, or while this node should be a voter and is not.
-    pub(crate) async fn name_missing(&self) {
+    pub(crate) async fn warn_while_waiting(&self) {
         if self.leader().1.is_none() && !self.contacts().is_empty() {
             tracing::info!("looking for the controllers at {}", self.contacts().join(", "));
         }
         let (mut pause, mut rounds) = (MISSED_AFTER, 0u32);
-        while !self.is_over() {
+        while !self.has_left() {
             self.stopping.run_until_cancelled(self.env.sleep(pause)).await;
             pause = MISSED_EVERY;
-            if self.is_over() {
+            if self.has_left() {
                 return;
             } else if self.leader().1.is_none() {
                 tracing::warn!("{}", self.why_waiting());
@@ -445,13 +450,13 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Records the time of contact with the quorum leader. A leader also calls this when it steps down.
-    pub(super) fn hears(&self) {
+    pub(super) fn record_leader_contact(&self) {
         self.state.lock().contact.heard_at = Some(self.env.now());
     }
 
     /// Returns the time since this node last heard from a leader or was the leader, or `None` if neither has
     /// happened.
-    pub(crate) fn silence(&self) -> Option<Duration> {
+    pub(crate) fn time_since_leader_contact(&self) -> Option<Duration> {
         self.state.lock().contact.heard_at.map(|at| self.env.now().since(at))
     }
 
@@ -461,20 +466,20 @@ impl<E: Env> Quorum<E> {
         let asked = if contacts.is_empty() {
             "no controllers, because none are configured".into()
         } else {
-            let told = |contact: &String| match self.peers.why_failed(contact) {
+            let reported_log_end = |contact: &String| match self.peers.why_failed(contact) {
                 Some(why) => why,
                 None if self.peers.serves_clients(contact) => {
                     format!("{contact}, which is a client port: use the controller listener's port")
                 }
                 None => contact.clone(),
             };
-            contacts.iter().map(told).collect::<Vec<_>>().join("; ")
+            contacts.iter().map(reported_log_end).collect::<Vec<_>>().join("; ")
         };
-        let since = match self.silence() {
+        let since = match self.time_since_leader_contact() {
             None => "yet".to_owned(),
             Some(silence) => format!("(last contact {} s ago)", silence.as_secs()),
         };
-        let stranger = self.state.lock().contact.stranger.clone();
+        let stranger = self.state.lock().contact.foreign_node.clone();
         if let (Some(address), Some(cluster)) = (stranger, self.cluster_id()) {
             return format!(
                 "{address} belongs to a different cluster than this node, whose log directory or setting \
@@ -540,7 +545,8 @@ impl<E: Env> Quorum<E> {
     /// Returns a warning if this node is configured as a voter but is not in the voter set.
     pub(crate) fn missing_vote(&self) -> Option<String> {
         let (members, node) = (self.members(), self.node);
-        let is_missing = self.is_named && !self.settings.joins && members.voters.get(node).is_none();
+        let is_missing =
+            self.is_configured_voter && !self.settings.joins && members.voters.get(node).is_none();
         let at = self.members.own.first().map(VoterEndpoint::address).unwrap_or_default();
         is_missing.then(|| {
             format!(
@@ -551,7 +557,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Whether this node has left the quorum.
-    pub(super) fn is_over(&self) -> bool {
+    pub(super) fn has_left(&self) -> bool {
         self.stopping.is_cancelled() || self.ended.is_cancelled()
     }
 }

@@ -17,17 +17,14 @@ use ottla_net::messages::{
 };
 
 use super::{Quorum, requests};
-use crate::{
-    common::{NO_PANIC, peers::ConnectionPurpose},
-    storage::partition::replication::FollowerPosition,
-};
+use crate::{common::peers::ConnectionPurpose, storage::partition::replication::FollowerPosition};
 
 /// The longest that the leader holds a fetch without new records. The empty response serves as a heartbeat.
 pub(super) const WAIT_MAX: Duration = Duration::from_millis(500);
 /// The backoff after a snapshot could not be fetched or installed.
 const SNAPSHOT_BACKOFF: Duration = Duration::from_millis(500);
 /// The backoff after fetched records could not be appended to the local log.
-const REFUSED_PAUSE: Duration = Duration::from_secs(1);
+const APPEND_BACKOFF: Duration = Duration::from_secs(1);
 /// The backoff after a failed fetch.
 const BACKOFF: Duration = Duration::from_millis(20);
 
@@ -39,7 +36,7 @@ impl<E: Env> Quorum<E> {
         // A node that loses this leader and rediscovers it starts a new task. The old one must stop, or each
         // could truncate the log based on a response that the other has made stale.
         let is_current = || self.state.lock().tasks.follower == mine;
-        while is_current() && self.leader() == (epoch, Some(leader)) && !self.is_over() {
+        while is_current() && self.leader() == (epoch, Some(leader)) && !self.has_left() {
             let Some(at) = self.position() else { return };
             // Sync first: records that this node appended as a leader may not be on disk yet.
             if self.partition.wait_until_persisted(at.end).await.is_err() {
@@ -50,13 +47,13 @@ impl<E: Env> Quorum<E> {
                 Ok(_) if self.position() != Some(at) || !is_current() => {}
                 Ok(answer) => {
                     let is_same = || is_current() && self.position() == Some(at);
-                    self.take_answer(epoch, leader, &at, &answer, is_same).await;
+                    self.handle_fetch_response(epoch, leader, &at, &answer, is_same).await;
                 }
                 Err(ClientError::Timeout) => {}
                 Err(e) => {
                     tracing::debug!(%leader, "fetching metadata failed: {e}");
                     self.state.lock().contact.lost = Some((epoch, leader));
-                    self.tell(Input::Lost(epoch, leader));
+                    self.enqueue(Input::Lost(epoch, leader));
                     self.env.sleep(BACKOFF).await;
                 }
             }
@@ -93,7 +90,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Asks the node at `address` for the current leader.
-    pub(super) async fn ask_who_leads(&self, address: &str) {
+    pub(super) async fn request_leader(&self, address: &str) {
         let Some(at) = self.position() else { return };
         // Sync first: the leader takes the fetch offset as proof of what is on disk.
         if self.partition.wait_until_persisted(at.end).await.is_err() {
@@ -103,34 +100,34 @@ impl<E: Env> Quorum<E> {
         match self.fetch(address, epoch, &at, Duration::ZERO).await {
             Ok(answer) => {
                 let told = &answer.current_leader;
-                self.hear_of(told.leader_id, told.leader_epoch);
+                self.observe_leader(told.leader_id, told.leader_epoch);
             }
             Err(e) => {
                 if matches!(e, ClientError::Broker(ErrorCode::InconsistentClusterId, _)) {
-                    self.state.lock().contact.stranger = Some(address.to_owned());
+                    self.state.lock().contact.foreign_node = Some(address.to_owned());
                 }
-                tracing::debug!(%address, "asking who leads failed: {e}");
+                tracing::debug!(%address, "leader discovery failed: {e}");
             }
         }
     }
 
     /// Passes a leader reported by another node to the state machine. A negative id means that no leader is
     /// known.
-    pub(super) fn hear_of(&self, leader: i32, epoch: i32) {
+    pub(super) fn observe_leader(&self, leader: i32, epoch: i32) {
         if 0 <= leader {
-            self.tell(Input::Leads(LeaderEpoch(epoch), NodeId(leader)));
+            self.enqueue(Input::Leads(LeaderEpoch(epoch), NodeId(leader)));
         }
     }
 
     /// Records a successful response from the leader of `epoch`.
-    pub(super) fn is_heard(&self, epoch: LeaderEpoch) {
+    pub(super) fn on_leader_response(&self, epoch: LeaderEpoch) {
         self.state.lock().contact.lost = None;
-        self.hears();
+        self.record_leader_contact();
         self.note_contact();
-        self.tell(Input::Heard(epoch, Offset(0)));
+        self.enqueue(Input::Heard(epoch, Offset(0)));
     }
 
-    async fn take_answer(
+    async fn handle_fetch_response(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
         leader: NodeId,
@@ -142,15 +139,15 @@ impl<E: Env> Quorum<E> {
             ErrorCode::None => {}
             code => {
                 tracing::debug!(%leader, %epoch, "fetching metadata was refused: {code}");
-                self.hear_of(answer.current_leader.leader_id, answer.current_leader.leader_epoch);
+                self.observe_leader(answer.current_leader.leader_id, answer.current_leader.leader_epoch);
                 return self.env.sleep(BACKOFF).await;
             }
         }
-        self.is_heard(epoch);
+        self.on_leader_response(epoch);
         if 0 <= answer.snapshot_id.end_offset {
             let (of, end) = (LeaderEpoch(answer.snapshot_id.epoch), Offset(answer.snapshot_id.end_offset));
             let id = LogEnd { epoch: of, offset: end };
-            if !self.take_snapshot(epoch, leader, id, is_same).await {
+            if !self.fetch_and_install_snapshot(epoch, leader, id, is_same).await {
                 self.env.sleep(SNAPSHOT_BACKOFF).await;
             }
             return;
@@ -167,7 +164,7 @@ impl<E: Env> Quorum<E> {
                 return;
             }
             tracing::info!(%to, "truncating the metadata log: it diverges from the leader's");
-            self.members.voters.lock().expect(NO_PANIC).cut(to);
+            self.members.voters.lock().truncate(to);
             // If this node now follows another leader, that leader's responses determine where to truncate.
             if self.flusher.truncate(&self.partition, epoch, to, false).await.is_err() {
                 self.read_members_again();
@@ -181,7 +178,7 @@ impl<E: Env> Quorum<E> {
         drop(turn);
         let Some(end) = appended else {
             // Back off, because an immediate retry would fetch the same records.
-            return self.env.sleep(REFUSED_PAUSE).await;
+            return self.env.sleep(APPEND_BACKOFF).await;
         };
         if self.partition.wait_until_persisted(end).await.is_ok() {
             // A new leader's high watermark is behind until it has committed a record of its own epoch.
@@ -189,8 +186,8 @@ impl<E: Env> Quorum<E> {
                 self.state.lock().contact.first_commit.get_or_insert(high_watermark);
             }
             // The driver reports the new log end to the state machine before this high watermark.
-            self.tell(Input::Heard(epoch, high_watermark));
-            self.ask_for_place(epoch, leader);
+            self.enqueue(Input::Heard(epoch, high_watermark));
+            self.join_or_update_voter(epoch, leader);
         }
     }
 
@@ -209,7 +206,7 @@ impl<E: Env> Quorum<E> {
         }
         // Persist the high watermark, so that the node also refuses after a restart.
         self.flusher.checkpoint_high_watermarks().await;
-        self.gives_up(&format!(
+        self.leave_quorum(&format!(
             "node {leader} is the leader but lacks records committed here: the logs differ from offset \
              {to}, and {committed} is committed. Start node {leader} with its latest log directory or, if \
              that is lost, restore the cluster from the other nodes' directories \
@@ -228,12 +225,12 @@ impl<E: Env> Quorum<E> {
         now: Timestamp,
     ) -> Option<Offset> {
         // Hold the lock across both updates, so that readers always see the voter set that matches the log.
-        let mut voters = self.members.voters.lock().expect(NO_PANIC);
+        let mut voters = self.members.voters.lock();
         let end = self.partition.append_fetched(epoch, records, high_watermark, now).ok()?;
-        let noted = voters.note(records, from, end);
+        let noted = voters.apply(records, from, end);
         drop(voters);
         if let Err(why) = noted {
-            self.gives_up(&why);
+            self.leave_quorum(&why);
             return None;
         }
         Some(end)

@@ -29,9 +29,9 @@ use crate::{
 };
 
 /// The timeout for connecting to an address, and for each response. A closed port fails immediately.
-const STEP_MAX: Duration = Duration::from_millis(500);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a node waits before it logs the reason.
-const SAID_AFTER: Duration = Duration::from_secs(2);
+const WARN_AFTER: Duration = Duration::from_secs(2);
 
 impl<E: Env> Quorum<E> {
     /// The random id of this process, which changes on every start.
@@ -75,7 +75,7 @@ impl<E: Env> Quorum<E> {
         for place in places {
             let Some(answer) = self.describe(&place).await else {
                 let is_own = self.members.own.iter().any(|own| own.address() == place);
-                if !is_own && self.is_silent(&place).await {
+                if !is_own && self.is_stalled(&place).await {
                     return Err(StartError::Refused(format!(
                         "log.dirs: the cluster reaches node {} at {place}, where a process accepts \
                          connections but does not respond: it may be a stalled node using the original of \
@@ -126,7 +126,13 @@ impl<E: Env> Quorum<E> {
             for contact in self.contacts() {
                 let asked = self
                     .peers
-                    .ask(&contact, ConnectionPurpose::Election, ApiKey::DescribeCluster, &request, STEP_MAX)
+                    .ask(
+                        &contact,
+                        ConnectionPurpose::Election,
+                        ApiKey::DescribeCluster,
+                        &request,
+                        PROBE_TIMEOUT,
+                    )
                     .await;
                 let Ok::<DescribeClusterResponse, _>(answer) = asked else { continue };
                 // The voters may have changed since this directory was used.
@@ -168,7 +174,7 @@ impl<E: Env> Quorum<E> {
                     return Ok(());
                 }
             }
-            if is_copy && SAID_AFTER <= self.env.now().since(began) && !std::mem::replace(&mut is_said, true)
+            if is_copy && WARN_AFTER <= self.env.now().since(began) && !std::mem::replace(&mut is_said, true)
             {
                 tracing::warn!(
                     "log.dirs was copied: node {} votes once {needed} other controllers confirm that it \
@@ -177,7 +183,7 @@ impl<E: Env> Quorum<E> {
                     self.node
                 );
             }
-            self.env.sleep(STEP_MAX / 5).await;
+            self.env.sleep(PROBE_TIMEOUT / 5).await;
         }
         Ok(())
     }
@@ -216,7 +222,7 @@ impl<E: Env> Quorum<E> {
 
     /// Refuses to start as the only voter if the configured controllers belong to another cluster. Otherwise
     /// records would be split between the two clusters.
-    pub(crate) async fn refuse_strangers(&self) -> Result<(), StartError> {
+    pub(crate) async fn refuse_foreign_controllers(&self) -> Result<(), StartError> {
         let voters = &self.members().voters;
         let is_alone = voters.nodes().all(|node| node == self.node);
         let Some(own) = self.cluster_id().filter(|_| is_alone) else { return Ok(()) };
@@ -239,7 +245,7 @@ impl<E: Env> Quorum<E> {
 
     /// Refuses to start standalone with a log directory whose cluster has other voters. They could elect this
     /// node as their controller and then be unable to reach it.
-    pub(crate) fn refuse_alone(&self) -> Result<(), StartError> {
+    pub(crate) fn refuse_standalone(&self) -> Result<(), StartError> {
         let voters = &self.members().voters;
         let others = voters.nodes().filter(|node| *node != self.node);
         let others: Vec<String> = others.filter_map(|node| voters.address(node)).collect();
@@ -266,7 +272,7 @@ impl<E: Env> Quorum<E> {
     /// Switches to a new directory id because this log directory is a copy, which lacks the original's later
     /// votes and acknowledgements. Like a node with an empty directory, this node cannot vote until it is
     /// added as a voter.
-    pub(crate) fn give_back_vote(&mut self, directory: Uuid) {
+    pub(crate) fn adopt_new_directory_id(&mut self, directory: Uuid) {
         tracing::warn!(
             "log.dirs is a copy of node {}'s log directory, made while it was running: this node compares \
              its partitions with the other nodes' and is not a voter. `ottla quorum remove {0}` and `ottla \
@@ -297,15 +303,15 @@ impl<E: Env> Quorum<E> {
 
     /// Whether this voter's endpoints in the voter set differ from its configured ones, which means that it
     /// has moved or is a copy.
-    pub(super) fn is_elsewhere(&self) -> bool {
+    pub(super) fn has_changed_endpoints(&self) -> bool {
         let members = self.members();
         let is_voter = members.is_formed && members.voters.has(self.replica());
         is_voter && members.voters.get(self.node).is_some_and(|voter| voter.endpoints != self.members.own)
     }
 
     /// Leaves the quorum if this node is a copy of a voter that has since started. Returns whether it left.
-    pub(super) async fn leaves_as_copy(&self) -> bool {
-        if !self.is_elsewhere() {
+    pub(super) async fn leave_if_duplicate(&self) -> bool {
+        if !self.has_changed_endpoints() {
             return false;
         }
         let Err(why) = self.refuse_copy().await else { return false };
@@ -315,20 +321,20 @@ impl<E: Env> Quorum<E> {
         if image.broker(self.node).is_some_and(|broker| broker.incarnation == self.incarnation) {
             return false;
         }
-        self.gives_way(&why.to_string());
+        self.exit_as_duplicate(&why.to_string());
         true
     }
 
     /// Leaves the quorum and ends this process, because another process has the same identity.
-    pub(crate) fn gives_way(&self, why: &str) {
+    pub(crate) fn exit_as_duplicate(&self, why: &str) {
         // Signal `displaced` first, so that a task that sees `ended` also sees the reason.
         self.displaced.cancel();
-        self.gives_up(why);
+        self.leave_quorum(why);
     }
 
     /// Discovers which voter listens at a configured address that matches no known voter. This is needed when
     /// all voters change their addresses at once.
-    pub(super) async fn meet(&self, contact: &str) {
+    pub(super) async fn identify_contact(&self, contact: &str) {
         let voters = &self.members().voters;
         if voters.nodes().any(|node| self.address_of(node).as_deref() == Some(contact)) {
             return;
@@ -345,8 +351,8 @@ impl<E: Env> Quorum<E> {
     ///
     /// The probe is an HTTP request. It is neither a TLS handshake nor a valid Kafka frame length, so a
     /// running program either responds or closes the connection.
-    async fn is_silent(&self, place: &str) -> bool {
-        let connected = until(self.env.sleep(STEP_MAX), self.env.network().connect(place)).await;
+    async fn is_stalled(&self, place: &str) -> bool {
+        let connected = until(self.env.sleep(PROBE_TIMEOUT), self.env.network().connect(place)).await;
         let Some(Ok(stream)) = connected else { return false };
         let heard = async {
             let (mut line, mut answer) = (OutQueue::default(), BytesMut::with_capacity(64));
@@ -354,7 +360,7 @@ impl<E: Env> Quorum<E> {
             stream.send(&mut line).await?;
             stream.recv(&mut answer, 64).await
         };
-        until(self.env.sleep(STEP_MAX), heard).await.is_none()
+        until(self.env.sleep(PROBE_TIMEOUT), heard).await.is_none()
     }
 
     /// Requests a controller's identity and the voter addresses that it knows.
@@ -362,7 +368,7 @@ impl<E: Env> Quorum<E> {
         let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
         let asked = self
             .peers
-            .ask(place, ConnectionPurpose::Election, ApiKey::DescribeCluster, &request, STEP_MAX)
+            .ask(place, ConnectionPurpose::Election, ApiKey::DescribeCluster, &request, PROBE_TIMEOUT)
             .await;
         asked.ok()
     }

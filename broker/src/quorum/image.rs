@@ -1,7 +1,7 @@
 //! Maintains the committed metadata image by replaying the log or loading a snapshot, and lets tasks wait for
 //! an offset to be applied.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::Arc;
 
 use ottla_core::{
     controller::{Image, records::Record},
@@ -24,10 +24,10 @@ pub(crate) enum Committed {
 }
 
 /// The maximum number of retries of a failed metadata log read.
-const READS_AGAIN: u32 = 30;
+const READ_RETRIES_MAX: u32 = 30;
 
 /// The reason that committed metadata could not be replayed.
-enum Unreplayed {
+enum ReplayError {
     /// The read failed, possibly only temporarily.
     Unread(String),
     /// The log has a record that this release does not know, or belongs to another cluster.
@@ -36,14 +36,18 @@ enum Unreplayed {
 
 impl<E: Env> Quorum<E> {
     /// Waits until everything below `end` is applied here, for as long as this node leads `epoch`.
-    pub(super) async fn taken_in(&self, end: Offset, epoch: LeaderEpoch) -> Result<(), ErrorCode> {
+    pub(super) async fn wait_applied_as_leader(
+        &self,
+        end: Offset,
+        epoch: LeaderEpoch,
+    ) -> Result<(), ErrorCode> {
         let signal = Arc::new(Notify::new());
         loop {
             if self.state.lock().applied.has_reached(end, &signal) {
                 return Ok(());
             }
-            let leads = self.controls() == Some(epoch);
-            if !leads || self.is_over() {
+            let leads = self.active_epoch() == Some(epoch);
+            if !leads || self.has_left() {
                 return Err(ErrorCode::NotController);
             }
             signal.notified().await;
@@ -51,7 +55,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Waits until everything below `end` is applied here, whichever node leads.
-    pub(crate) async fn reached(&self, end: Offset) {
+    pub(crate) async fn wait_applied(&self, end: Offset) {
         let signal = Arc::new(Notify::new());
         while !self.state.lock().applied.has_reached(end, &signal) {
             signal.notified().await;
@@ -61,7 +65,7 @@ impl<E: Env> Quorum<E> {
     /// Waits for newly committed records, replays them and publishes the image. Also returns when a snapshot
     /// has replaced the image, or when a new snapshot is needed to repair corruption.
     ///
-    /// Only one task calls this, and it calls [`Quorum::took_in`] after applying each result.
+    /// Only one task calls this, and it calls [`Quorum::mark_applied`] after applying each result.
     ///
     /// # Errors
     /// The log cannot be read, or contains a record that this release does not know.
@@ -87,25 +91,25 @@ impl<E: Env> Quorum<E> {
                     }
                     // The log now starts at the end of a snapshot, which is about to replace the image.
                     Err(_) if before.end < self.log_start() => {}
-                    Err(Unreplayed::Unread(_)) if reads < READS_AGAIN => {
+                    Err(ReplayError::Unread(_)) if reads < READ_RETRIES_MAX => {
                         reads += 1;
                         self.env.sleep(READ_PAUSE).await;
                         continue;
                     }
-                    Err(Unreplayed::Unread(why)) => return Err(why),
-                    Err(Unreplayed::Unknown(why)) => {
+                    Err(ReplayError::Unread(why)) => return Err(why),
+                    Err(ReplayError::Unknown(why)) => {
                         return Err(format!("{why} (if another release wrote it, start that one)"));
                     }
                 }
             }
-            if self.mending.is_asked.swap(false, Ordering::SeqCst) {
+            if self.repair.take_request() {
                 return Ok((Committed::Records(Vec::new()), before.end));
             }
             self.committed.notified().await;
         }
     }
 
-    fn replay(&self, before: &Replayed, to: Offset) -> Result<(Vec<Record>, Replayed), Unreplayed> {
+    fn replay(&self, before: &Replayed, to: Offset) -> Result<(Vec<Record>, Replayed), ReplayError> {
         let (mut records, mut unreadable) = (Vec::new(), None);
         let mut after = Replayed { end: to, ..before.clone() };
         let read = self.partition.read_between(before.end, to, |batch| {
@@ -116,11 +120,11 @@ impl<E: Env> Quorum<E> {
                 Err(why) => unreadable = unreadable.take().or(Some(why)),
             }
         });
-        read.map_err(|code| Unreplayed::Unread(format!("the metadata log cannot be read: {code}")))?;
-        unreadable.map_or(Ok(()), |why| Err(Unreplayed::Unknown(why)))?;
+        read.map_err(|code| ReplayError::Unread(format!("the metadata log cannot be read: {code}")))?;
+        unreadable.map_or(Ok(()), |why| Err(ReplayError::Unknown(why)))?;
         let mut image = Image::clone(&before.image);
         records.iter().for_each(|record| image.replay(record));
-        self.check_cluster(&image).map_err(Unreplayed::Unknown)?;
+        self.check_cluster(&image).map_err(ReplayError::Unknown)?;
         after.image = Arc::new(image);
         Ok((records, after))
     }
@@ -149,7 +153,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Records that the local replicas have also applied all metadata below `end`.
-    pub(crate) fn took_in(&self, end: Offset) {
+    pub(crate) fn mark_applied(&self, end: Offset) {
         self.state.lock().applied.end = end;
         self.wake_waiting();
     }

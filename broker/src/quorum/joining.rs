@@ -23,21 +23,21 @@ use ottla_net::{
 };
 
 use super::Quorum;
-use crate::common::{NO_PANIC, peers::ConnectionPurpose};
+use crate::common::peers::ConnectionPurpose;
 
 /// The timeout for requests to the leader.
-const WITHIN: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest that a node waits to become a voter before its broker starts serving.
-const PLACE_MAX: Duration = Duration::from_secs(30);
-const PLACE_LOOK: Duration = Duration::from_millis(10);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
+const JOIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl<E: Env> Quorum<E> {
     /// Asks the leader to update this voter's endpoints if they have changed, or to add this node as a voter
     /// if auto-join is enabled.
-    pub(super) fn ask_for_place(self: &Arc<Self>, epoch: LeaderEpoch, leader: NodeId) {
+    pub(super) fn join_or_update_voter(self: &Arc<Self>, epoch: LeaderEpoch, leader: NodeId) {
         let members = self.members();
         let is_voter = members.voters.has(self.replica());
-        let is_wanted = if is_voter { self.is_elsewhere() } else { self.settings.joins };
+        let is_wanted = if is_voter { self.has_changed_endpoints() } else { self.settings.joins };
         if !members.is_formed || self.members.own.is_empty() || !is_wanted {
             return;
         }
@@ -47,7 +47,7 @@ impl<E: Env> Quorum<E> {
         }
         let quorum = self.clone();
         self.env.spawn("ask-for-place", async move {
-            if quorum.leaves_as_copy().await {
+            if quorum.leave_if_duplicate().await {
                 return;
             }
             let told = match members.voters.get(quorum.node) {
@@ -67,7 +67,7 @@ impl<E: Env> Quorum<E> {
         });
     }
 
-    /// Waits up to `PLACE_MAX` for auto-join to make this node a voter. Until then the cluster tolerates one
+    /// Waits up to `JOIN_TIMEOUT` for auto-join to make this node a voter. Until then the cluster tolerates one
     /// failure fewer, so the node must not appear ready.
     pub(crate) async fn wait_for_vote(&self) {
         let settled = async {
@@ -75,11 +75,11 @@ impl<E: Env> Quorum<E> {
                 && self.members().is_formed
                 && !self.members().voters.has(self.replica())
             {
-                self.env.sleep(PLACE_LOOK).await;
+                self.env.sleep(JOIN_POLL_INTERVAL).await;
             }
         };
         let settled = self.stopping.run_until_cancelled(settled);
-        if until(self.env.sleep(PLACE_MAX), settled).await.is_none() {
+        if until(self.env.sleep(JOIN_TIMEOUT), settled).await.is_none() {
             tracing::warn!(
                 "this node is not a voter yet, although controller.quorum.auto.join.enable is set"
             );
@@ -104,7 +104,7 @@ impl<E: Env> Quorum<E> {
         };
         let answer: update_raft_voter::UpdateRaftVoterResponse = self
             .peers
-            .ask(address, ConnectionPurpose::Forward, ApiKey::UpdateRaftVoter, &request, WITHIN)
+            .ask(address, ConnectionPurpose::Forward, ApiKey::UpdateRaftVoter, &request, REQUEST_TIMEOUT)
             .await?;
         Ok(ErrorCode::from_code(answer.error_code))
     }
@@ -117,7 +117,7 @@ impl<E: Env> Quorum<E> {
         };
         let answer: remove_raft_voter::RemoveRaftVoterResponse = self
             .peers
-            .ask(address, ConnectionPurpose::Forward, ApiKey::RemoveRaftVoter, &request, WITHIN)
+            .ask(address, ConnectionPurpose::Forward, ApiKey::RemoveRaftVoter, &request, REQUEST_TIMEOUT)
             .await?;
         Ok(ErrorCode::from_code(answer.error_code))
     }
@@ -125,7 +125,7 @@ impl<E: Env> Quorum<E> {
     async fn ask_to_add(&self, address: &str) -> Result<ErrorCode, ClientError> {
         let request = add_raft_voter::AddRaftVoterRequest {
             cluster_id: self.cluster_text(),
-            timeout_ms: (WITHIN / 2).as_millis() as i32,
+            timeout_ms: (REQUEST_TIMEOUT / 2).as_millis() as i32,
             voter_id: self.node.0,
             voter_directory_id: self.directory,
             listeners: self.own_listeners(|name, host, port| add_raft_voter::request::Listener {
@@ -137,7 +137,7 @@ impl<E: Env> Quorum<E> {
         };
         let answer: add_raft_voter::AddRaftVoterResponse = self
             .peers
-            .ask(address, ConnectionPurpose::Forward, ApiKey::AddRaftVoter, &request, WITHIN)
+            .ask(address, ConnectionPurpose::Forward, ApiKey::AddRaftVoter, &request, REQUEST_TIMEOUT)
             .await?;
         Ok(ErrorCode::from_code(answer.error_code))
     }
@@ -155,8 +155,8 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Updates the leader's own endpoints in the voter set if they differ from the configured ones.
-    pub(super) async fn keep_own_place(self: Arc<Self>, epoch: LeaderEpoch) {
-        while self.controls() == Some(epoch) && !self.members.own.is_empty() {
+    pub(super) async fn update_own_endpoints(self: Arc<Self>, epoch: LeaderEpoch) {
+        while self.active_epoch() == Some(epoch) && !self.members.own.is_empty() {
             let members = self.members();
             let Some(own) = members.voters.get(self.node).filter(|_| members.voters.has(self.replica()))
             else {
@@ -183,7 +183,7 @@ impl<E: Env> Quorum<E> {
         let is_other = |(_, at): &&(NodeId, VoterEndpoint)| {
             self.members.own.iter().all(|own| own.address() != at.address())
         };
-        let mut is_told = false;
+        let mut has_logged = false;
         while !servers.iter().all(|server| found.contains_key(server)) && !self.stopping.is_cancelled() {
             if self.members().at.is_some() {
                 return;
@@ -192,13 +192,13 @@ impl<E: Env> Quorum<E> {
             // last one.
             found.clear();
             for server in &servers {
-                match self.who_is(server).await {
+                match self.identify(server).await {
                     Some(who) => drop(found.insert(server.clone(), who)),
                     None => tracing::debug!("{server} has not reported its identity yet"),
                 }
             }
             let double = found.values().filter(is_other).find(|(node, _)| *node == self.node);
-            if let Some((node, at)) = double.filter(|_| !std::mem::replace(&mut is_told, true)) {
+            if let Some((node, at)) = double.filter(|_| !std::mem::replace(&mut has_logged, true)) {
                 tracing::error!(
                     "node.id: the node at {} has the id {node} too: give each its own",
                     at.address()
@@ -211,7 +211,7 @@ impl<E: Env> Quorum<E> {
         }
         if let Some((_, at)) = found.values().filter(is_other).find(|(node, _)| *node == self.node) {
             // Otherwise this node would mistake the other voter for itself, and form a cluster without it.
-            self.gives_up(&format!(
+            self.leave_quorum(&format!(
                 "node.id: another node with id {} is running at {}: stop it, or give this one a unique id",
                 self.node,
                 at.address()
@@ -229,7 +229,7 @@ impl<E: Env> Quorum<E> {
             );
             return;
         }
-        let mut voters = self.members.voters.lock().expect(NO_PANIC);
+        let mut voters = self.members.voters.lock();
         if voters.latest().0.at.is_none() {
             tracing::debug!("the servers of a quorum that may be new: {:?}", set.nodes().collect::<Vec<_>>());
             voters.restart(Membership { voters: set, ..Membership::default() });
@@ -239,7 +239,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// Returns the node id and endpoint of the controller at `server`.
-    async fn who_is(&self, server: &str) -> Option<(NodeId, VoterEndpoint)> {
+    async fn identify(&self, server: &str) -> Option<(NodeId, VoterEndpoint)> {
         let (host, port) = server.rsplit_once(':')?;
         let own = self.members.own.iter().find(|own| own.address() == server);
         let listener = self.members.own.first().map_or(String::new(), |own| own.listener.clone());

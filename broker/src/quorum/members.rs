@@ -1,10 +1,6 @@
 //! The voters and their addresses as this node knows them: from the log, the settings, and other nodes.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_core::{
     env::{Env, until},
@@ -16,13 +12,14 @@ use ottla_core::{
     record::batch::batches,
     types::{LeaderEpoch, NodeId, Offset},
 };
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::Quorum;
-use crate::common::{NO_PANIC, topology::Topology};
+use crate::common::topology::Topology;
 
 /// The timeout for appending a voter change.
-const WITHIN: Duration = Duration::from_secs(5);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The maximum number of entries in `Members::learned`.
 const LEARNED_MAX: usize = 100;
@@ -85,7 +82,7 @@ impl Voters {
     ///
     /// # Errors
     /// There is a control record that this release does not know.
-    pub(super) fn note(&mut self, bytes: &[u8], from: Offset, to: Offset) -> Result<(), String> {
+    pub(super) fn apply(&mut self, bytes: &[u8], from: Offset, to: Offset) -> Result<(), String> {
         for (_, batch) in batches(bytes) {
             for (at, control) in controls_of(&batch)?.into_iter().filter(|(at, _)| from <= *at && *at < to) {
                 self.change(|history| {
@@ -97,7 +94,7 @@ impl Voters {
     }
 
     /// Discards the changes at or after `to`, where the log is truncated.
-    pub(super) fn cut(&mut self, to: Offset) {
+    pub(super) fn truncate(&mut self, to: Offset) {
         self.change(|history| history.cut(to));
     }
 
@@ -110,7 +107,7 @@ impl Voters {
 impl<E: Env> Quorum<E> {
     /// Returns the membership at the end of the log.
     pub(crate) fn members(&self) -> Arc<Membership> {
-        self.members.voters.lock().expect(NO_PANIC).latest.clone()
+        self.members.voters.lock().latest.clone()
     }
 
     /// Returns this node's id with its directory's id.
@@ -131,7 +128,7 @@ impl<E: Env> Quorum<E> {
             return Some(own.clone());
         }
         // A reported address is newer than the one in the log.
-        let learned = self.members.learned.lock().expect(NO_PANIC).get(&node).cloned();
+        let learned = self.members.learned.lock().get(&node).cloned();
         learned.or_else(|| self.members().voters.get(node)?.endpoints.first().cloned())
     }
 
@@ -149,7 +146,7 @@ impl<E: Env> Quorum<E> {
     pub(crate) fn learn(&self, node: NodeId, host: &str, port: u16) {
         if !host.is_empty() && 0 <= node.0 {
             let endpoint = VoterEndpoint { listener: String::new(), host: host.to_owned(), port };
-            let mut learned = self.members.learned.lock().expect(NO_PANIC);
+            let mut learned = self.members.learned.lock();
             if learned.len() < LEARNED_MAX || learned.contains_key(&node) {
                 learned.insert(node, endpoint);
             }
@@ -160,7 +157,7 @@ impl<E: Env> Quorum<E> {
     pub(super) fn forget_moved(&self, before: &Membership, now: &Membership) {
         let place =
             |members: &Membership, node| members.voters.get(node).map(|voter| voter.endpoints.clone());
-        let mut learned = self.members.learned.lock().expect(NO_PANIC);
+        let mut learned = self.members.learned.lock();
         learned.retain(|node, _| place(before, *node) == place(now, *node));
     }
 
@@ -190,13 +187,13 @@ impl<E: Env> Quorum<E> {
     /// The log cannot be read, or has control records that this release does not know.
     pub(super) fn read_members(&self, from: Offset, to: Offset) -> Result<(), String> {
         // Hold the lock while reading: no task may see the voters before the log is read to its end.
-        let mut voters = self.members.voters.lock().expect(NO_PANIC);
+        let mut voters = self.members.voters.lock();
         let mut again = Voters { history: voters.history.clone(), latest: voters.latest.clone(), version: 0 };
-        again.cut(from);
+        again.truncate(from);
         let mut unknown = Ok(());
         let read = self.partition.read_between(from, to, |batch| {
             if unknown.is_ok() {
-                unknown = again.note(batch, from, to);
+                unknown = again.apply(batch, from, to);
             }
         });
         read.map_err(|code| format!("the metadata log cannot be read: {code}"))?;
@@ -209,16 +206,16 @@ impl<E: Env> Quorum<E> {
     pub(super) fn read_members_again(&self) {
         let from = self.snapshots.newest().map_or(Offset(0), |id| id.offset);
         if let Err(why) = self.read_members(from, self.ends().0) {
-            self.gives_up(&why);
+            self.leave_quorum(&why);
         }
     }
 
     /// Appends a membership record as the leader, and makes it visible to the state machine. Returns `false`
     /// if the append fails.
     pub(super) fn write_members(&self, epoch: LeaderEpoch, control: &Control) -> bool {
-        let mut active = self.active.lock().expect(NO_PANIC);
+        let mut active = self.active.lock();
         let Some(active) = active.as_mut().filter(|active| active.epoch == epoch) else { return true };
-        let mut voters = self.members.voters.lock().expect(NO_PANIC);
+        let mut voters = self.members.voters.lock();
         let is_change = voters.latest.is_formed;
         let now = self.env.wall();
         let batch = control_batch(std::slice::from_ref(control), Offset(0), epoch, now);
@@ -231,14 +228,14 @@ impl<E: Env> Quorum<E> {
         let nodes: Vec<String> = voters.latest.voters.nodes().map(|node| node.to_string()).collect();
         tracing::info!(%epoch, "the quorum voters are {}", nodes.join(", "));
         if is_change {
-            self.answer_change(Ok(appended.end));
+            self.complete_change(Ok(appended.end));
         }
         true
     }
 
     /// Sends the result of a voter change to the task that requested it.
-    pub(super) fn answer_change(&self, answer: Result<Offset, NoChange>) {
-        if let Some(waiting) = self.members.changing.lock().expect(NO_PANIC).take() {
+    pub(super) fn complete_change(&self, answer: Result<Offset, NoChange>) {
+        if let Some(waiting) = self.members.changing.lock().take() {
             // A caller that has stopped waiting can find the result in the voter set.
             let _ = waiting.send(answer);
         }
@@ -252,27 +249,27 @@ impl<E: Env> Quorum<E> {
     pub(crate) async fn change_voters(&self, to: VoterSet) -> Result<(), NoChange> {
         let (sender, answer) = oneshot::channel();
         {
-            let mut changing = self.members.changing.lock().expect(NO_PANIC);
+            let mut changing = self.members.changing.lock();
             if changing.as_ref().is_some_and(|waiting| !waiting.is_closed()) {
                 return Err(NoChange::NotYet);
             }
             *changing = Some(sender);
         }
         let epoch = self.leader().0;
-        self.tell(Input::Change(to.clone()));
-        let answer = until(self.env.sleep(WITHIN), answer).await;
+        self.enqueue(Input::Change(to.clone()));
+        let answer = until(self.env.sleep(CHANGE_TIMEOUT), answer).await;
         let end = answer.and_then(Result::ok).unwrap_or(Err(NoChange::NotLeader))?;
-        if self.taken_in(end, epoch).await.is_ok() {
+        if self.wait_applied_as_leader(end, epoch).await.is_ok() {
             return Ok(());
         }
         // A leader whose own removal has committed no longer leads, and applies the change as an observer.
-        let is_committed = until(self.env.sleep(WITHIN), self.reached(end)).await.is_some();
+        let is_committed = until(self.env.sleep(CHANGE_TIMEOUT), self.wait_applied(end)).await.is_some();
         if is_committed && self.members().voters == to { Ok(()) } else { Err(NoChange::NotLeader) }
     }
 
     /// Waits until no fetch from before this call counts as recent. The wait is capped so that a forwarded
     /// request is not retried.
-    pub(crate) async fn outwait_fetches(&self) {
+    pub(crate) async fn wait_for_fetches_to_expire(&self) {
         self.env.sleep(self.settings.timing.recent().min(Duration::from_secs(3))).await;
     }
 

@@ -18,17 +18,14 @@ mod identity;
 pub(crate) mod image;
 mod joining;
 pub(crate) mod members;
-mod mending;
 pub(crate) mod opening;
+mod repair;
 pub(crate) mod requests;
 pub(crate) mod snapshots;
 mod state;
 mod versions;
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 pub(crate) use ottla_core::controller::METADATA_TOPIC;
 use ottla_core::{
@@ -40,14 +37,15 @@ use ottla_core::{
     raft::{Ballot, ElectionState, Input, Membership, Raft, ReplicaKey, Vote, VoterSet},
     types::{ClusterId, LeaderEpoch, NodeId, Offset, Uuid},
 };
-pub(crate) use state::Standing;
+use parking_lot::Mutex;
+pub(crate) use state::ReplicaProgress;
 use tokio::sync::{Notify, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use self::{
     active::Active,
     members::Members,
-    mending::Mending,
+    repair::Repair,
     snapshots::{Found, Snapshots},
     state::{Replayed, State},
 };
@@ -85,7 +83,7 @@ pub(crate) struct Quorum<E: Env> {
     partition: Arc<Partition<E>>,
     flusher: Arc<Flusher<E>>,
     settings: QuorumSettings,
-    state: parking_lot::Mutex<State>,
+    state: Mutex<State>,
     members: Members,
     /// The credential records to append on becoming the controller of a cluster that has never had a user.
     initial_users: Vec<Record>,
@@ -93,7 +91,7 @@ pub(crate) struct Quorum<E: Env> {
     /// Held while a fetch response truncates or extends the log. A slow truncation can outlast its follower
     /// task, and would otherwise remove records that the next task appends.
     applying: tokio::sync::Mutex<()>,
-    mending: Mending,
+    repair: Repair,
     peers: Peers<E>,
     /// Notified when an input is queued, or more of the log becomes durable.
     wake: Arc<Notify>,
@@ -109,7 +107,7 @@ pub(crate) struct Quorum<E: Env> {
     committed: Arc<Notify>,
     pub(crate) counts: QuorumCounts,
     /// The configuration lists this node as a voter.
-    is_named: bool,
+    is_configured_voter: bool,
     /// The node started without metadata, and may not form a cluster.
     only_joins: bool,
     /// The directory id of the cluster's first controller, as stored in the log directory.
@@ -208,7 +206,7 @@ impl<E: Env> Quorum<E> {
             settings: QuorumSettings { joins: topology.is_controller && joins, ..settings.quorum },
             state: State::new(raft, replayed, parts.cluster_id).into(),
             members,
-            mending: Mending::new(parts.found.has_flaw),
+            repair: Repair::new(parts.found.has_corruption),
             snapshots: Snapshots::new(parts.found, snapshots, now),
             applying: tokio::sync::Mutex::default(),
             wake: Arc::new(Notify::new()),
@@ -219,7 +217,7 @@ impl<E: Env> Quorum<E> {
             new_leader: Notify::new(),
             committed: Arc::new(Notify::new()),
             counts: QuorumCounts::default(),
-            is_named: topology.voters.get(topology.node).is_some() && !topology.is_standalone,
+            is_configured_voter: topology.voters.get(topology.node).is_some() && !topology.is_standalone,
             only_joins,
             founder: parts.founder,
             session_timeout: settings.intervals.session,
@@ -288,7 +286,7 @@ impl<E: Env> Quorum<E> {
     }
 
     /// The progress of the voters and of the observers. Only a leader knows it.
-    pub(crate) fn progress(&self) -> (Vec<Standing>, Vec<Standing>) {
+    pub(crate) fn progress(&self) -> (Vec<ReplicaProgress>, Vec<ReplicaProgress>) {
         self.state.lock().progress(self.env.now())
     }
 
@@ -299,7 +297,7 @@ impl<E: Env> Quorum<E> {
         if members.voters.has(replica) {
             self.note_contact();
         }
-        self.tell(Input::Fetched(replica, epoch, end));
+        self.enqueue(Input::Fetched(replica, epoch, end));
     }
 
     /// Returns the local log's position. If the log is empty after a snapshot, the last epoch is the
@@ -353,14 +351,14 @@ impl<E: Env> Quorum<E> {
 
     /// Passes a vote request to the state machine and waits for the response. Returns `None` on a timeout, or
     /// if a later request from the same candidate supersedes this one.
-    pub(crate) async fn asked(&self, ballot: Ballot) -> Option<Vote> {
+    pub(crate) async fn handle_vote_request(&self, ballot: Ballot) -> Option<Vote> {
         // Forming a cluster requires every voter, so this node can prevent it by withholding its vote.
         if self.awaits_cluster() {
             return None;
         }
         let (sender, answer) = oneshot::channel();
-        self.state.lock().asking.insert((ballot.candidate, ballot.is_pre_vote), sender);
-        self.tell(Input::Asked(ballot));
+        self.state.lock().pending_votes.insert((ballot.candidate, ballot.is_pre_vote), sender);
+        self.enqueue(Input::Asked(ballot));
         // The candidate's epoch may double the timeout.
         let within = 2 * self.state.lock().raft.election_timeout();
         until(self.env.sleep(within), answer).await?.ok()
@@ -368,11 +366,11 @@ impl<E: Env> Quorum<E> {
 
     /// Queues a message from another node as an input to the state machine.
     pub(crate) fn input(&self, input: Input) {
-        self.tell(input);
+        self.enqueue(input);
     }
 
-    fn tell(&self, input: Input) {
-        if self.is_over() {
+    fn enqueue(&self, input: Input) {
+        if self.has_left() {
             return;
         }
         self.state.lock().inbox.push(input);
@@ -384,7 +382,7 @@ impl<E: Env> Quorum<E> {
     pub(crate) fn resign(&self) -> bool {
         let resigns = 2 <= self.members().voters.len() && self.is_active();
         if resigns {
-            self.tell(Input::Resign);
+            self.enqueue(Input::Resign);
         }
         resigns
     }

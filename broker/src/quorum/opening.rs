@@ -91,7 +91,7 @@ pub(crate) async fn open_metadata<E: Env>(
     synced.map_err(|e| StartError::disk("syncing the metadata log", e))?;
     log.synced(&set);
     let found = snapshots::find(disk, log.log_start(), log.log_end())?;
-    let topic = TopicName::new(METADATA_TOPIC).expect("it is a legal name");
+    let topic = TopicName::new(METADATA_TOPIC).expect("the metadata topic's name is valid");
     let (env, shared, log) = (env.clone(), flusher.shared.clone(), Ok::<_, Offline>(log));
     let partition = Partition::new(env, shared, topic, METADATA_TOPIC_ID, PartitionIndex(0), log, Offset(0));
     // In a copied directory, the checkpoint may be newer than the log.
@@ -101,7 +101,7 @@ pub(crate) async fn open_metadata<E: Env>(
 
 /// Builds the startup error for an unusable metadata log, with recovery instructions.
 pub(super) fn refusal(topology: &Topology, why: &dyn Display) -> StartError {
-    let way_out = if topology.is_standalone {
+    let remedy = if topology.is_standalone {
         "Restore it from a backup, and make the other logs agree with it: `ottla restore --dir` and the log directory \
          (docs/operations/backup.md)"
     } else {
@@ -110,5 +110,5 @@ pub(super) fn refusal(topology: &Topology, why: &dyn Display) -> StartError {
          the only replica of a partition. Without other controllers, restore the cluster \
          (docs/operations/backup.md)"
     };
-    StartError::Refused(format!("{why}. {way_out}"))
+    StartError::Refused(format!("{why}. {remedy}"))
 }

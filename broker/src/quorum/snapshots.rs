@@ -4,7 +4,7 @@
 //! Kafka's `metadata.*` settings control when a snapshot is written, and when the oldest is deleted together
 //! with the log up to the next one.
 
-use std::sync::{Arc, Mutex, atomic::Ordering};
+use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::{
@@ -21,16 +21,17 @@ use ottla_net::messages::{
     ApiKey,
     generated::fetch_snapshot::{FetchSnapshotResponse, response::PartitionSnapshot},
 };
+use parking_lot::Mutex;
 
 use super::{METADATA_TOPIC, Quorum, Replayed, requests};
-use crate::common::{NO_PANIC, StartError, peers::ConnectionPurpose, settings::SnapshotLimits};
+use crate::common::{StartError, peers::ConnectionPurpose, settings::SnapshotLimits};
 
 /// The maximum size of a snapshot fetched from another node.
 const SNAPSHOT_MAX_BYTES: i64 = 1 << 30;
 
 /// A snapshot on the disk.
 #[derive(Clone, Copy, Debug)]
-struct Kept {
+struct SnapshotFile {
     id: LogEnd,
     bytes: u64,
     /// The time of the last record that it covers.
@@ -49,20 +50,20 @@ pub(crate) struct Newest {
 pub(super) struct Snapshots {
     limits: SnapshotLimits,
     /// The snapshots on disk, ordered by end offset.
-    kept: Mutex<Vec<Kept>>,
+    kept: Mutex<Vec<SnapshotFile>>,
     /// When the last snapshot was written, or else when the node started.
     written_at: Mutex<Mono>,
     /// Ensures that only one snapshot is written or installed at a time.
-    turn: tokio::sync::Mutex<()>,
+    write_lock: tokio::sync::Mutex<()>,
 }
 
 /// The snapshots that were found on the disk.
 pub(crate) struct Found {
-    kept: Vec<Kept>,
+    kept: Vec<SnapshotFile>,
     /// The newest intact snapshot.
     pub(crate) newest: Option<Newest>,
     /// At least one snapshot is corrupt.
-    pub(super) has_flaw: bool,
+    pub(super) has_corruption: bool,
 }
 
 fn path(id: LogEnd) -> String {
@@ -90,14 +91,14 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
         }
         match read(disk, id) {
             Ok((found, bytes)) => {
-                kept.push(Kept { id, bytes, last: found.last });
+                kept.push(SnapshotFile { id, bytes, last: found.last });
                 // The names sort by end offset, so the last one is the newest.
                 newest = Some(found);
             }
             // The same state can be rebuilt from another snapshot and the log after it.
-            Err(e) if is_flawed(disk, id) => {
+            Err(e) if is_corrupt(disk, id) => {
                 tracing::error!(name: "read-snapshot", "{} is damaged, or cannot be read", path(id));
-                kept.push(Kept { id, bytes: 0, last: Timestamp(0) });
+                kept.push(SnapshotFile { id, bytes: 0, last: Timestamp(0) });
                 flaw = Some(e);
             }
             Err(e) => return Err(e),
@@ -126,10 +127,10 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
         disk.rename(&path, &aside).map_err(reading)?;
         tracing::warn!("{path} was renamed to {aside}: the metadata log ends before it, at {end}");
     }
-    Ok(Found { kept, newest, has_flaw: flaw.is_some() })
+    Ok(Found { kept, newest, has_corruption: flaw.is_some() })
 }
 
-fn is_flawed<D: Disk>(disk: &D, id: LogEnd) -> bool {
+fn is_corrupt<D: Disk>(disk: &D, id: LogEnd) -> bool {
     match read_file(disk, &path(id)) {
         Ok(bytes) => !snapshot::is_intact(&bytes.unwrap_or_default()),
         Err(e) => Trouble::of(&e) == Trouble::Failing && !Trouble::is_forbidden(&e),
@@ -165,23 +166,23 @@ pub(crate) fn ends_at<D: Disk>(disk: &D, offset: Offset) -> Result<bool, StartEr
 impl Snapshots {
     pub(super) fn new(found: Found, limits: SnapshotLimits, now: Mono) -> Snapshots {
         let (kept, written_at) = (Mutex::new(found.kept), Mutex::new(now));
-        Snapshots { limits, kept, written_at, turn: tokio::sync::Mutex::default() }
+        Snapshots { limits, kept, written_at, write_lock: tokio::sync::Mutex::default() }
     }
 
-    fn keep(&self, new: Kept) {
-        let mut kept = self.kept.lock().expect(NO_PANIC);
+    fn keep(&self, new: SnapshotFile) {
+        let mut kept = self.kept.lock();
         kept.retain(|kept| kept.id.offset != new.id.offset);
         let at = kept.partition_point(|kept| kept.id.offset < new.id.offset);
         kept.insert(at, new);
     }
 
     pub(super) fn newest(&self) -> Option<LogEnd> {
-        self.kept.lock().expect(NO_PANIC).last().map(|kept| kept.id)
+        self.kept.lock().last().map(|kept| kept.id)
     }
 
     /// The epoch of the record before `offset`, if a snapshot ends there.
     pub(super) fn epoch_before(&self, offset: Offset) -> Option<LeaderEpoch> {
-        let kept = self.kept.lock().expect(NO_PANIC);
+        let kept = self.kept.lock();
         kept.iter().find(|kept| kept.id.offset == offset).map(|kept| kept.id.epoch)
     }
 }
@@ -206,9 +207,11 @@ impl<E: Env> Quorum<E> {
         at: i64,
         max_bytes: i32,
     ) -> Result<(i64, Bytes), ErrorCode> {
-        let known = self.snapshots.kept.lock().expect(NO_PANIC).iter().find(|kept| kept.id == id).copied();
-        let size =
-            known.filter(|kept| at != 0 || self.is_sound(kept)).ok_or(ErrorCode::SnapshotNotFound)?.bytes;
+        let known = self.snapshots.kept.lock().iter().find(|kept| kept.id == id).copied();
+        let size = known
+            .filter(|kept| at != 0 || self.verify_snapshot(kept))
+            .ok_or(ErrorCode::SnapshotNotFound)?
+            .bytes;
         if at < 0 || size <= at as u64 {
             return Err(ErrorCode::PositionOutOfRange);
         }
@@ -222,12 +225,12 @@ impl<E: Env> Quorum<E> {
 
     /// Verifies the snapshot files, because the next start needs all of them.
     pub(crate) fn scrub_snapshots(&self) {
-        let kept = self.snapshots.kept.lock().expect(NO_PANIC).clone();
-        kept.iter().all(|kept| self.is_sound(kept));
+        let kept = self.snapshots.kept.lock().clone();
+        kept.iter().all(|kept| self.verify_snapshot(kept));
     }
 
     /// Whether a snapshot file is intact. If not, schedules a new snapshot to replace it.
-    fn is_sound(&self, kept: &Kept) -> bool {
+    fn verify_snapshot(&self, kept: &SnapshotFile) -> bool {
         let why = match read_file(&self.disk, &path(kept.id)) {
             Ok(Some(bytes)) if bytes.len() as u64 == kept.bytes && snapshot::is_intact(&bytes) => {
                 return true;
@@ -237,10 +240,10 @@ impl<E: Env> Quorum<E> {
             Err(e) if Trouble::of(&e) == Trouble::Exhausted => return false,
             Err(e) => e.to_string(),
         };
-        if !self.mending.has_flawed_snapshot.swap(true, Ordering::SeqCst) {
+        if self.repair.mark_snapshot_corrupt() {
             tracing::error!(name: "read-snapshot", "{} cannot be read: {why}", path(kept.id));
         }
-        self.mend_soon();
+        self.schedule_repair();
         false
     }
 
@@ -249,20 +252,20 @@ impl<E: Env> Quorum<E> {
     /// Returns whether the log start offset advanced. If so, the caller must make it durable and then call
     /// [`Quorum::drop_snapshots`].
     pub(crate) async fn snapshot_if_due(&self) -> bool {
-        let _turn = self.snapshots.turn.lock().await;
+        let _turn = self.snapshots.write_lock.lock().await;
         let replayed = self.state.lock().replayed.clone();
         let (now, limits) = (self.env.now(), &self.snapshots.limits);
-        let since = now.since(*self.snapshots.written_at.lock().expect(NO_PANIC));
+        let since = now.since(*self.snapshots.written_at.lock());
         let is_old = limits.interval_ms != 0 && u128::from(limits.interval_ms) <= since.as_millis();
         let is_due = limits.bytes_between <= replayed.bytes || is_old;
         let is_new = self.snapshots.newest().is_none_or(|id| id.offset < replayed.end);
-        if self.needs_mending(replayed.end) {
-            return self.mend(self.write_snapshot(&replayed).await);
+        if self.needs_repair(replayed.end) {
+            return self.finish_repair(self.write_snapshot(&replayed).await);
         }
         if is_due && is_new {
             self.write_snapshot(&replayed).await;
         }
-        self.let_go()
+        self.apply_retention()
     }
 
     /// Writes a snapshot. Returns its end offset, or `None` on failure.
@@ -270,17 +273,17 @@ impl<E: Env> Quorum<E> {
         let epoch =
             self.snapshots.epoch_before(replayed.end).or(self.partition.epoch_at(replayed.end + -1))?;
         let id = LogEnd { epoch, offset: replayed.end };
-        let members = self.members.voters.lock().expect(NO_PANIC).up_to(replayed.end);
+        let members = self.members.voters.lock().up_to(replayed.end);
         let bytes = snapshot::write(&replayed.image, &members, id, replayed.last);
         let size = bytes.len() as u64;
-        *self.snapshots.written_at.lock().expect(NO_PANIC) = self.env.now();
+        *self.snapshots.written_at.lock() = self.env.now();
         if let Err(e) = replace_file(&self.disk, &path(id), bytes).await {
             tracing::error!(name: "write-file", "writing a snapshot of the metadata log failed: {e}");
             return None;
         }
         self.env.trace(format_args!("metadata snapshot {}", snapshot::file_name(id)));
         tracing::debug!(end = %id.offset, bytes = size, "wrote a metadata snapshot");
-        self.snapshots.keep(Kept { id, bytes: size, last: replayed.last });
+        self.snapshots.keep(SnapshotFile { id, bytes: size, last: replayed.last });
         let now = &mut self.state.lock().replayed;
         now.bytes = now.bytes.saturating_sub(replayed.bytes);
         Some(id.offset)
@@ -288,9 +291,9 @@ impl<E: Env> Quorum<E> {
 
     /// Advances the log start offset from snapshot to snapshot while the retention size or time is exceeded.
     /// Returns whether it advanced.
-    fn let_go(&self) -> bool {
+    fn apply_retention(&self) -> bool {
         let (limits, wall) = (&self.snapshots.limits, self.env.wall());
-        let kept = self.snapshots.kept.lock().expect(NO_PANIC);
+        let kept = self.snapshots.kept.lock();
         let mut total = self.partition.size_bytes() + kept.iter().map(|kept| kept.bytes).sum::<u64>();
         let mut start = None;
         for (old, next) in kept.iter().zip(kept.iter().skip(1)) {
@@ -308,7 +311,7 @@ impl<E: Env> Quorum<E> {
     /// Deletes the snapshots that end before the log start offset, which must already be durable.
     pub(crate) fn drop_snapshots(&self) {
         let Some(start) = self.partition.follower_position().map(|at| at.log_start) else { return };
-        let mut kept = self.snapshots.kept.lock().expect(NO_PANIC);
+        let mut kept = self.snapshots.kept.lock();
         for gone in kept.extract_if(.., |kept| kept.id.offset < start) {
             if let Err(e) = self.disk.remove(&path(gone.id)) {
                 tracing::warn!("removing a snapshot of the metadata log failed: {e}");
@@ -320,7 +323,7 @@ impl<E: Env> Quorum<E> {
     /// installed.
     ///
     /// `is_current` reports whether the calling follower task and its fetch position are still valid.
-    pub(super) async fn take_snapshot(
+    pub(super) async fn fetch_and_install_snapshot(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
         leader: NodeId,
@@ -366,10 +369,10 @@ impl<E: Env> Quorum<E> {
                 // The node has replaced this snapshot, or is no longer the leader.
                 let code = ErrorCode::from_code(answer.error_code.max(part.error_code));
                 tracing::debug!(%leader, "fetching a snapshot was refused: {code}");
-                self.hear_of(part.current_leader.leader_id, part.current_leader.leader_epoch);
+                self.observe_leader(part.current_leader.leader_id, part.current_leader.leader_epoch);
                 return None;
             }
-            self.is_heard(epoch);
+            self.on_leader_response(epoch);
             bytes.extend_from_slice(&part.unaligned_records);
             let is_over = part.unaligned_records.is_empty();
             if is_over || SNAPSHOT_MAX_BYTES < part.size || part.size < bytes.len() as i64 {
@@ -391,7 +394,7 @@ impl<E: Env> Quorum<E> {
         newest: Newest,
         is_current: impl Fn() -> bool,
     ) -> bool {
-        let _turn = self.snapshots.turn.lock().await;
+        let _turn = self.snapshots.write_lock.lock().await;
         let Newest { id, image, members, last } = newest;
         let size = bytes.len() as u64;
         if let Err(why) = self.check_cluster(&image) {
@@ -410,8 +413,8 @@ impl<E: Env> Quorum<E> {
         if !is_current() || self.flusher.truncate(&self.partition, epoch, id.offset, true).await.is_err() {
             return false;
         }
-        self.members.voters.lock().expect(NO_PANIC).restart(members);
-        self.snapshots.keep(Kept { id, bytes: size, last });
+        self.members.voters.lock().restart(members);
+        self.snapshots.keep(SnapshotFile { id, bytes: size, last });
         self.replace_image(id.offset, image, last);
         self.env.trace(format_args!("installed metadata snapshot {}", snapshot::file_name(id)));
         tracing::info!(end = %id.offset, "the metadata log restarts after the leader's snapshot");

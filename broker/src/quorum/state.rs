@@ -22,7 +22,7 @@ pub(super) struct State {
     /// Inputs that the driver has not yet given to `raft`.
     pub(super) inbox: Vec<Input>,
     /// Candidates that wait for the response to a pre-vote (`true`) or a vote.
-    pub(super) asking: BTreeMap<(NodeId, bool), oneshot::Sender<Vote>>,
+    pub(super) pending_votes: BTreeMap<(NodeId, bool), oneshot::Sender<Vote>>,
     pub(super) replayed: Replayed,
     pub(super) applied: Applied,
     pub(super) followers: Followers,
@@ -38,7 +38,7 @@ impl State {
         State {
             raft,
             inbox: Vec::new(),
-            asking: BTreeMap::new(),
+            pending_votes: BTreeMap::new(),
             applied: Applied { end: replayed.end, ..Applied::default() },
             replayed,
             followers: Followers::default(),
@@ -50,8 +50,8 @@ impl State {
     }
 
     /// The progress of the voters and of the observers. Only a leader knows it.
-    pub(super) fn progress(&self, now: Mono) -> (Vec<Standing>, Vec<Standing>) {
-        let standing = |(replica, end, at): (ReplicaKey, Offset, Option<Mono>)| Standing {
+    pub(super) fn progress(&self, now: Mono) -> (Vec<ReplicaProgress>, Vec<ReplicaProgress>) {
+        let standing = |(replica, end, at): (ReplicaKey, Offset, Option<Mono>)| ReplicaProgress {
             replica,
             end,
             fetched_ago: at.map(|at| now.since(at)),
@@ -96,7 +96,7 @@ impl Applied {
 
 /// The progress of one replica of the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct ReplicaProgress {
     pub(crate) replica: ReplicaKey,
     pub(crate) end: Offset,
     /// The time since the replica's last fetch, or `None` if it has not fetched in this epoch.
@@ -158,7 +158,7 @@ pub(super) struct Contact {
     /// The addresses of voters whose directory id differs from the one in the voter set.
     pub(super) changed_disks: BTreeMap<NodeId, String>,
     /// The address of a node that turned out to belong to another cluster.
-    pub(super) stranger: Option<String>,
+    pub(super) foreign_node: Option<String>,
 }
 
 /// The background tasks of which only one may run at a time.

@@ -11,7 +11,7 @@ use std::{
     ops::Range,
     pin::Pin,
     sync::{
-        Arc, Mutex, OnceLock,
+        Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -34,13 +34,13 @@ use ottla_net::messages::{
         response::{EpochEndOffset, PartitionData},
     },
 };
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::{remote_start::RemoteStarts, throttles::ReplicaThrottle};
 use crate::{
     common::{
-        NO_PANIC,
         peers::{NODE_CLIENTS, peer_config},
         published::Published,
         settings::{ReplicationSettings, Settings},
@@ -225,15 +225,18 @@ impl<E: Env> Fetchers<E> {
         + Sync
         + 'static,
     ) {
-        assert!(self.rebuild_replica.set(Box::new(rebuild_replica)).is_ok(), "it is told once");
+        assert!(
+            self.rebuild_replica.set(Box::new(rebuild_replica)).is_ok(),
+            "the rebuild callback is set once"
+        );
     }
 
     /// Assigns a partition to the fetcher for `leader`, or stops fetching it if `leader` is `None`.
     pub(crate) fn assign(self: &Arc<Self>, partition: &Arc<Partition<E>>, leader: Option<NodeId>) {
         let key = partition.id();
-        self.remote_starts.settle(partition);
+        self.remote_starts.spawn_leader_preparation(partition);
         let syncs = partition.config().is_none_or(|config| config.sync_each());
-        let mut fetchers = self.loops.lock().expect(NO_PANIC);
+        let mut fetchers = self.loops.lock();
         for (place, fetcher) in fetchers.iter() {
             if leader.map(|leader| (leader, partition.dir(), syncs)) != Some(*place) {
                 fetcher.remove(&key);
@@ -268,7 +271,7 @@ impl<E: Env> Fetchers<E> {
 
     /// Stops all fetchers.
     pub(crate) fn stop(&self) {
-        for fetcher in std::mem::take(&mut *self.loops.lock().expect(NO_PANIC)).into_values() {
+        for fetcher in std::mem::take(&mut *self.loops.lock()).into_values() {
             fetcher.is_stopped.store(true, Ordering::SeqCst);
             fetcher.wake.notify_one();
         }
@@ -277,25 +280,25 @@ impl<E: Env> Fetchers<E> {
 
 impl<E: Env> Fetcher<E> {
     fn add(&self, key: PartitionId, partition: &Arc<Partition<E>>) {
-        self.partitions.lock().expect(NO_PANIC).insert(key, partition.clone());
-        self.failing.lock().expect(NO_PANIC).remove(&key);
-        self.throttled.lock().expect(NO_PANIC).remove(&key);
-        self.dirty.lock().expect(NO_PANIC).insert(key);
+        self.partitions.lock().insert(key, partition.clone());
+        self.failing.lock().remove(&key);
+        self.throttled.lock().remove(&key);
+        self.dirty.lock().insert(key);
         self.wake.notify_one();
     }
 
     fn remove(&self, key: &PartitionId) {
-        if self.partitions.lock().expect(NO_PANIC).remove(key).is_some() {
-            self.failing.lock().expect(NO_PANIC).remove(key);
-            self.throttled.lock().expect(NO_PANIC).remove(key);
-            self.restarts.lock().expect(NO_PANIC).remove(key);
-            self.dirty.lock().expect(NO_PANIC).insert(*key);
+        if self.partitions.lock().remove(key).is_some() {
+            self.failing.lock().remove(key);
+            self.throttled.lock().remove(key);
+            self.restarts.lock().remove(key);
+            self.dirty.lock().insert(*key);
             self.wake.notify_one();
         }
     }
 
     fn stop_if_idle(&self) -> bool {
-        let is_idle = self.partitions.lock().expect(NO_PANIC).is_empty();
+        let is_idle = self.partitions.lock().is_empty();
         if is_idle {
             self.is_stopped.store(true, Ordering::SeqCst);
             self.wake.notify_one();
@@ -351,7 +354,7 @@ impl<E: Env> Fetcher<E> {
     ) -> Result<(), ClientError> {
         let unknown = || ClientError::Connect(format!("broker {} is not registered", self.leader));
         let address = all.channel.address_of(self.leader).ok_or_else(unknown)?;
-        let config = peer_config(NODE_CLIENTS[1], all.settings().silence_max);
+        let config = peer_config(NODE_CLIENTS[1], all.settings().contact_gap_max);
         let connection =
             Connection::open_secured(&all.env, &address, &config, &all.channel.brokers.security).await?;
         all.channel.reach.found_leader(self.leader);
@@ -376,19 +379,19 @@ impl<E: Env> Fetcher<E> {
             // If every round is this slow, repeated truncations may keep a replica from catching up. That is
             // the safer failure: lag is visible, whereas a lost transaction marker is not.
             if took >= SLOW_FETCH {
-                self.partitions
-                    .lock()
-                    .expect(NO_PANIC)
-                    .values()
-                    .for_each(|partition| partition.resume_after(took));
+                self.partitions.lock().values().for_each(|partition| partition.resume_after(took));
             }
             let mut request = self.request(all, &mut session);
             order.apply(&mut request);
-            let ReplicationSettings { silence_max, fetch_timeout, .. } = all.settings();
+            let ReplicationSettings { contact_gap_max, fetch_timeout, .. } = all.settings();
             let response = {
                 let api = (ApiKey::Fetch, version);
-                let mut in_flight =
-                    std::pin::pin!(connection.call_while_heard(api, &request, silence_max, fetch_timeout));
+                let mut in_flight = std::pin::pin!(connection.call_while_heard(
+                    api,
+                    &request,
+                    contact_gap_max,
+                    fetch_timeout
+                ));
                 match until(self.wake.notified(), in_flight.as_mut()).await {
                     Some(response) => response,
                     None => {
@@ -452,16 +455,16 @@ impl<E: Env> Fetcher<E> {
     }
 
     fn mark_all_dirty(&self) {
-        let all: Vec<PartitionId> = self.partitions.lock().expect(NO_PANIC).keys().copied().collect();
-        self.dirty.lock().expect(NO_PANIC).extend(all);
+        let all: Vec<PartitionId> = self.partitions.lock().keys().copied().collect();
+        self.dirty.lock().extend(all);
     }
 
     /// Builds the session's next request, which lists the changes since the previous one.
     fn request(&self, all: &Fetchers<E>, session: &mut Session) -> FetchRequest {
         let settings = all.settings();
-        let mut dirty = std::mem::take(&mut *self.dirty.lock().expect(NO_PANIC));
+        let mut dirty = std::mem::take(&mut *self.dirty.lock());
         let paused = self.paused(all, &mut dirty);
-        let partitions = self.partitions.lock().expect(NO_PANIC);
+        let partitions = self.partitions.lock();
         let mut topics: BTreeMap<Uuid, Vec<FetchPartition>> = BTreeMap::new();
         let mut forgotten: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
         for key in dirty {
@@ -469,7 +472,7 @@ impl<E: Env> Fetcher<E> {
             let Some(at) = wanted.and_then(|partition| partition.follows(self.leader)) else {
                 // A throttled partition still counts as followed. Its pauses are short and frequent, and
                 // resuming after each would truncate the log at an open transaction.
-                if !self.throttled.lock().expect(NO_PANIC).contains(&key) {
+                if !self.throttled.lock().contains(&key) {
                     session.followed.remove(&key);
                 }
                 if session.sent.remove(&key).is_some() {
@@ -515,12 +518,12 @@ impl<E: Env> Fetcher<E> {
 
     /// Returns the paused partitions, and adds those whose pause has ended to `dirty`.
     fn paused(&self, all: &Fetchers<E>, dirty: &mut BTreeSet<PartitionId>) -> BTreeSet<PartitionId> {
-        let mut throttled = self.throttled.lock().expect(NO_PANIC);
+        let mut throttled = self.throttled.lock();
         if !throttled.is_empty() && !all.throttle.is_exceeded() {
             dirty.append(&mut throttled);
         }
         let (now, mut paused) = (all.env.now(), throttled.clone());
-        for (key, failing) in self.failing.lock().expect(NO_PANIC).iter_mut() {
+        for (key, failing) in self.failing.lock().iter_mut() {
             match failing.paused_until {
                 Some(until) if now < until => _ = paused.insert(*key),
                 Some(_) => {
@@ -530,7 +533,7 @@ impl<E: Env> Fetcher<E> {
                 None => {}
             }
         }
-        let restarts = self.restarts.lock().expect(NO_PANIC);
+        let restarts = self.restarts.lock();
         paused.extend(restarts.iter().filter(|(_, restart)| restart.is_running).map(|(key, _)| *key));
         paused
     }
@@ -540,7 +543,7 @@ impl<E: Env> Fetcher<E> {
     fn pause_if_disk_full(&self, all: &Fetchers<E>, partition: &Partition<E>, code: ErrorCode) -> bool {
         let is_full = code == ErrorCode::KafkaStorageError && partition.is_disk_full();
         if is_full {
-            let mut failing = self.failing.lock().expect(NO_PANIC);
+            let mut failing = self.failing.lock();
             failing.entry(partition.id()).or_default().paused_until = Some(all.env.now() + PARTITION_PAUSE.0);
         }
         is_full
@@ -560,7 +563,7 @@ impl<E: Env> Fetcher<E> {
             ErrorCode::CorruptMessage => Failure::LostByLeader,
             _ => Failure::Other,
         };
-        let mut failing = self.failing.lock().expect(NO_PANIC);
+        let mut failing = self.failing.lock();
         let failing = failing.entry(partition.id()).or_default();
         let Some(pause) = failing.record_failure(failure, now) else { return false };
         if failure == Failure::Rejected || failing.times.is_power_of_two() {
@@ -588,10 +591,10 @@ impl<E: Env> Fetcher<E> {
         for topic in &response.responses {
             for data in &topic.partitions {
                 let key = PartitionId { topic: topic.topic_id, index: PartitionIndex(data.partition_index) };
-                let Some(partition) = self.partitions.lock().expect(NO_PANIC).get(&key).cloned() else {
+                let Some(partition) = self.partitions.lock().get(&key).cloned() else {
                     continue;
                 };
-                self.dirty.lock().expect(NO_PANIC).insert(key);
+                self.dirty.lock().insert(key);
                 // Skip the partition if its position or epoch has changed since the request was sent.
                 let continues = |at: &FollowerPosition| {
                     session.sent.get(&key).is_some_and(|sent| SentPosition::of(*at).continues(sent))
@@ -603,13 +606,13 @@ impl<E: Env> Fetcher<E> {
                 }
                 let code = match taken {
                     Ok(end) => {
-                        self.failing.lock().expect(NO_PANIC).remove(&key);
+                        self.failing.lock().remove(&key);
                         // An in-sync replica has all committed records, so it is never throttled.
                         if end.is_some_and(|end| end.0 < data.high_watermark) && all.throttle.applies_to(key)
                         {
                             all.throttle
                                 .count(data.records.as_ref().map_or(0, |records| records.len() as u64));
-                            self.throttled.lock().expect(NO_PANIC).insert(key);
+                            self.throttled.lock().insert(key);
                         }
                         appended.extend(end.map(|end| (partition, end)));
                         continue;
@@ -640,7 +643,7 @@ impl<E: Env> Fetcher<E> {
     /// Checkpoints a partition's new log start offset in the background, then reports it to the leader. The
     /// leader responds to `DeleteRecords` only when a crash can no longer bring the records back.
     fn checkpoint_start(self: &Arc<Self>, all: &Arc<Fetchers<E>>, key: PartitionId) {
-        let mut pending_starts = self.pending_starts.lock().expect(NO_PANIC);
+        let mut pending_starts = self.pending_starts.lock();
         pending_starts.keys.insert(key);
         if std::mem::replace(&mut pending_starts.has_task, true) {
             return;
@@ -651,7 +654,7 @@ impl<E: Env> Fetcher<E> {
                 // If this write fails, the next checkpoint includes the offsets.
                 let flusher = dir.flusher.clone();
                 dir.call(async move { flusher.checkpoint_starts().await }).await;
-                fetcher.dirty.lock().expect(NO_PANIC).extend(keys);
+                fetcher.dirty.lock().extend(keys);
                 fetcher.wake.notify_one();
             }
         });
@@ -660,7 +663,7 @@ impl<E: Env> Fetcher<E> {
     /// Returns the next partitions whose log start offsets need a checkpoint. `None` ends the background
     /// task.
     fn next_pending_starts(&self) -> Option<BTreeSet<PartitionId>> {
-        let mut pending_starts = self.pending_starts.lock().expect(NO_PANIC);
+        let mut pending_starts = self.pending_starts.lock();
         let keys = std::mem::take(&mut pending_starts.keys);
         pending_starts.has_task = !keys.is_empty();
         pending_starts.has_task.then_some(keys)
@@ -676,7 +679,7 @@ impl<E: Env> Fetcher<E> {
         at: FollowerPosition,
         remote: Range<Offset>,
     ) {
-        let mut restarts = self.restarts.lock().expect(NO_PANIC);
+        let mut restarts = self.restarts.lock();
         let restart = restarts.entry(partition.id()).or_default();
         if std::mem::replace(&mut restart.is_running, true) {
             return;
@@ -692,14 +695,14 @@ impl<E: Env> Fetcher<E> {
     }
 
     fn end_restart(&self, key: PartitionId, has_restarted: bool) {
-        let mut restarts = self.restarts.lock().expect(NO_PANIC);
+        let mut restarts = self.restarts.lock();
         if has_restarted {
             restarts.remove(&key);
         } else if let Some(restart) = restarts.get_mut(&key) {
             restart.is_running = false;
         }
         drop(restarts);
-        self.dirty.lock().expect(NO_PANIC).insert(key);
+        self.dirty.lock().insert(key);
         self.wake.notify_one();
     }
 
@@ -766,7 +769,7 @@ impl<E: Env> Fetcher<E> {
             // Discard a damaged replica only now that the response proves that the leader is available.
             ErrorCode::OffsetOutOfRange if partition.is_damaged() => {
                 let rebuild_replica =
-                    all.rebuild_replica.get().expect("it was told before anything is fetched");
+                    all.rebuild_replica.get().expect("the rebuild callback is set before the first fetch");
                 let has_begun = rebuild_replica(partition.clone(), self.leader).await;
                 return if has_begun { Ok(None) } else { Err(ErrorCode::OffsetOutOfRange) };
             }
@@ -883,7 +886,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_refused_is_asked_for_less_and_less_often() {
+    fn rejected_records_back_off_exponentially() {
         let mut refused = Failing::default();
         let mut pause = |failure| refused.record_failure(failure, Mono(0)).map(|pause| pause.as_secs());
         let pauses = [0; 7].map(|_| pause(Failure::Rejected));

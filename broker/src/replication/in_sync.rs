@@ -3,11 +3,7 @@
 //! All pending proposals go in one request, and only one request is in flight. A proposal that gets no
 //! response is resent, because the controller may have accepted it.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use ottla_core::{
     controller::{elections::Proposal, routing::Routing},
@@ -16,11 +12,12 @@ use ottla_core::{
     planted,
     types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, PartitionId},
 };
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    common::{NO_PANIC, published::Published, settings::Settings},
+    common::{published::Published, settings::Settings},
     controller::{Channel, Common},
     quorum::Quorum,
     storage::{partition::Partition, replicas::ReplicaManager},
@@ -88,7 +85,7 @@ impl<E: Env> InSync<E> {
     /// Queues the partition's pending proposal for the controller, if it has one.
     pub(crate) fn enqueue(&self, partition: &Partition<E>) {
         if partition.proposal().is_some() {
-            self.waiting.lock().expect(NO_PANIC).insert(partition.id());
+            self.waiting.lock().insert(partition.id());
             self.wake.notify_one();
         }
     }
@@ -127,7 +124,7 @@ impl<E: Env> InSync<E> {
 
     fn next_proposals(&self) -> (Vec<Proposal>, Vec<SentProposal>) {
         let (mut proposals, mut sent) = (Vec::new(), Vec::new());
-        let mut waiting = self.waiting.lock().expect(NO_PANIC);
+        let mut waiting = self.waiting.lock();
         waiting.retain(|&id| {
             // Drop proposals that have been decided meanwhile.
             let Some(partition) = self.find(id) else { return false };
@@ -180,7 +177,11 @@ impl<E: Env> InSync<E> {
                 }
                 code => {
                     let Some(partition) = self.find(sent.id) else { continue };
-                    tracing::debug!("{}-{}: the in-sync set stays: {code}", partition.topic, partition.index);
+                    tracing::debug!(
+                        "{}-{}: the in-sync set proposal was rejected: {code}",
+                        partition.topic,
+                        partition.index
+                    );
                     partition.refused(sent.leader_epoch, sent.partition_epoch);
                 }
             }
@@ -194,7 +195,7 @@ impl<E: Env> InSync<E> {
     /// The check and the removal happen under one lock, and before the partition learns of a rejection, so
     /// that a later proposal is always queued again.
     fn dequeue(&self, SentProposal { id, leader_epoch, partition_epoch }: &SentProposal) -> bool {
-        let mut waiting = self.waiting.lock().expect(NO_PANIC);
+        let mut waiting = self.waiting.lock();
         // A proposal with different epochs has not been sent yet.
         let was_sent = self.find(*id).and_then(|partition| partition.proposal()).is_none_or(|proposal| {
             (proposal.leader_epoch, proposal.partition_epoch) == (*leader_epoch, *partition_epoch)

@@ -3,22 +3,17 @@
 //! A follower does so when its leader responds with `OFFSET_MOVED_TO_TIERED_STORAGE`. An empty replica does
 //! so before it leads, because it may have replaced a lost disk.
 
-use std::{
-    collections::BTreeSet,
-    ops::Range,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeSet, ops::Range, sync::Arc, time::Duration};
 
 use ottla_core::{
     env::Env,
     remote::Manifest,
     types::{LeaderEpoch, Offset},
 };
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    common::NO_PANIC,
     controller::Common,
     remote::Remote,
     storage::partition::{Partition, replication::FollowerPosition},
@@ -87,9 +82,9 @@ impl<E: Env> RemoteStarts<E> {
     }
 
     /// Spawns a task to read the manifest if the partition needs it in order to lead, unless one is running.
-    pub(super) fn settle(self: &Arc<Self>, partition: &Arc<Partition<E>>) {
+    pub(super) fn spawn_leader_preparation(self: &Arc<Self>, partition: &Arc<Partition<E>>) {
         if partition.pending_leadership().is_some()
-            && self.leaders.lock().expect(NO_PANIC).insert(Arc::as_ptr(partition).addr())
+            && self.leaders.lock().insert(Arc::as_ptr(partition).addr())
         {
             self.env.spawn("restart-from-manifest", self.clone().prepare_leader(partition.clone()));
         }
@@ -120,7 +115,7 @@ impl<E: Env> RemoteStarts<E> {
 
     /// Returns the epoch of the pending leadership. `None` ends the task.
     fn still_pending(&self, partition: &Arc<Partition<E>>) -> Option<LeaderEpoch> {
-        let mut leaders = self.leaders.lock().expect(NO_PANIC);
+        let mut leaders = self.leaders.lock();
         let epoch = partition.pending_leadership().filter(|_| !self.stopping.is_cancelled());
         if epoch.is_none() {
             leaders.remove(&Arc::as_ptr(partition).addr());

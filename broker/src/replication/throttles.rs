@@ -1,17 +1,17 @@
 //! Reassignment throttles. One limits what this broker sends to replicas that are catching up, and the other
 //! limits what it fetches.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use ottla_core::{
     env::Env,
     throttle::{Throttle, is_listed},
     types::PartitionId,
 };
+use parking_lot::Mutex;
 
 use crate::{
     common::{
-        NO_PANIC,
         published::Published,
         settings::{ReplicationSettings, Settings},
     },
@@ -68,13 +68,13 @@ impl<E: Env> ReplicaThrottle<E> {
 
     /// Whether throttled replicas must wait.
     pub(crate) fn is_exceeded(&self) -> bool {
-        self.rate().is_some_and(|rate| self.passed.lock().expect(NO_PANIC).is_exceeded(self.env.now(), rate))
+        self.rate().is_some_and(|rate| self.passed.lock().is_exceeded(self.env.now(), rate))
     }
 
     /// Counts bytes of throttled replicas.
     pub(crate) fn count(&self, bytes: u64) {
         if let Some(rate) = self.rate() {
-            self.passed.lock().expect(NO_PANIC).count(self.env.now(), bytes, rate);
+            self.passed.lock().count(self.env.now(), bytes, rate);
         }
     }
 }

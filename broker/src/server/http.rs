@@ -179,7 +179,9 @@ impl<E: Env> Broker<E> {
         // The failure of a secondary disk must not take the other disks out of service.
         let is_alone = |p: &&Arc<Partition<E>>| self.replicas.dir_of(p).is_some_and(|dir| dir.is_online());
         let offline = self.replicas.offline().iter().filter(is_alone).count();
-        if self.quorum.leader().1.is_none() && self.quorum.silence().is_some_and(|s| ELECTION_MAX < s) {
+        if self.quorum.leader().1.is_none()
+            && self.quorum.time_since_leader_contact().is_some_and(|s| ELECTION_MAX < s)
+        {
             Some(self.quorum.why_waiting())
         } else if is_fenced == Some(true) {
             Some("the controller has fenced this broker: see its log".into())
@@ -193,9 +195,14 @@ impl<E: Env> Broker<E> {
     /// The troubles of a broker that is ready: it goes on serving, so its clients should stay.
     fn amiss(&self) -> String {
         let leaderless = self.quorum.leader().1.is_none().then(|| self.quorum.why_waiting());
-        let (groups, transactions) = (self.groups.unmade(), self.transactions.unmade());
-        let all =
-            [leaderless, self.quorum.lost_vote(), groups, transactions, self.share_states.shards.unmade()];
+        let (groups, transactions) = (self.groups.creation_error(), self.transactions.creation_error());
+        let all = [
+            leaderless,
+            self.quorum.lost_vote(),
+            groups,
+            transactions,
+            self.share_states.shards.creation_error(),
+        ];
         all.into_iter()
             .flatten()
             .chain(self.health.state().all_conditions(self.node).map(|condition| condition.cause))

@@ -4,7 +4,6 @@
 //! This holds because the worker clears an owner's mark *before* it reads the owner's work. When an owner
 //! adds work, either that read sees it, or the owner finds the mark cleared and queues itself again.
 
-use crate::common::NO_PANIC;
 #[cfg(test)]
 use shuttle::sync::{
     Mutex,
@@ -15,6 +14,9 @@ use std::sync::{
     Mutex,
     atomic::{AtomicBool, Ordering},
 };
+
+/// The model checker has only the standard library's kind of mutex.
+const NO_PANIC: &str = "a panic under a lock ends the process";
 
 /// A flag that is set while an owner is queued in a backlog.
 #[derive(Debug)]
@@ -42,7 +44,7 @@ impl<T> Backlog<T> {
 
     /// Queues an owner. Returns the new queue length, or 0 if the owner was already queued or the queue is
     /// closed.
-    pub(crate) fn enter(&self, mark: &Mark, owner: impl FnOnce() -> T) -> usize {
+    pub(crate) fn enqueue(&self, mark: &Mark, owner: impl FnOnce() -> T) -> usize {
         if mark.0.swap(true, Ordering::SeqCst) {
             return 0;
         }
@@ -103,7 +105,7 @@ mod tests {
                 thread::spawn(move || {
                     for _ in 0..2 {
                         owner.ends.lock().unwrap().0 += 1;
-                        backlog.enter(&owner.mark, || owner.clone());
+                        backlog.enqueue(&owner.mark, || owner.clone());
                     }
                 })
             })
@@ -129,7 +131,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "a write was missed")]
-    fn clearing_the_mark_after_the_look_is_found() {
+    fn clearing_the_mark_after_the_read_misses_a_write() {
         shuttle::check_random(|| model(false), 5_000);
     }
 }

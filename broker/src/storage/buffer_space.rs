@@ -4,15 +4,14 @@
 //! The space is allocated beyond the end of the journal's marker file, which exists whenever the buffer is in
 //! use.
 
-use std::{sync::Mutex, time::Duration};
+use std::time::Duration;
 
 use ottla_core::{
     env::{Disk, File, OpenMode},
     log::journal::{MARKER_BYTES, MARKER_FILE},
     types::Mono,
 };
-
-use crate::common::NO_PANIC;
+use parking_lot::Mutex;
 
 /// The reservation is released when free space falls below this size. It is made only if twice this size
 /// remains free.
@@ -36,7 +35,7 @@ impl<D: Disk> BufferSpace<D> {
 
     /// Makes or releases the reservation depending on the free space, and returns whether it is held.
     pub(super) fn is_held(&self, now: Mono) -> bool {
-        let (held, next_check) = &mut *self.state.lock().expect(NO_PANIC);
+        let (held, next_check) = &mut *self.state.lock();
         if now < *next_check || self.bytes == 0 {
             return held.is_some();
         }
@@ -60,8 +59,8 @@ impl<D: Disk> BufferSpace<D> {
     }
 
     /// Releases the reservation after a write has failed on a full disk. Returns whether it was held.
-    pub(super) fn give_up(&self) -> bool {
-        let (held, next_check) = &mut *self.state.lock().expect(NO_PANIC);
+    pub(super) fn release(&self) -> bool {
+        let (held, next_check) = &mut *self.state.lock();
         let Some(file) = held.take() else { return false };
         free_space(&file);
         *next_check = *next_check + REFUSED_PAUSE;

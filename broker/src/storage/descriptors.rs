@@ -2,15 +2,11 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
 };
 
 use ottla_core::env::Env;
-
-use crate::common::NO_PANIC;
+use parking_lot::Mutex;
 
 /// The descriptors of all log directories.
 pub(crate) struct Descriptors<E: Env> {
@@ -19,7 +15,7 @@ pub(crate) struct Descriptors<E: Env> {
     /// checkpoint.
     partitions: Mutex<BTreeMap<Option<usize>, usize>>,
     is_short: AtomicBool,
-    /// The value of `ottla.lazy.partitions`. `are_many` is set while the partition count exceeds it.
+    /// The value of `ottla.lazy.partitions`. `exceeds_lazy_threshold` is set while the partition count exceeds it.
     lazy_above: usize,
     are_many: AtomicBool,
 }
@@ -37,7 +33,7 @@ impl<E: Env> Descriptors<E> {
 
     /// Updates a directory's partition count.
     pub(super) fn count(&self, dir: Option<usize>, change: impl FnOnce(usize) -> usize) {
-        let mut partitions = self.partitions.lock().expect(NO_PANIC);
+        let mut partitions = self.partitions.lock();
         let own = partitions.entry(dir).or_default();
         *own = change(*own);
         let count = partitions.values().sum();
@@ -54,7 +50,7 @@ impl<E: Env> Descriptors<E> {
     }
 
     /// Whether there are more partitions than `ottla.lazy.partitions`.
-    pub(super) fn are_many(&self) -> bool {
+    pub(super) fn exceeds_lazy_threshold(&self) -> bool {
         self.are_many.load(Ordering::Relaxed)
     }
 

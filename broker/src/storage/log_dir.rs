@@ -10,7 +10,7 @@ use std::{
     io,
     path::Path,
     pin::Pin,
-    sync::{Arc, Mutex, atomic::AtomicBool},
+    sync::{Arc, atomic::AtomicBool},
     task::Poll,
     time::Duration,
 };
@@ -20,6 +20,7 @@ use ottla_core::{
     env::{Disk, Env, until},
     types::{PartitionIndex, Uuid},
 };
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{
@@ -29,7 +30,7 @@ use super::{
         shared::{NodeWide, Shared},
     },
     pending_syncs::PendingSyncs,
-    room::Room,
+    room::DiskSpace,
     sync_state::SyncState,
 };
 
@@ -88,7 +89,7 @@ pub(crate) struct LogDir<E: Env> {
     /// The partitions that the checkpoint files on disk may still name.
     pub(super) checkpointed: Mutex<BTreeSet<(String, PartitionIndex)>>,
     /// The partitions that were removed while the disk was stalled, and whose files are still there.
-    pub(super) undiscarded: Mutex<Vec<Arc<Partition<E>>>>,
+    pub(super) pending_deletions: Mutex<Vec<Arc<Partition<E>>>>,
     /// The names of its `-stray` directories, when it was last listed.
     pub(super) strays: Mutex<Vec<String>>,
     /// Set while the primary directory's disk hangs. Only secondary directories go offline when they hang.
@@ -157,7 +158,7 @@ impl<E: Env> LogDir<E> {
             flusher: Flusher::new(env.clone(), disk.clone(), sync_state, shared),
             disk,
             checkpointed: Mutex::default(),
-            undiscarded: Mutex::default(),
+            pending_deletions: Mutex::default(),
             strays: Mutex::default(),
             is_hung: false.into(),
             compacting: tokio::sync::Mutex::default(),
@@ -186,7 +187,7 @@ impl<E: Env> LogDir<E> {
         partition.dir() == Some(self.index)
     }
 
-    pub(crate) fn room(&self) -> &Room<E> {
+    pub(crate) fn room(&self) -> &DiskSpace<E> {
         &self.flusher.shared.room
     }
 
@@ -271,7 +272,7 @@ impl<E: Env> LogDir<E> {
     }
 
     /// Whether any `blocking` call is running. An abandoned call must finish before the logs are reopened.
-    pub(crate) fn is_at_work(&self) -> bool {
+    pub(crate) fn has_blocking_calls(&self) -> bool {
         1 < Arc::strong_count(&self.at_work)
     }
 

@@ -1,10 +1,9 @@
 //! Tracks the syncs in flight, because a network volume can hang without returning an error.
 
-use std::{collections::BTreeMap, sync::Mutex, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use ottla_core::{env::Env, types::Mono};
-
-use crate::common::NO_PANIC;
+use parking_lot::Mutex;
 
 /// The throughput of a slow disk in bytes per second, which determines the extra time that a large sync is
 /// allowed.
@@ -12,7 +11,7 @@ const SLOW_DISK_BYTES: u64 = 8 * 1024 * 1024;
 /// The cost of syncing one more file, as an equivalent number of bytes.
 const FILE_BYTES: u64 = SLOW_DISK_BYTES / 50;
 /// The maximum extra time for a sync, so that leadership fails over before producers time out.
-const MORE_MAX: Duration = Duration::from_secs(60);
+const EXTRA_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The syncs of one directory.
 pub(crate) struct PendingSyncs<E> {
@@ -21,7 +20,7 @@ pub(crate) struct PendingSyncs<E> {
 }
 
 /// A guard for a sync in flight. Drop it when the sync completes or is abandoned.
-pub(crate) struct UnderWay<'a, E: Env> {
+pub(crate) struct InFlight<'a, E: Env> {
     pending: &'a PendingSyncs<E>,
     number: u64,
 }
@@ -32,26 +31,26 @@ impl<E: Env> PendingSyncs<E> {
     }
 
     /// Registers a sync of `bytes` bytes across `files` files and directories.
-    pub(crate) fn begin(&self, bytes: u64, files: usize) -> UnderWay<'_, E> {
+    pub(crate) fn begin(&self, bytes: u64, files: usize) -> InFlight<'_, E> {
         let bytes = bytes + files as u64 * FILE_BYTES;
-        let number = self.syncs.lock().expect(NO_PANIC).begin(bytes, self.env.now());
-        UnderWay { pending: self, number }
+        let number = self.syncs.lock().begin(bytes, self.env.now());
+        InFlight { pending: self, number }
     }
 
     pub(crate) fn is_idle(&self) -> bool {
-        self.syncs.lock().expect(NO_PANIC).bytes.is_empty()
+        self.syncs.lock().bytes.is_empty()
     }
 
     /// Returns how long the disk has made no progress, minus the time that a slow disk would need for the
     /// pending syncs.
     pub(crate) fn overdue(&self) -> Duration {
-        self.syncs.lock().expect(NO_PANIC).overdue(self.env.now())
+        self.syncs.lock().overdue(self.env.now())
     }
 }
 
-impl<E: Env> Drop for UnderWay<'_, E> {
+impl<E: Env> Drop for InFlight<'_, E> {
     fn drop(&mut self) {
-        self.pending.syncs.lock().expect(NO_PANIC).end(self.number, self.pending.env.now());
+        self.pending.syncs.lock().end(self.number, self.pending.env.now());
     }
 }
 
@@ -81,7 +80,7 @@ impl Syncs {
     fn overdue(&self, now: Mono) -> Duration {
         let more = Duration::from_secs(self.bytes.values().sum::<u64>() / SLOW_DISK_BYTES);
         let waited = if self.bytes.is_empty() { Duration::ZERO } else { now.since(self.since) };
-        waited.saturating_sub(more.min(MORE_MAX))
+        waited.saturating_sub(more.min(EXTRA_TIME_MAX))
     }
 }
 

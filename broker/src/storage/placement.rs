@@ -20,7 +20,7 @@ pub(crate) const PRIMARY: Uuid = Uuid::ZERO;
 
 /// A secondary directory that the node has used.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Member {
+pub(crate) struct SecondaryDir {
     /// The last broker epoch written to the directory. A copy with an earlier epoch may lack records.
     pub(crate) epoch: BrokerEpoch,
     /// The directory's last known path, for messages.
@@ -38,14 +38,14 @@ pub(crate) enum Move {
 
 /// A replica's log directory, and its move if there is one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct ReplicaLocation {
     pub(crate) dir: Uuid,
     pub(crate) moves: Option<Move>,
 }
 
-impl Place {
-    pub(crate) const fn at(dir: Uuid) -> Place {
-        Place { dir, moves: None }
+impl ReplicaLocation {
+    pub(crate) const fn at(dir: Uuid) -> ReplicaLocation {
+        ReplicaLocation { dir, moves: None }
     }
 
     /// The directory from which the replica has moved.
@@ -57,9 +57,9 @@ impl Place {
 /// The contents of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Placement {
-    pub(crate) members: BTreeMap<Uuid, Member>,
+    pub(crate) members: BTreeMap<Uuid, SecondaryDir>,
     /// The replicas that are not simply in the primary directory.
-    places: BTreeMap<PartitionId, Place>,
+    places: BTreeMap<PartitionId, ReplicaLocation>,
 }
 
 fn checksum(text: &str) -> String {
@@ -83,19 +83,19 @@ impl Placement {
         })
     }
 
-    pub(crate) fn of(&self, partition: PartitionId) -> Place {
-        self.places.get(&partition).copied().unwrap_or(Place::at(PRIMARY))
+    pub(crate) fn of(&self, partition: PartitionId) -> ReplicaLocation {
+        self.places.get(&partition).copied().unwrap_or(ReplicaLocation::at(PRIMARY))
     }
 
-    pub(crate) fn set(&mut self, partition: PartitionId, place: Place) {
-        if place == Place::at(PRIMARY) {
+    pub(crate) fn set(&mut self, partition: PartitionId, place: ReplicaLocation) {
+        if place == ReplicaLocation::at(PRIMARY) {
             self.places.remove(&partition);
         } else {
             self.places.insert(partition, place);
         }
     }
 
-    pub(crate) fn places(&self) -> impl Iterator<Item = (PartitionId, Place)> {
+    pub(crate) fn places(&self) -> impl Iterator<Item = (PartitionId, ReplicaLocation)> {
         self.places.iter().map(|(partition, place)| (*partition, *place))
     }
 
@@ -110,10 +110,10 @@ impl Placement {
 
     pub(crate) fn print(&self) -> String {
         let mut text = "version 1\n".to_owned();
-        for (id, Member { epoch, path }) in &self.members {
+        for (id, SecondaryDir { epoch, path }) in &self.members {
             let _ = writeln!(text, "directory {id} {} {}", epoch.0, path.replace(['\n', '\r'], " "));
         }
-        for (PartitionId { topic, index }, Place { dir, moves }) in &self.places {
+        for (PartitionId { topic, index }, ReplicaLocation { dir, moves }) in &self.places {
             let _ = match moves {
                 None => writeln!(text, "replica {topic} {index} {dir}"),
                 Some(Move::To(other)) => writeln!(text, "replica {topic} {index} {dir} to {other}"),
@@ -131,9 +131,10 @@ impl Placement {
             let [kind, id, number, rest] = line.splitn(4, ' ').collect::<Vec<_>>()[..] else { return None };
             let id = id.parse().ok()?;
             if kind == "directory" {
-                placement
-                    .members
-                    .insert(id, Member { epoch: BrokerEpoch(number.parse().ok()?), path: rest.to_owned() });
+                placement.members.insert(
+                    id,
+                    SecondaryDir { epoch: BrokerEpoch(number.parse().ok()?), path: rest.to_owned() },
+                );
                 continue;
             }
             let (dir, moves) = match (kind, &rest.split(' ').collect::<Vec<_>>()[..]) {
@@ -143,7 +144,7 @@ impl Placement {
                 _ => return None,
             };
             let partition = PartitionId { topic: id, index: PartitionIndex(number.parse().ok()?) };
-            placement.set(partition, Place { dir: dir.parse().ok()?, moves });
+            placement.set(partition, ReplicaLocation { dir: dir.parse().ok()?, moves });
         }
         Some(placement)
     }
@@ -156,11 +157,13 @@ mod tests {
     #[test]
     fn it_is_read_back_and_any_changed_byte_is_noticed() {
         let (mut placement, dir) = (Placement::default(), Uuid([7; 16]));
-        placement.members.insert(dir, Member { epoch: BrokerEpoch(12), path: "/a disk/checksum 1".into() });
+        placement
+            .members
+            .insert(dir, SecondaryDir { epoch: BrokerEpoch(12), path: "/a disk/checksum 1".into() });
         let places = [
-            Place::at(dir),
-            Place { dir, moves: Some(Move::From(PRIMARY)) },
-            Place { dir: PRIMARY, moves: Some(Move::To(dir)) },
+            ReplicaLocation::at(dir),
+            ReplicaLocation { dir, moves: Some(Move::From(PRIMARY)) },
+            ReplicaLocation { dir: PRIMARY, moves: Some(Move::To(dir)) },
         ];
         for (index, place) in (0..).map(PartitionIndex).zip(places) {
             placement.set(PartitionId { topic: Uuid([1; 16]), index }, place);

@@ -12,10 +12,10 @@ use tokio::sync::Notify;
 /// even on a full disk.
 const COORDINATORS_BYTES: u64 = 2 * 1024 * 1024;
 /// The free space that a full disk needs before it accepts records again.
-const ROOM_AGAIN_BYTES: u64 = 1024 * 1024;
+const RESUME_FREE_BYTES: u64 = 1024 * 1024;
 
 /// Tracks whether one directory's disk is full.
-pub(crate) struct Room<E: Env> {
+pub(crate) struct DiskSpace<E: Env> {
     /// The directory's name in messages.
     name: String,
     disk: E::Disk,
@@ -27,9 +27,9 @@ pub(crate) struct Room<E: Env> {
     changed: Notify,
 }
 
-impl<E: Env> Room<E> {
-    pub(super) fn new(name: &str, disk: E::Disk) -> Room<E> {
-        Room {
+impl<E: Env> DiskSpace<E> {
+    pub(super) fn new(name: &str, disk: E::Disk) -> DiskSpace<E> {
+        DiskSpace {
             name: name.to_owned(),
             disk,
             is_full: false.into(),
@@ -58,7 +58,7 @@ impl<E: Env> Room<E> {
     pub(crate) fn check(&self, bytes: u64) -> Result<(), ErrorCode> {
         let was_full = self.is_full();
         // A full disk counts as full until it has space for more than one request.
-        let wanted = if was_full { bytes.max(ROOM_AGAIN_BYTES) } else { bytes };
+        let wanted = if was_full { bytes.max(RESUME_FREE_BYTES) } else { bytes };
         let is_full = was_full && self.stays_full.load(Ordering::Relaxed)
             || !self.disk.has_room(wanted.saturating_add(COORDINATORS_BYTES));
         if is_full != was_full && is_full != self.is_full.swap(is_full, Ordering::Relaxed) {
@@ -91,7 +91,7 @@ impl<E: Env> Room<E> {
     }
 
     /// Whether the disk has space for a coordinator's records.
-    pub(crate) fn has_room_for_coordinators(&self) -> bool {
+    pub(crate) fn has_space_for_coordinators(&self) -> bool {
         // Another program may have used the space that was left for the coordinators.
         self.disk.has_room(0) || self.disk.has_reserve()
     }

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use ottla_core::env::{Disk, File, OpenMode};
 
 pub(crate) const FILE: &str = ".ottla-sync-state";
-const BELIEVED: &[u8] = b"1";
-const IN_DOUBT: &[u8] = b"0";
+const TRUSTED: &[u8] = b"1";
+const UNTRUSTED: &[u8] = b"0";
 /// The number of attempts to record a failed sync. A disk that fails syncs may fail writes too.
 const TRIES: usize = 5;
 
@@ -24,7 +24,7 @@ pub(crate) struct SyncState<D: Disk> {
 
 impl<D: Disk> SyncState<D> {
     /// Opens the state file, and returns whether the page cache can be trusted. An untrusted cache stays
-    /// untrusted until [`SyncState::believe`] is called.
+    /// untrusted until [`SyncState::mark_trusted`] is called.
     ///
     /// # Errors
     /// A disk operation fails.
@@ -33,7 +33,7 @@ impl<D: Disk> SyncState<D> {
         let mut found = [0; 1];
         let read = file.read_at(0, &mut found)?;
         // An empty file means that nothing has been written to the directory, so no sync can have failed.
-        Ok((SyncState { disk: disk.clone(), file }, read == 0 || found == BELIEVED))
+        Ok((SyncState { disk: disk.clone(), file }, read == 0 || found == TRUSTED))
     }
 
     /// Syncs files and directories, and records a failure in the state file.
@@ -50,7 +50,7 @@ impl<D: Disk> SyncState<D> {
         files: &[D::File],
         dirs: &[&str],
     ) -> impl Future<Output = io::Result<()>> {
-        self.noted(self.disk.sync(files, dirs))
+        self.record_if_failed(self.disk.sync(files, dirs))
     }
 
     /// Syncs one file with [`Disk::sync_apart`], and records a failure in the state file.
@@ -58,15 +58,15 @@ impl<D: Disk> SyncState<D> {
     /// # Errors
     /// Fails like [`SyncState::sync`].
     pub(crate) async fn sync_apart(&self, file: &D::File) -> io::Result<()> {
-        self.noted(self.disk.sync_apart(file)).await
+        self.record_if_failed(self.disk.sync_apart(file)).await
     }
 
-    async fn noted(&self, sync: D::Ticket) -> io::Result<()> {
+    async fn record_if_failed(&self, sync: D::Ticket) -> io::Result<()> {
         let result = sync.await;
         let has_failed = result.is_err();
         ottla_core::planted!("log/forgets-a-failed-sync": has_failed = false);
         if has_failed {
-            self.doubt().await;
+            self.mark_untrusted().await;
         }
         result
     }
@@ -79,13 +79,13 @@ impl<D: Disk> SyncState<D> {
     ///
     /// # Errors
     /// A disk operation fails.
-    pub(crate) async fn believe(&self) -> io::Result<()> {
-        self.write(BELIEVED).await
+    pub(crate) async fn mark_trusted(&self) -> io::Result<()> {
+        self.write(TRUSTED).await
     }
 
-    async fn doubt(&self) {
+    async fn mark_untrusted(&self) {
         for _ in 0..TRIES {
-            match self.write(IN_DOUBT).await {
+            match self.write(UNTRUSTED).await {
                 Ok(()) => return,
                 Err(e) => {
                     tracing::error!(

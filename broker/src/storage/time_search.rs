@@ -13,14 +13,14 @@ use super::partition::Partition;
 /// Returns the first record at or after `timestamp`.
 ///
 /// A producer can write batches that falsely claim to contain such a record and are slow to decompress. The
-/// search therefore yields between batches, and `vain_bytes` limits the work spent on false claims. Once that
+/// search therefore yields between batches, and `false_match_budget_bytes` limits the work spent on false claims. Once that
 /// budget is exhausted, the next candidate batch's first offset is returned. A consumer may thus start
 /// earlier than it requested, but never later.
 pub(crate) async fn find_timestamp<E: Env>(
     env: &E,
     partition: &Partition<E>,
     timestamp: i64,
-    vain_bytes: &mut usize,
+    false_match_budget_bytes: &mut usize,
 ) -> Result<Option<FoundRecord>, ErrorCode> {
     let (mut from, mut first_bytes) = (Offset(0), DECOMPRESSED_SIZE_MAX_BYTES);
     let mut is_first = true;
@@ -32,7 +32,7 @@ pub(crate) async fn find_timestamp<E: Env>(
             Searched::In(batch) => {
                 // If the batch headers are accurate, the first candidate has the record. It gets its own
                 // budget, independent of the request's other lookups.
-                let budget = if is_first { &mut first_bytes } else { &mut *vain_bytes };
+                let budget = if is_first { &mut first_bytes } else { &mut *false_match_budget_bytes };
                 is_first = false;
                 let found = partition.searched(batch.search(budget))?;
                 if found.is_some() {

@@ -27,5 +27,3 @@ pub use run::{LOOK, Verdict, run, verdict::is_invariant};
 pub use serve::{restore_directory, restore_from_bucket};
 pub use serve::{serve, start_broker, stop_broker};
 pub use workloads::{group, readers, target::TOPIC, transactions};
-
-const NO_PANIC: &str = "a run ends with its first panic";

@@ -361,6 +361,19 @@ pub const MEANT: &[Meant] = &[
         },
     },
     Meant {
+        id: "standby-after-revocation",
+        kafka: "turns a member's active task into its standby task in one step",
+        ottla: "assigns the standby task once the active one is revoked",
+        why: "the result is the same one heartbeat later",
+        matches: |d| {
+            let is_still_empty =
+                ["standby_tasks", "standby_partitions"].iter().any(|field| d.path.ends_with(field))
+                    && d.other == "[]";
+            is_of_group(d, "~standbys")
+                && (is_still_empty || d.reference == "\"Stable\"" && d.other == "\"Reconciling\"")
+        },
+    },
+    Meant {
         id: "tasks-again",
         kafka: "sends a member of a streams group its tasks only when they change",
         ottla: "also sends them when the member reports other tasks than it should have",

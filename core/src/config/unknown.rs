@@ -83,7 +83,8 @@ fn is_for_a_listener(name: &str) -> bool {
         broker_setting(&words[at..].join("."))
             .is_some_and(|setting| is_protective(setting.name) || setting.name.ends_with(".reauth.ms"))
     };
-    words.first().is_some_and(|first| distance(first, "listener") <= 2) && (1..words.len()).any(is_setting)
+    words.first().is_some_and(|first| strsim::levenshtein(first, "listener") <= 2)
+        && (1..words.len()).any(is_setting)
 }
 
 /// The advice about a setting of Kafka 2 or 3 that Kafka 4 lacks.
@@ -136,24 +137,10 @@ fn nearest(name: &str) -> Option<&'static str> {
     let all = kafka::BROKER.iter().chain(kafka::NEWER_BROKER).chain(OTTLA_BROKER).map(|s| s.name);
     let all = all.chain(["super.users", "allow.everyone.if.no.acl.found"]);
     all.filter(|n| n.len().abs_diff(name.len()) <= most)
-        .map(|n| (distance(n, name), n))
+        .map(|n| (strsim::levenshtein(n, name), n))
         .min()
         .filter(|(d, _)| *d <= most)
         .map(|(_, n)| n)
-}
-
-/// How many letters must change (Levenshtein).
-fn distance(a: &str, b: &str) -> usize {
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.bytes().enumerate() {
-        let mut before = std::mem::replace(&mut row[0], i + 1);
-        for (j, y) in b.bytes().enumerate() {
-            let change = before + usize::from(x != y);
-            before = row[j + 1];
-            row[j + 1] = change.min(before + 1).min(row[j] + 1);
-        }
-    }
-    row[b.len()]
 }
 
 #[cfg(test)]

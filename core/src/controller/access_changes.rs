@@ -18,7 +18,7 @@ use crate::{
     secret::Secret,
 };
 
-fn check_room<'a>(
+fn check_limits<'a>(
     what: &str,
     others: usize,
     names: impl IntoIterator<Item = &'a str>,
@@ -67,7 +67,7 @@ pub fn create_acl(image: &Image, acl: &Acl) -> Result<Vec<Record>, Refusal> {
             );
         }
     }
-    check_room("ACLs", acls.count(), [&*acl.name, &acl.principal, &acl.host])?;
+    check_limits("ACLs", acls.count(), [&*acl.name, &acl.principal, &acl.host])?;
     finalized(image, "ACLs", vec![acl_record(acl, true)])
 }
 
@@ -88,7 +88,7 @@ pub fn alter_credential(
             format!("The user {user} has no {mechanism} credential."),
         );
     }
-    check_room("users", users.len() - usize::from(users.contains_key(user)), [user])?;
+    check_limits("users", users.len() - usize::from(users.contains_key(user)), [user])?;
     finalized(image, "Users", vec![credential_record(user, mechanism, credential)])
 }
 
@@ -112,7 +112,7 @@ pub fn alter_quotas(
     }
     let entities = image.access().quotas().entities();
     let (known, is_address) = (entities.get(&entity), entity.ip != Selector::Absent);
-    check_room(
+    check_limits(
         "quota entities",
         entities.len() - usize::from(known.is_some()),
         entity.components().filter_map(|(_, name)| name),

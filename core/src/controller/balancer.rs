@@ -72,7 +72,7 @@ impl BalancerSettings {
     }
 
     /// The number of bytes that can be moved into `dir`.
-    fn room(&self, dir: &DirUsage) -> u64 {
+    fn usable_bytes(&self, dir: &DirUsage) -> u64 {
         if dir.is_available { dir.free_bytes.saturating_sub(self.free_at_target(dir)) } else { 0 }
     }
 
@@ -90,7 +90,7 @@ impl BalancerSettings {
         dirs: &'a [DirUsage],
     ) -> Vec<(&'a ReplicaSize, &'a DirUsage)> {
         let mut excess = self.excess(from).min(self.bytes_per_s.saturating_mul(BATCH_SECONDS));
-        let mut rooms = Vec::from_iter(dirs.iter().map(|dir| (self.room(dir), dir)));
+        let mut rooms = Vec::from_iter(dirs.iter().map(|dir| (self.usable_bytes(dir), dir)));
         let mut moves = Vec::new();
         for replica in worth_moving(from) {
             let best = rooms.iter_mut().max_by_key(|(room, _)| *room);
@@ -137,9 +137,9 @@ type Location = (i32, Option<String>);
 /// The active controller's balancer state.
 pub struct Balancer {
     usage: BTreeMap<i32, (Mono, Vec<DirUsage>)>,
-    away_since: BTreeMap<Location, Mono>,
+    unavailable_since: BTreeMap<Location, Mono>,
     /// The time since which some broker's usage report has been missing.
-    uninformed_since: Option<Mono>,
+    usage_missing_since: Option<Mono>,
     /// When a reassignment was last under way, as far as this controller can know.
     moved_at: Mono,
 }
@@ -153,8 +153,8 @@ impl Balancer {
     pub fn new(now: Mono) -> Balancer {
         Balancer {
             usage: BTreeMap::new(),
-            away_since: BTreeMap::new(),
-            uninformed_since: None,
+            unavailable_since: BTreeMap::new(),
+            usage_missing_since: None,
             moved_at: now,
         }
     }
@@ -174,15 +174,15 @@ impl Balancer {
         image: &Image,
         settings: &BalancerSettings,
     ) -> Result<Vec<Move>, Condition> {
-        let earlier = std::mem::take(&mut self.away_since);
-        let uninformed_since = self.uninformed_since.take().unwrap_or(now);
+        let earlier = std::mem::take(&mut self.unavailable_since);
+        let usage_missing_since = self.usage_missing_since.take().unwrap_or(now);
         if settings.pauses(image) {
             return Ok(Vec::new());
         }
         let mut is_busy = false;
         for (id, _, partition) in partitions(image) {
             let away = partition.replicas.iter().filter_map(|node| away(image, id, *node));
-            self.away_since.extend(
+            self.unavailable_since.extend(
                 away.map(|location| (location.clone(), earlier.get(&location).copied().unwrap_or(now))),
             );
             // Do not wait for a reassignment to an unavailable broker or disk, because it would never
@@ -208,12 +208,12 @@ impl Balancer {
         let active = || image.brokers().filter(|broker| broker.is_active());
         let mut directories =
             active().filter_map(|broker| health.broker(broker.node)).flat_map(|state| &state.directories);
-        let is_restarting = self.away_since.values().any(|since| now.since(*since) < settings.absent)
+        let is_restarting = self.unavailable_since.values().any(|since| now.since(*since) < settings.absent)
             || directories.any(|dir| dir.state() == DirState::Opening);
         if is_busy || is_restarting {
             return Ok(Vec::new());
         }
-        if self.away_since.keys().filter(|(_, path)| path.is_none()).count() >= active().count() {
+        if self.unavailable_since.keys().filter(|(_, path)| path.is_none()).count() >= active().count() {
             return Err(blocked(
                 "waits, because half of the brokers or more are away".into(),
                 "start them, or use `ottla reassign drain`",
@@ -227,8 +227,12 @@ impl Balancer {
                 format!("does not know the free space of broker {}", silent.node),
                 "set ottla.balancer.enable on all nodes",
             );
-            self.uninformed_since = Some(uninformed_since);
-            return if now.since(uninformed_since) > 3 * INTERVAL { Err(condition) } else { Ok(Vec::new()) };
+            self.usage_missing_since = Some(usage_missing_since);
+            return if now.since(usage_missing_since) > 3 * INTERVAL {
+                Err(condition)
+            } else {
+                Ok(Vec::new())
+            };
         }
         if active().any(|broker| reported_at(broker.node) < Some(self.moved_at)) {
             return Ok(Vec::new());
@@ -268,8 +272,9 @@ impl Balancer {
         let is_demoted = |node: i32| {
             HealthView::of(image).demotions().any(|(suspect, _)| suspect.nodes().any(|own| own == node))
         };
-        let rooms =
-            usage().filter_map(|(node, dirs)| Some((node, dirs.iter().map(|dir| settings.room(dir)).max()?)));
+        let rooms = usage().filter_map(|(node, dirs)| {
+            Some((node, dirs.iter().map(|dir| settings.usable_bytes(dir)).max()?))
+        });
         let free = BTreeMap::from_iter(
             rooms.filter(|(node, room)| *room > 0 && !is_demoted(*node) && !image.is_cordoned(NodeId(*node))),
         );

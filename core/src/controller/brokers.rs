@@ -23,7 +23,7 @@ use super::{
     },
     records::{AbsentDirectory, BrokerChange, Defaults, Endpoint, Record, RegisterBroker, UnregisterBroker},
     refuse,
-    sessions::{Earlier, Sessions},
+    sessions::{PreviousProcess, Sessions},
 };
 use crate::{
     errors::ErrorCode,
@@ -59,16 +59,16 @@ pub struct Registration {
 impl Registration {
     /// Returns a lookup of the reported state of each replica. A partition's only replica is never suspect,
     /// because there is no other to compare it with.
-    fn doubts(&self) -> impl Fn(&TopicImage, i32) -> Doubt {
+    fn replica_states(&self) -> impl Fn(&TopicImage, i32) -> Doubt {
         let places = |named: &[(Uuid, Vec<i32>)]| -> BTreeSet<(Uuid, i32)> {
             named.iter().flat_map(|(id, indexes)| indexes.iter().map(|index| (*id, *index))).collect()
         };
         let (damaged, in_doubt) = (places(&self.damaged), places(&self.in_doubt));
         move |topic, index| {
-            let is_only_copy = topic.partitions[index as usize].replicas.len() == 1;
+            let is_only_replica = topic.partitions[index as usize].replicas.len() == 1;
             match (damaged.contains(&(topic.id, index)), in_doubt.contains(&(topic.id, index))) {
-                (true, _) if !is_only_copy => Doubt::Damaged,
-                (_, true) if !is_only_copy => Doubt::Lacking,
+                (true, _) if !is_only_replica => Doubt::Damaged,
+                (_, true) if !is_only_replica => Doubt::Lacking,
                 _ => Doubt::None,
             }
         }
@@ -115,7 +115,7 @@ pub fn register(
                 let why = format!("Broker {node} has since sent a request on a newer connection.");
                 return refuse(ErrorCode::RequestTimedOut, why);
             }
-            return Ok((doubt(image, node, unclean_default, r.doubts()), known.epoch));
+            return Ok((doubt(image, node, unclean_default, r.replica_states()), known.epoch));
         }
         let is_same_directory = known.directories == r.directories;
         // A matching directory id does not prove a restart, because a copy has it too. A restarted broker
@@ -123,12 +123,12 @@ pub fn register(
         let is_in_place = known.endpoints == r.endpoints || r.connection == 0;
         planted!("controller/trusts-an-unheard-copy": is_in_place = true);
         match sessions.earlier(node, r.incarnation, is_same_directory && is_in_place, now) {
-            Earlier::Ended => {}
-            Earlier::Unknown => {
+            PreviousProcess::Ended => {}
+            PreviousProcess::Unknown => {
                 let why = format!("Broker {node} may still be running as another process: retry.");
                 return refuse(ErrorCode::RequestTimedOut, why);
             }
-            Earlier::Lives => {
+            PreviousProcess::Running => {
                 let which = if is_same_directory { "a copy of this" } else { "another" };
                 let why = format!(
                     "Another broker is registered with that broker id: node.id {node} runs with {which} log directory. \
@@ -163,12 +163,12 @@ pub fn register(
     then.replay(&records[0]);
     // If the directory was last used before the broker's last active epoch, the broker had a different
     // directory in that epoch.
-    let is_strange = r.previous_epoch < active_epoch;
-    planted!("controller/trusts-other-disks": is_strange = false);
-    records.extend(match known.filter(|_| is_strange).map(directory_of) {
+    let is_replaced_directory = r.previous_epoch < active_epoch;
+    planted!("controller/trusts-other-disks": is_replaced_directory = false);
+    records.extend(match known.filter(|_| is_replaced_directory).map(directory_of) {
         _ if is_alone => join(&then, node, unclean_default),
-        Some(absent) => leave_without_directory(&then, &absent, unclean_default, r.doubts()),
-        None => leave(&then, node, unclean_default, r.doubts()),
+        Some(absent) => leave_without_directory(&then, &absent, unclean_default, r.replica_states()),
+        None => leave(&then, node, unclean_default, r.replica_states()),
     });
     let epoch = BrokerEpoch(next_offset);
     sessions.begin(node, epoch, r.connection, now);
@@ -209,9 +209,9 @@ pub fn heartbeat(
     if broker.epoch != beat.epoch {
         return Err(ErrorCode::StaleBrokerEpoch);
     }
-    let session = sessions.hear(beat, now);
+    let session = sessions.record_heartbeat(beat, now);
     let is_caught_up = beat.epoch.0 <= beat.metadata_offset;
-    let (mut records, then) = hear_of_room(image, broker, beat);
+    let (mut records, then) = update_disk_full(image, broker, beat);
     if ![0, broker.newest_kind].contains(&beat.newest_kind) {
         // The broker registered with a controller of an earlier release, which did not record `newest_kind`.
         let (node, epoch, newest_kind) = (beat.node.0, beat.epoch.0, Some(beat.newest_kind));
@@ -240,7 +240,7 @@ pub fn heartbeat(
     } else if beat.wants_shutdown {
         let after = *session.stops_after.get_or_insert(end);
         let leads = leads_any(image, beat.node);
-        if !leads && after <= sessions.known_to_others(image, beat.node) {
+        if !leads && after <= sessions.min_metadata_offset(image, beat.node) {
             (reply.should_shut_down, reply.is_fenced) = (true, true);
             records.extend(fence(image, beat.node, unclean_default));
         }
@@ -252,7 +252,7 @@ pub fn heartbeat(
 
 /// Handles a change in whether the broker's disk is full. Returns the records and the resulting image, or
 /// neither if nothing changed.
-fn hear_of_room(image: &Image, broker: &BrokerImage, beat: &Heartbeat) -> (Vec<Record>, Option<Image>) {
+fn update_disk_full(image: &Image, broker: &BrokerImage, beat: &Heartbeat) -> (Vec<Record>, Option<Image>) {
     if beat.is_disk_full == broker.is_disk_full {
         return (Vec::new(), None);
     }

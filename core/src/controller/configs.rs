@@ -460,13 +460,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_given_is_the_brokers_again() {
+    fn omitted_settings_revert_to_the_broker_default() {
         let replaced = replace_configs(&image(), Subject::Topic("t"), &pairs(&[("segment.ms", "10")]));
         assert_eq!(after(replaced), Ok(pairs(&[("segment.ms", "10")])));
     }
 
     #[test]
-    fn who_is_eligible_stays_so_for_as_long_as_nothing_commits() {
+    fn replicas_stay_eligible_while_nothing_commits() {
         let eligible = |min: &str| {
             let mut image = image();
             let change = [("min.insync.replicas".to_owned(), ConfigChange::Set(min.into()))];

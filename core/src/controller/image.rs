@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use super::records::STORE_RESOURCE;
 use super::{
     access::{Access, is_about_access},
     health::{Health, is_about_health},
@@ -219,7 +220,7 @@ impl Image {
     }
 
     pub(super) fn store_fields(&self) -> &BTreeMap<String, String> {
-        self.configs.get(&(super::store::RESOURCE, String::new())).unwrap_or(&NO_CONFIGS)
+        self.configs.get(&(STORE_RESOURCE, String::new())).unwrap_or(&NO_CONFIGS)
     }
 
     /// The settings that a group has of its own.
@@ -640,5 +641,12 @@ impl PartitionImage {
         assert!(held(&self.damaged) && !self.damaged.iter().any(is_trusted), "ISR-1: {self:?}");
         let absent: Vec<i32> = self.absent.iter().map(|absent| absent.node).collect();
         assert!(held(&absent) && !absent.iter().any(is_trusted), "ISR-1: {self:?}");
+    }
+}
+
+impl Links {
+    /// The first leader epoch in which a partition's batches come from this cluster's producers.
+    pub fn writable_from(&self, topic: &TopicImage, index: PartitionIndex) -> LeaderEpoch {
+        self.topic(topic.name.as_str(), topic.id).map_or(LeaderEpoch(0), |entry| entry.writable_from(index))
     }
 }

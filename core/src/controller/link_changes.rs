@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use super::partitions::next_epoch;
 use super::{
     ConfigChange, Image, NewTopic, PartitionImage, Refusal, Subject, TopicDefaults, TopicImage,
     alter_configs, create_topics,
@@ -502,20 +503,5 @@ impl<'a> Decision<'a> {
         self.set(&at.topic, &format!("{RESYNC}{}", at.index), Some(directive));
         self.extend(changes.into_iter().map(Record::PartitionChange));
         Ok(())
-    }
-}
-
-/// The change that begins a new leader epoch, and leaves everything else.
-pub(super) fn next_epoch(
-    topic: &TopicImage,
-    index: PartitionIndex,
-    partition: &PartitionImage,
-) -> PartitionChange {
-    PartitionChange {
-        topic_id: topic.id.0.to_vec(),
-        index: index.0,
-        leader: Some(partition.leader.map_or(-1, |leader| leader.0)),
-        absent: partition.absent.clone(),
-        ..Default::default()
     }
 }

@@ -4,10 +4,7 @@
 
 use std::{collections::BTreeMap, fmt, ops::Bound, sync::Arc};
 
-use super::{
-    TopicImage,
-    records::{Config, Record},
-};
+use super::records::{Config, Record};
 use crate::{
     secret::Secret,
     types::{LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid},
@@ -122,11 +119,6 @@ impl Links {
         self.named(name).filter(|topic| topic.id() == id)
     }
 
-    /// The first leader epoch in which a partition's batches come from this cluster's producers.
-    pub fn writable_from(&self, topic: &TopicImage, index: PartitionIndex) -> LeaderEpoch {
-        self.topic(topic.name.as_str(), topic.id).map_or(LeaderEpoch(0), |entry| entry.writable_from(index))
-    }
-
     /// The entries of a link, by the names of their topics.
     pub fn topics_of<'a>(&'a self, link: &'a str) -> impl Iterator<Item = (&'a str, &'a LinkedTopic)> {
         self.topics
@@ -216,7 +208,7 @@ impl LinkedTopic {
         self.0.contains_key(FOLLOWING)
     }
 
-    fn writable_from(&self, index: PartitionIndex) -> LeaderEpoch {
+    pub(super) fn writable_from(&self, index: PartitionIndex) -> LeaderEpoch {
         if self.is_following() {
             return LeaderEpoch::NEVER;
         }

@@ -23,6 +23,7 @@
 
 use std::collections::BTreeSet;
 
+use super::records::PartitionChange;
 use super::{
     Image, PartitionImage, TopicImage,
     records::{self, AbsentDirectory, Nodes, Record},
@@ -30,6 +31,7 @@ use super::{
 };
 use crate::planted;
 use crate::situations::{Situation, reached};
+use crate::types::PartitionIndex;
 use crate::types::{NodeId, PartitionId};
 
 /// How a leader is chosen.
@@ -129,7 +131,7 @@ impl<'a> Change<'a> {
     }
 
     /// Whether a node may lead, if it is in sync.
-    fn is_able(&self, node: i32) -> bool {
+    fn can_lead(&self, node: i32) -> bool {
         let is_active = match self.assumed {
             Some((assumed, is_active)) if assumed == node => is_active,
             _ => self.image.is_active(node),
@@ -174,7 +176,7 @@ impl<'a> Change<'a> {
         };
         let current = self.now.leader.map(|leader| leader.0);
         let replicas = self.replicas.iter().copied();
-        let can = |node: &i32| self.in_sync.contains(node) && self.is_able(*node);
+        let can = |node: &i32| self.in_sync.contains(node) && self.can_lead(*node);
         let in_order = preferred.into_iter().chain(current).chain(replicas);
         self.routing().leader(in_order.filter(can), &self.in_sync, self.min_in_sync())
     }
@@ -187,20 +189,20 @@ impl<'a> Change<'a> {
             return (Some(leader), in_sync, false);
         }
         let replicas = self.replicas.iter().copied();
-        let is_eligible = |node: &i32| eligible.contains(node) && self.is_able(*node);
-        if let Some(leader) = self.routing().soundest(replicas.clone().filter(is_eligible)) {
+        let is_eligible = |node: &i32| eligible.contains(node) && self.can_lead(*node);
+        if let Some(leader) = self.routing().least_impaired(replicas.clone().filter(is_eligible)) {
             reached(Situation::EligibleElected);
             return (Some(leader), vec![leader], false);
         }
         let may_lose = self.election.is_unclean() || self.is_unclean_allowed;
         planted!("controller/elects-anybody": may_lose = true);
-        let able = replicas.filter(|node| self.is_able(*node));
+        let able = replicas.filter(|node| self.can_lead(*node));
         let longest = able.clone().find(|node| self.election == Election::UncleanBy(*node));
         // Choose a node with a replaced directory last, because it has the fewest records.
         let is_old = |node: &i32| !self.absent.iter().any(|absent| absent.node == *node);
-        let old = || self.routing().soundest(able.clone().filter(is_old));
+        let old = || self.routing().least_impaired(able.clone().filter(is_old));
         if may_lose
-            && let Some(leader) = longest.or_else(old).or_else(|| self.routing().soundest(able.clone()))
+            && let Some(leader) = longest.or_else(old).or_else(|| self.routing().least_impaired(able.clone()))
         {
             reached(Situation::UncleanElected);
             return (Some(leader), vec![leader], true);
@@ -344,24 +346,24 @@ fn leave_some(
     let broker = image.broker(node);
     for topic in image.topics() {
         for (index, partition) in topic.partitions.iter().enumerate() {
-            let said = doubts(topic, index as i32);
+            let reported = doubts(topic, index as i32);
             // A replica in a different directory lacks the records of the absent one.
-            let doubt = if said == Doubt::None && absent.is_some() { Doubt::Lacking } else { said };
+            let doubt = if reported == Doubt::None && absent.is_some() { Doubt::Lacking } else { reported };
             if !leaves(doubt) {
                 continue;
             }
             let is_trusted = partition.in_sync.contains(&node.0) || partition.eligible.contains(&node.0);
             let has_returned = broker.is_some_and(|broker| partition.returned(broker).is_some());
-            let returns_doubted = has_returned && said != Doubt::None;
+            let returns_suspect = has_returned && reported != Doubt::None;
             let is_in_doubt = doubt != Doubt::None;
-            let is_news = doubt == Doubt::Damaged
+            let is_newly_damaged = doubt == Doubt::Damaged
                 && partition.has_replica(node.0)
                 && !partition.damaged.contains(&node.0);
             let concerns = partition.in_sync.contains(&node.0)
                 || partition.leader == Some(node)
                 || is_in_doubt && partition.eligible.contains(&node.0)
-                || returns_doubted
-                || is_news;
+                || returns_suspect
+                || is_newly_damaged;
             if !concerns {
                 continue;
             }
@@ -370,8 +372,8 @@ fn leave_some(
             if is_in_doubt {
                 reached(Situation::InDoubt);
             }
-            change.damaged.extend(is_news.then_some(node.0));
-            if returns_doubted {
+            change.damaged.extend(is_newly_damaged.then_some(node.0));
+            if returns_suspect {
                 change.absent.retain(|absent| absent.node != node.0);
             }
             change.absent.extend(absent.filter(|_| is_trusted).cloned());
@@ -461,4 +463,19 @@ pub fn recount_eligible(image: &Image, topic: &TopicImage) -> Vec<Record> {
     let is_concerned = |p: &PartitionImage| !p.eligible.is_empty() || !p.absent.is_empty();
     let has_some = topic.partitions.iter().enumerate().filter(|(_, p)| is_concerned(p));
     has_some.filter_map(|(index, _)| Change::of(image, topic, index).decide()).collect()
+}
+
+/// The change that begins a new leader epoch, and leaves everything else.
+pub(super) fn next_epoch(
+    topic: &TopicImage,
+    index: PartitionIndex,
+    partition: &PartitionImage,
+) -> PartitionChange {
+    PartitionChange {
+        topic_id: topic.id.0.to_vec(),
+        index: index.0,
+        leader: Some(partition.leader.map_or(-1, |leader| leader.0)),
+        absent: partition.absent.clone(),
+        ..Default::default()
+    }
 }

@@ -502,6 +502,9 @@ impl QuorumState {
     }
 }
 
+/// The resource type of the configuration record that binds a cluster to its object store.
+pub(super) const STORE_RESOURCE: i32 = 4_000;
+
 #[cfg(test)]
 mod tests {
     use super::*;

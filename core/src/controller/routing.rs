@@ -100,7 +100,7 @@ impl<'a> Routing<'a> {
     }
 
     /// The first of the least impaired replicas.
-    pub(super) fn soundest(self, nodes: impl Iterator<Item = i32>) -> Option<i32> {
+    pub(super) fn least_impaired(self, nodes: impl Iterator<Item = i32>) -> Option<i32> {
         nodes.min_by_key(|node| self.of_replica(*node))
     }
 

@@ -14,9 +14,9 @@ pub const LOST_CONNECTION_GRACE: Duration = Duration::from_millis(60);
 const GRACE_ROUND_TRIPS: u32 = 4;
 /// The grace period is capped at the session timeout divided by this, because a request that waited for a
 /// commit overstates the round-trip time.
-const GRACE_SHARE: u32 = 9;
+const GRACE_DIVISOR: u32 = 9;
 /// The round-trip time assumed for a broker whose release does not report it.
-const ROUND_TRIP_OTHERWISE: Duration = Duration::from_millis(50);
+const ROUND_TRIP_DEFAULT: Duration = Duration::from_millis(50);
 
 /// A broker's heartbeat request.
 #[derive(Clone, Copy, Debug)]
@@ -74,7 +74,7 @@ impl Session {
             deadline,
             heard_at: None,
             connection: 0,
-            round_trip: ROUND_TRIP_OTHERWISE,
+            round_trip: ROUND_TRIP_DEFAULT,
             metadata_offset: -1,
             stops_after: None,
             wall_ahead_ms: None,
@@ -86,13 +86,13 @@ impl Session {
 
 /// Whether the process that previously registered a broker id is still running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Earlier {
+pub(super) enum PreviousProcess {
     /// The process has ended, as far as the controller can know.
     Ended,
     /// The process may have ended, or its next heartbeat is not due yet.
     Unknown,
     /// The process has sent a heartbeat since the other process tried to register.
-    Lives,
+    Running,
 }
 
 /// The sessions of all brokers. They restart when the controller changes.
@@ -124,7 +124,7 @@ impl Sessions {
     pub fn lost(&mut self, node: NodeId, connection: u64, now: Mono) {
         if let Some(session) = self.brokers.get_mut(&node).filter(|s| s.connection == connection) {
             let grace = LOST_CONNECTION_GRACE + session.round_trip * GRACE_ROUND_TRIPS;
-            session.deadline = session.deadline.min(now + grace.min(self.timeout / GRACE_SHARE));
+            session.deadline = session.deadline.min(now + grace.min(self.timeout / GRACE_DIVISOR));
         }
     }
 
@@ -156,7 +156,7 @@ impl Sessions {
     }
 
     /// Records a heartbeat and returns the renewed session.
-    pub(super) fn hear(&mut self, beat: &Heartbeat, now: Mono) -> &mut Session {
+    pub(super) fn record_heartbeat(&mut self, beat: &Heartbeat, now: Mono) -> &mut Session {
         let session = self.brokers.entry(beat.node).or_insert(Session::new(beat.epoch, now));
         if session.epoch != beat.epoch {
             *session = Session::new(beat.epoch, now);
@@ -164,7 +164,7 @@ impl Sessions {
         session.deadline = now + self.timeout;
         session.heard_at = Some(now);
         session.connection = beat.connection;
-        session.round_trip = beat.round_trip.unwrap_or(ROUND_TRIP_OTHERWISE);
+        session.round_trip = beat.round_trip.unwrap_or(ROUND_TRIP_DEFAULT);
         session.metadata_offset = session.metadata_offset.max(beat.metadata_offset);
         session.wall_ahead_ms = beat.wall.map(|wall| wall.0.saturating_sub((now.0 / 1_000_000) as i64));
         session.doubted_ms = beat.doubted_ms;
@@ -178,22 +178,32 @@ impl Sessions {
     /// closes no connection, so the process also counts as ended after half a session timeout, when it has
     /// missed at least two heartbeats. A new controller waits a full session for the first heartbeat, unless
     /// `is_successor` indicates that `other` has replaced the earlier process.
-    pub(super) fn earlier(&mut self, node: NodeId, other: Uuid, is_successor: bool, now: Mono) -> Earlier {
+    pub(super) fn earlier(
+        &mut self,
+        node: NodeId,
+        other: Uuid,
+        is_successor: bool,
+        now: Mono,
+    ) -> PreviousProcess {
         let timeout = self.timeout;
-        let Some(session) = self.brokers.get_mut(&node) else { return Earlier::Ended };
+        let Some(session) = self.brokers.get_mut(&node) else { return PreviousProcess::Ended };
         let is_silent = match session.heard_at {
             Some(at) => at + timeout / 2 <= now,
             None => is_successor,
         };
         if session.deadline <= now || is_silent {
-            return Earlier::Ended;
+            return PreviousProcess::Ended;
         }
         let asked_at = match session.rival {
             Some((rival, at)) if rival == other => at,
             _ => now,
         };
         session.rival = Some((other, asked_at));
-        if session.heard_at.is_some_and(|at| asked_at < at) { Earlier::Lives } else { Earlier::Unknown }
+        if session.heard_at.is_some_and(|at| asked_at < at) {
+            PreviousProcess::Running
+        } else {
+            PreviousProcess::Unknown
+        }
     }
 
     /// Returns how far a broker's wall clock is ahead of the median of all brokers that sent a heartbeat
@@ -212,7 +222,7 @@ impl Sessions {
     }
 
     /// Returns the lowest metadata offset among the active brokers other than `but`.
-    pub(super) fn known_to_others(&self, image: &Image, but: NodeId) -> i64 {
+    pub(super) fn min_metadata_offset(&self, image: &Image, but: NodeId) -> i64 {
         let others = image.brokers().filter(|b| b.is_active() && b.node != but);
         others.map(|b| self.brokers.get(&b.node).map_or(-1, |s| s.metadata_offset)).min().unwrap_or(i64::MAX)
     }

@@ -21,16 +21,16 @@ use crate::{
 /// The target size of a batch in a snapshot, in bytes.
 const BATCH_BYTES: usize = 256 * 1024;
 /// The suffix of snapshot file names.
-const ENDING: &str = ".checkpoint";
+const SUFFIX: &str = ".checkpoint";
 
 /// The name of a snapshot's file.
 pub fn file_name(id: LogEnd) -> String {
-    format!("{:020}-{:010}{ENDING}", id.offset.0, id.epoch.0)
+    format!("{:020}-{:010}{SUFFIX}", id.offset.0, id.epoch.0)
 }
 
 /// Parses the name of a snapshot's file; `None` for any other name.
 pub fn parse_file_name(name: &str) -> Option<LogEnd> {
-    let (offset, epoch) = name.strip_suffix(ENDING)?.split_once('-')?;
+    let (offset, epoch) = name.strip_suffix(SUFFIX)?.split_once('-')?;
     let id = LogEnd { epoch: LeaderEpoch(epoch.parse().ok()?), offset: Offset(offset.parse().ok()?) };
     (file_name(id) == name).then_some(id)
 }
@@ -82,19 +82,19 @@ pub fn is_intact(bytes: &[u8]) -> bool {
 /// The snapshot is truncated or corrupt, or has records that this release does not know.
 pub fn read(bytes: &[u8], id: LogEnd) -> Result<(Image, Membership, Timestamp), String> {
     let (mut image, mut voters) = (Image::default(), VoterHistory::default());
-    let (mut last, mut is_whole, mut read_to) = (None, false, 0);
+    let (mut last, mut has_footer, mut read_to) = (None, false, 0);
     // Offsets within a snapshot are unrelated to the log's, so treat its records as written at the last
     // offset that it covers.
     let at = id.offset + -1;
     for (start, batch) in batches(bytes) {
-        if !batch.is_intact() || is_whole {
+        if !batch.is_intact() || has_footer {
             return Err(format!("{} is damaged", file_name(id)));
         }
         read_to = start + batch.size().unwrap_or(0);
         for (_, control) in controls_of(&batch)? {
             match control {
                 Control::SnapshotHeader(time) => last = Some(time),
-                Control::SnapshotFooter => is_whole = true,
+                Control::SnapshotFooter => has_footer = true,
                 control => {
                     voters.note(at, &control);
                 }
@@ -107,7 +107,7 @@ pub fn read(bytes: &[u8], id: LogEnd) -> Result<(Image, Membership, Timestamp), 
         }
     }
     match last {
-        Some(last) if is_whole && read_to == bytes.len() => Ok((image, voters.latest(), last)),
+        Some(last) if has_footer && read_to == bytes.len() => Ok((image, voters.latest(), last)),
         _ => Err(format!("{} is truncated", file_name(id))),
     }
 }

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The resource type of the configuration record that holds the [`Binding`].
-pub const RESOURCE: i32 = 4_000;
+pub const RESOURCE: i32 = super::records::STORE_RESOURCE;
 const BINDING: &str = "binding";
 const STALE_PRODUCERS: &str = "stale.producers.below";
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::{
     Image, Refusal, Subject,
-    link_changes::next_epoch,
+    partitions::next_epoch,
     records::{Feature, Record},
     refuse,
 };

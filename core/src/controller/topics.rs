@@ -68,7 +68,7 @@ pub fn create_topics_with(
         let configs = new.configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
         super::tiering::check_topic(image, &new.name, &configs.collect(), node)?;
         let count = topic.iter().filter(|r| matches!(r, Record::Partition(_))).count();
-        check_room(image, made + count)?;
+        check_partition_limit(image, made + count)?;
         made += count;
         records.extend(topic);
         Ok(())
@@ -224,10 +224,10 @@ fn check_count(image: &Image, count: usize) -> Result<(), Refusal> {
         );
         return refuse(ErrorCode::PolicyViolation, why);
     }
-    check_room(image, count)
+    check_partition_limit(image, count)
 }
 
-fn check_room(image: &Image, count: usize) -> Result<(), Refusal> {
+fn check_partition_limit(image: &Image, count: usize) -> Result<(), Refusal> {
     if PARTITIONS_MAX < image.partition_count() + count {
         return refuse(
             ErrorCode::PolicyViolation,
@@ -478,7 +478,7 @@ mod tests {
     }
 
     #[test]
-    fn topics_of_one_request_are_judged_by_what_was_there_before() {
+    fn topics_are_validated_against_the_image_before_the_request() {
         let mut image = image();
         let new = |name: &str, id| (topic(name, 1, 1), Uuid([id; 16]));
         let new = [new("c.d", 1), new("c_d", 2), new("a_b", 3), new("a", 4)];

@@ -21,7 +21,7 @@ impl GroupCoordinator {
         }
         out.decision.records.extend(self.offsets.tombstones(name, |_, _, _| true));
         out.decision.records.extend(self.open.tombstones(&self.offsets, |key, _| key.group == name));
-        self.forget(name, out);
+        self.delete_empty_group(name, out);
         ErrorCode::None
     }
 
@@ -41,7 +41,7 @@ impl GroupCoordinator {
     }
 
     /// Deletes an empty group: cancels its timer and emits its tombstones.
-    pub(super) fn forget(&mut self, name: &str, out: &mut Out<'_>) {
+    pub(super) fn delete_empty_group(&mut self, name: &str, out: &mut Out<'_>) {
         if let Some(group) = self.groups.remove(name) {
             self.alarms.remove(&(group.alarm(), name.to_owned()));
         }

@@ -146,10 +146,10 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
     let mut given = vec![Places::new(); readers.len()];
     let mut taken = Places::new();
     for (reader, given) in readers.iter().zip(&mut given) {
-        let is_there = |PartitionId { topic, index }: &&PartitionId| {
+        let is_valid = |PartitionId { topic, index }: &&PartitionId| {
             reader.reads(topic) && topics.get(topic).is_some_and(|count| (0..*count).contains(&index.0))
         };
-        given.extend(reader.had.iter().filter(is_there).filter(|place| taken.insert(**place)));
+        given.extend(reader.had.iter().filter(is_valid).filter(|place| taken.insert(**place)));
     }
     // Assign the pools with the fewest subscribers first. The less constrained pools then even out the load.
     pools.sort_by_key(|pool| pool.of.len());
@@ -175,21 +175,21 @@ fn even_out(pool: &Pool, given: &mut [Places]) -> bool {
     let topics: BTreeSet<&Uuid> = pool.topics.iter().collect();
     let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
     // Each donor's partitions in this pool. They are taken from the end, so the rest stay in order.
-    let mut stocks: BTreeMap<usize, Vec<PartitionId>> = BTreeMap::new();
+    let mut movable: BTreeMap<usize, Vec<PartitionId>> = BTreeMap::new();
     let mut moved = false;
-    while let Some((most, rich)) = loads.pop_last() {
-        let Some((least, poor)) = loads.first().copied() else { break };
+    while let Some((most, donor)) = loads.pop_last() {
+        let Some((least, recipient)) = loads.first().copied() else { break };
         if most < least + 2 {
             break;
         }
-        let of_pool = || given[rich].iter().filter(|place| topics.contains(&place.topic)).copied().collect();
+        let of_pool = || given[donor].iter().filter(|place| topics.contains(&place.topic)).copied().collect();
         // A member with no partition in this pool cannot donate one.
-        let Some(place) = stocks.entry(rich).or_insert_with(of_pool).pop() else { continue };
-        given[rich].remove(&place);
-        given[poor].insert(place);
-        loads.remove(&(least, poor));
-        loads.insert((most - 1, rich));
-        loads.insert((least + 1, poor));
+        let Some(place) = movable.entry(donor).or_insert_with(of_pool).pop() else { continue };
+        given[donor].remove(&place);
+        given[recipient].insert(place);
+        loads.remove(&(least, recipient));
+        loads.insert((most - 1, donor));
+        loads.insert((least + 1, recipient));
         moved = true;
     }
     moved
@@ -229,7 +229,7 @@ mod tests {
     ) -> Result<(), TestCaseError> {
         let all = given.iter().flatten().collect::<Vec<_>>();
         let once: BTreeSet<_> = all.iter().collect();
-        prop_assert_eq!(all.len(), once.len(), "a partition is given to two");
+        prop_assert_eq!(all.len(), once.len(), "a partition is assigned twice");
         for (reader, given) in readers.iter().zip(given) {
             prop_assert!(
                 given.iter().all(|p| reader.reads(&p.topic) && p.index < PartitionIndex(topics[&p.topic]))
@@ -237,7 +237,7 @@ mod tests {
         }
         let is_read = |topic: &Uuid| readers.iter().any(|reader| reader.reads(topic));
         let wanted: usize = topics.iter().filter(|(t, _)| is_read(t)).map(|(_, n)| *n as usize).sum();
-        prop_assert_eq!(all.len(), wanted, "a partition is given to nobody");
+        prop_assert_eq!(all.len(), wanted, "a partition is unassigned");
         Ok(())
     }
 
@@ -265,10 +265,10 @@ mod tests {
         fn uniform_is_even_and_stays_as_it_is((mut readers, topics) in cases(), gone: usize) {
             let given = Assignor::Uniform.assign(&readers, &topics);
             check(&readers, &topics, &given)?;
-            for (rich, has) in given.iter().enumerate() {
-                for (poor, less) in given.iter().enumerate() {
-                    let could_move = has.iter().any(|p| readers[poor].reads(&p.topic));
-                    prop_assert!(!could_move || has.len() <= less.len() + 1, "{rich} has more than {poor}");
+            for (donor, has) in given.iter().enumerate() {
+                for (recipient, less) in given.iter().enumerate() {
+                    let could_move = has.iter().any(|p| readers[recipient].reads(&p.topic));
+                    prop_assert!(!could_move || has.len() <= less.len() + 1, "{donor} has more than {recipient}");
                 }
             }
             readers.iter_mut().zip(&given).for_each(|(reader, given)| reader.had = given.clone());

@@ -37,9 +37,9 @@ use crate::{
 /// The initial rebalance delay. It is extended in steps while new members arrive, up to the rebalance
 /// timeout.
 #[derive(Clone, Copy, Debug, Hash)]
-struct Delay {
+struct InitialDelay {
     left_ms: u64,
-    somebody_came: bool,
+    member_joined: bool,
 }
 
 /// A group that uses the classic protocol.
@@ -62,7 +62,7 @@ pub struct ClassicGroup {
     until: Mono,
     /// The deadline at which members that have not synced are removed.
     sync_until: Mono,
-    delay: Option<Delay>,
+    delay: Option<InitialDelay>,
     arrivals: u64,
     alarm: Mono,
 }
@@ -80,7 +80,7 @@ fn positive(ms: i32) -> u64 {
 const NEW_MEMBER_JOIN_MAX_MS: u64 = 5 * 60 * 1000;
 
 /// The minimum interval between two checks for static members that have not rejoined.
-const AGAIN_MIN_MS: u64 = 1_000;
+const STATIC_REJOIN_CHECK_MIN_MS: u64 = 1_000;
 
 impl ClassicGroup {
     /// Creates an empty group.
@@ -153,7 +153,7 @@ impl ClassicGroup {
     }
 
     /// Fails all parked joins and syncs, because the group is changing protocol. Its members must rejoin.
-    pub(super) fn dismiss(&mut self, out: &mut Out<'_>) {
+    pub(super) fn fail_parked_requests(&mut self, out: &mut Out<'_>) {
         for (id, member) in &mut self.members {
             if let Some(ticket) = member.joining.take() {
                 out.reply(ticket, Joined::refused(ErrorCode::RebalanceInProgress, id));
@@ -165,7 +165,7 @@ impl ClassicGroup {
     }
 
     /// Sets the supported protocols of a member that was just converted from a consumer group.
-    pub(super) fn speaks_all(&mut self, id: &str, protocols: Vec<(String, Bytes)>) {
+    pub(super) fn set_protocols(&mut self, id: &str, protocols: Vec<(String, Bytes)>) {
         if let Some(member) = self.members.get_mut(id) {
             member.protocols = protocols;
         }
@@ -173,7 +173,7 @@ impl ClassicGroup {
 
     /// Stores a group that was just converted from the consumer protocol, and rebalances it unless it is
     /// stable.
-    pub(super) fn begin_again(&mut self, config: &GroupConfig, now: Now, out: &mut Out<'_>) {
+    pub(super) fn finish_downgrade(&mut self, config: &GroupConfig, now: Now, out: &mut Out<'_>) {
         out.decision.records.push(self.record());
         if self.state != State::Stable {
             self.rebalance(config, now, out);
@@ -239,7 +239,7 @@ impl ClassicGroup {
     }
 
     /// Counts the members that support each protocol.
-    fn speakers(&self) -> BTreeMap<&str, usize> {
+    fn protocol_counts(&self) -> BTreeMap<&str, usize> {
         let mut speakers = BTreeMap::new();
         for member in self.members.values() {
             let names: BTreeSet<&str> = member.protocols.iter().map(|(name, _)| name.as_str()).collect();
@@ -249,7 +249,7 @@ impl ClassicGroup {
     }
 
     /// Checks that the member exists and, if it is static, still owns its instance id.
-    fn identify(&self, member: &str, instance: Option<&str>) -> Result<(), ErrorCode> {
+    fn validate_member(&self, member: &str, instance: Option<&str>) -> Result<(), ErrorCode> {
         if let Some(instance) = instance {
             match self.instances.get(instance) {
                 None => return Err(ErrorCode::UnknownMemberId),
@@ -292,7 +292,8 @@ impl ClassicGroup {
         let rebalance_ms = self.rebalance_timeout_ms();
         if is_first {
             let delay_ms = config.initial_rebalance_delay_ms;
-            self.delay = Some(Delay { left_ms: rebalance_ms.saturating_sub(delay_ms), somebody_came: false });
+            self.delay =
+                Some(InitialDelay { left_ms: rebalance_ms.saturating_sub(delay_ms), member_joined: false });
             self.until = after(now, delay_ms);
         } else {
             self.until = after(now, rebalance_ms);
@@ -322,8 +323,8 @@ impl ClassicGroup {
         let missing = |m: &Member| m.joining.is_none() && m.instance.is_none();
         self.members.retain(|_, member| !missing(member));
         if !self.members.is_empty() && self.members.values().all(|m| m.joining.is_none()) {
-            // Wait for at least `AGAIN_MIN_MS`, even if the members' rebalance timeouts are shorter.
-            self.until = after(now, self.rebalance_timeout_ms().max(AGAIN_MIN_MS));
+            // Wait for at least `STATIC_REJOIN_CHECK_MIN_MS`, even if the members' rebalance timeouts are shorter.
+            self.until = after(now, self.rebalance_timeout_ms().max(STATIC_REJOIN_CHECK_MIN_MS));
             return self.arm(self.until);
         }
         self.until = Mono::NEVER;
@@ -346,7 +347,7 @@ impl ClassicGroup {
             self.enter(State::Empty, now);
             return out.decision.records.push(self.record());
         }
-        self.protocol = self.choose();
+        self.protocol = self.select_protocol();
         self.enter(State::CompletingRebalance, now);
         self.unsynced = self.members.keys().cloned().collect();
         self.sync_until = after(now, self.rebalance_timeout_ms());
@@ -354,7 +355,7 @@ impl ClassicGroup {
         let ids: Vec<String> = self.in_order().map(|(id, _)| id.clone()).collect();
         for id in ids {
             let is_leader = self.leader.as_ref() == Some(&id);
-            let member = self.members.get_mut(&id).expect("it was just listed");
+            let member = self.members.get_mut(&id).expect("the id comes from the member list");
             member.is_new = false;
             member.due = after(now, positive(member.session_timeout_ms));
             let (due, ticket) = (member.due, member.joining.take());
@@ -366,8 +367,8 @@ impl ClassicGroup {
     }
 
     /// Selects the protocol that most members prefer among those that all support. Ties are broken by name.
-    fn choose(&self) -> Option<String> {
-        let (speakers, all) = (self.speakers(), self.members.len());
+    fn select_protocol(&self) -> Option<String> {
+        let (speakers, all) = (self.protocol_counts(), self.members.len());
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
         for member in self.members.values() {
             let choice = member.protocols.iter().find(|(name, _)| speakers[name.as_str()] == all);
@@ -385,7 +386,7 @@ impl ClassicGroup {
         let differs = |said: &Option<String>, is: &Option<String>| {
             said.as_ref().is_some_and(|said| Some(said) != is.as_ref())
         };
-        let known = self.identify(&sync.member, sync.instance.as_deref());
+        let known = self.validate_member(&sync.member, sync.instance.as_deref());
         let code = match known {
             Err(code) => Some(code),
             Ok(()) if sync.generation != self.generation => Some(ErrorCode::IllegalGeneration),
@@ -405,11 +406,11 @@ impl ClassicGroup {
             return out.reply(ticket, Synced::refused(code));
         }
         self.unsynced.remove(&sync.member);
-        self.hear(now, &sync.member);
+        self.renew_session(now, &sync.member);
         if self.state == State::Stable {
             return out.reply(ticket, self.synced(&sync.member));
         }
-        let member = self.members.get_mut(&sync.member).expect("it was identified");
+        let member = self.members.get_mut(&sync.member).expect("the member was validated");
         if let Some(earlier) = member.syncing.replace(ticket) {
             out.reply(earlier, Synced::refused(ErrorCode::RebalanceInProgress));
         }
@@ -442,7 +443,7 @@ impl ClassicGroup {
         for id in ids {
             let ticket = self.members.get_mut(&id).and_then(|m| m.syncing.take());
             if let Some(ticket) = ticket {
-                self.hear(now, &id);
+                self.renew_session(now, &id);
                 out.reply(ticket, self.synced(&id));
             }
         }
@@ -458,7 +459,7 @@ impl ClassicGroup {
     }
 
     /// Renews a member's session.
-    fn hear(&mut self, now: Now, id: &str) {
+    fn renew_session(&mut self, now: Now, id: &str) {
         if let Some(member) = self.members.get_mut(id) {
             // An earlier timer stays armed. That is harmless: when it fires, nothing is due yet.
             member.due = after(now, positive(member.session_timeout_ms));
@@ -472,14 +473,14 @@ impl ClassicGroup {
     /// # Errors
     /// The member is unknown or fenced, has the wrong generation, or must rejoin.
     pub fn heartbeat(&mut self, now: Now, who: &Identity) -> Result<(), ErrorCode> {
-        self.identify(&who.member, who.instance.as_deref())?;
+        self.validate_member(&who.member, who.instance.as_deref())?;
         if self.state == State::Empty {
             return Err(ErrorCode::UnknownMemberId);
         }
         if who.generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
-        self.hear(now, &who.member);
+        self.renew_session(now, &who.member);
         if self.state == State::PreparingRebalance { Err(ErrorCode::RebalanceInProgress) } else { Ok(()) }
     }
 
@@ -493,7 +494,7 @@ impl ClassicGroup {
             return Ok(());
         }
         if 0 <= who.generation || !who.member.is_empty() || who.instance.is_some() {
-            self.identify(&who.member, who.instance.as_deref())?;
+            self.validate_member(&who.member, who.instance.as_deref())?;
             if who.generation != self.generation {
                 return Err(ErrorCode::IllegalGeneration);
             }
@@ -503,7 +504,7 @@ impl ClassicGroup {
         }
         match self.state {
             State::Stable | State::PreparingRebalance => {
-                self.hear(now, &who.member);
+                self.renew_session(now, &who.member);
                 Ok(())
             }
             State::CompletingRebalance => Err(ErrorCode::RebalanceInProgress),
@@ -526,7 +527,7 @@ impl ClassicGroup {
             Some(known) if member.is_empty() => known,
             _ if self.pending.remove(member).is_some() => return Ok(()),
             _ => {
-                self.identify(member, instance)?;
+                self.validate_member(member, instance)?;
                 member.to_owned()
             }
         };
@@ -580,7 +581,7 @@ impl ClassicGroup {
         }
         if self.state == State::PreparingRebalance {
             if self.until <= now.mono {
-                self.time_is_over(config, now, out);
+                self.on_join_deadline(config, now, out);
             } else {
                 self.complete_if_all_joined(now, out);
             }
@@ -591,11 +592,11 @@ impl ClassicGroup {
 
     /// Handles the deadline of the join phase. The initial delay may be extended if a member joined during
     /// it.
-    fn time_is_over(&mut self, config: &GroupConfig, now: Now, out: &mut Out<'_>) {
-        if let Some(Delay { left_ms: 1.., somebody_came: true }) = self.delay {
+    fn on_join_deadline(&mut self, config: &GroupConfig, now: Now, out: &mut Out<'_>) {
+        if let Some(InitialDelay { left_ms: 1.., member_joined: true }) = self.delay {
             let left_ms = self.delay.map_or(0, |d| d.left_ms);
             let more_ms = config.initial_rebalance_delay_ms.min(left_ms);
-            self.delay = Some(Delay { left_ms: left_ms - more_ms, somebody_came: false });
+            self.delay = Some(InitialDelay { left_ms: left_ms - more_ms, member_joined: false });
             self.until = after(now, more_ms);
             return;
         }

@@ -35,16 +35,16 @@ impl GroupCoordinator {
             metadata.len() <= metadata_max_bytes || metadata.encode_utf16().count() <= metadata_max_bytes
         };
         // Clients older than KIP-447 send no member identity. They are fenced by their transaction instead.
-        let is_nobody = who.generation < 0 && who.member.is_empty() && who.instance.is_none();
+        let has_no_identity = who.generation < 0 && who.member.is_empty() && who.instance.is_none();
         let allowed = match self.groups.get(name) {
-            Some(_) if commit.within.is_some() && is_nobody => Some(Ok(())),
+            Some(_) if commit.within.is_some() && has_no_identity => Some(Ok(())),
             Some(Live::Consumers(_)) => self.consumers(name).map(|stored| stored.may_commit(&commit, fits)),
             Some(Live::Streams(_)) => self.streams(name).map(|stored| stored.may_commit(&commit)),
             Some(Live::Classic(_)) => self.with(name, |_, group| match group.may_commit(now, who) {
                 // The generation check is enough to fence a transactional commit, and producers do not handle
                 // this error code.
                 Err(ErrorCode::RebalanceInProgress) if commit.within.is_some() => Ok(()),
-                judged => judged,
+                result => result,
             }),
             None => None,
         };
@@ -147,7 +147,7 @@ impl GroupCoordinator {
 
     /// Runs the expiry check on the next group: deletes its expired offsets, and the group itself if nothing
     /// is left. Each step checks only one group, to keep steps short.
-    pub(super) fn check(&mut self, now: Now, out: &mut Out<'_>) {
+    pub(super) fn expire_next_group(&mut self, now: Now, out: &mut Out<'_>) {
         let behind = self.checked.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let mut following = self.groups.range::<str, _>((behind, Bound::Unbounded));
         let Some(name) = following.next().map(|(name, _)| name.clone()) else {
@@ -186,7 +186,7 @@ impl GroupCoordinator {
         let left = self.offsets.of(name).map_or(0, |c| c.len()) - ended.len();
         out.decision.records.extend(ended);
         if left == 0 && self.is_idle(name) && !self.open.groups().any(|group| group == name) {
-            self.forget(name, out);
+            self.delete_empty_group(name, out);
         }
     }
 }

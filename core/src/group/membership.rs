@@ -101,7 +101,7 @@ impl GroupCoordinator {
             return ErrorCode::InvalidGroupId;
         }
         let before = if self.lacks_metadata(name) { self.before(name) } else { None };
-        let beaten = self.with_consumers(name, now, out, |group| group.beat(who, image));
+        let beaten = self.with_consumers(name, now, out, |group| group.classic_heartbeat(who, image));
         if let Some(before) = before {
             self.downgrade(now, name, before, out);
         }
@@ -146,7 +146,7 @@ impl GroupCoordinator {
             return Answer::Leave(ErrorCode::InvalidGroupId, Vec::new());
         }
         let before = self.before(name);
-        let expelled = self.with_consumers(name, now, out, |group| group.expel(members));
+        let expelled = self.with_consumers(name, now, out, |group| group.remove_members(members));
         if let Some(codes) = expelled {
             if let Some(before) = before {
                 self.downgrade(now, name, before, out);
@@ -242,9 +242,9 @@ impl GroupCoordinator {
         out.decision.records.append(&mut records);
         // Fail the requests that are parked in the old group. An empty group has none.
         if let Some(Live::Classic(group)) = self.groups.get_mut(name) {
-            group.dismiss(out);
+            group.fail_parked_requests(out);
         }
-        self.news = Some(super::news(name, format_args!("epoch {} begins", stored.target_epoch)));
+        self.news = Some(super::log_message(name, format_args!("epoch {} begins", stored.target_epoch)));
         self.stored.insert(name.to_owned(), Stored::Consumers(stored));
         self.begin(name, Live::Consumers(Box::new(live)));
         self.counts.rebalances += 1;

@@ -7,7 +7,7 @@ use super::{
     classic::ClassicGroup,
     consumer::{
         self,
-        classics::{CONSUMER, names_of, places_of},
+        classics::{CONSUMER, names_of, partition_ids},
     },
     member::Member,
     messages::{Beaten, Heartbeat, Refused},
@@ -19,7 +19,7 @@ use crate::{controller::Image, shard::Now, types::Timestamp};
 
 /// A summary of a consumer group before a step that may change its membership.
 #[derive(Clone, Copy)]
-pub(super) struct Before {
+pub(super) struct MembershipSnapshot {
     epoch: i32,
     members: usize,
     has_consumers: bool,
@@ -28,16 +28,16 @@ pub(super) struct Before {
 }
 
 /// A classic member, converted for a consumer group.
-struct Moved {
+struct ConvertedMember {
     id: String,
     subscription: Subscription,
     has: Places,
 }
 
 /// Converts a member of the classic protocol; `None` if its subscription or assignment cannot be read.
-fn moved(id: &str, member: &Member, image: &Image) -> Option<Moved> {
+fn moved(id: &str, member: &Member, image: &Image) -> Option<ConvertedMember> {
     let said = read_subscription(&member.protocols.first()?.1)?;
-    let has = places_of(&read_assignment(&member.assignment)?, image);
+    let has = partition_ids(&read_assignment(&member.assignment)?, image);
     let subscription = Subscription {
         instance: member.instance.clone(),
         rack: said.rack,
@@ -52,11 +52,11 @@ fn moved(id: &str, member: &Member, image: &Image) -> Option<Moved> {
             protocols: member.protocols.clone(),
         }),
     };
-    Some(Moved { id: id.to_owned(), subscription, has })
+    Some(ConvertedMember { id: id.to_owned(), subscription, has })
 }
 
 /// Returns the converted members of a classic group, or `None` if the group cannot be upgraded.
-fn upgradable(group: &ClassicGroup, config: &GroupConfig, image: &Image) -> Option<Vec<Moved>> {
+fn upgradable(group: &ClassicGroup, config: &GroupConfig, image: &Image) -> Option<Vec<ConvertedMember>> {
     let is_allowed = config.consumer.migration.upgrades
         && group.protocol_type() == Some(CONSUMER)
         && group.members().count() <= config.consumer.size_max;
@@ -82,15 +82,15 @@ impl GroupCoordinator {
         };
         let epoch = group.generation().max(1);
         let members = members.into_iter().map(|m| (m.id, m.subscription, m.has));
-        self.begin_consumers(now, name, beat, |group| group.take_over(epoch, members), out)
+        self.begin_consumers(now, name, beat, |group| group.import_members(epoch, members), out)
     }
 
     /// Captures the state of a consumer group before a step that may change its membership.
-    pub(super) fn before(&self, name: &str) -> Option<Before> {
+    pub(super) fn before(&self, name: &str) -> Option<MembershipSnapshot> {
         let stored = self.consumers(name)?;
         let (epoch, members) = (stored.epoch, stored.members.len());
         let has_consumers = stored.members.values().any(|m| m.classic.is_none());
-        Some(Before { epoch, members, has_consumers, lacks_metadata: self.lacks_metadata(name) })
+        Some(MembershipSnapshot { epoch, members, has_consumers, lacks_metadata: self.lacks_metadata(name) })
     }
 
     /// Whether a consumer group has not received cluster metadata with any request since it was loaded.
@@ -101,7 +101,7 @@ impl GroupCoordinator {
     /// Downgrades a consumer group once its last consumer protocol member has left. The generation is the
     /// last epoch that included that member. If the group is too large for a classic group, the downgrade is
     /// retried when another member leaves.
-    pub(super) fn downgrade(&mut self, now: Now, name: &str, before: Before, out: &mut Out<'_>) {
+    pub(super) fn downgrade(&mut self, now: Now, name: &str, before: MembershipSnapshot, out: &mut Out<'_>) {
         let (Some(stored), Some(Live::Consumers(live))) = (self.consumers(name), self.groups.get(name))
         else {
             return;
@@ -128,18 +128,18 @@ impl GroupCoordinator {
         let mut group = Box::new(ClassicGroup::restore(name, &made, now));
         for (id, member) in &stored.members {
             let protocols = member.classic.iter().flat_map(|classic| classic.protocols.clone());
-            group.speaks_all(id, protocols.collect());
+            group.set_protocols(id, protocols.collect());
         }
         out.decision.records.extend(self.tombstones(name));
         self.stored.remove(name);
-        group.begin_again(&self.config, now, out);
+        group.finish_downgrade(&self.config, now, out);
         self.begin(name, Live::Classic(group));
     }
 }
 
 /// Converts a consumer group with only classic members to the stored form of a classic group.
 fn as_classic(stored: &stored::Stored, image: &Image) -> StoredGroup {
-    let spoken = stored.spoken_by_all().unwrap_or_default();
+    let spoken = stored.common_protocols().unwrap_or_default();
     let first = stored.members.values().find_map(|member| member.classic.as_ref());
     let names = first.into_iter().flat_map(|classic| classic.protocols.iter().map(|(name, _)| name));
     let protocol = names.into_iter().find(|name| spoken.contains(name.as_str())).cloned();
@@ -174,7 +174,7 @@ fn as_classic(stored: &stored::Stored, image: &Image) -> StoredGroup {
 
 impl consumer::Group<'_> {
     /// Imports the members of a classic group, with their assignments.
-    fn take_over(&mut self, epoch: i32, members: impl Iterator<Item = (String, Subscription, Places)>) {
+    fn import_members(&mut self, epoch: i32, members: impl Iterator<Item = (String, Subscription, Places)>) {
         let mut taken = Places::new();
         self.change(Change::Epoch(Some((epoch, 0))));
         for (id, subscription, mut has) in members {
@@ -185,7 +185,7 @@ impl consumer::Group<'_> {
             let assigned = has.into_iter().map(|place| (place, epoch)).collect();
             let current = Current { epoch, previous_epoch: epoch, assigned, ..Current::default() };
             self.change(Change::Current(id.clone(), Some(current)));
-            self.hears_of_classic(&id);
+            self.renew_session(&id);
         }
         // These targets come from the classic group. The timestamp 0 lets the coordinator replace them
         // immediately.

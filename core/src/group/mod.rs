@@ -125,7 +125,7 @@ pub struct Counts {
 
 /// Formats a log message about a group. The name is truncated and escaped, because clients can choose any
 /// length and characters.
-pub(crate) fn news(group: &str, what: std::fmt::Arguments<'_>) -> String {
+pub(crate) fn log_message(group: &str, what: std::fmt::Arguments<'_>) -> String {
     format!("group {:?}: {what}", &group[..group.floor_char_boundary(255)])
 }
 
@@ -213,10 +213,10 @@ impl GroupCoordinator {
         let result = step(&self.config, group);
         if generation < group.generation() {
             self.counts.rebalances += 1;
-            self.news = Some(news(name, format_args!("generation {} begins", group.generation())));
+            self.news = Some(log_message(name, format_args!("generation {} begins", group.generation())));
         }
         let after = group.alarm();
-        self.alarm_moves(name, before, after);
+        self.reschedule(name, before, after);
         Some(result)
     }
 
@@ -249,14 +249,14 @@ impl GroupCoordinator {
         let result = step(&mut group);
         if epoch < stored.target_epoch {
             self.counts.rebalances += 1;
-            self.news = Some(news(name, format_args!("epoch {} begins", stored.target_epoch)));
+            self.news = Some(log_message(name, format_args!("epoch {} begins", stored.target_epoch)));
         }
         let after = live.alarm();
-        self.alarm_moves(name, before, after);
+        self.reschedule(name, before, after);
         Some(result)
     }
 
-    fn alarm_moves(&mut self, name: &str, before: Mono, after: Mono) {
+    fn reschedule(&mut self, name: &str, before: Mono, after: Mono) {
         if before != after {
             self.alarms.remove(&(before, name.to_owned()));
             if after != Mono::NEVER {
@@ -269,7 +269,7 @@ impl GroupCoordinator {
     fn begin(&mut self, name: &str, live: Live) {
         let after = live.alarm();
         let before = self.groups.insert(name.to_owned(), live).map_or(Mono::NEVER, |group| group.alarm());
-        self.alarm_moves(name, before, after);
+        self.reschedule(name, before, after);
     }
 }
 
@@ -325,7 +325,7 @@ impl Shard for GroupCoordinator {
         let decision = &mut Decision::default();
         let (group, member) = match request {
             Request::Streams(group, beat) => {
-                return self.streams_member_lives(now, group, beat, &mut Out { decision });
+                return self.renew_streams_session(now, group, beat, &mut Out { decision });
             }
             Request::Consumer(group, beat) => (group, &beat.member),
             Request::Heartbeat(group, who, _) => (group, &who.member),
@@ -343,8 +343,8 @@ impl Shard for GroupCoordinator {
             | Request::TopicDeleted(..)
             | Request::LogsEnd(_) => return,
         };
-        self.with_consumers(group, now, &mut Out { decision }, |group| group.hears_of_known(member));
-        assert!(decision.records.is_empty(), "a sign of life decides nothing");
+        self.with_consumers(group, now, &mut Out { decision }, |group| group.renew_session_if_member(member));
+        assert!(decision.records.is_empty(), "renewing a session emits no records");
     }
 
     fn handle(&mut self, now: Now, ticket: Ticket, request: Request, decision: &mut Decided<Self>) {
@@ -419,10 +419,11 @@ impl Shard for GroupCoordinator {
             };
             if let Some(gone @ 1..) = gone {
                 self.counts.evictions += gone as u64;
-                self.news = Some(news(&name, format_args!("a time-out removes {gone} of its members")));
+                self.news =
+                    Some(log_message(&name, format_args!("a time-out removes {gone} of its members")));
             }
         } else if self.next_check <= now.mono {
-            self.check(now, out);
+            self.expire_next_group(now, out);
         }
     }
 

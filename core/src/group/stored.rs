@@ -165,7 +165,7 @@ impl Default for Stored {
 }
 
 /// The current assignment of a member that has just joined.
-pub(super) static NOTHING: Current = Current {
+pub(super) static EMPTY_ASSIGNMENT: Current = Current {
     epoch: 0,
     previous_epoch: 0,
     state: MemberState::Stable,
@@ -220,10 +220,10 @@ impl Stored {
         for id in gone {
             member_tombstones(&id).iter().for_each(|change| self.replay(change));
         }
-        self.leave_to_the_last();
+        self.resolve_duplicate_owners();
     }
 
-    fn leave_to_the_last(&mut self) {
+    fn resolve_duplicate_owners(&mut self) {
         let mut last: BTreeMap<PartitionId, (i32, &str)> = BTreeMap::new();
         let mut is_shared = false;
         for (id, current) in &self.currents {
@@ -261,7 +261,7 @@ impl Stored {
 
     /// Returns the current assignment of a member.
     pub fn current(&self, id: &str) -> &Current {
-        self.currents.get(id).unwrap_or(&NOTHING)
+        self.currents.get(id).unwrap_or(&EMPTY_ASSIGNMENT)
     }
 
     /// Returns the topics that a member subscribes to, by name or by regular expression.

@@ -107,7 +107,7 @@ impl AbortedIndex {
     pub(super) fn summary<D: Disk>(&self, segments: &[Segment<D>]) -> Vec<u8> {
         let rows = segments.iter().filter(|s| 0 < self.count(s.base, s.end)).flat_map(|s| {
             let (base, end, size) = (s.base, s.end, s.size as i64);
-            [[base.0, end.0, size, self.count(base, end)], [!base.0, end.0, size, self.sum(base, end)]]
+            [[base.0, end.0, size, self.count(base, end)], [!base.0, end.0, size, self.checksum(base, end)]]
         });
         rows.flatten().flat_map(i64::to_be_bytes).collect()
     }
@@ -121,16 +121,21 @@ impl AbortedIndex {
         segments: &[Segment<D>],
     ) -> bool {
         summary.as_chunks().0.as_chunks().0.iter().any(|row| {
-            let [first, end, size, noted] = row.map(i64::from_be_bytes);
+            let [first, end, size, recorded] = row.map(i64::from_be_bytes);
             let (base, end, size) = (Offset(first.max(!first)), Offset(end), size as u64);
             let Ok(at) = segments.binary_search_by_key(&base, |s| s.base) else { return false };
             // The segment that was active may have grown.
             let is_same = segments[at].size == size || end == taken_at && size < segments[at].size;
-            is_same && if first < 0 { self.sum(base, end) != noted } else { self.count(base, end) < noted }
+            is_same
+                && if first < 0 {
+                    self.checksum(base, end) != recorded
+                } else {
+                    self.count(base, end) < recorded
+                }
         })
     }
 
-    fn sum(&self, from: Offset, to: Offset) -> i64 {
+    fn checksum(&self, from: Offset, to: Offset) -> i64 {
         let (mut sum, mut bytes) = (crc32fast::Hasher::new(), Vec::with_capacity(ENTRY_BYTES));
         for entry in self.entries[self.before(from)..].iter().take_while(|entry| entry.last < to) {
             bytes.clear();
@@ -183,7 +188,7 @@ impl AbortedIndex {
     ///
     /// # Errors
     /// A disk operation fails.
-    pub(super) fn cut<D: Disk>(
+    pub(super) fn truncate<D: Disk>(
         &mut self,
         disk: &D,
         dir: &str,
@@ -191,10 +196,10 @@ impl AbortedIndex {
         base_of: impl Fn(Offset) -> Offset,
     ) -> io::Result<()> {
         let kept = self.before(end);
-        let gone = self.entries.split_off(kept);
+        let removed = self.entries.split_off(kept);
         // Truncate the files too. Otherwise recovery would trust the stale entries once the log grew past
         // them again.
-        for entry in gone.iter().take(self.in_files.saturating_sub(kept)) {
+        for entry in removed.iter().take(self.in_files.saturating_sub(kept)) {
             let base = base_of(entry.last);
             match disk.open(&segment::path(dir, base, segment::TXNINDEX), OpenMode::Existing) {
                 Ok(file) => file.set_len(((kept - self.before(base).min(kept)) * ENTRY_BYTES) as u64)?,
@@ -251,9 +256,9 @@ impl AbortedIndex {
     }
 
     fn drop_entries(&mut self, below: Offset) {
-        let gone = self.before(below);
-        self.entries.drain(..gone);
-        self.in_files = self.in_files.saturating_sub(gone);
+        let removed = self.before(below);
+        self.entries.drain(..removed);
+        self.in_files = self.in_files.saturating_sub(removed);
     }
 
     /// Whether any abort marker is at or after `from`.
@@ -314,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_are_found_by_what_is_read_and_survive_their_files() {
+    fn entries_are_found_by_range_and_persisted() {
         let disk = MemDisk::default();
         disk.create_dir("t-0").unwrap();
         let base_of = |offset: Offset| Offset(offset.0 / 100 * 100);
@@ -332,7 +337,7 @@ mod tests {
         assert_eq!(index.between(Offset(0), Offset(50)), entries[..2]);
         assert_eq!(index.between(Offset(21), Offset(200)), entries[1..]);
         assert!(index.has_abort_from(Offset(120)) && !index.has_abort_from(Offset(121)));
-        index.cut(&disk, "t-0", Offset(90), base_of).unwrap();
+        index.truncate(&disk, "t-0", Offset(90), base_of).unwrap();
         index.push(entry(4, 90, 99, 100));
         index.persist(&disk, "t-0", base_of).unwrap();
         let mut index = AbortedIndex::load(&disk, "t-0", &bases).unwrap();

@@ -81,7 +81,7 @@ impl<D: Disk> Log<D> {
         let walk = after
             .map_or(self.config.index_interval_bytes, |entry| u64::from(entry.position).saturating_sub(at));
         let mut needed = range(at, walk.min(WALK_MAX_BYTES).saturating_add(max_bytes));
-        let is_passed_over = segment.try_reader(&self.disk).and_then(|file| {
+        let is_skipped = segment.try_reader(&self.disk).and_then(|file| {
             let Some(first) = segment.find_between(&file, (floor, after), from)? else { return Ok(false) };
             // The first batch is sent whole, even if it exceeds `max_bytes`.
             needed = range(first.position, max_bytes.max(first.size));
@@ -92,20 +92,20 @@ impl<D: Disk> Log<D> {
                 .into_iter()
                 .chain(needed.clone().step_by(PROBE_EVERY_BYTES).skip(1));
             positions.try_for_each(|position| file.read_at(position, &mut [0]).map(drop))?;
-            let mut is_passed_over = needed.end == segment.file_bytes() && segment.end < self.completed_end;
-            if is_passed_over {
+            let mut is_skipped = needed.end == segment.file_bytes() && segment.end < self.completed_end;
+            if is_skipped {
                 segment.walk_in(&file, first.position, |view, batch| {
                     // Compaction may have removed a batch's records from `from` on.
-                    is_passed_over = batch.base_offset < from
+                    is_skipped = batch.base_offset < from
                         || !batch.has_records
                         || view.is_control()
                         || self.abort_of(view).is_some();
-                    is_passed_over
+                    is_skipped
                 })?;
             }
-            Ok(is_passed_over)
+            Ok(is_skipped)
         });
-        match is_passed_over {
+        match is_skipped {
             Ok(true) => ControlFlow::Continue(()),
             Ok(false) => ControlFlow::Break(None),
             Err(e) => ControlFlow::Break(self.cold_range(

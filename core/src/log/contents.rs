@@ -9,7 +9,7 @@ pub(super) const RUNS_MAX: usize = 256;
 
 /// A batch's position and the properties read from its header.
 #[derive(Clone, Copy)]
-pub(super) struct Found {
+pub(super) struct BatchSummary {
     pub(super) position: u64,
     pub(super) size: u64,
     pub(super) base_offset: Offset,
@@ -23,8 +23,8 @@ pub(super) struct Found {
 /// A summary of the whole batches in a range.
 #[derive(Clone, Default)]
 pub(super) struct Contents {
-    pub(super) first: Option<Found>,
-    pub(super) last: Option<Found>,
+    pub(super) first: Option<BatchSummary>,
+    pub(super) last: Option<BatchSummary>,
     /// Whether any batch after the first has data records.
     pub(super) has_later_records: bool,
     /// The positions of runs of empty batches, each without its last batch.
@@ -33,7 +33,7 @@ pub(super) struct Contents {
 }
 
 impl Contents {
-    pub(super) fn add(&mut self, batch: Found) {
+    pub(super) fn add(&mut self, batch: BatchSummary) {
         if RUNS_MAX < self.runs.len() {
             return;
         }

@@ -9,7 +9,7 @@
 
 use std::{io, ops::Range};
 
-use super::{Log, buffer::SegmentReader, contents::Found, lookup::Slice, segment};
+use super::{Log, buffer::SegmentReader, contents::BatchSummary, lookup::Slice, segment};
 use crate::{
     env::{Disk, File},
     limits::ANSWER_SIZE_MAX_BYTES,
@@ -62,7 +62,7 @@ impl<F: File> Headers<'_, F> {
         &mut self,
         position: u64,
         is_next: impl FnOnce(&BatchView<'_>) -> bool,
-    ) -> io::Result<Option<Found>> {
+    ) -> io::Result<Option<BatchSummary>> {
         if self.window_at + (self.window_len as u64) < position + HEADER_BYTES as u64 {
             self.window_len = self.fill(position)?;
             self.window_at = position;
@@ -83,7 +83,7 @@ impl<F: File> Headers<'_, F> {
             && view.base_sequence() < 0
             && view.is_transactional();
         let (base_offset, is_sparse) = (view.base_offset(), view.record_count() <= view.last_offset_delta());
-        Ok(Some(Found {
+        Ok(Some(BatchSummary {
             position,
             size: size as u64,
             base_offset,
@@ -174,7 +174,7 @@ impl<D: Disk> Slice<D> {
 
     /// Returns the subrange `place`, which is relative to the start of this range.
     pub fn bytes(&self, place: Range<u64>) -> Slice<D> {
-        assert!(place.start <= place.end && place.end <= self.len, "the place is inside the range");
+        assert!(place.start <= place.end && place.end <= self.len, "the subrange is within the slice");
         self.part(self.at + place.start..self.at + place.end)
     }
 
@@ -246,7 +246,7 @@ impl<D: Disk> Slice<D> {
 
     /// Shortens the range when no valid header follows `last`. The checksum of `last` shows whether it or its
     /// successor is corrupt, and the range ends before the corrupt batch.
-    fn end_at_corruption(&mut self, last: Found) -> io::Result<()> {
+    fn end_at_corruption(&mut self, last: BatchSummary) -> io::Result<()> {
         let mut bytes = vec![0; (last.size as usize).min(ANSWER_SIZE_MAX_BYTES)];
         let read = self.file.read_at(last.position, &mut bytes)?;
         let is_intact = BatchView::new(&bytes[..read]).is_some_and(|batch| batch.is_intact());

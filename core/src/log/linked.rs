@@ -82,8 +82,8 @@ impl<D: Disk> Log<D> {
             let began = self.epochs.epoch_at((*first).max(self.log_start));
             *producer_epoch < 0 || began.is_some_and(|began| began < self.writable_from)
         };
-        let room = usize::try_from(before - self.log_end).unwrap_or(0);
-        let open: Vec<_> = self.producers.open().filter(is_copied).take(room).collect();
+        let free_offsets = usize::try_from(before - self.log_end).unwrap_or(0);
+        let open: Vec<_> = self.producers.open().filter(is_copied).take(free_offsets).collect();
         for (_, producer, producer_epoch) in &open {
             let marker = Marker { is_committed: false, coordinator_epoch: 0 };
             self.stage(marker.batch(*producer, 0.max(*producer_epoch), now), epoch, now)?;

@@ -22,6 +22,7 @@ pub mod cold;
 pub mod compaction;
 mod contents;
 pub mod contiguity;
+mod dirty_files;
 pub mod index;
 pub mod journal;
 pub mod layout;
@@ -33,6 +34,7 @@ mod open_error;
 mod placed;
 pub mod producer_state;
 pub mod recovery;
+mod resumption;
 pub mod retention;
 pub mod retention_clock;
 pub mod scrub;
@@ -40,6 +42,7 @@ pub mod segment;
 mod sparse;
 mod syncing;
 pub mod truncate;
+mod unreplicated;
 pub mod unsynced;
 pub mod upload;
 
@@ -63,6 +66,7 @@ use self::{
     retention_clock::RetentionTime,
     segment::{Placed, RollLimits, Segment},
 };
+use self::{dirty_files::DirtyFiles, resumption::Resumption, unreplicated::UnreplicatedTransactions};
 use crate::{
     env::{
         Disk, File, OpenMode,
@@ -172,10 +176,7 @@ pub struct Log<D: Disk> {
     /// The offset in the log's [`local_start`] file, if it has one.
     stored_local_start: Option<Offset>,
     log_end: Offset,
-    /// The log end offset when the log was opened or resumed following its leader. Truncation lowers it.
-    resumed_end: Offset,
-    /// The number of truncations for a possibly missing marker since following resumed.
-    marker_truncations: u32,
+    resumption: Resumption,
     completed_end: Offset,
     durable_end: Offset,
     /// The offset below which the segments are synced. From there to the durable end, the journal has the records.
@@ -194,9 +195,7 @@ pub struct Log<D: Disk> {
     producers: ProducerState,
     idle_producers: IdleProducers,
     aborted: AbortedIndex,
-    /// The first offset and marker offset of each transaction whose marker is not yet below the high watermark. These
-    /// transactions still hold back the last stable offset.
-    unreplicated_txns: Vec<(Offset, Offset)>,
+    unreplicated: UnreplicatedTransactions,
     /// Offsets of the snapshot files, ascending.
     snapshots: Vec<Offset>,
     /// The latest snapshot may not have been synced yet.
@@ -208,16 +207,9 @@ pub struct Log<D: Disk> {
     writes: VecDeque<Write<D::Ticket>>,
     /// A write that fails on a full disk is retried instead of failing the log.
     retries_when_full: bool,
-    /// The log has new files or directory entries that have not been synced.
-    entries_dirty: bool,
+    dirty: DirtyFiles<D>,
     /// Recovery has found no records above the recovery point, and has changed no file.
     is_as_found: bool,
-    /// No sync of this process has covered the name of the log's own directory yet.
-    name_dirty: bool,
-    /// Open auxiliary files, such as snapshots, that the next sync must include.
-    aux_files: Vec<D::File>,
-    /// More auxiliary files to sync, held by path so that an idle partition uses no file descriptor.
-    aux_paths: Vec<String>,
     /// The bytes appended since the log was opened. `synced_bytes` counts those that have been synced.
     written_bytes: u64,
     synced_bytes: u64,
@@ -271,8 +263,7 @@ impl<D: Disk> Log<D> {
             log_start: start,
             stored_local_start: None,
             log_end: end,
-            resumed_end: end,
-            marker_truncations: 0,
+            resumption: Resumption::at(end),
             completed_end: end,
             durable_end: start,
             synced_end: start,
@@ -286,7 +277,7 @@ impl<D: Disk> Log<D> {
             producers: ProducerState::default(),
             idle_producers: IdleProducers::default(),
             aborted: AbortedIndex::default(),
-            unreplicated_txns: Vec::new(),
+            unreplicated: UnreplicatedTransactions::default(),
             snapshots: Vec::new(),
             // The process that wrote the last snapshot may have ended before its sync.
             snapshot_dirty: true,
@@ -295,11 +286,8 @@ impl<D: Disk> Log<D> {
             retention_checked_at: None,
             writes: VecDeque::new(),
             retries_when_full: false,
-            entries_dirty: true,
+            dirty: DirtyFiles::new(),
             is_as_found: false,
-            name_dirty: true,
-            aux_files: Vec::new(),
-            aux_paths: Vec::new(),
             written_bytes: 0,
             synced_bytes: 0,
             generation: 0,
@@ -351,9 +339,8 @@ impl<D: Disk> Log<D> {
 
     /// Returns the last stable offset, below which every transaction has a marker below the high watermark.
     pub fn last_stable(&self, high_watermark: Offset) -> Offset {
-        let unreplicated_txns = self.unreplicated_txns.iter().filter(|(_, marker)| high_watermark <= *marker);
         let first =
-            self.producers.first_open().into_iter().chain(unreplicated_txns.map(|(first, _)| *first)).min();
+            self.producers.first_open().into_iter().chain(self.unreplicated.first(high_watermark)).min();
         planted!("transaction/reads-what-is-open": first = None);
         planted!("transaction/reads-one-too-many": first = first.map(|first| first + 1));
         first.map_or(high_watermark, |first| first.min(high_watermark)).max(self.log_start)
@@ -361,15 +348,13 @@ impl<D: Disk> Log<D> {
 
     /// Stops tracking the completed transactions whose markers are below `high_watermark`.
     pub fn note_committed(&mut self, high_watermark: Offset) {
-        if !self.unreplicated_txns.is_empty() {
-            self.unreplicated_txns.retain(|(_, marker)| high_watermark <= *marker);
-        }
+        self.unreplicated.advance(high_watermark);
     }
 
     /// Records that a marker has ended a transaction. `first_open` is the first offset of the oldest open transaction.
     fn transaction_ended(&mut self, ended: Ended, first_open: Option<Offset>) {
         let Ended { producer, first, marker, is_committed } = ended;
-        self.unreplicated_txns.push((first, marker));
+        self.unreplicated.add(first, marker);
         if !is_committed {
             let last_stable = first_open.unwrap_or(marker + 1);
             planted!("log/abort-entry-ignores-open-transactions": last_stable = marker + 1);
@@ -425,8 +410,7 @@ impl<D: Disk> Log<D> {
         let path = format!("{}/{name}", self.dir);
         let file = self.disk.open(&path, OpenMode::Truncate)?;
         begin_write(&self.disk, &file, 0, contents)?;
-        self.aux_paths.push(path);
-        self.entries_dirty = true;
+        self.dirty.add_path(path);
         Ok(())
     }
 
@@ -435,8 +419,10 @@ impl<D: Disk> Log<D> {
     pub fn doubt_creation(&mut self, name: Option<&str>) {
         planted!("log/trusts-unwritten-directory", return;);
         if self.segments.last().is_some_and(|active| active.base == self.log_end) {
-            self.aux_paths.extend(name.map(|name| format!("{}/{name}", self.dir)));
-            self.entries_dirty = true;
+            match name {
+                Some(name) => self.dirty.add_path(format!("{}/{name}", self.dir)),
+                None => self.dirty.mark_entries(),
+            }
         }
     }
 
@@ -658,7 +644,8 @@ impl<D: Disk> Log<D> {
         self.write_snapshot()?;
         let segment = Segment::create(&self.disk, &self.dir, self.log_end, now)?;
         self.segments.push(segment);
-        (self.entries_dirty, self.reserved) = (true, 0);
+        self.dirty.mark_entries();
+        self.reserved = 0;
         Ok(())
     }
 
@@ -693,7 +680,8 @@ impl<D: Disk> Log<D> {
         self.snapshots.extend(is_new.then_some(base));
         self.snapshot_dirty |= is_new;
         self.segments.push(Segment::empty(file, &self.dir, base, now));
-        (self.entries_dirty, self.reserved) = (true, 0);
+        self.dirty.mark_entries();
+        self.reserved = 0;
         Ok(())
     }
 
@@ -701,8 +689,7 @@ impl<D: Disk> Log<D> {
     fn persist_aborted(&mut self) -> io::Result<()> {
         let segments = &self.segments;
         let written = self.aborted.persist(&self.disk, &self.dir, |offset| base_of(segments, offset))?;
-        self.entries_dirty |= !written.is_empty();
-        self.aux_files.extend(written);
+        written.into_iter().for_each(|file| self.dirty.add_file(file));
         Ok(())
     }
 
@@ -716,7 +703,8 @@ impl<D: Disk> Log<D> {
         let snapshot = self.producers.snapshot(&self.aborted.summary(&self.segments));
         begin_write(&self.disk, &file, 0, snapshot.into())?;
         self.snapshots.push(self.log_end);
-        (self.snapshot_dirty, self.entries_dirty) = (true, true);
+        self.snapshot_dirty = true;
+        self.dirty.mark_entries();
         Ok(Some(file))
     }
 

@@ -13,7 +13,7 @@ mod opening;
 
 use std::{io, sync::Arc};
 
-use self::opening::Opening;
+use self::opening::SegmentLoader;
 pub use super::open_error::OpenError;
 use super::{
     EPOCHS_FILE, Log, LogConfig,
@@ -210,7 +210,7 @@ impl<D: Disk> Log<D> {
                 strays += 1;
             }
         }
-        let mut opening = Opening {
+        let mut opening = SegmentLoader {
             disk: &disk,
             dir,
             known,
@@ -246,11 +246,12 @@ impl<D: Disk> Log<D> {
         if segments.is_empty() {
             segments.push(step("making a segment", Segment::create(&disk, dir, known.log_start, now))?);
         }
-        let Opening { mut report, written, last_epoch, .. } = opening;
+        let SegmentLoader { mut report, written, last_epoch, .. } = opening;
         segments.shrink_to_fit();
         let mut log = Log::assemble(disk, dir, config, segments);
         log.has_derived_files = has_derived_files || !written.is_empty();
-        (log.aux_paths, log.writable_from) = (written, writable_from);
+        written.into_iter().for_each(|path| log.dirty.add_path(path));
+        log.writable_from = writable_from;
         log.snapshots = snapshots;
         log.stored_local_start = stored_local_start.map(|at| at.min(log.log_end));
         crate::planted!("remote/log-start-is-local-start": log_start = known.log_start);
@@ -285,7 +286,7 @@ impl<D: Disk> Log<D> {
         }
         report.last_producer = log.producers.last();
         (log.durable_end, log.synced_end) = (log.recovery_point, log.recovery_point);
-        log.entries_dirty = !known.clean || !log.aux_files.is_empty();
+        log.dirty.recovered(known.clean);
         // Rewrite the epoch file, because the version just read may exist only in the page cache. The next recovery
         // point must not rely on epochs that are not on the device.
         log.epochs_dirty |= !known.clean;
@@ -304,8 +305,8 @@ impl<D: Disk> Log<D> {
     /// Notes that the files which recovery has just found were durable. Unless it has changed them, they need no sync.
     #[doc(hidden)]
     pub fn found_durable(&mut self) {
-        if std::mem::take(&mut self.is_as_found) && self.aux_paths.is_empty() && self.aux_files.is_empty() {
-            self.entries_dirty = false;
+        if std::mem::take(&mut self.is_as_found) {
+            self.dirty.found_durable();
         }
     }
 
@@ -412,7 +413,7 @@ impl<D: Disk> Log<D> {
         mut producers: ProducerState,
     ) -> Result<ProducerState, OpenError> {
         let segments = &self.segments;
-        let cut = self.aborted.cut(&self.disk, &self.dir, from, |offset| base_of(segments, offset));
+        let cut = self.aborted.truncate(&self.disk, &self.dir, from, |offset| base_of(segments, offset));
         step("truncating aborted transactions", cut)?;
         let (mut ended, writable_from) = (Vec::new(), self.writable_from);
         self.walk_from(from, |view, _| {
@@ -422,7 +423,7 @@ impl<D: Disk> Log<D> {
                     .map(|transaction| (transaction, producers.first_open())),
             );
         })?;
-        self.unreplicated_txns.clear();
+        self.unreplicated.clear();
         ended
             .into_iter()
             .for_each(|(transaction, first_open)| self.transaction_ended(transaction, first_open));

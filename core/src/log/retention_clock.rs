@@ -214,14 +214,14 @@ impl RetentionClock {
             return false;
         }
         let last = &mut self.lags[0];
-        let goes_on = last.by_ms.abs_diff(by_ms) <= DIFFERENCE_MAX_MS as u64;
-        if goes_on {
+        let is_same_lag = last.by_ms.abs_diff(by_ms) <= DIFFERENCE_MAX_MS as u64;
+        if is_same_lag {
             (last.from, last.until) = (last.from.min(wall), last.until.max(wall));
         } else {
             self.lags.rotate_right(1);
             self.lags[0] = Lag { by_ms, from: wall, until: wall };
         }
-        !goes_on
+        !is_same_lag
     }
 
     /// Adopts a jump of `by_ms` that other brokers have observed, for a directory with no clock history of
@@ -389,8 +389,8 @@ impl RetentionTime {
     ) -> i64 {
         let ahead_ms = self.age_ms(newest_ms).saturating_neg();
         let is_ahead = stamps.ahead_max_ms.max(DIFFERENCE_MAX_MS) < ahead_ms;
-        let is_of_no_clock = || newest_ms < SET_FROM.0 && written().is_some_and(|at| at < SET_FROM);
-        if is_ahead || is_of_no_clock() { self.known_since_ms(stamps.after) } else { newest_ms }
+        let is_from_unset_clock = || newest_ms < SET_FROM.0 && written().is_some_and(|at| at < SET_FROM);
+        if is_ahead || is_from_unset_clock() { self.known_since_ms(stamps.after) } else { newest_ms }
     }
 
     #[doc(hidden)]
@@ -490,7 +490,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_directory_takes_over_what_others_doubt() {
+    fn a_new_directory_adopts_the_jump_seen_by_peers() {
         let (jumped, truth) = (Timestamp(TODAY.0 + 30 * DAY_MS), TODAY);
         let mut clock = RetentionClock::new(Mono(0), jumped);
         assert_eq!(clock.doubted_ms(jumped), 0);
@@ -592,7 +592,7 @@ mod tests {
         let behind = |at: Timestamp| Timestamp(at.0 - 2 * YEAR_MS);
         // The first process starts with the wrong clock, and ends before retention runs.
         let mut clock = RetentionClock::new(Mono(0), TODAY);
-        assert!(clock.notice_lag(Mono(0), behind(TODAY)), "it is news");
+        assert!(clock.notice_lag(Mono(0), behind(TODAY)), "the lag is new");
         let (now, noon) = after(DAY_MS / 2);
         assert!(!clock.notice_lag(now, behind(noon)), "it is known");
         // The next process has a correct clock.

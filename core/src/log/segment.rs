@@ -233,7 +233,7 @@ impl<D: Disk> Segment<D> {
 
     /// Returns a reader of the file and the tail.
     pub(super) fn reader(&self, disk: &D) -> io::Result<SegmentReader<D::File>> {
-        Ok(SegmentReader { file: self.file(disk)?, tail: self.tail.clone(), may_wait: true })
+        Ok(SegmentReader { file: self.file(disk)?, tail: self.tail.clone(), may_block: true })
     }
 
     /// The position from which the file lacks the readable bytes, if it lacks any.
@@ -256,7 +256,7 @@ impl<D: Disk> Segment<D> {
     /// Returns a reader that fails instead of waiting for the device. A closed file stays closed.
     pub(super) fn try_reader(&self, disk: &D) -> io::Result<SegmentReader<D::File>> {
         let file = self.open_file().map_or_else(|| disk.try_open(&self.path), Ok)?;
-        Ok(SegmentReader { file, tail: self.tail.clone(), may_wait: false })
+        Ok(SegmentReader { file, tail: self.tail.clone(), may_block: false })
     }
 
     pub(super) fn open_file(&self) -> Option<D::File> {

@@ -11,17 +11,9 @@ use crate::{
     types::Offset,
 };
 
-/// The maximum number of auxiliary files that one sync opens, since each uses a file descriptor.
-const AUX_FILES_MAX: usize = 16;
-
 /// The size up to which recovery reads a log as quickly as it would read its indexes, snapshot and epoch
 /// file.
 const SMALL_BYTES: u64 = 4096;
-
-/// Whether `path` names one of a segment's files.
-fn is_of_segment(path: &str) -> bool {
-    path.rsplit('/').next().is_some_and(|name| segment::parse_file_name(name).is_some())
-}
 
 /// The files and directories to sync in one round, and the offset up to which the log is then durable.
 pub struct SyncSet<D: Disk> {
@@ -66,30 +58,16 @@ impl<D: Disk> Log<D> {
     /// A file cannot be opened.
     pub fn sync_set(&mut self) -> io::Result<SyncSet<D>> {
         let synced = self.synced_end;
-        let (last, made) = (self.segments.len() - 1, self.entries_dirty);
+        let last = self.segments.len() - 1;
         crate::planted!("log/syncs-only-the-last-segment": synced = synced.max(self.segments[last].base));
         let dirty = self
             .segments
             .iter()
             .enumerate()
-            .filter(|(at, s)| synced < s.end || made && *at == last)
+            .filter(|(at, s)| synced < s.end || self.dirty.has_new_entries() && *at == last)
             .map(|(_, s)| s);
         let mut files = dirty.map(|s| s.file(&self.disk)).collect::<io::Result<Vec<_>>>()?;
-        let some = self.aux_paths.len().min(AUX_FILES_MAX);
-        for path in &self.aux_paths[..some] {
-            match self.disk.open(path, OpenMode::Existing) {
-                // Retention or truncation has since removed the segment.
-                Err(e) if e.kind() == io::ErrorKind::NotFound && is_of_segment(path) => {}
-                file => files.push(file?),
-            }
-        }
-        self.aux_paths.drain(..some);
-        files.append(&mut self.aux_files);
-        let mut dirs = Vec::new();
-        if std::mem::take(&mut self.entries_dirty) {
-            dirs.push(self.dir.clone());
-            dirs.extend(self.name_dirty.then(String::new));
-        }
+        let dirs = self.dirty.take(&self.disk, &self.dir, &mut files)?;
         Ok(self.set_of(files, dirs))
     }
 
@@ -145,22 +123,20 @@ impl<D: Disk> Log<D> {
         // fails.
         for segment in self.segments.iter_mut().filter(|s| recovery_point < s.end || s.base == active) {
             // Each segment adds up to two index files.
-            if AUX_FILES_MAX < self.aux_paths.len() + 2 {
+            if !self.dirty.can_add_paths(2) {
                 return Ok(SyncSet { is_partial: true, ..self.sync_set()? });
             }
             if segment.offsets.persist(&self.disk)?.is_some() {
-                self.aux_paths.push(segment.offsets.path().to_owned());
-                self.entries_dirty = true;
+                self.dirty.add_path(segment.offsets.path().to_owned());
             }
             if segment.times.persist(&self.disk)?.is_some() {
-                self.aux_paths.push(segment.times.path().to_owned());
-                self.entries_dirty = true;
+                self.dirty.add_path(segment.times.path().to_owned());
             }
         }
         self.persist_aborted()?;
         if let Some(snapshot) = self.write_snapshot()? {
-            self.aux_files.push(snapshot);
-            (self.snapshot_dirty, self.entries_dirty) = (false, true);
+            self.dirty.add_file(snapshot);
+            self.snapshot_dirty = false;
         }
         let mut renames = Vec::new();
         if self.epochs_dirty {
@@ -168,7 +144,7 @@ impl<D: Disk> Log<D> {
             let temporary = format!("{name}.tmp");
             let file = self.disk.open(&temporary, OpenMode::Truncate)?;
             begin_write(&self.disk, &file, 0, self.epochs.print().into())?;
-            self.aux_files.push(file);
+            self.dirty.add_temporary(file);
             renames.push((temporary, name));
         }
         let mut set = self.sync_set()?;
@@ -197,14 +173,14 @@ impl<D: Disk> Log<D> {
         let set = self.sync_set()?;
         self.writes.shrink_to_fit();
         self.staged.shrink_to_fit();
-        self.aux_paths.shrink_to_fit();
+        self.dirty.shrink_to_fit();
         Ok(SyncSet { recovery_point: Some(set.end), ..set })
     }
 
     /// Records that `set` has been synced. A set made before a truncation does not advance the durable end.
     pub fn synced(&mut self, set: &SyncSet<D>) {
         self.synced_bytes = self.synced_bytes.max(set.written);
-        self.name_dirty &= !set.dirs.iter().any(String::is_empty);
+        self.dirty.synced(&set.dirs);
         if set.generation != self.generation {
             return;
         }

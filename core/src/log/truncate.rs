@@ -13,6 +13,7 @@ use std::io;
 
 use bytes::Bytes;
 
+use super::resumption::Resumption;
 use super::{
     LeaderEpochs, Log, SyncSet,
     aborted::AbortedIndex,
@@ -28,9 +29,6 @@ use crate::{
     },
     types::{LeaderEpoch, Offset, Timestamp},
 };
-
-/// After this many truncations for missing markers, a follower refetches its whole log.
-const MARKER_TRUNCATIONS_MAX: u32 = 16;
 
 /// The reason a fetched batch was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,8 +70,8 @@ impl<D: Disk> Log<D> {
         if view.base_offset() < self.log_end {
             // After compaction on the leader, a filler batch can span this log's end. Append only its new
             // part.
-            let goes_on = is_filler(&view) && self.log_end <= view.last_offset();
-            if !goes_on || fetched_in < view.leader_epoch() {
+            let spans_log_end = is_filler(&view) && self.log_end <= view.last_offset();
+            if !spans_log_end || fetched_in < view.leader_epoch() {
                 return Ok(Err(RejectedBatch::Overlaps));
             }
             let rest = Gap { first: self.log_end, ..Gap::of(&view) }.filler();
@@ -97,23 +95,16 @@ impl<D: Disk> Log<D> {
     /// Records that the replica follows again after an interruption, during which the leader may have
     /// compacted markers away.
     pub fn resume_following(&mut self) {
-        (self.resumed_end, self.marker_truncations) = (self.log_end, 0);
+        self.resumption = Resumption::at(self.log_end);
     }
 
     /// Returns the offset to truncate to if `fetched` may be missing the marker of a transaction that was
     /// open when this log was opened or resumed following. Without its marker, the transaction would stay
     /// open forever on this replica, or end with the producer's next transaction.
     pub fn misses_markers(&mut self, fetched: &[u8]) -> Option<Offset> {
-        let first = self.producers.first_open().filter(|first| *first < self.resumed_end)?;
+        let first = self.producers.first_open().filter(|first| self.resumption.is_after(*first))?;
         batches(fetched).find(|(_, batch)| hides_marker(batch))?;
-        // When transactions overlap, each truncation reopens an earlier one, possibly back to the log start.
-        // Limit the number of rounds.
-        self.marker_truncations += 1;
-        Some(if self.marker_truncations <= MARKER_TRUNCATIONS_MAX {
-            first
-        } else {
-            first.min(self.log_start)
-        })
+        Some(self.resumption.next_truncation(first, self.log_start))
     }
 
     /// Whether writes are staged or in flight.
@@ -142,7 +133,7 @@ impl<D: Disk> Log<D> {
     /// # Panics
     /// Writes are in flight, or `to` is below the local start or the recovery point.
     pub fn truncate(&mut self, to: Offset, now: Timestamp) -> io::Result<SyncSet<D>> {
-        assert!(!self.is_writing(), "LOG-6: a cut waits for the writes before it");
+        assert!(!self.is_writing(), "LOG-6: no write is in flight during a truncation");
         assert!(self.local_start() <= to && self.recovery_point <= to.max(self.segments[0].base), "LOG-6");
         assert!(!self.has_buffered_below(self.log_end), "BUFFER-2");
         if to < self.log_end {
@@ -176,7 +167,7 @@ impl<D: Disk> Log<D> {
     /// # Panics
     /// Writes are in flight.
     pub fn restart_at(&mut self, start: Offset, now: Timestamp) -> io::Result<SyncSet<D>> {
-        assert!(!self.is_writing(), "LOG-6: a cut waits for the writes before it");
+        assert!(!self.is_writing(), "LOG-6: no write is in flight during a truncation");
         self.aborted.remove_stale(&self.disk, &self.dir, ..)?;
         for gone in self.segments.drain(..).rev() {
             gone.close();
@@ -199,7 +190,7 @@ impl<D: Disk> Log<D> {
         let end = self.log_end;
         self.generation += 1;
         self.completed_end = end;
-        self.resumed_end = self.resumed_end.min(end);
+        self.resumption.truncate(end);
         self.durable_end = self.durable_end.min(end);
         self.synced_end = self.synced_end.min(end);
         self.journal_start = (Offset(0), 0);
@@ -214,7 +205,7 @@ impl<D: Disk> Log<D> {
 
     /// Returns the set that makes the truncation durable, including the removal of files.
     fn truncation_sync_set(&mut self) -> io::Result<SyncSet<D>> {
-        self.entries_dirty = true;
+        self.dirty.mark_entries();
         self.check();
         self.sync_set()
     }

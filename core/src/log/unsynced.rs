@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_noted_under_another_kernel_is_in_doubt() {
+    fn partitions_from_another_boot_are_suspect() {
         let (now, before) = (Uuid([1; 16]), Uuid([2; 16]));
         let [kept, lost] =
             [0, 3].map(|index| PartitionId { topic: Uuid([7; 16]), index: PartitionIndex(index) });

@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_back_and_nothing_else() {
+    fn records_round_trip_and_truncated_ones_are_rejected() {
         let directory = Uuid(*b"0123456789abcdef");
         let endpoint = VoterEndpoint { listener: "CONTROLLER".into(), host: "h".repeat(300), port: 9093 };
         let voter = Voter { directory, endpoints: vec![endpoint] };

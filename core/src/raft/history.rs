@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_log_says_what_it_said_before() {
+    fn truncation_restores_the_earlier_membership() {
         let given = Membership { voters: set(&[(1, 0), (2, 0)]), ..Membership::default() };
         let mut history = VoterHistory::new(given.clone());
         assert!(!history.note(Offset(0), &Control::LeaderChange { leader: NodeId(1), voters: Vec::new() }));

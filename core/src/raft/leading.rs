@@ -67,7 +67,7 @@ impl Raft {
     pub(super) fn commit(&mut self, effects: &mut Vec<Effect>) {
         let Role::Leader { epoch_start: Some(start), .. } = self.role else { return };
         let committed = self.durable_on(self.needed()).filter(|end| start < *end);
-        if let Some(end) = self.or_planted(committed, start) {
+        if let Some(end) = self.or_injected(committed, start) {
             self.advance(end.min(self.log.offset), effects);
         }
     }

@@ -42,19 +42,19 @@ impl Raft {
     /// Starts a change of the voter set, if this node is the leader and the previous change is committed.
     pub(super) fn change(&mut self, now: Mono, to: VoterSet, effects: &mut Vec<Effect>) {
         let (formed, named) = (self.members.is_formed, self.members.at);
-        let is_near = self.members.voters.differs_by_at_most_one(&to) && !to.is_empty();
+        let is_single_change = self.members.voters.differs_by_at_most_one(&to) && !to.is_empty();
         let (epoch, committed, me) = (self.state.epoch, self.high_watermark, self.me.node);
-        let (known, silent_since) = (&self.members.voters, self.timing.recent());
+        let (known, recent_window) = (&self.members.voters, self.timing.recent());
         let Role::Leader { epoch_start, is_changing, voters } = &mut self.role else {
             return effects.push(Effect::NoChange(NoChange::NotLeader));
         };
-        let is_settled = |at: Option<Offset>| at.is_some_and(|at| at < committed);
+        let is_committed = |at: Option<Offset>| at.is_some_and(|at| at < committed);
         // A leader that has committed nothing in its epoch may not know the last change (errata of Ongaro's
         // dissertation, and KIP-853).
-        if !formed || *is_changing || !is_settled(named) || !is_settled(*epoch_start) {
+        if !formed || *is_changing || !is_committed(named) || !is_committed(*epoch_start) {
             return effects.push(Effect::NoChange(NoChange::NotYet));
         }
-        if !is_near {
+        if !is_single_change {
             return effects.push(Effect::NoChange(NoChange::TooMuch));
         }
         // A voter that is being added has just caught up, so it counts as reachable.
@@ -62,7 +62,7 @@ impl Raft {
             let heard = voters.get(node).filter(|progress| progress.has_fetched);
             *node == me
                 || known.get(*node).is_none()
-                || heard.is_some_and(|p| now < p.heard_at + silent_since)
+                || heard.is_some_and(|p| now < p.heard_at + recent_window)
         };
         if to.nodes().filter(is_reachable).count() < majority(to.len()) {
             return effects.push(Effect::NoChange(NoChange::TooFew));

@@ -7,24 +7,24 @@
 //! |------------------------------------|-------------------------------------------|---------------------------------------------------|
 //! | Down                               | it starts                                 | Unattached                                        |
 //! | Down                               | it starts as the only voter               | Candidate                                         |
-//! | Unattached, Follower               | nobody leads for an election's time       | Prospective: asks whether it would be elected     |
-//! | Unattached, Follower               | nobody leads, and it is the only voter    | Candidate                                         |
-//! | Follower                           | nobody leads, and it is no voter          | Unattached                                        |
-//! | Prospective                        | a majority would elect it                 | Candidate: the next epoch, its own vote, on disk  |
-//! | Prospective                        | a majority would not, or the time is over | Unattached, for a while that is drawn             |
-//! | Prospective                        | its vote goes to another                  | Unattached                                        |
-//! | Candidate                          | a majority has voted for it               | Leader: the driver appends a leader change record |
-//! | Candidate                          | a majority has not                        | Unattached, for a while that is drawn             |
-//! | Candidate                          | the time is over                          | Prospective                                       |
-//! | Leader                             | no majority has fetched for its time      | Unattached                                        |
+//! | Unattached, Follower               | an election timeout                       | Prospective: starts a pre-vote                    |
+//! | Unattached, Follower               | a timeout as the only voter               | Candidate                                         |
+//! | Follower                           | a timeout as an observer                  | Unattached                                        |
+//! | Prospective                        | a majority of pre-votes                   | Candidate: the next epoch, its own vote, on disk  |
+//! | Prospective                        | a lost or expired pre-vote                | Unattached, for a random backoff                  |
+//! | Prospective                        | granting its vote                         | Unattached                                        |
+//! | Candidate                          | a majority of votes                       | Leader: the driver appends a leader change record |
+//! | Candidate                          | a majority of refusals                    | Unattached, for a random backoff                  |
+//! | Candidate                          | an expired election                       | Prospective                                       |
+//! | Leader                             | no recent fetch from a majority           | Unattached                                        |
 //! | Leader                             | it resigns                                | Unattached                                        |
 //! | Leader                             | its removal from the voters has committed | Unattached: it resigns                            |
 //! | Unattached, Follower               | its leader resigns and has chosen it      | Candidate                                         |
 //! | Follower                           | its leader resigns and has chosen another | Unattached, until its turn                        |
 //! | Follower                           | the connection to its leader is lost      | Follower, for a short time only                   |
-//! | Unattached, Prospective, Candidate | word of who leads its epoch               | Follower                                          |
-//! | Prospective, Candidate             | it is no voter any more                   | Unattached                                        |
-//! | any                                | word of a later epoch                     | Unattached in it, or Follower of its leader       |
+//! | Unattached, Prospective, Candidate | learning its epoch's leader               | Follower                                          |
+//! | Prospective, Candidate             | its removal from the voters               | Unattached                                        |
+//! | any                                | seeing a later epoch                      | Unattached in it, or Follower of its leader       |
 //!
 //! A follower's fetch offset shows how much of the log it has on disk. A vote is sent only after it is durable. An
 //! entry is committed once it is durable on a majority, and it or a later such entry belongs to the leader's own epoch
@@ -42,6 +42,8 @@
 //! epochs, but it can only run in a later epoch than the one in which it was added.
 
 pub mod control;
+#[cfg(test)]
+mod examples;
 mod history;
 mod leading;
 mod members;
@@ -436,9 +438,9 @@ impl Raft {
         if self.persisted == self.state {
             return;
         }
-        let tells =
+        let reveals_state =
             |effect: &Effect| matches!(effect, Effect::Ask(..) | Effect::Answer(..) | Effect::Lead(_));
-        let (held, rest): (Vec<Effect>, Vec<Effect>) = effects.drain(first..).partition(tells);
+        let (held, rest): (Vec<Effect>, Vec<Effect>) = effects.drain(first..).partition(reveals_state);
         self.held.extend(held);
         effects.extend(rest);
     }
@@ -466,9 +468,9 @@ impl Raft {
     /// because it may be the only one with all committed entries (dissertation, §4.2.2), and a non-voter without which
     /// no leader can be elected.
     fn may_campaign(&self) -> bool {
-        let is_settled = self.members.at.is_none_or(|at| at < self.high_watermark);
+        let is_committed = self.members.at.is_none_or(|at| at < self.high_watermark);
         let was = self.members.before.get(self.me.node).map(|voter| voter.directory);
-        self.is_voter() || self.is_needed_as_candidate || !is_settled && was == Some(self.me.directory)
+        self.is_voter() || self.is_needed_as_candidate || !is_committed && was == Some(self.me.directory)
     }
 
     /// Returns the node's own vote, if it has one: a candidate need not be a voter any more.
@@ -481,7 +483,7 @@ impl Raft {
     /// quorum already exists.
     fn needed(&self) -> usize {
         let voters = self.members.voters.len();
-        self.needed_or_planted(if self.members.is_formed { majority(voters) } else { voters.max(1) })
+        self.needed_or_injected(if self.members.is_formed { majority(voters) } else { voters.max(1) })
     }
 
     fn others(&self) -> impl Iterator<Item = ReplicaKey> {
@@ -560,7 +562,9 @@ impl Raft {
     /// Counts the votes, and acts once enough voters have granted or refused theirs.
     fn count(&mut self, now: Mono, random: u64, effects: &mut Vec<Effect>) {
         let (needed, voters) = (self.needed(), &self.members.voters);
-        let count = |said: &BTreeSet<NodeId>| said.iter().filter(|node| voters.get(**node).is_some()).count();
+        let count = |responders: &BTreeSet<NodeId>| {
+            responders.iter().filter(|node| voters.get(**node).is_some()).count()
+        };
         let is_lost = |refused: &BTreeSet<NodeId>| voters.len() < needed + count(refused);
         match &self.role {
             Role::Prospective { granted, .. } if needed <= count(granted) => {
@@ -658,8 +662,8 @@ impl Raft {
         effects: &mut Vec<Effect>,
     ) {
         self.observe_epoch(now, random, epoch, effects);
-        let is_news = !matches!(self.role, Role::Down | Role::Leader { .. } | Role::Follower { .. });
-        if epoch != self.state.epoch || leader == self.me.node || !is_news {
+        let lacks_leader = !matches!(self.role, Role::Down | Role::Leader { .. } | Role::Follower { .. });
+        if epoch != self.state.epoch || leader == self.me.node || !lacks_leader {
             return;
         }
         self.role = Role::Follower { leader, has_answered: false };

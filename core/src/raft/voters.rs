@@ -158,13 +158,13 @@ mod tests {
         let voters = set(&[(1, 1), (2, 0)]);
         let key = |node, dir| ReplicaKey { node: NodeId(node), directory: Uuid([dir; 16]) };
         assert!(voters.has(key(1, 1)) && !voters.has(key(1, 9)));
-        assert!(voters.has(key(2, 7)), "whichever it has");
+        assert!(voters.has(key(2, 7)), "a zero directory id matches any");
         assert!(!voters.has(key(3, 3)));
         assert!(voters.differs_by_at_most_one(&set(&[(1, 1), (2, 7)])));
         assert!(set(&[(1, 1), (2, 2)]).differs_by_at_most_one(&set(&[(1, 1)])));
         assert!(
             !set(&[(1, 1), (2, 2)]).differs_by_at_most_one(&set(&[(1, 1), (2, 9)])),
-            "majorities that do not meet"
+            "the majorities need not overlap"
         );
     }
 }

@@ -14,6 +14,8 @@
 //!   second condition is needed because this leader's high watermark may still trail the previous leader's.
 //! - A follower that has not caught up within `replica.lag.time.max.ms` leaves the set until it catches up.
 
+#[cfg(test)]
+mod examples;
 mod mutants;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -385,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn what_everybody_in_sync_has_is_committed() {
+    fn records_on_all_in_sync_replicas_are_committed() {
         let mut leader = Leader::new(NodeId(1), &image(&[1, 2, 3], 0), 2, Offset(10), at(0));
         assert_eq!(leader.committed(Offset(20)), Some(Offset(0)));
         leader.fetched(at(1), NodeId(2), BrokerEpoch(7), Offset(15), Offset(20));
@@ -408,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_to_be_added_counts_from_the_question_on() {
+    fn a_joining_replica_counts_once_proposed() {
         let mut leader = Leader::new(NodeId(1), &image(&[1], 3), 1, Offset(10), at(0));
         leader.fetched(at(1), NodeId(2), BrokerEpoch(7), Offset(9), Offset(20));
         // The follower has everything committed, but not everything from before this epoch (KAFKA-7128).
@@ -444,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_late_counts_until_that_is_agreed() {
+    fn a_lagging_replica_counts_until_its_removal_is_confirmed() {
         let mut leader = Leader::new(NodeId(1), &image(&[1, 2], 0), 1, Offset(0), at(0));
         leader.fetched(at(10), NodeId(2), BrokerEpoch(7), Offset(5), Offset(5));
         assert_eq!(leader.propose(at(41), Offset(5), Offset(5), LAG, |_, _| true), None);
@@ -457,7 +459,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_late_stays_out_though_nothing_commits_without_it() {
+    fn a_lagging_replica_stays_out_below_min_in_sync() {
         let mut leader = Leader::new(NodeId(1), &image(&[1, 2], 0), 2, Offset(0), at(0));
         let propose = |leader: &mut Leader| leader.propose(at(41), Offset(5), Offset(9), LAG, |_, _| true);
         leader.fetched(at(10), NodeId(2), BrokerEpoch(7), Offset(5), Offset(5));
@@ -469,7 +471,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_that_is_damaged_counts_once_it_was_fetched_again() {
+    fn a_corrupt_replica_counts_once_rebuilt() {
         let mut leader = Leader::new(NodeId(1), &image(&[1, 2], 0), 1, Offset(0), at(0));
         let joins = |leader: &mut Leader| {
             leader

@@ -34,9 +34,9 @@ pub const NO_PRODUCER: ProducerId = ProducerId(-1);
 /// open transaction.
 const EPOCH_LAST: i16 = i16::MAX - 1;
 /// The maximum number of transactional ids that one sweep checks for expiry.
-const LOOKS_AT_ONCE: usize = 1_000;
+const EXPIRY_SCAN_MAX: usize = 1_000;
 /// The protocol version in which each transaction bumps the epoch (`transaction.version=2`).
-const EPOCH_EACH: i16 = 2;
+const TRANSACTION_VERSION_2: i16 = 2;
 
 /// The state of a transactional id, numbered as in Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -237,7 +237,7 @@ pub struct TransactionCoordinator {
     weight: usize,
     /// The earlier epoch from which each producer may still resume, because it missed a response or its
     /// transaction timed out.
-    replaced: BTreeMap<String, i16>,
+    resumable_epochs: BTreeMap<String, i16>,
     /// When each open transaction times out.
     timers: BTreeMap<String, Mono>,
     /// The entries of `timers`, ordered by deadline.
@@ -253,7 +253,7 @@ impl TransactionCoordinator {
             config,
             stored: BTreeMap::new(),
             weight: 0,
-            replaced: BTreeMap::new(),
+            resumable_epochs: BTreeMap::new(),
             timers: BTreeMap::new(),
             due: BTreeSet::new(),
             checked: None,
@@ -265,7 +265,7 @@ impl TransactionCoordinator {
         &self.stored
     }
 
-    fn begin(
+    fn init_producer_id(
         &mut self,
         now: Now,
         id: String,
@@ -301,16 +301,17 @@ impl TransactionCoordinator {
         if before.status.is_prepared() {
             return refused(ErrorCode::ConcurrentTransactions);
         }
-        let may_go_on =
-            |(producer, epoch)| producer == before.producer && self.replaced.get(&id) == Some(&epoch);
+        let may_resume =
+            |(producer, epoch)| producer == before.producer && self.resumable_epochs.get(&id) == Some(&epoch);
         // The reserved epoch is never given to a client, so the client resumes under a new producer id.
-        let is_current =
-            |known| known == (before.producer, before.epoch) || EPOCH_LAST < before.epoch && may_go_on(known);
+        let is_current = |known| {
+            known == (before.producer, before.epoch) || EPOCH_LAST < before.epoch && may_resume(known)
+        };
         if let Some((producer, epoch)) = known.filter(|known| !is_current(*known)) {
-            let is_again = may_go_on((producer, epoch));
+            let is_retry = may_resume((producer, epoch));
             // The epochs of the previous producer id were exhausted.
             let is_rotated = producer == before.previous && epoch == EPOCH_LAST && before.epoch == 0;
-            return match is_again || is_rotated {
+            return match is_retry || is_rotated {
                 true if before.status != Status::Ongoing => {
                     Answer::Identity(Ok((before.producer, before.epoch)), None)
                 }
@@ -321,7 +322,7 @@ impl TransactionCoordinator {
             // The client retries until the previous producer's transaction has been aborted.
             let prepared = self.abort(now, &id, out);
             if known.is_none() {
-                self.replaced.remove(&id);
+                self.resumable_epochs.remove(&id);
             }
             return Answer::Identity(Err(ErrorCode::ConcurrentTransactions), Some(prepared));
         }
@@ -336,10 +337,10 @@ impl TransactionCoordinator {
             after.epoch += 1;
         }
         let resumable = known.map(|(_, epoch)| epoch);
-        planted!("transaction/successor-keeps-the-old-epoch-valid": resumable = resumable.or(self.replaced.get(&id).copied()));
+        planted!("transaction/successor-keeps-the-old-epoch-valid": resumable = resumable.or(self.resumable_epochs.get(&id).copied()));
         match resumable {
-            Some(epoch) => self.replaced.insert(id.clone(), epoch),
-            None => self.replaced.remove(&id),
+            Some(epoch) => self.resumable_epochs.insert(id.clone(), epoch),
+            None => self.resumable_epochs.remove(&id),
         };
         let identity = (after.producer, after.epoch);
         out.records.push(Record { id, value: Some(after) });
@@ -356,10 +357,10 @@ impl TransactionCoordinator {
         let next = NO_PRODUCER;
         let after =
             Transaction { epoch, next, status: Status::PrepareAbort, updated: now.wall, ..before.clone() };
-        self.replaced.insert(id.to_owned(), before.epoch);
+        self.resumable_epochs.insert(id.to_owned(), before.epoch);
         let prepared = prepared(id, &after);
         out.records.push(Record { id: id.to_owned(), value: Some(after) });
-        self.is_due(id, None);
+        self.set_deadline(id, None);
         prepared
     }
 
@@ -408,7 +409,7 @@ impl TransactionCoordinator {
             after.partitions.entry(topic).or_default().extend(indexes);
         }
         if !is_open {
-            self.is_due(&speaker.id, Some(self::after(now, after.timeout_ms)));
+            self.set_deadline(&speaker.id, Some(self::after(now, after.timeout_ms)));
         }
         out.records.push(Record { id: speaker.id, value: Some(after) });
         Ok(())
@@ -445,7 +446,7 @@ impl TransactionCoordinator {
         let Some(before) = self.stored.get(&speaker.id) else {
             return refused(ErrorCode::InvalidProducerIdMapping);
         };
-        let has_own_epoch = EPOCH_EACH <= version;
+        let has_own_epoch = TRANSACTION_VERSION_2 <= version;
         // Detect a retry after a lost response: the producer does not know its new epoch or producer id yet.
         let is_bumped = speaker.producer == before.producer
             && speaker.epoch.checked_add(1) == Some(before.epoch)
@@ -456,8 +457,8 @@ impl TransactionCoordinator {
         // taken over the transactional id.
         let has_ended = !matches!(before.status, Status::Empty | Status::Ongoing);
         planted!("transaction/revives-the-replaced": has_ended = before.status != Status::Ongoing);
-        let is_again = has_own_epoch && has_ended && (is_bumped || is_rotated);
-        if !is_again && let Err(code) = self.find(&speaker) {
+        let is_retry = has_own_epoch && has_ended && (is_bumped || is_rotated);
+        if !is_retry && let Err(code) = self.find(&speaker) {
             return refused(code);
         }
         let current = (before.producer, before.epoch);
@@ -466,15 +467,15 @@ impl TransactionCoordinator {
             Status::Ongoing => {}
             Status::PrepareCommit | Status::PrepareAbort => {
                 let is_same = is_same(before.status == Status::PrepareCommit);
-                let is_known = is_same && (is_again || !has_own_epoch);
+                let is_known = is_same && (is_retry || !has_own_epoch);
                 // The producer is aborting its next transaction, whose writes were waiting for these markers.
-                let aborts_next = has_own_epoch && !is_again && !commits;
+                let aborts_next = has_own_epoch && !is_retry && !commits;
                 return refused(match is_known || aborts_next {
                     true => ErrorCode::ConcurrentTransactions,
                     false => ErrorCode::InvalidTxnState,
                 });
             }
-            Status::CompleteCommit | Status::CompleteAbort if is_again || !has_own_epoch => {
+            Status::CompleteCommit | Status::CompleteAbort if is_retry || !has_own_epoch => {
                 planted!("transaction/refuses-a-second-commit", return refused(ErrorCode::InvalidTxnState););
                 return match is_same(before.status == Status::CompleteCommit) {
                     true => Answer::Identity(Ok(current), None),
@@ -509,7 +510,7 @@ impl TransactionCoordinator {
         let identity =
             if after.next == NO_PRODUCER { (after.producer, after.epoch) } else { (after.next, 0) };
         let prepared = prepared(&speaker.id, &after);
-        self.is_due(&speaker.id, None);
+        self.set_deadline(&speaker.id, None);
         out.records.push(Record { id: speaker.id, value: Some(after) });
         Answer::Identity(Ok(identity), Some(prepared))
     }
@@ -531,7 +532,7 @@ impl TransactionCoordinator {
             aborted.push(self.abort(now, &id, out));
         }
         let behind = self.checked.take().map_or(Bound::Unbounded, Bound::Excluded);
-        let following = self.stored.range::<String, _>((behind, Bound::Unbounded)).take(LOOKS_AT_ONCE);
+        let following = self.stored.range::<String, _>((behind, Bound::Unbounded)).take(EXPIRY_SCAN_MAX);
         let (mut looked_at, mut last) = (0, None);
         for (id, known) in following {
             let is_idle = known.status != Status::Ongoing && !known.status.is_prepared();
@@ -540,12 +541,12 @@ impl TransactionCoordinator {
             }
             (looked_at, last) = (looked_at + 1, Some(id));
         }
-        self.checked = last.filter(|_| looked_at == LOOKS_AT_ONCE).cloned();
+        self.checked = last.filter(|_| looked_at == EXPIRY_SCAN_MAX).cloned();
         aborted
     }
 
     /// Sets the time at which an open transaction is aborted. `None` cancels the timer.
-    fn is_due(&mut self, id: &str, at: Option<Mono>) {
+    fn set_deadline(&mut self, id: &str, at: Option<Mono>) {
         if let Some(before) = self.timers.remove(id) {
             self.due.remove(&(before, id.to_owned()));
         }
@@ -612,7 +613,7 @@ impl Shard for TransactionCoordinator {
     fn handle(&mut self, now: Now, ticket: Ticket, request: Request, out: &mut Decided<Self>) {
         let answer = match request {
             Request::Begin { id, timeout_ms, known, fresh } => {
-                self.begin(now, id, timeout_ms, known, fresh, out)
+                self.init_producer_id(now, id, timeout_ms, known, fresh, out)
             }
             Request::Add(speaker, partitions, version) => {
                 Answer::Added(self.add(now, speaker, partitions, version, out))
@@ -634,7 +635,7 @@ impl Shard for TransactionCoordinator {
             Request::Renew(producers) => {
                 for (id, fresh) in producers {
                     if let Some(known) = self.stored.get(&id).cloned() {
-                        self.is_due(&id, None);
+                        self.set_deadline(&id, None);
                         out.records.push(Record { id, value: Some(known.renewed(fresh)) });
                     }
                 }
@@ -665,7 +666,7 @@ impl Shard for TransactionCoordinator {
                 self.stored.insert(record.id.clone(), transaction.clone())
             }
             None => {
-                self.replaced.remove(&record.id);
+                self.resumable_epochs.remove(&record.id);
                 self.stored.remove(&record.id)
             }
         };
@@ -682,6 +683,6 @@ impl Shard for TransactionCoordinator {
         let open: Vec<(String, Mono)> =
             open.map(|(id, known)| (id.clone(), after(now, left_ms(known)))).collect();
         planted!("transaction/no-timeout-after-loading": open = Vec::new());
-        open.into_iter().for_each(|(id, at)| self.is_due(&id, Some(at)));
+        open.into_iter().for_each(|(id, at)| self.set_deadline(&id, Some(at)));
     }
 }

@@ -6,6 +6,8 @@ pub mod access;
 pub mod configuration;
 pub mod health;
 pub mod log_dirs;
+#[doc(hidden)]
+pub mod mirror_status;
 pub mod nodes;
 pub mod queues;
 pub mod reassign;

@@ -10,7 +10,7 @@ use ottla_base::env::objects::{
 
 use super::SimBucket;
 use crate::{
-    bucket::{Bucket, Class, Fate, Write},
+    bucket::{Bucket, Class, RequestPlan, Write},
     world::{Life, timers::SimSleep},
 };
 
@@ -25,9 +25,9 @@ pub(crate) struct SimStore {
 
 impl SimStore {
     /// Starts a request, and returns the send time and the planned outcome.
-    fn start(&self, class: Class) -> Result<(u64, Fate), StoreError> {
+    fn start(&self, class: Class) -> Result<(u64, RequestPlan), StoreError> {
         self.life.check().map_err(|e| StoreError::new(StoreErrorKind::Unavailable, e.to_string()))?;
-        let fate = self.bucket.with(|bucket| bucket.draw_fate(&self.life.node, class));
+        let fate = self.bucket.with(|bucket| bucket.plan_request(&self.life.node, class));
         Ok((self.bucket.world.now_ns(), fate))
     }
 

@@ -141,7 +141,7 @@ impl SimBucket {
 
     /// Returns the number of writes that have been sent but have not yet taken effect.
     pub fn writes_under_way(&self) -> usize {
-        self.with(|bucket| bucket.under_way.len())
+        self.with(|bucket| bucket.in_flight.len())
     }
 
     /// Returns the counts so far.

@@ -10,7 +10,7 @@ use bytes::{Buf, Bytes, BytesMut};
 
 use tokio::sync::Notify;
 
-use super::{Crash, timers::Awaited};
+use super::{Crash, timers::IoWaiter};
 use crate::{
     draw::{self, Draws},
     trace::fnv,
@@ -43,7 +43,7 @@ pub(crate) struct Pipe {
     /// The index of the link that carries this pipe.
     pub(crate) link: usize,
     pub(crate) inner: Mutex<PipeState>,
-    pub(crate) room: Notify,
+    pub(crate) writable: Notify,
 }
 
 #[derive(Default)]
@@ -59,8 +59,8 @@ pub(crate) struct PipeState {
     pub(crate) reset_ns: Option<u64>,
     /// Whether the peer's socket is gone, as after a power loss. Sent data is discarded, and causes a reset
     /// once the peer's kernel is up.
-    pub(crate) silent: bool,
-    pub(crate) reader: Awaited,
+    pub(crate) is_peer_gone: bool,
+    pub(crate) reader: IoWaiter,
     /// The number of bytes that the reader is waiting for.
     pub(crate) awaited_bytes: usize,
 }
@@ -81,13 +81,13 @@ impl PipeState {
     }
 
     /// Appends the segments that have arrived to `buf` until it has added `enough` bytes, but never more than
-    /// `room`. Returns the number of bytes added.
-    pub(crate) fn take(&mut self, now_ns: u64, enough: usize, room: usize, buf: &mut BytesMut) -> usize {
+    /// `writable`. Returns the number of bytes added.
+    pub(crate) fn take(&mut self, now_ns: u64, enough: usize, writable: usize, buf: &mut BytesMut) -> usize {
         let mut taken = 0;
-        while taken < enough.min(room)
+        while taken < enough.min(writable)
             && let Some((_, front)) = self.segments.front_mut().filter(|(at, _)| *at <= now_ns)
         {
-            let count = front.len().min(room - taken);
+            let count = front.len().min(writable - taken);
             buf.extend_from_slice(&front[..count]);
             front.advance(count);
             if front.is_empty() {
@@ -108,7 +108,7 @@ impl Pipe {
     pub(crate) fn reset(&self, at_ns: u64) {
         self.lock().reset_ns.get_or_insert(at_ns);
         self.lock().reader.wake();
-        self.room.notify_one();
+        self.writable.notify_one();
     }
 }
 
@@ -127,7 +127,7 @@ pub(crate) struct Link {
     pub(crate) blocked: bool,
     /// This link's segment loss probability, which applies if it exceeds the network-wide one.
     loss: u64,
-    draws: draw::Stream,
+    random: draw::Stream,
 }
 
 /// All links and ports.
@@ -164,7 +164,7 @@ impl NetState {
             self.links.push(Link {
                 blocked: false,
                 loss: 0,
-                draws: self.source.long_stream("link", fnv(name.as_bytes())),
+                random: self.source.long_stream("link", fnv(name.as_bytes())),
             });
             self.links.len() - 1
         })
@@ -172,10 +172,10 @@ impl NetState {
 
     pub(crate) fn latency_ns(&mut self, link: usize) -> u64 {
         let faults = self.faults;
-        let Link { draws, loss, .. } = &mut self.links[link];
+        let Link { random, loss, .. } = &mut self.links[link];
         let lost_ns =
-            if draws.chance(faults.loss.max(*loss)) { draws.range(200_000_000, 1_000_000_000) } else { 0 };
-        draws.range(faults.latency_min_us, faults.latency_max_us) * 1_000 + lost_ns
+            if random.chance(faults.loss.max(*loss)) { random.range(200_000_000, 1_000_000_000) } else { 0 };
+        random.range(faults.latency_min_us, faults.latency_max_us) * 1_000 + lost_ns
     }
 
     pub(crate) fn set_loss(&mut self, from: &str, to: &str, loss: u64) {
@@ -195,7 +195,7 @@ impl NetState {
         }
         for pipe in self.pipes.iter().filter(|pipe| pipe.link == link) {
             // Held segments are retransmitted a random delay after the link heals.
-            let resent_ns = now_ns + self.links[link].draws.range(1_000_000, 400_000_000);
+            let resent_ns = now_ns + self.links[link].random.range(1_000_000, 400_000_000);
             let mut inner = pipe.lock();
             if std::mem::take(&mut inner.held) {
                 for segment in &mut inner.segments {
@@ -220,10 +220,10 @@ impl NetState {
                     let latency = self.latency_ns(pipe.link);
                     pipe.reset(now_ns + latency);
                 }
-                Crash::Process | Crash::Power => pipe.lock().silent = true,
+                Crash::Process | Crash::Power => pipe.lock().is_peer_gone = true,
             }
             pipe.lock().reader.wake();
-            pipe.room.notify_one();
+            pipe.writable.notify_one();
         }
         self.pipes.retain(|p| *p.from != *node && *p.to != *node);
     }

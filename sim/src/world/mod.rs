@@ -26,8 +26,8 @@ use madsim::{
 use self::{
     links::{LinkFaults, NetState},
     observer::{Observer, Step},
-    speaker::speaking,
-    timers::{Timers, keep_time},
+    speaker::with_process,
+    timers::{Timers, run_timers},
 };
 use crate::{
     bucket::Bucket,
@@ -207,7 +207,7 @@ impl World {
         let world =
             World(Arc::new(Inner { state, timers, handle, time, keeps_trace, observer: OnceLock::new() }));
         let keeper = world.0.handle.create_node().name(TIMEKEEPER).build();
-        drop(keeper.spawn(keep_time(world.clone())));
+        drop(keeper.spawn(run_timers(world.clone())));
         world
     }
 
@@ -410,7 +410,7 @@ impl World {
                 .and_then(|n| n.handle.clone())
         };
         let is_heard = self.0.keeps_trace || self.observer().is_some();
-        let task = if is_heard { speaking(self.clone(), life.clone(), task) } else { task };
+        let task = if is_heard { with_process(self.clone(), life.clone(), task) } else { task };
         match handle {
             Some(handle) => drop(handle.spawn(task)),
             None => drop(madsim::task::spawn(task)),

@@ -8,17 +8,19 @@ use super::{
 };
 use crate::cache::Task;
 
-type Speaker = Arc<(World, Arc<Life>)>;
+type CurrentProcess = Arc<(World, Arc<Life>)>;
 
 thread_local! {
     /// The process that owns the running task.
-    static SPEAKER: RefCell<Option<Speaker>> = const { RefCell::new(None) };
+    static CURRENT_PROCESS: RefCell<Option<CurrentProcess>> = const { RefCell::new(None) };
 }
 
 /// Returns the current process. A process that has ended may still run until it is killed, but its output is
 /// discarded.
-fn speaker() -> Option<Speaker> {
-    SPEAKER.with_borrow(Clone::clone).filter(|speaker| speaker.0.is_free() && speaker.1.check().is_ok())
+fn speaker() -> Option<CurrentProcess> {
+    CURRENT_PROCESS
+        .with_borrow(Clone::clone)
+        .filter(|speaker| speaker.0.is_free() && speaker.1.check().is_ok())
 }
 
 /// Adds a trace annotation for the running task's node ([`World::remark`]). Does nothing outside a task.
@@ -36,20 +38,20 @@ pub fn log(line: &LogLine) {
 }
 
 /// Wraps `task` so that its trace annotations and log lines are attributed to its process.
-pub(crate) fn speaking(world: World, life: Arc<Life>, mut task: Task) -> Task {
+pub(crate) fn with_process(world: World, life: Arc<Life>, mut task: Task) -> Task {
     let speaker = Arc::new((world, life));
     Box::pin(poll_fn(move |context| {
-        SPEAKER.set(Some(speaker.clone()));
-        let _turn = Turn;
+        CURRENT_PROCESS.set(Some(speaker.clone()));
+        let _turn = ProcessGuard;
         task.as_mut().poll(context)
     }))
 }
 
 /// A guard that clears the current process after a poll, even if the task panics.
-struct Turn;
+struct ProcessGuard;
 
-impl Drop for Turn {
+impl Drop for ProcessGuard {
     fn drop(&mut self) {
-        SPEAKER.take();
+        CURRENT_PROCESS.take();
     }
 }

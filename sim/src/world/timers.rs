@@ -5,7 +5,7 @@
 //! stored here, where they can be cancelled, and only the earliest is registered with madsim. A dedicated
 //! task, the timekeeper, wakes the tasks whose timers have expired.
 //!
-//! Waits for incoming bytes and for write completions are rarely cancelled, so an [`Awaited`] registers its
+//! Waits for incoming bytes and for write completions are rarely cancelled, so an [`IoWaiter`] registers its
 //! task directly with madsim.
 
 use std::{
@@ -37,7 +37,7 @@ struct Inner {
     /// The pending timers, sorted by key. Most are due either soon or last, so they are near an end of the
     /// queue.
     waiting: VecDeque<(Key, Waker)>,
-    made: u64,
+    last_id: u64,
     /// The timekeeper's waker, which madsim next wakes at `next_ns`.
     keeper: Option<Waker>,
     next_ns: u64,
@@ -63,7 +63,7 @@ impl Alarms {
 impl Timers {
     pub(crate) fn new(time: &TimeHandle) -> Timers {
         let alarms = Alarms { began: time.now_instant() - time.elapsed(), sleep: time.sleep(Duration::ZERO) };
-        Timers(Mutex::new(Inner { waiting: VecDeque::new(), made: 0, keeper: None, next_ns: 0, alarms }))
+        Timers(Mutex::new(Inner { waiting: VecDeque::new(), last_id: 0, keeper: None, next_ns: 0, alarms }))
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -95,7 +95,7 @@ impl Inner {
 }
 
 /// Runs the timekeeper for as long as its node is up, waking the tasks whose timers have expired.
-pub(crate) async fn keep_time(world: World) {
+pub(crate) async fn run_timers(world: World) {
     let mut due = Vec::new();
     poll_fn(|cx| {
         let now_ns = world.now_ns();
@@ -115,9 +115,9 @@ pub(crate) async fn keep_time(world: World) {
 /// A task that is waiting for I/O, and its wake-up time. The task is woken at that time even if it has
 /// stopped waiting.
 #[derive(Default)]
-pub(crate) struct Awaited(Option<(Waker, u64)>);
+pub(crate) struct IoWaiter(Option<(Waker, u64)>);
 
-impl Awaited {
+impl IoWaiter {
     /// Registers a task to be woken no later than `at_ns`, which must be in the future. `u64::MAX` means no
     /// deadline.
     pub(crate) fn wait(&mut self, world: &World, waker: &Waker, at_ns: u64) {
@@ -176,8 +176,8 @@ impl Future for SimSleep {
             let is_same = waiting.will_wake(cx.waker());
             (!is_same).then(|| std::mem::replace(waiting, cx.waker().clone()))
         } else {
-            inner.made += 1;
-            let key = Key::from(self.at_ns) << 64 | Key::from(inner.made);
+            inner.last_id += 1;
+            let key = Key::from(self.at_ns) << 64 | Key::from(inner.last_id);
             let (Ok(at) | Err(at)) = inner.find(key);
             inner.waiting.insert(at, (key, cx.waker().clone()));
             inner.arm(now_ns);

@@ -28,7 +28,7 @@ pub(super) async fn problems<E: Env>(
     for link in client.links().await.unwrap_or_default() {
         problems.extend(link.problem().map(|why| format!("link {}: {why}", link.name)));
     }
-    for flow in ottla_mirror::flows_into(client).await.unwrap_or_default() {
+    for flow in ottla_admin::mirror_status::flows_into(client).await.unwrap_or_default() {
         problems.extend(flow.problems.first().map(|why| format!("mirror {}: {why}", flow.flow)));
     }
     match services.call_connect(client, Method::GET, "/connectors?expand=status", None).await {

@@ -1,10 +1,10 @@
 //! The links and mirrors that write into the cluster, with their state and its cause.
 
+use ottla_admin::mirror_status::FlowStatus;
 use ottla_client::{
     ClientError, Env,
     link::{LinkStatus, State, lag},
 };
-use ottla_mirror::FlowStatus;
 
 use crate::{
     failure::Failure,
@@ -96,7 +96,7 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
     let failed = |why: ClientError| Html::from(Notice::of_failure(&why.into()));
     let mut blocks = vec![
         visit
-            .ask(|| ottla_mirror::flows_into(visit.client()))
+            .ask(|| ottla_admin::mirror_status::flows_into(visit.client()))
             .await
             .map_or_else(failed, |all| mirrors(&all).into()),
     ];

@@ -19,7 +19,7 @@ use ottla_core::{
 use crate::coordinators::log_ends::end_at;
 use crate::{
     controller::Common,
-    coordinators::log_ends::{Use, log_ends},
+    coordinators::log_ends::{Purpose, log_ends},
 };
 
 /// The results of asking the leaders about partitions that start at their end offset.
@@ -48,7 +48,7 @@ pub(super) async fn look_up<E: Env>(common: &Common<E>, group: &str, work: &Work
     }
     let (settings, image) = (common.settings.latest(), common.channel.quorum.image());
     let is_read_committed = ShareGroupConfig::new(&settings.share, &image, group).is_read_committed;
-    let ends = log_ends(common, &partitions, Use::Start { is_read_committed }).await;
+    let ends = log_ends(common, &partitions, Purpose::Start { is_read_committed }).await;
     for (partition, due) in &work.initialize {
         let mut end = ends.get(partition).copied();
         if let (Some(Ok(present)), Start::Since(time, epoch)) = (end, due.start) {

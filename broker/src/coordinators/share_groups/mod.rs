@@ -13,11 +13,7 @@ mod latest;
 pub(crate) mod positions;
 mod round;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_core::share::group::Start;
 use ottla_core::{
@@ -28,17 +24,18 @@ use ottla_core::{
         state::ShareKey,
     },
 };
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use self::{positions::Position, round::Rounds};
-use super::{groups::Groups, shard::Unanswered, share_state::StateClient};
-use crate::{common::NO_PANIC, controller::Common};
+use super::{groups::Groups, shard::ShardError, share_state::StateClient};
+use crate::controller::Common;
 
 /// The initial and the maximum backoff between attempts.
-const PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
+const BACKOFF: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
 
 /// The work that remains after an attempt.
-type Remaining = Result<Arc<Work>, Unanswered>;
+type Remaining = Result<Arc<Work>, ShardError>;
 
 /// Initializes and deletes the state of the share groups that this broker coordinates.
 pub(crate) struct ShareGroups<E: Env> {
@@ -64,7 +61,7 @@ impl<E: Env> ShareGroups<E> {
             let image = self.common.channel.quorum.image();
             for driver in self.groups.running() {
                 for group in
-                    driver.look(|coordinator| coordinator.groups_with_work(&image)).unwrap_or_default()
+                    driver.inspect(|coordinator| coordinator.groups_with_work(&image)).unwrap_or_default()
                 {
                     self.start(&group);
                 }
@@ -89,7 +86,7 @@ impl<E: Env> ShareGroups<E> {
         loop {
             match until(self.common.env.sleep_until(deadline), self.next_attempt(group)).await {
                 Some(Ok(Ok(work))) if is_done(&work) => return true,
-                None | Some(Err(_) | Ok(Err(Unanswered::Moved))) => return false,
+                None | Some(Err(_) | Ok(Err(ShardError::NotCoordinator))) => return false,
                 Some(Ok(_)) => {}
             }
         }
@@ -101,7 +98,7 @@ impl<E: Env> ShareGroups<E> {
     ///
     /// # Errors
     /// The start offsets may not be committed, so the subscription must not be acknowledged.
-    pub(crate) async fn subscribe(self: &Arc<Self>, group: &str, within: Duration) -> Result<(), Unanswered> {
+    pub(crate) async fn subscribe(self: &Arc<Self>, group: &str, within: Duration) -> Result<(), ShardError> {
         let Common { env, metrics, .. } = &self.common;
         let began = env.now();
         let work = self.choose_starts(group, within).await.inspect_err(|_| self.start(group))?;
@@ -136,7 +133,7 @@ impl<E: Env> ShareGroups<E> {
 
     fn next_attempt(self: &Arc<Self>, group: &str) -> oneshot::Receiver<Remaining> {
         let (sender, receiver) = oneshot::channel();
-        let mut waiting = self.waiting.lock().expect(NO_PANIC);
+        let mut waiting = self.waiting.lock();
         let has_task = waiting.contains_key(group);
         waiting.entry(group.to_owned()).or_default().push(sender);
         drop(waiting);
@@ -149,13 +146,13 @@ impl<E: Env> ShareGroups<E> {
     async fn work(self: Arc<Self>, group: String) {
         let Common { env, stopping, metrics, .. } = &self.common;
         let mut rounds = Rounds::new(&self.common, &self.states, &group);
-        let (mut is_done, mut pause) = (false, PAUSES[0]);
+        let (mut is_done, mut pause) = (false, BACKOFF[0]);
         while let Some(waiters) = self.take_waiters(&group, is_done) {
             let attempted = stopping.run_until_cancelled(self.attempt(&group, &mut rounds)).await;
-            let remaining = attempted.unwrap_or(Err(Unanswered::Moved));
+            let remaining = attempted.unwrap_or(Err(ShardError::NotCoordinator));
             is_done = match &remaining {
                 Ok(work) => work.is_empty(),
-                Err(why) => *why == Unanswered::Moved,
+                Err(why) => *why == ShardError::NotCoordinator,
             };
             for waiter in waiters {
                 // The waiter may have timed out.
@@ -164,21 +161,21 @@ impl<E: Env> ShareGroups<E> {
             if is_done {
                 continue;
             }
-            if let Some(why) = rounds.failure.take().filter(|_| pause == PAUSES[1]) {
+            if let Some(why) = rounds.failure.take().filter(|_| pause == BACKOFF[1]) {
                 metrics.warn_once(
                     &format!("a share group waits for its state to be initialized or deleted: {why}"),
                     env.now(),
                 );
             }
             stopping.run_until_cancelled(env.sleep(pause)).await;
-            pause = (2 * pause).min(PAUSES[1]);
+            pause = (2 * pause).min(BACKOFF[1]);
         }
     }
 
     /// Takes the waiters for the next attempt. Returns `None` if there is neither work nor a waiter, which
     /// ends the task.
     fn take_waiters(&self, group: &str, is_done: bool) -> Option<Vec<oneshot::Sender<Remaining>>> {
-        let mut waiting = self.waiting.lock().expect(NO_PANIC);
+        let mut waiting = self.waiting.lock();
         let waiters = std::mem::take(waiting.get_mut(group)?);
         if is_done && waiters.is_empty() {
             waiting.remove(group);
@@ -208,7 +205,7 @@ impl<E: Env> ShareGroups<E> {
         let request = Request::Advance(group.to_owned(), progress, self.common.channel.quorum.image());
         match driver.ask(request).await? {
             Answer::Work(work) => Ok(Arc::new(work)),
-            other => unreachable!("{other:?} is no work"),
+            other => unreachable!("unexpected response: {other:?}"),
         }
     }
 }

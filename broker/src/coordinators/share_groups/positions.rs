@@ -10,7 +10,7 @@ use ottla_core::{
 use crate::{
     controller::Common,
     coordinators::{
-        log_ends::{Use, log_ends},
+        log_ends::{Purpose, log_ends},
         share_state::{StateClient, call::Call},
     },
 };
@@ -41,11 +41,11 @@ pub(super) async fn positions<E: Env>(
     started.sort();
     started.dedup();
     // Read the end offsets after the group's start offsets, so that no end is before its start.
-    let ends = log_ends(common, &started, Use::Lag).await;
+    let ends = log_ends(common, &started, Purpose::Lag).await;
     // The stored start offset follows the log start offset only while the leader has the queue in memory, so
     // fetch the log start too. Skip leaders that have just failed.
     started.retain(|partition| ends[partition].is_ok());
-    let log_starts = log_ends(common, &started, Use::Retained).await;
+    let log_starts = log_ends(common, &started, Purpose::Retained).await;
     let (mut positions, mut reads, mut trimmed) = (Vec::with_capacity(keys.len()), Vec::new(), Vec::new());
     for (key, outcome) in keys.iter().zip(outcomes) {
         let at = positions.len();

@@ -19,7 +19,7 @@ use super::latest::Latest;
 use crate::{
     controller::Common,
     coordinators::{
-        log_ends::{Use, log_ends},
+        log_ends::{Purpose, log_ends},
         share_state::{StateClient, call::Call},
     },
 };
@@ -76,7 +76,7 @@ impl<'a, E: Env> Rounds<'a, E> {
             return;
         }
         let partitions: Vec<PartitionId> = starts.keys().copied().collect();
-        let ends = log_ends(self.common, &partitions, Use::Start { is_read_committed: false }).await;
+        let ends = log_ends(self.common, &partitions, Purpose::Start { is_read_committed: false }).await;
         let mut unknown = 0_usize;
         for (partition, (state_epoch, start)) in starts {
             let end = ends[&partition].ok();

@@ -5,17 +5,18 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use ottla_core::{env::Env, share::state::ShareKey, types::NodeId};
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::{
     call::{Call, Outcome},
     wire::{Line, go_together},
 };
-use crate::{common::NO_PANIC, controller::Common};
+use crate::controller::Common;
 
 /// The connections to one broker.
 const LINES_MAX: u8 = 8;
@@ -47,7 +48,7 @@ impl<E: Env> Remote<E> {
     /// Queues a call. Its sender is dropped if the broker does not respond.
     pub(super) fn send(self: &Arc<Self>, node: NodeId, call: (ShareKey, Call)) -> oneshot::Receiver<Outcome> {
         let (sender, receiver) = oneshot::channel();
-        let mut queues = self.queues.lock().expect(NO_PANIC);
+        let mut queues = self.queues.lock();
         let queue = queues.entry(node).or_default();
         // Whichever task takes the call before it will take this one too, or come back for it.
         let has_company = queue.waiting.back().is_some_and(|(last, _)| go_together(last, &call));
@@ -75,7 +76,7 @@ impl<E: Env> Remote<E> {
 
     /// Takes the calls of the next request; `None` if nothing waits, which frees the connection.
     fn take(&self, node: NodeId, number: u8) -> Option<Vec<Waiting>> {
-        let mut queues = self.queues.lock().expect(NO_PANIC);
+        let mut queues = self.queues.lock();
         let queue = queues.get_mut(&node)?;
         let (mut taken, mut batches) = (Vec::<Waiting>::new(), 0);
         for (call, sender) in std::mem::take(&mut queue.waiting) {

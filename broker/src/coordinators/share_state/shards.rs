@@ -27,7 +27,7 @@ use crate::{
     controller::Common,
     coordinators::{
         Coordinators,
-        shard::{ShardDriver, Unanswered},
+        shard::{ShardDriver, ShardError},
         witnesses,
     },
     storage::partition::Partition,
@@ -40,7 +40,7 @@ pub(crate) struct StateShards<E: Env> {
     common: Common<E>,
     coordinators: Coordinators<E, ShareStates>,
     /// The logs are a copy, and the states are not fitted to them yet.
-    is_settling: AtomicBool,
+    is_restoring: AtomicBool,
 }
 
 impl<E: Env> StateShards<E> {
@@ -53,12 +53,12 @@ impl<E: Env> StateShards<E> {
             move || ShareStates::new(settings.latest().share.updates_per_snapshot),
             |_| Box::pin(async {}),
         );
-        Arc::new(StateShards { common: common.clone(), coordinators, is_settling: false.into() })
+        Arc::new(StateShards { common: common.clone(), coordinators, is_restoring: false.into() })
     }
 
     /// Starts the shards of the partitions that this broker leads now, and ends those of others.
     pub(crate) fn settle(&self, changed: &[Arc<Partition<E>>]) {
-        self.coordinators.settle(changed);
+        self.coordinators.on_leadership_change(changed);
     }
 
     /// Starts the shards of all partitions that this broker leads.
@@ -72,8 +72,8 @@ impl<E: Env> StateShards<E> {
     }
 
     /// The setting that keeps the topic from being created, in words, if it is needed and missing.
-    pub(crate) fn unmade(&self) -> Option<String> {
-        self.coordinators.unmade()
+    pub(crate) fn creation_error(&self) -> Option<String> {
+        self.coordinators.creation_error()
     }
 
     /// Creates the topic if it is missing.
@@ -115,7 +115,7 @@ impl<E: Env> StateShards<E> {
             proofs.push(witnesses::confirm(&self.common, driver, since));
         }
         let proofs = join_all(proofs).await;
-        let proofs: BTreeMap<PartitionIndex, Result<(), Unanswered>> =
+        let proofs: BTreeMap<PartitionIndex, Result<(), ShardError>> =
             unproven.keys().copied().zip(proofs).collect();
         let mut asked = Vec::with_capacity(calls.len());
         for ((key, call), driver) in calls.into_iter().zip(drivers) {
@@ -135,20 +135,20 @@ impl<E: Env> StateShards<E> {
         Some(self.ask_one(Ok(driver), key.clone(), write.clone()).await)
     }
 
-    fn driver(&self, key: &ShareKey) -> Result<Driver<E>, Unanswered> {
-        match self.is_settling.load(Ordering::Relaxed) {
-            true => Err(Unanswered::Loading),
+    fn driver(&self, key: &ShareKey) -> Result<Driver<E>, ShardError> {
+        match self.is_restoring.load(Ordering::Relaxed) {
+            true => Err(ShardError::Loading),
             false => self.coordinators.of(&key.to_string()),
         }
     }
 
-    async fn ask_one(&self, driver: Result<Driver<E>, Unanswered>, key: ShareKey, call: Call) -> Outcome {
+    async fn ask_one(&self, driver: Result<Driver<E>, ShardError>, key: ShareKey, call: Call) -> Outcome {
         let driver = driver.map_err(refusal)?;
         let image = self.common.channel.quorum.image();
         // This broker may not have heard of a new topic yet, so a key with state is served whatever the metadata says.
         let is_unknown = !matches!(call, Call::Delete { below: Some(_) })
             && image.partition(key.partition.topic, key.partition.index).is_none()
-            && driver.look(|shard| shard.state(&key).is_none()) != Some(false);
+            && driver.inspect(|shard| shard.state(&key).is_none()) != Some(false);
         if is_unknown {
             driver.ask(Request::Summarize(key)).await.map_err(refusal)?;
             let message = "This server does not host this topic-partition.";
@@ -172,7 +172,7 @@ impl<E: Env> StateShards<E> {
             Call::Summarize => Request::Summarize(key),
         });
         let reply = asked.await.map_err(refusal)?;
-        if driver.look(ShareStates::needs_pruning) == Some(true) {
+        if driver.inspect(ShareStates::needs_pruning) == Some(true) {
             self.common.env.spawn("prune-share-state", prune(driver.clone()));
         }
         if let Reply::Refused(refusal) = reply { Err(refusal) } else { Ok(reply) }
@@ -180,7 +180,7 @@ impl<E: Env> StateShards<E> {
 
     /// Fits the states to the logs of a copied directory, which may be older than they are. Nothing is served until then.
     pub(crate) fn fit_to_copy(self: &Arc<Self>) {
-        self.is_settling.store(true, Ordering::Relaxed);
+        self.is_restoring.store(true, Ordering::Relaxed);
         let mut ends = BTreeMap::new();
         for partition in self.common.replicas.all() {
             ends.extend(partition.ends().ok().map(|(end, _)| (partition.id(), end)));
@@ -198,14 +198,14 @@ impl<E: Env> StateShards<E> {
                     // This broker leads nothing before the controller has let it in, and then the shard loads.
                     if !matches!(
                         asked,
-                        Err(Unanswered::Moved | Unanswered::Loading | Unanswered::TooFewInSync)
+                        Err(ShardError::NotCoordinator | ShardError::Loading | ShardError::TooFewInSync)
                     ) {
                         break;
                     }
                     env.sleep(Duration::from_millis(20)).await;
                 }
             }
-            this.is_settling.store(false, Ordering::Relaxed);
+            this.is_restoring.store(false, Ordering::Relaxed);
         });
     }
 }
@@ -214,7 +214,7 @@ impl<E: Env> StateShards<E> {
 /// the shard ask again.
 async fn prune<E: Env>(driver: Driver<E>) {
     // Several replies may have seen the same need.
-    if driver.look(ShareStates::needs_pruning) == Some(true)
+    if driver.inspect(ShareStates::needs_pruning) == Some(true)
         && let Ok(Reply::Pruned(needed)) = driver.ask(Request::Prune).await
         && let Err(code) = driver.partition().delete_records(needed.0)
     {
@@ -222,15 +222,15 @@ async fn prune<E: Env>(driver: Driver<E>) {
     }
 }
 
-fn refusal(why: Unanswered) -> Refusal {
+fn refusal(why: ShardError) -> Refusal {
     match why {
-        Unanswered::Loading => Refusal {
+        ShardError::Loading => Refusal {
             code: ErrorCode::CoordinatorLoadInProgress,
             message: "The share coordinator is loading.",
         },
-        Unanswered::Moved => {
+        ShardError::NotCoordinator => {
             Refusal { code: ErrorCode::NotCoordinator, message: "This is not the correct coordinator." }
         }
-        Unanswered::TooFewInSync | Unanswered::Late | Unanswered::Refused(_) => UNAVAILABLE,
+        ShardError::TooFewInSync | ShardError::CommitTimeout | ShardError::Refused(_) => UNAVAILABLE,
     }
 }

@@ -22,7 +22,7 @@ pub(super) struct AccessApis<'a, E: Env> {
 
 impl<'a, E: Env> AccessApis<'a, E> {
     pub(super) fn of(broker: &'a Broker<E>, caller: &'a Caller<'a>) -> Self {
-        AccessApis { controller: &broker.channel.here, caller }
+        AccessApis { controller: &broker.channel.local, caller }
     }
 }
 

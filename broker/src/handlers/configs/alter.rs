@@ -156,7 +156,7 @@ impl<E: Env> ConfigApis<'_, E> {
             }
             Ok(decided)
         };
-        self.channel.here.configure(asked, validate_only, one).await
+        self.channel.local.configure(asked, validate_only, one).await
     }
 }
 

@@ -106,7 +106,7 @@ impl<E: Env> ControllerApis<'_, E> {
                 .find(|feature| *feature.name == *METADATA_KINDS)
                 .map_or(0, |feature| feature.max_supported_version.into()),
         };
-        match self.channel.here.register(&registration).await {
+        match self.channel.local.register(&registration).await {
             Ok(epoch) => {
                 origin.note_broker(NodeId(registration.node));
                 response.broker_epoch = epoch.0;
@@ -135,7 +135,7 @@ impl<E: Env> ControllerApis<'_, E> {
             connection: origin.connection,
         };
         let mut response = BrokerHeartbeatResponse::default();
-        match self.channel.here.heartbeat(&beat).await {
+        match self.channel.local.heartbeat(&beat).await {
             Ok(HeartbeatReply { is_caught_up, is_fenced, should_shut_down, clock_skew_ms, doubted_ms }) => {
                 origin.note_broker(beat.node);
                 (response.is_caught_up, response.is_fenced) = (is_caught_up, is_fenced);
@@ -160,7 +160,7 @@ impl<E: Env> ControllerApis<'_, E> {
         };
         let proposals: Vec<Proposal> = request.topics.iter().flat_map(of_topic).collect();
         let (from, epoch) = (NodeId(request.broker_id), BrokerEpoch(request.broker_epoch));
-        let mut outcomes = match self.channel.here.propose(from, epoch, &proposals).await {
+        let mut outcomes = match self.channel.local.propose(from, epoch, &proposals).await {
             Ok(outcomes) => outcomes.into_iter(),
             Err(code) => {
                 response.error_code = code.code();
@@ -204,7 +204,7 @@ impl<E: Env> ControllerApis<'_, E> {
                 partitions.extend(indexes.map(|index| PartitionId { topic: topic.topic_id, index }));
             }
             let withdrawn = match OUTAGES.iter().find(|(_, id)| *id == directory.id) {
-                Some((outage, _)) => self.channel.here.withdraw(from, epoch, &partitions, *outage).await,
+                Some((outage, _)) => self.channel.local.withdraw(from, epoch, &partitions, *outage).await,
                 None => Err(ErrorCode::LogDirNotFound),
             };
             if let Err(code) = withdrawn {
@@ -220,7 +220,7 @@ impl<E: Env> ControllerApis<'_, E> {
     ) -> AllocateProducerIdsResponse {
         let mut response = AllocateProducerIdsResponse::default();
         let from = NodeId(request.broker_id);
-        match self.channel.here.producer_ids(from, BrokerEpoch(request.broker_epoch)).await {
+        match self.channel.local.producer_ids(from, BrokerEpoch(request.broker_epoch)).await {
             Ok(ids) => {
                 response.producer_id_start = ids.start;
                 response.producer_id_len = (ids.end - ids.start) as i32;
@@ -235,7 +235,7 @@ impl<E: Env> ControllerApis<'_, E> {
         request: &UnregisterBrokerRequest,
     ) -> UnregisterBrokerResponse {
         let mut response = UnregisterBrokerResponse::default();
-        if let Err(refusal) = self.channel.here.unregister(NodeId(request.broker_id)).await {
+        if let Err(refusal) = self.channel.local.unregister(NodeId(request.broker_id)).await {
             response.error_code = refusal.code.code();
             if !refusal.message.is_empty() {
                 response.error_message = message(refusal.message);
@@ -268,7 +268,7 @@ impl<E: Env> ControllerApis<'_, E> {
         let changes: Result<Vec<FeatureChange>, Refusal> =
             request.feature_updates.iter().map(change).collect();
         let updated = match changes {
-            Ok(changes) => self.channel.here.update_features(&changes, request.validate_only).await,
+            Ok(changes) => self.channel.local.update_features(&changes, request.validate_only).await,
             Err(refusal) => Err(refusal),
         };
         match updated {

@@ -41,7 +41,7 @@ use ottla_net::{
 use super::ControllerApis;
 use crate::{
     common::peers::ConnectionPurpose,
-    controller::placement::Wanted,
+    controller::placement::PartitionRequest,
     handlers::{message, offsets::DEBUGGING_REPLICA},
 };
 
@@ -82,10 +82,10 @@ impl<E: Env> ControllerApis<'_, E> {
         let places = places(&entries);
         let wanted = places.iter().map(|place| {
             let wish = longest.get(place).map_or(election, |node| Election::UncleanBy(*node));
-            Wanted { topic: &place.0, index: PartitionIndex(place.1), wish }
+            PartitionRequest { topic: &place.0, index: PartitionIndex(place.1), change: wish }
         });
         let wanted: Vec<_> = wanted.collect();
-        let outcomes = match self.channel.here.elect(&wanted).await {
+        let outcomes = match self.channel.local.elect(&wanted).await {
             Ok(outcomes) => outcomes,
             Err(code) => {
                 let refusal = Refusal { code, message: String::new() };
@@ -189,17 +189,17 @@ impl<E: Env> ControllerApis<'_, E> {
         }
         response.error_message = None;
         let places = request.topics.iter().flat_map(|t| {
-            t.partitions.iter().map(|p| Wanted {
+            t.partitions.iter().map(|p| PartitionRequest {
                 topic: &t.name,
                 index: PartitionIndex(p.partition_index),
-                wish: p.replicas.as_deref(),
+                change: p.replicas.as_deref(),
             })
         });
         let places: Vec<_> = places.collect();
         let decided = if request.timeout_ms <= 0 {
             Err(ErrorCode::RequestTimedOut)
         } else {
-            self.channel.here.reassign(&places, may_change).await
+            self.channel.local.reassign(&places, may_change).await
         };
         if decided.is_ok() {
             response.allow_replication_factor_change = may_change;
@@ -237,7 +237,7 @@ impl<E: Env> ControllerApis<'_, E> {
         let is_asked = |topic: &str, index: i32| {
             request.topics.is_none() || named.contains(&(topic, PartitionIndex(index)))
         };
-        let listed = self.channel.here.look(|image| {
+        let listed = self.channel.local.read(|image| {
             let mut topics = Vec::new();
             for topic in image.topics() {
                 let numbered = topic.partitions.iter().enumerate();

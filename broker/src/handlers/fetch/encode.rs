@@ -9,7 +9,7 @@ use crate::{
     broker::fetch_session::FetchKey,
     handlers::{
         codes::known_to,
-        fetch_buffers::{Answer, FetchBuffers, is_of_a_replica},
+        fetch_buffers::{FetchBuffers, PartitionResponse, is_from_replica},
         produce::response::encode_endpoints,
         request::{Reply, Request},
     },
@@ -60,7 +60,7 @@ pub(super) fn encode<E: Env>(
     }
     let mut w = Writer::new(&mut reply.out, 12 <= v);
     // Followers need no leader endpoints, because brokers know each other's addresses.
-    if v < 16 || is_of_a_replica(request) {
+    if v < 16 || is_from_replica(request) {
         w.no_tags();
     } else {
         let leaders: BTreeSet<i32> = answers.iter().filter_map(|a| Some(a.leader?.0)).collect();
@@ -70,7 +70,12 @@ pub(super) fn encode<E: Env>(
 }
 
 /// Encodes one partition. Returns the number of bytes that are attached instead of copied.
-fn encode_partition<E: Env>(reply: &mut Reply<E>, v: i16, key: &FetchKey, answer: &Answer<E>) -> u64 {
+fn encode_partition<E: Env>(
+    reply: &mut Reply<E>,
+    v: i16,
+    key: &FetchKey,
+    answer: &PartitionResponse<E>,
+) -> u64 {
     let mut w = Writer::new(&mut reply.out, 12 <= v);
     w.i32(key.index.0);
     w.i16(known_to(ApiKey::Fetch, v, answer.error).code());
@@ -86,7 +91,7 @@ fn encode_partition<E: Env>(reply: &mut Reply<E>, v: i16, key: &FetchKey, answer
         w.no_tags();
     }
     if 11 <= v {
-        w.i32(answer.nearer.map_or(-1, |node| node.0));
+        w.i32(answer.preferred_read_replica.map_or(-1, |node| node.0));
     }
     w.bytes_length(Some(answer.len() as usize));
     let in_file: u64 = match (&answer.records, &answer.partition) {

@@ -6,11 +6,7 @@ mod encode;
 mod racks;
 mod read;
 
-use std::{
-    pin::pin,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use ottla_core::{
     acl::Operation,
@@ -20,6 +16,7 @@ use ottla_core::{
     types::{Mono, NodeId, Offset, PartitionIndex, Uuid},
 };
 use ottla_net::wire::Str;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -30,7 +27,7 @@ use self::{
 };
 use super::{
     caller::Caller,
-    fetch_buffers::{Answer, FetchBuffers, TrackedSession},
+    fetch_buffers::{FetchBuffers, PartitionResponse, TrackedSession},
     request::{Close, Origin, Reply, Request},
 };
 use crate::{
@@ -39,7 +36,7 @@ use crate::{
         fetch_session::{Context, FetchKey, FetchPartition, FetchSessions},
         session_tracking::{Reader, Tracked},
     },
-    common::{NO_PANIC, published::Published, settings::Settings},
+    common::{published::Published, settings::Settings},
     controller::Channel,
     quorum::Quorum,
     remote::read::{Reads, Records},
@@ -155,7 +152,7 @@ impl<E: Env> FetchApi<'_, E> {
         let (id, epoch) = (request.session_id, request.session_epoch);
         let tracking = self.tracking(replica, request.isolation_level);
         let context = {
-            let mut sessions = self.sessions.lock().expect(NO_PANIC);
+            let mut sessions = self.sessions.lock();
             let context =
                 sessions.begin(id, epoch, uses_ids, partitions, forgotten, tracking.as_ref(), began);
             if let (Ok(Context::Incremental(id)), Some(_)) = (context, &tracking) {
@@ -185,7 +182,10 @@ impl<E: Env> FetchApi<'_, E> {
             if uses_ids {
                 partitions.clear();
             }
-            let failed = || Answer { aborted_null: false, ..Answer::error(ErrorCode::UnknownServerError) };
+            let failed = || PartitionResponse {
+                aborted_null: false,
+                ..PartitionResponse::error(ErrorCode::UnknownServerError)
+            };
             buffers.answers.resize_with(buffers.partitions.len(), failed);
             buffers.list(|_, _| true);
             let (code, image) = (ErrorCode::UnknownServerError, self.quorum.image());
@@ -269,7 +269,7 @@ impl<E: Env> FetchApi<'_, E> {
             // Each look subscribes first, so no change since then is missed.
             if let Some(session) = &buffers.tracked {
                 self.wait(deadline, signal, &session.changes.wake).await;
-                self.sessions.lock().expect(NO_PANIC).select_changed(session.id, &mut buffers.partitions);
+                self.sessions.lock().select_changed(session.id, &mut buffers.partitions);
             } else {
                 self.wait(deadline, signal, &buffers.own_changes.wake).await;
                 buffers.take_own_changes();
@@ -379,9 +379,11 @@ impl<E: Env> FetchApi<'_, E> {
                 _ => {}
             }
             let answer = match &partition {
-                None if let Err(code) = allowed => Answer::error(code),
-                None if version < 13 => Answer::error(self.replicas.absence(&p.key.topic, p.key.index)),
-                None => Answer::error(self.replicas.absence_by_id(p.key.topic_id, p.key.index)),
+                None if let Err(code) = allowed => PartitionResponse::error(code),
+                None if version < 13 => {
+                    PartitionResponse::error(self.replicas.absence(&p.key.topic, p.key.index))
+                }
+                None => PartitionResponse::error(self.replicas.absence_by_id(p.key.topic_id, p.key.index)),
                 Some(partition) => {
                     let is_held = is_exceeded && self.is_throttled(partition, replica);
                     // The others come with the next fetches.
@@ -390,7 +392,7 @@ impl<E: Env> FetchApi<'_, E> {
                         (limit.min(p.max_bytes.into()).min(most), round.bytes == 0 && !is_held);
                     let source = rack.map_or(Source::Leader, |rack| self.source(partition, rack));
                     let (from, wanted) = (Offset(p.fetch_offset), left.max(0) as u64);
-                    let reads = (0 < left || is_first) && !matches!(source, Source::Nearer(_));
+                    let reads = (0 < left || is_first) && !matches!(source, Source::Preferred(_));
                     if reads && replica.is_some() {
                         if !loads.is_ready(self.env, partition, from, wanted, signal) {
                             (left, is_first) = (0, false);
@@ -402,7 +404,7 @@ impl<E: Env> FetchApi<'_, E> {
                         true => Err(ErrorCode::NotLeaderOrFollower),
                         false => read(partition, p, left, is_first, replica, &consumer, source),
                     };
-                    let read = read.unwrap_or_else(Answer::error);
+                    let read = read.unwrap_or_else(PartitionResponse::error);
                     // A follower that serves consumers learns at once what is committed.
                     let is_relayed = settings.reads_by_rack && replica.is_some();
                     let has_risen = p.told.is_some_and(|told| told.high_watermark < read.high_watermark);
@@ -419,7 +421,7 @@ impl<E: Env> FetchApi<'_, E> {
             // the new leader, the partition stays with the old one and is never read again.
             let may_name = !(settings.reads_by_rack && rack.is_some());
             let leader = self.other_leader(&p.key, answer.error).filter(|_| may_name);
-            let answer = Answer { leader, partition, ..answer };
+            let answer = PartitionResponse { leader, partition, ..answer };
             match answers.get_mut(at) {
                 Some(earlier) => *earlier = answer,
                 None => answers.push(answer),
@@ -431,7 +433,7 @@ impl<E: Env> FetchApi<'_, E> {
     /// The replica for a consumer in `rack`. A follower serves without the setting too: its leader may have it already.
     fn source(&self, partition: &Partition<E>, rack: &str) -> Source {
         match racks::source(&self.quorum.image(), self.channel.node, partition.id(), rack) {
-            Source::Nearer(_) if !self.settings.latest().reads_by_rack => Source::Leader,
+            Source::Preferred(_) if !self.settings.latest().reads_by_rack => Source::Leader,
             source => source,
         }
     }
@@ -507,9 +509,9 @@ impl<E: Env> FetchApi<'_, E> {
             Context::Full => {
                 buffers.list(|_, _| true);
                 for (partition, answer) in buffers.partitions.iter_mut().zip(&buffers.answers) {
-                    partition.told = answer.told();
+                    partition.told = answer.sent_offsets();
                 }
-                let mut sessions = self.sessions.lock().expect(NO_PANIC);
+                let mut sessions = self.sessions.lock();
                 let draw = || self.env.random_u64();
                 let uses_ids = 13 <= r.version;
                 // As in Kafka, the session has the order of the answer.
@@ -517,15 +519,16 @@ impl<E: Env> FetchApi<'_, E> {
                 sessions.open(answered, uses_ids, follower.is_some(), self.env.now(), draw)
             }
             Context::Incremental(session) => {
-                buffers.list(|p, a| 0 < a.len() || a.redirects() || p.told != a.told());
+                buffers.list(|p, a| 0 < a.len() || a.redirects() || p.told != a.sent_offsets());
                 // This locks partitions, so it comes before the lock that all fetches share.
                 if buffers.tracked.is_some() {
                     buffers.find_unsettled(follower.map(|follower| NodeId(follower.node)));
                 }
-                let mut sessions = self.sessions.lock().expect(NO_PANIC);
+                let mut sessions = self.sessions.lock();
                 for at in &buffers.listed {
                     let (partition, answer) = (&buffers.partitions[*at], &buffers.answers[*at]);
-                    let times = sessions.told(session, &partition.key, answer.told(), 0 < answer.len());
+                    let times =
+                        sessions.told(session, &partition.key, answer.sent_offsets(), 0 < answer.len());
                     if let Some(follower) = follower
                         && REPEATS_NOTED <= times
                         && times.is_power_of_two()
@@ -536,12 +539,12 @@ impl<E: Env> FetchApi<'_, E> {
                 if buffers.tracked.is_some() {
                     let of =
                         |at: &usize| (buffers.partitions[*at].key.clone(), 0 < buffers.answers[*at].len());
-                    sessions.answered(session, buffers.unsettled.iter().map(of));
+                    sessions.answered(session, buffers.active.iter().map(of));
                 }
                 session
             }
         };
-        let bytes: u64 = buffers.answers.iter().map(Answer::len).sum();
+        let bytes: u64 = buffers.answers.iter().map(PartitionResponse::len).sum();
         let meters = &self.caller.origin.meters;
         reply.throttle_ms = match replica {
             Some(replica) if replica.is_trusted => 0,

@@ -12,9 +12,9 @@ pub(super) enum Source {
     /// The leader.
     Leader,
     /// This broker, as a follower.
-    Here,
+    LocalFollower,
     /// The preferred read replica, to which the leader redirects the consumer.
-    Nearer(NodeId),
+    Preferred(NodeId),
 }
 
 /// Selects the replica for a consumer in `rack` that fetches from `node`. Only in-sync replicas are eligible,
@@ -24,8 +24,8 @@ pub(super) fn source(image: &Image, node: NodeId, id: PartitionId, rack: &str) -
     let is_near = |node: &NodeId| image.broker(*node).is_some_and(|b| b.rack.as_deref() == Some(rack));
     let mut near = partition.in_sync.iter().copied().map(NodeId).filter(is_near);
     match (partition.leader == Some(node), near.clone().any(|near| near == node)) {
-        (true, false) => near.next().map_or(Source::Leader, Source::Nearer),
-        (false, true) => Source::Here,
+        (true, false) => near.next().map_or(Source::Leader, Source::Preferred),
+        (false, true) => Source::LocalFollower,
         (true, true) | (false, false) => Source::Leader,
     }
 }

@@ -15,7 +15,7 @@ use super::racks::Source;
 use crate::{
     broker::fetch_session::FetchPartition,
     common::topology::ListenerType,
-    handlers::{fetch_buffers::Answer, offsets::check_epoch, request::Origin},
+    handlers::{fetch_buffers::PartitionResponse, offsets::check_epoch, request::Origin},
     remote::read::{ReadRequest, Reads, Records, TieredRead},
     storage::partition::{
         Partition, Positions, ReadMode,
@@ -66,8 +66,8 @@ fn answered<E: Env>(
     positions: Positions,
     records: Option<Records<E>>,
     diverging: Option<(LeaderEpoch, Offset)>,
-) -> Answer<E> {
-    Answer {
+) -> PartitionResponse<E> {
+    PartitionResponse {
         error: ErrorCode::None,
         high_watermark: positions.high_watermark.0,
         last_stable: positions.last_stable.0,
@@ -79,7 +79,7 @@ fn answered<E: Env>(
         is_batch_too_large: false,
         aborted: Vec::new(),
         leader: None,
-        nearer: None,
+        preferred_read_replica: None,
     }
 }
 
@@ -90,7 +90,7 @@ fn read_as_follower<E: Env>(
     max_bytes: u64,
     first: bool,
     replica: Replica,
-) -> Result<Answer<E>, ErrorCode> {
+) -> Result<PartitionResponse<E>, ErrorCode> {
     // Refuse a fetch from an earlier incarnation of the follower (KIP-903).
     if replica.known_epoch.is_some_and(|known| replica.broker_epoch < known) {
         return Err(ErrorCode::NotLeaderOrFollower);
@@ -109,12 +109,16 @@ fn read_as_follower<E: Env>(
         // Include the log's offsets, which the follower needs to decide where to resume.
         Err(error @ ErrorCode::OffsetOutOfRange) => {
             let positions = partition.positions()?;
-            Ok(Answer { error, ..answered(positions, None, None) })
+            Ok(PartitionResponse { error, ..answered(positions, None, None) })
         }
         // A follower does not use the last stable offset, so that field carries the local log start offset.
         Err(error @ ErrorCode::OffsetMovedToTieredStorage) => {
             let positions = partition.positions()?;
-            Ok(Answer { error, last_stable: positions.local_start.0, ..answered(positions, None, None) })
+            Ok(PartitionResponse {
+                error,
+                last_stable: positions.local_start.0,
+                ..answered(positions, None, None)
+            })
         }
         Err(code) => Err(code),
     }
@@ -136,9 +140,9 @@ pub(super) fn read<E: Env>(
     replica: Option<Replica>,
     consumer: &Consumer<'_, E>,
     source: Source,
-) -> Result<Answer<E>, ErrorCode> {
+) -> Result<PartitionResponse<E>, ErrorCode> {
     let (from, most) = (Offset(p.fetch_offset), max_bytes.max(0) as u64);
-    let (mode, allows_follower) = (consumer.mode, source == Source::Here);
+    let (mode, allows_follower) = (consumer.mode, source == Source::LocalFollower);
     let request = ReadRequest { from, max_bytes: most, at_least_one: first, mode, allows_follower };
     if allows_follower {
         let read = consumer.reads.read(partition, request, Some(consumer.signal))?;
@@ -169,10 +173,13 @@ pub(super) fn read<E: Env>(
             return Ok(answered(positions, None, Some((epoch, end))));
         }
     }
-    if let Source::Nearer(node) = source
+    if let Source::Preferred(node) = source
         && (positions.log_start..=positions.high_watermark).contains(&from)
     {
-        return Ok(Answer { nearer: Some(node), ..answered(positions, None, None) });
+        return Ok(PartitionResponse {
+            preferred_read_replica: Some(node),
+            ..answered(positions, None, None)
+        });
     }
     let read = consumer.reads.read(partition, request, Some(consumer.signal))?;
     if max_bytes < 0 && from < read.positions.high_watermark {
@@ -181,11 +188,11 @@ pub(super) fn read<E: Env>(
     Ok(records(read, request))
 }
 
-fn records<E: Env>(read: TieredRead<E>, request: ReadRequest) -> Answer<E> {
+fn records<E: Env>(read: TieredRead<E>, request: ReadRequest) -> PartitionResponse<E> {
     let TieredRead { positions, records, aborted, is_pending } = read;
     let is_limited = request.max_bytes > 0 && !request.at_least_one;
     let is_batch_too_large =
         is_limited && records.is_none() && !is_pending && request.from < positions.last_stable;
     let aborted = aborted.iter().map(|aborted| (aborted.producer.0, aborted.first.0)).collect();
-    Answer { aborted, is_batch_too_large, ..answered(positions, records, None) }
+    PartitionResponse { aborted, is_batch_too_large, ..answered(positions, records, None) }
 }

@@ -46,7 +46,7 @@ use crate::{
     },
     controller::Channel,
     coordinators::{
-        groups::Groups, shard::Unanswered, share_groups::ShareGroups, share_state::StateClient,
+        groups::Groups, shard::ShardError, share_groups::ShareGroups, share_state::StateClient,
         transactions::Transactions,
     },
     quorum::Quorum,
@@ -123,7 +123,7 @@ impl<E: Env> GroupApis<'_, E> {
     ///
     /// # Errors
     /// The coordinator cannot answer now.
-    pub(super) async fn ask_group(&self, group: &str, request: Request) -> Result<Answer, Unanswered> {
+    pub(super) async fn ask_group(&self, group: &str, request: Request) -> Result<Answer, ShardError> {
         self.groups.coordinator(group)?.ask_base(request).await
     }
 
@@ -132,7 +132,7 @@ impl<E: Env> GroupApis<'_, E> {
         &self,
         group: &str,
         make: impl FnOnce(Arc<Image>) -> Request,
-    ) -> Result<Answer, Unanswered> {
+    ) -> Result<Answer, ShardError> {
         self.groups.coordinator(group)?.ask_base_with(|_| make(self.quorum.image())).await
     }
 
@@ -374,6 +374,6 @@ impl<E: Env> GroupApis<'_, E> {
 }
 
 /// Returns the code for a client that asked `api`, if the coordinator gives no answer of the expected kind.
-pub(super) fn unanswered(api: ApiKey, answer: Result<Answer, Unanswered>) -> ErrorCode {
+pub(super) fn unanswered(api: ApiKey, answer: Result<Answer, ShardError>) -> ErrorCode {
     answer.err().map_or(ErrorCode::UnknownServerError, |why| codes::of_coordinator(api, why))
 }

@@ -274,7 +274,7 @@ impl<E: Env> GroupApis<'_, E> {
         let guard = log.guard(producer, epoch);
         if guard.is_some() {
             let speaker = Speaker { id: request.transactional_id.to_string(), producer, epoch };
-            let missing = self.transactions.admit(&speaker, &partitions, 5 <= version).await;
+            let missing = self.transactions.verify_or_add(&speaker, &partitions, 5 <= version).await;
             if !missing.as_ref().is_ok_and(|missing| missing.is_empty()) {
                 log.release(producer, epoch, guard);
                 return Err(missing.err().unwrap_or(ErrorCode::InvalidTxnState));

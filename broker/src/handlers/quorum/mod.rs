@@ -30,7 +30,7 @@ use tokio_util::sync::CancellationToken;
 use super::message;
 use crate::{
     broker::Broker,
-    quorum::{METADATA_TOPIC, METADATA_TOPIC_ID, Quorum, Standing, requests::check_cluster},
+    quorum::{METADATA_TOPIC, METADATA_TOPIC_ID, Quorum, ReplicaProgress, requests::check_cluster},
     storage::partition::replication::{Fetched, FollowerFetch},
 };
 
@@ -79,7 +79,7 @@ impl<E: Env> QuorumApis<'_, E> {
         {
             answer.error_code = ErrorCode::InvalidRequest.code();
         } else {
-            match self.quorum.asked(ballot).await {
+            match self.quorum.handle_vote_request(ballot).await {
                 Some(given) => {
                     answer.leader_id = given.leader.map_or(-1, |id| id.0);
                     answer.leader_epoch = given.epoch.0;
@@ -299,7 +299,7 @@ impl<E: Env> QuorumApis<'_, E> {
         let (end, high_watermark) = self.quorum.ends();
         let (others, observers) = self.quorum.progress();
         let wall = self.env.wall().0;
-        let state = |standing: Standing| {
+        let state = |standing: ReplicaProgress| {
             let at = standing.fetched_ago.map_or(-1, |ago| wall - ago.as_millis() as i64);
             describe::response::ReplicaState {
                 replica_id: standing.replica.node.0,
@@ -315,7 +315,7 @@ impl<E: Env> QuorumApis<'_, E> {
         };
         let members = self.quorum.members();
         let voters = &members.voters;
-        let me = Standing {
+        let me = ReplicaProgress {
             replica: self.quorum.replica(),
             end,
             fetched_ago: Some(Duration::ZERO),
@@ -361,7 +361,7 @@ impl<E: Env> QuorumApis<'_, E> {
         let mut answer = fetch::PartitionData { records: Some(bytes::Bytes::new()), ..Default::default() };
         let read = self.read_metadata(asked, node, max_bytes, is_first, &mut answer);
         if let Err(code) = read {
-            self.quorum.mend_soon();
+            self.quorum.schedule_repair();
             answer.error_code = code.code();
             (answer.high_watermark, answer.log_start_offset) = (-1, -1);
         }

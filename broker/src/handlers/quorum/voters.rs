@@ -113,7 +113,7 @@ impl<E: Env> QuorumApis<'_, E> {
             return Err((ErrorCode::VoterNotFound, why));
         }
         // A voter that was stopped just now must not count for the majority of those that stay.
-        self.quorum.outwait_fetches().await;
+        self.quorum.wait_for_fetches_to_expire().await;
         self.change(self.quorum.members().voters.without(gone.node)).await
     }
 

@@ -34,7 +34,7 @@ use ottla_net::{
 use crate::{
     broker::Broker,
     common::{published::Published, settings::Settings},
-    coordinators::{groups::Groups, shard::Unanswered, share_groups::ShareGroups},
+    coordinators::{groups::Groups, shard::ShardError, share_groups::ShareGroups},
     handlers::{
         codes,
         groups::{
@@ -59,7 +59,7 @@ pub(super) fn refused<T>(code: ErrorCode, why: &str) -> Result<T, Refused> {
     Err(Refused { code, why: why.to_owned() })
 }
 
-fn unavailable(api: ApiKey, why: Unanswered) -> Refused {
+fn unavailable(api: ApiKey, why: ShardError) -> Refused {
     Refused {
         code: codes::of_coordinator(api, why),
         why: format!("The group is temporarily unavailable: {why}."),

@@ -15,8 +15,8 @@ use super::{Source, refused, step};
 use crate::{
     common::StartError,
     storage::{
-        placement::{Member, PLACEMENT_FILE, PRIMARY, Place, Placement},
-        replicas::{PARTITION_FILE, is_id_of, read_id, split, unused},
+        placement::{PLACEMENT_FILE, PRIMARY, Placement, ReplicaLocation, SecondaryDir},
+        replicas::{PARTITION_FILE, is_id_of, leftover_name, read_id, split},
     },
 };
 
@@ -98,7 +98,7 @@ pub(super) fn drop_spares<D: Disk>(sources: &[Source<D>], image: &Image) -> Resu
                 step(
                     "renaming a log",
                     &spare.path,
-                    spare.disk.rename(&name, &unused(topic, id.index, id.topic, "stray")),
+                    spare.disk.rename(&name, &leftover_name(topic, id.index, id.topic, "stray")),
                 )?;
             }
         }
@@ -118,11 +118,11 @@ pub(super) async fn write_placement<D: Disk>(
     }
     let mut placement = Placement::default();
     for (id, source) in siblings(primary, sources).filter_map(|source| Some((source.secondary?, source))) {
-        placement.members.insert(id, Member { epoch, path: source.path.clone() });
+        placement.members.insert(id, SecondaryDir { epoch, path: source.path.clone() });
         for (topic, index) in
             source.kept_points.keys().filter_map(|(topic, index)| Some((image.topic(topic)?, *index)))
         {
-            placement.set(PartitionId { topic: topic.id, index }, Place::at(id));
+            placement.set(PartitionId { topic: topic.id, index }, ReplicaLocation::at(id));
         }
     }
     if placement == Placement::read(&primary.disk)? {

@@ -50,12 +50,12 @@ async fn repeat<E: Env>(queue: &Queue<E>) -> Result<(), Refusal> {
     let (context, mut pause) = (&queue.context, PAUSES[0]);
     loop {
         let failure = pass(queue).await?;
-        let (goes_on, state_epoch) = queue.with(|active, _| {
+        let (has_more, state_epoch) = queue.with(|active, _| {
             active.writes_letters = active.machine.has_dead_letters();
             active.letter_error = failure.clone().filter(|_| active.writes_letters);
             (active.writes_letters, active.state_epoch)
         })?;
-        if !goes_on {
+        if !has_more {
             return Ok(());
         }
         let Some(why) = failure else {

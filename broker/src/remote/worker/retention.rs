@@ -47,7 +47,7 @@ impl<E: Env> Round<'_, E> {
                 context.access.bucket.resolve(partition.id(), lookup).await?
             }
         };
-        let Some(removal) = removal.and_then(|expired| partition.spare_queued(expired)) else {
+        let Some(removal) = removal.and_then(|expired| partition.limit_to_finished(expired)) else {
             self.writer()?.oldest_pages = held;
             return Ok(());
         };

@@ -286,7 +286,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
                     self.append();
                     // Boxed, or each idle connection would have room for it.
                     let admitted =
-                        Box::pin(self.broker.transactions.admit(&speaker, &partitions, adds)).await;
+                        Box::pin(self.broker.transactions.verify_or_add(&speaker, &partitions, adds)).await;
                     self.produce.apply_verification(&admitted);
                     // The producer's next request must find its transaction open.
                     self.append();

@@ -1,5 +1,6 @@
 //! How far the groups of this coordinator are behind, in records and in seconds.
 
+use std::sync::Arc;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -22,6 +23,11 @@ use super::{
     AT_ONCE,
     family::{Family, label},
 };
+use crate::controller::Channel;
+use crate::coordinators::groups::Groups;
+use crate::quorum::Quorum;
+use crate::remote::read::Reads;
+use crate::storage::replicas::ReplicaManager;
 use crate::{broker::Broker, common::peers::ConnectionPurpose};
 
 /// Offsets of groups beyond this many have no series.
@@ -57,9 +63,32 @@ struct Behind {
     written_ms: Option<i64>,
 }
 
-impl<E: Env> Broker<E> {
+/// The metrics of the groups that this broker coordinates.
+pub(super) struct GroupMetrics<E: Env> {
+    env: E,
+    node: NodeId,
+    channel: Arc<Channel<E>>,
+    groups: Arc<Groups<E>>,
+    quorum: Arc<Quorum<E>>,
+    reads: Arc<Reads<E>>,
+    replicas: Arc<ReplicaManager<E>>,
+}
+
+impl<E: Env> GroupMetrics<E> {
+    pub(super) fn of(broker: &Broker<E>) -> Self {
+        GroupMetrics {
+            env: broker.env.clone(),
+            node: broker.node,
+            channel: broker.channel.clone(),
+            groups: broker.groups.clone(),
+            quorum: broker.quorum.clone(),
+            reads: broker.reads.clone(),
+            replicas: broker.replicas.clone(),
+        }
+    }
+
     /// How far the groups are that this broker coordinates.
-    pub(super) async fn tell_groups(&self, out: &mut String) {
+    pub(super) async fn write(&self, out: &mut String) {
         let gauge = Family::gauge;
         let mut members = gauge("kafka_consumergroup_members", "Members of the group");
         let mut offsets = gauge("kafka_consumergroup_current_offset", "Offset that the group has committed");
@@ -75,7 +104,9 @@ impl<E: Env> Broker<E> {
             .groups
             .running()
             .iter()
-            .flat_map(|driver| driver.look(|coordinator| groups_of(coordinator.base())).unwrap_or_default())
+            .flat_map(|driver| {
+                driver.inspect(|coordinator| groups_of(coordinator.base())).unwrap_or_default()
+            })
             .collect();
         let (deadline, mut silent) = (self.env.now() + 4 * ASKED_FOR, BTreeSet::new());
         let mut seen: usize = 0;

@@ -22,11 +22,7 @@ use ottla_core::{
 };
 
 use self::family::{Family, label};
-use crate::{
-    broker::Broker,
-    common::{NO_PANIC, metrics::Scraped},
-    storage::partition::traffic::TrafficCounts,
-};
+use crate::{broker::Broker, common::metrics::Scraped, storage::partition::traffic::TrafficCounts};
 
 /// Within this time of the last answer everybody gets the same: a thousand scrapes at once cost as much as one.
 const SAME_FOR: Duration = Duration::from_secs(1);
@@ -70,7 +66,7 @@ impl<E: Env> Broker<E> {
             self.tell_partitions(&mut text).await;
         }
         self.tell_cluster(&mut text);
-        self.tell_groups(&mut text).await;
+        groups::GroupMetrics::of(self).write(&mut text).await;
         share_groups::write(self, &mut text).await;
         queues::write_leader(self, &mut text);
         links::write(self, &mut text).await;
@@ -230,7 +226,7 @@ impl<E: Env> Broker<E> {
             sizes.add(&labels, partition.size_bytes());
             producers += partition.producer_count() as u64;
             let (id, counts) = (partition.id(), partition.traffic.counts());
-            self.replicas.node_wide().topic_traffic.lock().expect(NO_PANIC).update(topic, id, counts);
+            self.replicas.node_wide().topic_traffic.lock().update(topic, id, counts);
             let known = image.topic_by_id(partition.topic_id);
             let Some((of, known)) = known.and_then(|t| Some((t, t.partition(partition.index)?))) else {
                 continue;
@@ -317,7 +313,7 @@ impl<E: Env> Broker<E> {
             }),
         ];
         let (all, image) = (self.replicas.node_wide().traffic.counts(), self.quorum.image());
-        let mut topics = self.replicas.node_wide().topic_traffic.lock().expect(NO_PANIC);
+        let mut topics = self.replicas.node_wide().topic_traffic.lock();
         let is_held = |id: &PartitionId| self.replicas.find_by_id(id.topic, id.index).is_some();
         topics.retain(|topic| image.topic(topic).is_some(), is_held);
         for (name, help, count) in counters {

@@ -24,7 +24,7 @@ const WITHIN: Duration = Duration::from_secs(3);
 pub(super) async fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
     let mut groups: Vec<Overview> = Vec::new();
     for driver in broker.groups.running() {
-        groups.extend(driver.look(Coordinator::overviews).unwrap_or_default());
+        groups.extend(driver.inspect(Coordinator::overviews).unwrap_or_default());
     }
     if groups.is_empty() {
         return;

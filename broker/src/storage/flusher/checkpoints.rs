@@ -9,7 +9,7 @@ use std::{
     collections::BTreeSet,
     io,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -21,17 +21,15 @@ use ottla_core::{
     log::checkpoint::{self, Offsets},
     types::{Offset, PartitionIndex},
 };
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{Flusher, Inherited, pace::Pace};
-use crate::{
-    common::NO_PANIC,
-    storage::{original, partition::Partition},
-};
+use crate::storage::{original, partition::Partition};
 
 /// The delay between a log's first records and its first checkpoint.
-const YOUNG_PAUSE: Duration = Duration::from_secs(1);
+const FIRST_CHECKPOINT_DELAY: Duration = Duration::from_secs(1);
 /// The maximum time over which a round of first checkpoints is spread.
-const YOUNG_WITHIN: Duration = Duration::from_secs(30);
+const FIRST_CHECKPOINT_SPREAD_MAX: Duration = Duration::from_secs(30);
 /// The pause after a first checkpoint or a high watermark checkpoint, as a multiple of the time that it took.
 const DISK_SHARE: u32 = 10;
 /// The number of partitions per checkpoint round during a file descriptor shortage. It is small because
@@ -59,11 +57,11 @@ impl<E: Env> Checkpoints<E> {
     }
 
     pub(super) fn inherited(&self) -> MutexGuard<'_, Inherited> {
-        self.inherited.lock().expect(NO_PANIC)
+        self.inherited.lock()
     }
 
     fn take_uncovered(&self, count: usize) -> Vec<Arc<Partition<E>>> {
-        let mut uncovered = self.uncovered.lock().expect(NO_PANIC);
+        let mut uncovered = self.uncovered.lock();
         let kept = uncovered.len().saturating_sub(count);
         uncovered.split_off(kept)
     }
@@ -85,7 +83,11 @@ impl<E: Env> Flusher<E> {
 
     /// Adds entries to future checkpoints for a partition that is about to move to this directory. An offset
     /// of 0 removes the entry.
-    pub(crate) fn expect(&self, partition: &(String, PartitionIndex), lines: [(&'static str, Offset); 4]) {
+    pub(crate) fn set_incoming_entries(
+        &self,
+        partition: &(String, PartitionIndex),
+        lines: [(&'static str, Offset); 4],
+    ) {
         let mut inherited = self.checkpoints.inherited();
         for (file, offset) in lines {
             let offsets = inherited.entry(file).or_default();
@@ -115,7 +117,9 @@ impl<E: Env> Flusher<E> {
             let waited = paced_for.saturating_sub(self.env.now().since(ended));
             let woken = self.env.now();
             until(self.env.sleep(interval.saturating_sub(waited)), async {
-                while self.shared.queues.synced_bytes.load(Ordering::Relaxed) < CHECKPOINT_EVERY_BYTES {
+                while self.shared.queues.bytes_since_checkpoint.load(Ordering::Relaxed)
+                    < CHECKPOINT_EVERY_BYTES
+                {
                     self.shared.queues.wake_checkpoint.notified().await;
                 }
             })
@@ -135,20 +139,20 @@ impl<E: Env> Flusher<E> {
             self.shared.queues.wake_young.notified().await;
             // Wait, so that one checkpoint covers all logs that get their first records at about the same
             // time.
-            self.env.sleep(YOUNG_PAUSE).await;
-            let young = self.shared.queues.young.take();
-            let mut pace = Pace::new(young.len(), YOUNG_WITHIN, self.env.now());
+            self.env.sleep(FIRST_CHECKPOINT_DELAY).await;
+            let young = self.shared.queues.awaiting_first_checkpoint.take();
+            let mut pace = Pace::new(young.len(), FIRST_CHECKPOINT_SPREAD_MAX, self.env.now());
             let (mut rest, mut worked) = (&young[..], Duration::ZERO);
-            if pace.duration_of(young.len()) > YOUNG_PAUSE {
+            if pace.duration_of(young.len()) > FIRST_CHECKPOINT_DELAY {
                 // Until the recovery points are written, the high watermarks show that the logs have records.
                 self.checkpoint_high_watermarks().await;
             }
             while !rest.is_empty() {
                 let some;
                 (some, rest) = rest.split_at(self.next_step(&mut pace).await.min(rest.len()));
-                let (_turn, began) = (self.turn.lock().await, self.env.now());
+                let (_turn, began) = (self.checkpoint_lock.lock().await, self.env.now());
                 // After a failure, the partitions are queued again.
-                if self.cover(some).await && rest.is_empty() {
+                if self.sync_for_checkpoint(some).await && rest.is_empty() {
                     let _ = self.write_recovery_points().await;
                     // If either file is missing, startup treats it as lost and checks every log before
                     // serving.
@@ -165,8 +169,8 @@ impl<E: Env> Flusher<E> {
 
     /// Syncs `partitions` and checkpoints their recovery points. Returns whether the checkpoint is durable.
     pub(crate) async fn checkpoint_some(&self, partitions: &[Arc<Partition<E>>]) -> bool {
-        let _turn = self.turn.lock().await;
-        self.cover(partitions).await && self.write_recovery_points().await.is_ok()
+        let _turn = self.checkpoint_lock.lock().await;
+        self.sync_for_checkpoint(partitions).await && self.write_recovery_points().await.is_ok()
     }
 
     /// Periodically checkpoints the high watermarks while they advance. After a crash, a partition can serve
@@ -175,7 +179,7 @@ impl<E: Env> Flusher<E> {
         loop {
             self.shared.queues.wake_risen.notified().await;
             self.env.sleep(interval).await;
-            self.shared.queues.has_risen.store(false, Ordering::Relaxed);
+            self.shared.queues.has_high_watermark_advanced.store(false, Ordering::Relaxed);
             let began = self.env.now();
             self.checkpoint_high_watermarks().await;
             self.env.sleep(DISK_SHARE * self.env.now().since(began)).await;
@@ -184,7 +188,7 @@ impl<E: Env> Flusher<E> {
 
     /// Checkpoints the high watermarks. If the write fails, the next checkpoint includes them.
     pub(crate) async fn checkpoint_high_watermarks(&self) {
-        let _turn = self.turn.lock().await;
+        let _turn = self.checkpoint_lock.lock().await;
         let _ = self.write_high_watermarks().await;
         self.renew_original().await;
     }
@@ -196,11 +200,11 @@ impl<E: Env> Flusher<E> {
 
     /// Syncs all written records and their indexes, and checkpoints the new recovery points.
     pub(crate) async fn checkpoint(&self) -> bool {
-        let _turn = self.turn.lock().await;
+        let _turn = self.checkpoint_lock.lock().await;
         let touched = self.take_touched();
         // Once the checkpoint has synced the logs, retiring the journal needs no further segment syncs.
         let has_journal = self.seal_journal().await;
-        let is_covered = self.cover(&touched).await;
+        let is_covered = self.sync_for_checkpoint(&touched).await;
         if has_journal {
             self.retire_journal_soon();
         }
@@ -214,18 +218,18 @@ impl<E: Env> Flusher<E> {
     /// Runs a checkpoint in small steps spread over `within`. Truncations and other checkpoints can run
     /// between the steps.
     async fn checkpoint_within(&self, within: Duration) {
-        let turn = self.turn.lock().await;
+        let turn = self.checkpoint_lock.lock().await;
         let touched = self.take_touched();
-        self.checkpoints.uncovered.lock().expect(NO_PANIC).clone_from(&touched);
+        self.checkpoints.uncovered.lock().clone_from(&touched);
         drop(turn);
         let mut pace = Pace::new(touched.len(), within * 2 / 3, self.env.now());
         let is_written = loop {
             self.env.race("a checkpoint is under way").await;
             let count = self.next_step(&mut pace).await;
-            let _turn = self.turn.lock().await;
-            if !self.cover(&self.checkpoints.take_uncovered(count)).await {
+            let _turn = self.checkpoint_lock.lock().await;
+            if !self.sync_for_checkpoint(&self.checkpoints.take_uncovered(count)).await {
                 break false;
-            } else if self.checkpoints.uncovered.lock().expect(NO_PANIC).is_empty() {
+            } else if self.checkpoints.uncovered.lock().is_empty() {
                 self.rotate_journal().await;
                 break self.write_all_files().await;
             }
@@ -243,7 +247,7 @@ impl<E: Env> Flusher<E> {
 
     /// Begins a checkpoint, and returns the partitions that it has to cover.
     fn take_touched(&self) -> Vec<Arc<Partition<E>>> {
-        self.shared.queues.synced_bytes.store(0, Ordering::Relaxed);
+        self.shared.queues.bytes_since_checkpoint.store(0, Ordering::Relaxed);
         self.count_partitions();
         let (mut touched, mut seen) = (self.checkpoints.take_uncovered(usize::MAX), BTreeSet::new());
         touched.extend(self.shared.queues.touched.take());
@@ -264,7 +268,7 @@ impl<E: Env> Flusher<E> {
 
     /// Syncs the records and indexes of `partitions`, and returns whether the syncs succeeded. Works in
     /// rounds, to limit the number of open files and to let producers' syncs run in between.
-    async fn cover(&self, partitions: &[Arc<Partition<E>>]) -> bool {
+    async fn sync_for_checkpoint(&self, partitions: &[Arc<Partition<E>>]) -> bool {
         // Probe the disk first. Indexes are written under the partition locks, so a hung disk would block the
         // serving threads too.
         let mut are_synced = self.shared.writes.is_none() || partitions.is_empty() || self.probe().await;
@@ -274,12 +278,12 @@ impl<E: Env> Flusher<E> {
             while !left.is_empty() {
                 let ordering = self.ordering.lock().await;
                 let sets: Vec<_> = left.iter().map(|p| p.checkpoint_set()).collect();
-                let goes_on: Vec<bool> =
+                let has_more: Vec<bool> =
                     sets.iter().map(|set| set.as_ref().is_some_and(|set| set.is_partial)).collect();
                 let is_synced = self.sync(&left, sets, ordering).await;
                 are_synced &= is_synced;
-                let mut goes_on = goes_on.into_iter();
-                left.retain(|_| goes_on.next() == Some(true) && is_synced);
+                let mut has_more = has_more.into_iter();
+                left.retain(|_| has_more.next() == Some(true) && is_synced);
             }
         }
         are_synced
@@ -294,7 +298,7 @@ impl<E: Env> Flusher<E> {
     /// files are durable. Does nothing if a rewrite with a sequence number above `since` has already
     /// succeeded.
     pub(crate) async fn rewrite(&self, since: u64) -> bool {
-        let _turn = self.turn.lock().await;
+        let _turn = self.checkpoint_lock.lock().await;
         if since < self.checkpoints.rewritten.load(Ordering::Relaxed) {
             return true;
         }
@@ -311,11 +315,11 @@ impl<E: Env> Flusher<E> {
     /// If a log starts past its checkpointed recovery point, the recovery point is advanced first. A log that
     /// could not be synced keeps its old checkpointed start offset.
     pub(crate) async fn checkpoint_starts(&self) -> bool {
-        let _turn = self.turn.lock().await;
+        let _turn = self.checkpoint_lock.lock().await;
         let mut beyond = self.all().unwrap_or_default();
         beyond.retain(|partition| partition.checkpoint_state().starts_beyond_checkpoint());
-        let are_covered =
-            beyond.is_empty() || self.cover(&beyond).await && self.write_recovery_points().await.is_ok();
+        let are_covered = beyond.is_empty()
+            || self.sync_for_checkpoint(&beyond).await && self.write_recovery_points().await.is_ok();
         are_covered && self.write_starts().await.is_ok()
     }
 
@@ -350,18 +354,18 @@ impl<E: Env> Flusher<E> {
 
     /// Checkpoints the offsets up to which the logs are compacted.
     pub(crate) async fn checkpoint_compacted(&self) {
-        let _turn = self.turn.lock().await;
+        let _turn = self.checkpoint_lock.lock().await;
         // If this write fails, the next checkpoint includes the offsets.
         let _ = self.write_compacted().await;
     }
 
     async fn write_compacted(&self) -> io::Result<()> {
         let marks = self.checkpointed(checkpoint::COMPACTED_FILE, |p| p.checkpoint_state().compacted_to)?;
-        if self.checkpoints.compacted.lock().expect(NO_PANIC).as_ref() == Some(&marks) {
+        if self.checkpoints.compacted.lock().as_ref() == Some(&marks) {
             return Ok(());
         }
         self.write_offsets(checkpoint::COMPACTED_FILE, &marks).await?;
-        *self.checkpoints.compacted.lock().expect(NO_PANIC) = Some(marks);
+        *self.checkpoints.compacted.lock() = Some(marks);
         Ok(())
     }
 

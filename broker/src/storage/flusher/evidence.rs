@@ -5,14 +5,11 @@
 //! replica. If that checkpoint overwrote the evidence and the process then exited, the next startup would
 //! trust the replica.
 
-use std::sync::Mutex;
-
 use ottla_core::{
     log::checkpoint::Offsets,
     types::{METADATA_TOPIC, Offset, PartitionIndex},
 };
-
-use crate::common::NO_PANIC;
+use parking_lot::Mutex;
 
 /// The previous process's checkpointed high watermarks, or `None` once the suspect replicas have been
 /// reported.
@@ -23,20 +20,20 @@ impl Evidence {
     pub(super) fn hold(&self, mut high_watermarks: Offsets) {
         // The quorum is responsible for its own log.
         high_watermarks.retain(|(topic, _), _| topic != METADATA_TOPIC);
-        *self.0.lock().expect(NO_PANIC) = Some(high_watermarks);
+        *self.0.lock() = Some(high_watermarks);
     }
 
     pub(super) fn is_held(&self) -> bool {
-        self.0.lock().expect(NO_PANIC).is_some()
+        self.0.lock().is_some()
     }
 
     pub(super) fn release(&self) {
-        *self.0.lock().expect(NO_PANIC) = None;
+        *self.0.lock() = None;
     }
 
     /// Drops the high watermarks of partitions whose names may belong to newer topics.
     pub(super) fn forget(&self, gone: &[(String, PartitionIndex)]) {
-        if let Some(held) = &mut *self.0.lock().expect(NO_PANIC) {
+        if let Some(held) = &mut *self.0.lock() {
             for partition in gone {
                 held.remove(partition);
             }
@@ -45,7 +42,7 @@ impl Evidence {
 
     /// The lowest high watermark that a checkpoint may have for a partition.
     pub(super) fn high_watermark(&self, topic: &str, index: PartitionIndex) -> Offset {
-        let held = self.0.lock().expect(NO_PANIC);
+        let held = self.0.lock();
         held.as_ref().and_then(|held| held.get(&(topic.to_owned(), index)).copied()).unwrap_or(Offset(0))
     }
 }

@@ -32,7 +32,7 @@ impl<E: Env> Flusher<E> {
         }
         let Some(next) = partition.next_local_start(to, generation) else { return false };
         let snapshot = next.producers.snapshot().await;
-        let _turn = self.turn.lock().await;
+        let _turn = self.checkpoint_lock.lock().await;
         if partition.next_local_start(to, generation).is_none() {
             return false;
         }
@@ -59,7 +59,7 @@ impl<E: Env> Flusher<E> {
         if !partition.checkpoint_state().covers(start.offset) {
             self.checkpoint_some(std::slice::from_ref(partition)).await;
         }
-        let _turn = self.turn.lock().await;
+        let _turn = self.checkpoint_lock.lock().await;
         partition.checkpoint_state().covers(start.offset)
             && partition.may_lower_start(start, seen)
             && self.write_local_start(partition, start).await.is_ok()
@@ -77,7 +77,7 @@ impl<E: Env> Flusher<E> {
         epoch: LeaderEpoch,
         start: &LocalStart,
     ) -> Result<(), ErrorCode> {
-        let _turn = self.turn.lock().await;
+        let _turn = self.checkpoint_lock.lock().await;
         if !partition.may_restart_from(start) {
             return Err(ErrorCode::FencedLeaderEpoch);
         }

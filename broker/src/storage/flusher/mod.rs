@@ -11,7 +11,7 @@ mod writeback;
 use std::{
     collections::BTreeMap,
     io,
-    sync::{Arc, Mutex, atomic::Ordering},
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
@@ -32,16 +32,14 @@ use ottla_core::{
     planted,
     types::{LeaderEpoch, Mono, Offset, PartitionId, Uuid},
 };
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use self::{checkpoints::Checkpoints, evidence::Evidence, journal::Journal, pace::Foreground};
-use crate::{
-    common::NO_PANIC,
-    storage::{
-        partition::{Partition, shared::Shared},
-        pending_syncs::PendingSyncs,
-        sync_state::SyncState,
-    },
+use crate::storage::{
+    partition::{Partition, shared::Shared},
+    pending_syncs::PendingSyncs,
+    sync_state::SyncState,
 };
 
 /// The backoff after files could not be opened for lack of file descriptors.
@@ -64,14 +62,14 @@ pub(crate) struct Flusher<E: Env> {
     /// The state that the directory's partitions share with it.
     pub(crate) shared: Arc<Shared<E>>,
     /// Serializes checkpoints and truncations, which would otherwise replace the same file concurrently.
-    turn: tokio::sync::Mutex<()>,
+    checkpoint_lock: tokio::sync::Mutex<()>,
     /// Held from the selection of a sync's files until the sync is submitted. A later sync set omits items
     /// that an earlier one includes, such as a directory, so it must not overtake the earlier one.
     ordering: tokio::sync::Mutex<()>,
     foreground: Foreground,
     checkpoints: Checkpoints<E>,
     registry: Mutex<Option<Registry<E>>>,
-    unsynced: tokio::sync::Mutex<Noted>,
+    unsynced: tokio::sync::Mutex<UnsyncedList>,
     evidence: Evidence,
     pending: PendingSyncs<E>,
     journal: Journal<E>,
@@ -81,7 +79,7 @@ pub(crate) struct Flusher<E: Env> {
 
 /// The partitions that acknowledge records before a sync covers them.
 #[derive(Default)]
-struct Noted {
+struct UnsyncedList {
     /// The current contents of `UNSYNCED_FILE`.
     written: Unsynced,
     /// The previous process's entries, retained until the controller knows which replicas they make suspect.
@@ -112,7 +110,7 @@ impl<E: Env> Flusher<E> {
             env,
             disk,
             sync_state,
-            turn: tokio::sync::Mutex::new(()),
+            checkpoint_lock: tokio::sync::Mutex::new(()),
             ordering: tokio::sync::Mutex::new(()),
             foreground: Foreground::default(),
             checkpoints: Checkpoints::new(),
@@ -134,8 +132,9 @@ impl<E: Env> Flusher<E> {
         self.evidence.hold(inherited.get(HIGH_WATERMARK_FILE).cloned().unwrap_or_default());
         *self.checkpoints.inherited() = inherited;
         let noted = self.unsynced.try_lock();
-        *noted.expect("it does not run yet") = Noted { written: unsynced.clone(), inherited: unsynced };
-        *self.registry.lock().expect(NO_PANIC) = Some(Arc::new(all));
+        *noted.expect("the flusher has not started") =
+            UnsyncedList { written: unsynced.clone(), inherited: unsynced };
+        *self.registry.lock() = Some(Arc::new(all));
     }
 
     /// Returns how long a sync or write has been overdue. A network volume can hang without returning an
@@ -201,7 +200,7 @@ impl<E: Env> Flusher<E> {
 
     /// Drops the inherited entries of the unsynced list. Call this once the controller knows the suspect
     /// replicas.
-    pub(crate) async fn settled_doubts(&self) {
+    pub(crate) async fn clear_inherited_unsynced(&self) {
         let inherited = std::mem::take(&mut self.unsynced.lock().await.inherited);
         // Otherwise the next crash would make replicas suspect again that have caught up by then.
         if inherited != Unsynced::default() {
@@ -251,7 +250,7 @@ impl<E: Env> Flusher<E> {
     }
 
     fn all(&self) -> Option<Vec<Arc<Partition<E>>>> {
-        let registry = self.registry.lock().expect(NO_PANIC).clone();
+        let registry = self.registry.lock().clone();
         registry.and_then(|all| all())
     }
 
@@ -267,7 +266,7 @@ impl<E: Env> Flusher<E> {
         to: Offset,
         reset: bool,
     ) -> Result<(), ErrorCode> {
-        let _turn = self.turn.lock().await;
+        let _turn = self.checkpoint_lock.lock().await;
         let to = partition.truncation_target(to);
         let must_write = partition.begin_truncation(epoch, to, reset)?;
         self.env.remark(format_args!(
@@ -324,12 +323,12 @@ impl<E: Env> Flusher<E> {
         // Checkpoint a lowered log start offset, or records appended below the old one would count as deleted
         // after a crash.
         let is_below = partition.checkpoint_state().log_start < start;
-        let is_told = !is_below || self.write_checkpoints().await.is_ok();
-        if is_synced && is_told { Ok(()) } else { Err(ErrorCode::KafkaStorageError) }
+        let is_checkpointed = !is_below || self.write_checkpoints().await.is_ok();
+        if is_synced && is_checkpointed { Ok(()) } else { Err(ErrorCode::KafkaStorageError) }
     }
 
     /// Queues partitions for a sync when their `flush.ms` deadline expires.
-    pub(crate) async fn run_aging(self: Arc<Self>) {
+    pub(crate) async fn run_flush_deadlines(self: Arc<Self>) {
         let mut waiting: Vec<(Mono, Arc<Partition<E>>)> = Vec::new();
         loop {
             let woken = self.shared.queues.wake_aging.notified();
@@ -337,7 +336,7 @@ impl<E: Env> Flusher<E> {
                 Some(due) => _ = until(self.env.sleep_until(due), woken).await,
                 None => woken.await,
             }
-            waiting.extend(self.shared.queues.aging.take());
+            waiting.extend(self.shared.queues.flush_deadlines.take());
             let now = self.env.now();
             waiting.extract_if(.., |(due, _)| *due <= now).for_each(|(_, partition)| partition.has_aged());
         }
@@ -357,8 +356,8 @@ impl<E: Env> Flusher<E> {
     }
 
     /// Marks the page cache as trusted. Call this once the recovered records are durable.
-    pub(crate) async fn believe_cache(&self) -> io::Result<()> {
-        self.sync_state.believe().await
+    pub(crate) async fn trust_cache(&self) -> io::Result<()> {
+        self.sync_state.mark_trusted().await
     }
 
     /// Runs the sync loops until the node stops. The queues are closed even if the future is dropped before

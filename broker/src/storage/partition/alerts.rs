@@ -1,20 +1,16 @@
 //! Notifies the node that partitions need attention, so that it does not have to poll all of them.
 
-use std::sync::{
-    Mutex,
-    atomic::{AtomicU64, Ordering},
-};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use ottla_core::{health::Condition, types::PartitionId};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
-
-use crate::common::NO_PANIC;
 
 /// The alerts of all partitions.
 #[derive(Default)]
 pub(crate) struct Alerts {
     /// Notified when a replica needs a retry or a repair while the broker is running.
-    pub(crate) troubled: Notify,
+    pub(crate) needs_repair: Notify,
     /// The number of times a partition has gone offline.
     outages: AtomicU64,
     /// The value of `outages` when a search last found no offline partitions.
@@ -24,7 +20,7 @@ pub(crate) struct Alerts {
     /// The losses that the controller has not stored yet.
     losses: Mutex<Vec<Condition>>,
     /// The health conditions for records that the last retention run retained for share groups.
-    pub(crate) queue_holds: parking_lot::Mutex<Vec<Condition>>,
+    pub(crate) queue_holds: Mutex<Vec<Condition>>,
 }
 
 impl Alerts {
@@ -35,7 +31,7 @@ impl Alerts {
 
     /// Reports a loss, which stays until an operator acknowledges it.
     pub(crate) fn raise(&self, loss: Condition) {
-        let mut losses = self.losses.lock().expect(NO_PANIC);
+        let mut losses = self.losses.lock();
         if losses.last() != Some(&loss) {
             losses.push(loss);
         }
@@ -43,25 +39,25 @@ impl Alerts {
 
     /// Whether the controller has yet to store this loss.
     pub(crate) fn has(&self, loss: &Condition) -> bool {
-        self.losses.lock().expect(NO_PANIC).contains(loss)
+        self.losses.lock().contains(loss)
     }
 
     pub(crate) fn losses(&self) -> Vec<Condition> {
-        self.losses.lock().expect(NO_PANIC).clone()
+        self.losses.lock().clone()
     }
 
     /// Forgets the first `count` losses, which the controller has stored.
     pub(crate) fn forget_losses(&self, count: usize) {
-        self.losses.lock().expect(NO_PANIC).drain(..count);
+        self.losses.lock().drain(..count);
     }
 
-    pub(super) fn note_asked(&self, partition: PartitionId) {
-        self.asked.lock().expect(NO_PANIC).push(partition);
+    pub(super) fn record_requested(&self, partition: PartitionId) {
+        self.asked.lock().push(partition);
     }
 
     /// Returns the deferred partitions that clients have asked for since the last call.
     pub(crate) fn take_asked(&self) -> Vec<PartitionId> {
-        std::mem::take(&mut self.asked.lock().expect(NO_PANIC))
+        std::mem::take(&mut self.asked.lock())
     }
 
     /// Call this after a partition has gone offline, or an offline one was added.

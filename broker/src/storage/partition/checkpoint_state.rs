@@ -23,7 +23,11 @@ impl<E: Env> Partition<E> {
     pub(crate) fn checkpoint_state(&self) -> CheckpointState {
         let inner = self.lock();
         let (recovery_point, log_start, compacted_to) = match &inner.log {
-            Ok(log) => (log.recovery_point(), inner.begins_at.unwrap_or(log.log_start()), log.compacted_to()),
+            Ok(log) => (
+                log.recovery_point(),
+                inner.truncation.restart_at().unwrap_or(log.log_start()),
+                log.compacted_to(),
+            ),
             Err(offline) => {
                 let compacted_to = offline.deferred.map_or(Offset(0), |deferred| deferred.compacted_to);
                 (offline.recovery_point, offline.log_start, compacted_to)
@@ -35,7 +39,7 @@ impl<E: Env> Partition<E> {
             compacted_to,
             stored: inner.checkpointed,
             online: inner.log.as_ref().ok().map(|log| (log.log_start(), log.log_end())),
-            is_restarting: inner.begins_at.is_some(),
+            is_restarting: inner.truncation.restart_at().is_some(),
         }
     }
 

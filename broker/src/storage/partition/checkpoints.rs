@@ -69,7 +69,7 @@ impl<E: Env> Partition<E> {
         self.touched.clear();
         let mut inner = self.lock();
         let log = inner.log.as_mut().ok()?;
-        let set = if self.shared.node.descriptors.are_many() {
+        let set = if self.shared.node.descriptors.exceeds_lazy_threshold() {
             log.light_checkpoint_set()
         } else {
             log.checkpoint_set()

@@ -43,7 +43,7 @@ impl<E: Env> Partition<E> {
     /// Records a client's request for the partition, so that a deferred log is opened ahead of the others.
     pub(crate) fn note_asked(&self) {
         if self.is_unasked.load(Ordering::Relaxed) && self.is_unasked.swap(false, Ordering::Relaxed) {
-            self.shared.node.alerts.note_asked(self.id());
+            self.shared.node.alerts.record_requested(self.id());
         }
     }
 }

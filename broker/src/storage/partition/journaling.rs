@@ -17,7 +17,7 @@ const RANGE_MAX_BYTES: usize = 128 * 1024;
 impl<E: Env> Inner<E> {
     pub(super) fn may_journal(&self) -> bool {
         // The metadata log is opened before the journal is read.
-        let is_excluded = self.is_truncating || matches!(self.role, Role::Quorum { .. });
+        let is_excluded = self.truncation.is_running() || matches!(self.role, Role::Quorum { .. });
         !is_excluded && self.log.as_ref().is_ok_and(|log| log.config().sync_each())
     }
 }

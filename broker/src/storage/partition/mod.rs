@@ -21,6 +21,7 @@ mod metadata_errors;
 mod moving;
 mod mutants;
 mod queue_hold;
+mod read_checks;
 mod remote_start;
 pub(crate) mod replication;
 mod retention;
@@ -31,6 +32,7 @@ pub(crate) mod subscriptions;
 pub(crate) mod tiering;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
+mod truncation;
 mod unsynced;
 mod validated;
 mod waiters;
@@ -39,10 +41,7 @@ pub(super) mod write_buffer;
 use std::{
     future::poll_fn,
     io,
-    sync::{
-        Arc, Mutex, MutexGuard,
-        atomic::{AtomicBool, AtomicU32},
-    },
+    sync::{Arc, atomic::AtomicBool},
     task::{Context, Poll, Waker},
 };
 
@@ -62,6 +61,7 @@ use ottla_core::{
     situations::{Situation, reached},
     types::{LeaderEpoch, Offset, PartitionId, PartitionIndex, Timestamp, TopicName, Uuid},
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 pub use self::state::ReplicaState;
@@ -75,7 +75,7 @@ use self::{
     transactions::VerificationGuards,
     waiters::{Reached, Waiters},
 };
-use crate::{common::error::ROOM_PAUSE, storage::backlog::Mark};
+use crate::{common::error::DISK_FULL_BACKOFF, storage::backlog::Mark};
 
 /// A partition of a topic, as this broker serves it.
 pub(crate) struct Partition<E: Env> {
@@ -95,11 +95,7 @@ pub(crate) struct Partition<E: Env> {
     young: Mark,
     /// Set while the partition waits for a sync that is due after `flush.ms`.
     aging: Mark,
-    /// The number of reads so far, used to sample checksums.
-    reads: AtomicU32,
-    /// The number of upcoming reads that must check that every byte is readable. It is set after a disk read
-    /// error.
-    careful: AtomicU32,
+    read_checks: read_checks::ReadChecks,
     pub(crate) validated: validated::ValidatedFields,
     /// Set until a client first asks for a partition whose opening was deferred.
     is_unasked: AtomicBool,
@@ -131,12 +127,9 @@ struct Inner<E: Env> {
     writes: u8,
     /// Set while a role change is pending. Appends are rejected meanwhile.
     is_changing: bool,
-    /// Set while the log is being truncated. A role change waits for the truncation to finish.
-    is_truncating: bool,
+    truncation: truncation::Truncation,
     /// How often the high watermark was lowered ahead of a truncation.
     uncommits: u32,
-    /// Set while the directory's checkpoint may hold a later recovery point than the log's own.
-    is_above_checkpoint: bool,
     /// Set while the log is copied to another directory. It is not compacted meanwhile.
     is_moving: bool,
     /// Set during shutdown. Appends are rejected because the final checkpoint would not cover them.
@@ -144,8 +137,6 @@ struct Inner<E: Env> {
     /// Set from a start after a crash until a compacted replica has caught up. An old image of a volume looks like a crash.
     may_be_outdated: bool,
     queue_hold: queue_hold::QueueHold,
-    /// The log start offset to checkpoint while the log is about to be emptied and restarted.
-    begins_at: Option<Offset>,
     /// Whether the directory lists this partition as one that acknowledges unsynced records.
     is_listed_unsynced: bool,
     /// The offsets in the directory's checkpoint files.
@@ -265,14 +256,12 @@ impl<E: Env> Partition<E> {
             completer: None,
             writes: 0,
             is_changing: false,
-            is_truncating: false,
+            truncation: Default::default(),
             uncommits: 0,
-            is_above_checkpoint: false,
             is_moving: false,
             is_finished: false,
             may_be_outdated: false,
             queue_hold: queue_hold::QueueHold::default(),
-            begins_at: None,
             is_listed_unsynced: false,
             checkpointed: Checkpointed::default(),
             verified: VerificationGuards::default(),
@@ -295,8 +284,7 @@ impl<E: Env> Partition<E> {
             touched: Mark::new(),
             young: Mark::new(),
             aging: Mark::new(),
-            reads: 0.into(),
-            careful: 0.into(),
+            read_checks: Default::default(),
             validated: Default::default(),
             is_unasked: inner.log.as_ref().is_err_and(|offline| offline.deferred.is_some()).into(),
             traffic: Traffic::default(),
@@ -308,12 +296,7 @@ impl<E: Env> Partition<E> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner<E>> {
-        self.inner.lock().expect("a panic under a partition's lock ends the process")
-    }
-
-    /// Whether a task has panicked under the partition's lock. Only the simulator goes on after that, to drop the node.
-    pub(crate) fn is_poisoned(&self) -> bool {
-        self.inner.is_poisoned()
+        self.inner.lock()
     }
 
     /// Returns the topic's log settings, or `None` while the log is offline.
@@ -382,7 +365,7 @@ impl<E: Env> Partition<E> {
         }
         inner.may_append(true)?;
         // A full disk only blocks appends. The coordinator's state can still be read.
-        if self.shared.room.has_room_for_coordinators() { Ok(()) } else { Err(ErrorCode::NotEnoughReplicas) }
+        if self.shared.room.has_space_for_coordinators() { Ok(()) } else { Err(ErrorCode::NotEnoughReplicas) }
     }
 
     /// Appends a batch that the broker built itself, as the leader of `epoch`, and returns its position. The
@@ -421,7 +404,11 @@ impl<E: Env> Partition<E> {
     /// immediately is completed by a background task.
     fn submit(self: &Arc<Self>, inner: &mut Inner<E>) {
         if let Ok(log) = &inner.log {
-            inner.arrivals.note(log.log_end(), self.env.now(), !self.shared.node.descriptors.are_many());
+            inner.arrivals.note(
+                log.log_end(),
+                self.env.now(),
+                !self.shared.node.descriptors.exceeds_lazy_threshold(),
+            );
         }
         let began = (inner.writes == 0).then(|| self.env.now());
         inner.writes = (inner.writes + 1) % 16;
@@ -476,7 +463,7 @@ impl<E: Env> Partition<E> {
             if !lacks_space {
                 return;
             }
-            self.env.sleep(ROOM_PAUSE).await;
+            self.env.sleep(DISK_FULL_BACKOFF).await;
             if let Ok(log) = &mut self.lock().log {
                 // If no file descriptor is available, the write waits for the next attempt.
                 let _ = log.retry_write();
@@ -745,7 +732,7 @@ impl<E: Env> Partition<E> {
     pub(crate) fn finish(self: &Arc<Self>) {
         let mut inner = self.lock();
         inner.is_finished = true;
-        let is_light = self.shared.node.descriptors.are_many();
+        let is_light = self.shared.node.descriptors.exceeds_lazy_threshold();
         let is_longer = inner.log.as_mut().is_ok_and(|log| !(is_light && log.is_bare()) && log.finish());
         drop(inner);
         if is_longer {

@@ -17,7 +17,7 @@ pub(super) struct QueueHold {
     /// epoch, because another leader may have different records there.
     finished: Option<(LeaderEpoch, Offset)>,
     /// The size of the expired records retained for the groups. Reset by `take_kept_bytes`.
-    kept_bytes: u64,
+    retained_bytes: u64,
 }
 
 impl<E: Env> Inner<E> {
@@ -32,13 +32,14 @@ impl<E: Env> Inner<E> {
     }
 
     /// Limits the removal of expired records to those that no share group still needs.
-    pub(super) fn spare_queued(&mut self, expired: Removal) -> Option<Removal> {
+    pub(super) fn limit_to_finished(&mut self, expired: Removal) -> Option<Removal> {
         if expired.to <= self.queued_from() {
             return Some(expired);
         }
         let log = self.log.as_ref().ok()?;
         let removal = log.removal(self.queued_from(), expired.reason);
-        self.queue_hold.kept_bytes = expired.bytes.saturating_sub(removal.map_or(0, |removal| removal.bytes));
+        self.queue_hold.retained_bytes =
+            expired.bytes.saturating_sub(removal.map_or(0, |removal| removal.bytes));
         removal
     }
 }
@@ -63,8 +64,8 @@ impl<E: Env> Partition<E> {
     }
 
     /// Limits the removal of expired records to those that no share group still needs.
-    pub(crate) fn spare_queued(&self, expired: Removal) -> Option<Removal> {
-        self.lock().spare_queued(expired)
+    pub(crate) fn limit_to_finished(&self, expired: Removal) -> Option<Removal> {
+        self.lock().limit_to_finished(expired)
     }
 
     /// The size of the segments that compaction leaves for share groups.
@@ -78,6 +79,6 @@ impl<E: Env> Partition<E> {
 
     /// Returns and resets the size of the expired records retained for share groups.
     pub(crate) fn take_kept_bytes(&self) -> u64 {
-        std::mem::take(&mut self.lock().queue_hold.kept_bytes)
+        std::mem::take(&mut self.lock().queue_hold.retained_bytes)
     }
 }

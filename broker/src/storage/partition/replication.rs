@@ -143,7 +143,7 @@ impl<E: Env> Partition<E> {
                 inner.is_changing = true;
                 let Ok(log) = &inner.log else { return };
                 let end = log.log_end();
-                if !log.is_writing() && end <= inner.persisted_end() && !inner.is_truncating {
+                if !log.is_writing() && end <= inner.persisted_end() && !inner.truncation.is_running() {
                     return;
                 }
                 // The end of a truncation also wakes this task, because it notifies all waiters.
@@ -358,7 +358,7 @@ impl<E: Env> Partition<E> {
     ) -> Result<Fetched<Slice<E::Disk>>, ErrorCode> {
         let mut inner = self.lock();
         let positions = inner.leader_positions()?;
-        let log = inner.log.as_ref().expect("it has positions");
+        let log = inner.log.as_ref().expect("the log is online");
         let (log_start, log_end, readable) = (log.log_start(), log.log_end(), log.completed_end());
         let wants_rebuild = fetch.from == DAMAGED;
         planted!("broker/doubts-nothing": wants_rebuild = false);
@@ -380,7 +380,7 @@ impl<E: Env> Partition<E> {
                 return Err(ErrorCode::CorruptMessage);
             }
         }
-        let log = inner.log.as_ref().expect("it has positions");
+        let log = inner.log.as_ref().expect("the log is online");
         // Check for divergence before the offset range. A follower with a longer log diverges where its last
         // epoch ends in this log.
         let may_diverge = LeaderEpoch(0) <= fetch.last_epoch && log_start < fetch.from;
@@ -591,7 +591,7 @@ impl<E: Env> Partition<E> {
         let are_markers = || !records.is_empty() && batches(records).all(|(_, view)| view.is_control());
         if room.is_err()
             && (is_internal(self.topic.as_str()) || are_markers())
-            && self.shared.room.has_room_for_coordinators()
+            && self.shared.room.has_space_for_coordinators()
         {
             room = Ok(());
         }
@@ -617,7 +617,7 @@ impl<E: Env> Partition<E> {
             self.discard(
                 "its leader has compacted later records, so it may have keys that were deleted since",
             );
-            self.shared.node.alerts.troubled.notify_one();
+            self.shared.node.alerts.needs_repair.notify_one();
             return Err(ErrorCode::KafkaStorageError);
         }
         let mut refused = None;
@@ -737,10 +737,8 @@ impl<E: Env> Partition<E> {
         let is_reset = reset || to < log.local_start();
         let is_above = log.lower_recovery_point(to);
         // The checkpoint must be valid for the log both before and after the truncation.
-        inner.begins_at = is_reset.then_some(to.max(log.log_start()));
-        inner.is_truncating = true;
-        inner.is_above_checkpoint |= is_above;
-        Ok(inner.is_above_checkpoint || is_reset)
+        let restart_at = is_reset.then_some(to.max(log.log_start()));
+        Ok(inner.truncation.begin(restart_at, is_above))
     }
 
     /// Handles the result of the checkpoint write that precedes a truncation. If the disk was full, nothing
@@ -751,7 +749,7 @@ impl<E: Env> Partition<E> {
     pub(crate) fn may_truncate(&self, written: io::Result<()>) -> Result<(), ErrorCode> {
         let mut inner = self.lock();
         inner.disk_result("writing the checkpoint before truncation", written)?;
-        inner.is_above_checkpoint = false;
+        inner.truncation.checkpoint_written();
         Ok(())
     }
 
@@ -780,12 +778,12 @@ impl<E: Env> Partition<E> {
         }
         assert!(
             !is_quorum || high_watermark <= to,
-            "RAFT-5: a cut to offset {to}, with {high_watermark} committed"
+            "RAFT-5: truncation to offset {to}, with {high_watermark} committed"
         );
         let start = log.local_start();
         reached(if reset || to < start { Situation::BegunAnew } else { Situation::Cut });
         let truncated = if reset || to < start { log.restart_at(to, now) } else { log.truncate(to, now) };
-        inner.begins_at = None;
+        inner.truncation.log_truncated();
         inner.tiering.empty.is_complete = false;
         let set = inner.truncation_result(truncated)?;
         let end = inner.end()?;
@@ -799,8 +797,7 @@ impl<E: Env> Partition<E> {
     /// Ends a truncation that has been synced or abandoned, and notifies all waiters.
     pub(crate) fn end_truncation(&self) {
         let mut inner = self.lock();
-        inner.is_truncating = false;
-        inner.begins_at = None;
+        inner.truncation.end();
         inner.waiters.notify_all();
     }
 }

@@ -73,7 +73,7 @@ impl<E: Env> Partition<E> {
         let by_age = time.filter(|_| log.local_start() == log.log_start());
         ottla_core::planted!("remote/retention-ignores-tiering": by_age = time);
         let removal = leads.then(|| log.expired(high_watermark, by_age)).flatten();
-        let removal = removal.and_then(|expired| inner.spare_queued(expired));
+        let removal = removal.and_then(|expired| inner.limit_to_finished(expired));
         self.remove(&mut inner, removal);
         let Ok(log) = &mut inner.log else { return false };
         log.close_idle();

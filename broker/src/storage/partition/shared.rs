@@ -3,7 +3,7 @@
 
 use std::{
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
@@ -16,6 +16,7 @@ use ottla_core::{
     log::buffer::Pool,
     types::Mono,
 };
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{
@@ -30,7 +31,7 @@ use crate::{
         backlog::{Backlog, Mark},
         descriptors::Descriptors,
         pending_syncs::PendingSyncs,
-        room::Room,
+        room::DiskSpace,
         sync_times::SyncTimes,
     },
 };
@@ -66,7 +67,7 @@ pub(crate) struct Shared<E: Env> {
     /// The directory's index. It is `None` for the offline partitions that have no directory.
     pub(crate) dir: Option<usize>,
     pub(crate) node: Arc<NodeWide<E>>,
-    pub(crate) room: Room<E>,
+    pub(crate) room: DiskSpace<E>,
     pub(crate) queues: Queues<E>,
     pub(crate) sync_times: SyncTimes,
     pub(in crate::storage) buffer: WriteBuffer<E>,
@@ -92,7 +93,7 @@ impl<E: Env> Shared<E> {
             buffer,
             dir,
             node,
-            room: Room::new(name, disk),
+            room: DiskSpace::new(name, disk),
             queues: Queues::new(env),
             writes,
         })
@@ -116,15 +117,15 @@ pub(crate) struct Queues<E: Env> {
     pub(in crate::storage) touched: Backlog<Arc<Partition<E>>>,
     pub(in crate::storage) wake_checkpoint: Notify,
     /// The bytes appended since the last checkpoint, as weighted by `Partition::count`.
-    pub(in crate::storage) synced_bytes: AtomicU64,
+    pub(in crate::storage) bytes_since_checkpoint: AtomicU64,
     /// Partitions whose first records are not covered by any checkpoint yet.
-    pub(in crate::storage) young: Backlog<Arc<Partition<E>>>,
+    pub(in crate::storage) awaiting_first_checkpoint: Backlog<Arc<Partition<E>>>,
     pub(in crate::storage) wake_young: Notify,
     /// Partitions that wait for a `flush.ms` sync, each with its deadline.
-    pub(in crate::storage) aging: Backlog<(Mono, Arc<Partition<E>>)>,
+    pub(in crate::storage) flush_deadlines: Backlog<(Mono, Arc<Partition<E>>)>,
     pub(in crate::storage) wake_aging: Notify,
     /// Set when a high watermark has advanced that recovery could not derive from the local log.
-    pub(in crate::storage) has_risen: AtomicBool,
+    pub(in crate::storage) has_high_watermark_advanced: AtomicBool,
     pub(in crate::storage) wake_risen: Notify,
 }
 
@@ -137,19 +138,19 @@ impl<E: Env> Queues<E> {
             is_exhausted: false.into(),
             touched: Backlog::new(),
             wake_checkpoint: Notify::new(),
-            synced_bytes: 0.into(),
-            young: Backlog::new(),
+            bytes_since_checkpoint: 0.into(),
+            awaiting_first_checkpoint: Backlog::new(),
             wake_young: Notify::new(),
-            aging: Backlog::new(),
+            flush_deadlines: Backlog::new(),
             wake_aging: Notify::new(),
-            has_risen: false.into(),
+            has_high_watermark_advanced: false.into(),
             wake_risen: Notify::new(),
         }
     }
 
     /// Queues a partition for the next sync round, unless it is already queued.
     pub(super) fn enqueue(&self, mark: &Mark, partition: &Arc<Partition<E>>) {
-        if 0 < self.dirty.enter(mark, || partition.clone()) {
+        if 0 < self.dirty.enqueue(mark, || partition.clone()) {
             self.wake.notify_one();
         }
     }
@@ -162,35 +163,37 @@ impl<E: Env> Queues<E> {
 
     /// Schedules a sync of the partition after the given delay, unless one is already scheduled.
     pub(super) fn enqueue_after(&self, mark: &Mark, partition: &Arc<Partition<E>>, after: Duration) {
-        if 0 < self.aging.enter(mark, || (self.env.now() + after, partition.clone())) {
+        if 0 < self.flush_deadlines.enqueue(mark, || (self.env.now() + after, partition.clone())) {
             self.wake_aging.notify_one();
         }
     }
 
     /// Queues a partition for the next checkpoint, unless it is already queued.
     pub(super) fn touch(&self, mark: &Mark, partition: &Arc<Partition<E>>) {
-        if self.touched.enter(mark, || partition.clone()) == 1 {
+        if self.touched.enqueue(mark, || partition.clone()) == 1 {
             self.wake_checkpoint.notify_one();
         }
     }
 
     /// Queues a partition for its first checkpoint, unless it is already queued.
     pub(super) fn enqueue_first_checkpoint(&self, mark: &Mark, partition: &Arc<Partition<E>>) {
-        if 0 < self.young.enter(mark, || partition.clone()) {
+        if 0 < self.awaiting_first_checkpoint.enqueue(mark, || partition.clone()) {
             self.wake_young.notify_one();
         }
     }
 
     /// Notifies the flusher that the high watermark of a replicated partition has advanced.
     pub(super) fn high_watermark_advanced(&self) {
-        if !self.has_risen.load(Ordering::Relaxed) && !self.has_risen.swap(true, Ordering::Relaxed) {
+        if !self.has_high_watermark_advanced.load(Ordering::Relaxed)
+            && !self.has_high_watermark_advanced.swap(true, Ordering::Relaxed)
+        {
             self.wake_risen.notify_one();
         }
     }
 
     /// Counts bytes that recovery would have to read.
     pub(crate) fn count(&self, bytes: u64) {
-        let before = self.synced_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let before = self.bytes_since_checkpoint.fetch_add(bytes, Ordering::Relaxed);
         if before < CHECKPOINT_EVERY_BYTES && CHECKPOINT_EVERY_BYTES <= before + bytes {
             self.wake_checkpoint.notify_one();
         }
@@ -198,12 +201,17 @@ impl<E: Env> Queues<E> {
 
     /// A number that changes with every append.
     pub(crate) fn activity(&self) -> u64 {
-        self.synced_bytes.load(Ordering::Relaxed)
+        self.bytes_since_checkpoint.load(Ordering::Relaxed)
     }
 
     /// Empties and closes the queues. This breaks the reference cycle between the queues and their
     /// partitions.
     pub(in crate::storage) fn close(&self) {
-        drop((self.dirty.close(), self.touched.close(), self.young.close(), self.aging.close()));
+        drop((
+            self.dirty.close(),
+            self.touched.close(),
+            self.awaiting_first_checkpoint.close(),
+            self.flush_deadlines.close(),
+        ));
     }
 }

@@ -14,12 +14,7 @@
 //! A full disk or a shortage of file descriptors does not mean that the disk or the replica is bad. A log
 //! that could not be created, opened or written for such a reason is reopened when the shortage ends.
 
-use std::{
-    io,
-    sync::{Arc, atomic::Ordering},
-    task::Waker,
-    time::Duration,
-};
+use std::{io, sync::Arc, task::Waker, time::Duration};
 
 use ottla_core::{
     env::{Disk, Env, File, OpenMode, disk::Trouble},
@@ -76,17 +71,11 @@ impl StorageErrors {
 
 /// The delay before a failed read is retried.
 pub(crate) const READ_PAUSE: Duration = Duration::from_secs(1);
-/// One read in this many verifies the checksum of its first batch. A consumer that gets a bad checksum keeps
-/// fetching the same batch, so sampling detects the corruption before the next scrub.
-const CHECKSUM_SAMPLE_INTERVAL: u32 = 50;
 /// The number of times a failed read is retried before the replica is abandoned.
 const READ_RETRIES: u32 = 5;
 /// The number of times opening a log is retried before the replica is abandoned. Network storage may need
 /// time to recover.
 const OPEN_RETRIES: u32 = 10;
-/// The number of reads that check every byte after a send has hit a read error. It is limited because they
-/// read the data twice.
-const CAREFUL_READS: u32 = 1_000;
 
 /// The state of a partition whose log cannot be used. Its checkpoint entries keep their last values.
 #[derive(Clone, Debug)]
@@ -167,10 +156,10 @@ impl<E: Env> Partition<E> {
     }
 
     /// Marks an offline replica as damaged, so that it is rebuilt.
-    pub(crate) fn give_up(&self) {
+    pub(crate) fn mark_damaged(&self) {
         if let Err(offline) = &mut self.lock().log {
             offline.trouble = Trouble::Damaged;
-            self.shared.node.alerts.troubled.notify_one();
+            self.shared.node.alerts.needs_repair.notify_one();
         }
     }
 
@@ -317,8 +306,8 @@ impl<E: Env> Partition<E> {
     pub(crate) fn unopened(&self) -> Option<Offline> {
         let inner = self.lock();
         let offline = inner.log.as_ref().err()?;
-        let is_for_now = matches!(offline.trouble, Trouble::Exhausted | Trouble::Full) || offline.may_open;
-        (is_for_now && offline.deferred.is_none()).then(|| offline.clone())
+        let is_transient = matches!(offline.trouble, Trouble::Exhausted | Trouble::Full) || offline.may_open;
+        (is_transient && offline.deferred.is_none()).then(|| offline.clone())
     }
 
     /// Records another failed attempt to open the log.
@@ -337,7 +326,7 @@ impl<E: Env> Partition<E> {
                 "{topic}-{index}: {why}; rebuilding this replica from another broker"
             );
             (offline.trouble, offline.may_open) = (Trouble::Damaged, false);
-            inner.errors.alerts.troubled.notify_one();
+            inner.errors.alerts.needs_repair.notify_one();
         }
     }
 
@@ -352,12 +341,8 @@ impl<E: Env> Partition<E> {
         found: Option<Slice<E::Disk>>,
     ) -> Result<Option<Slice<E::Disk>>, ErrorCode> {
         let Some(mut slice) = found else { return Ok(None) };
-        let is_sample =
-            (self.reads.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(CHECKSUM_SAMPLE_INTERVAL);
-        let is_careful = self
-            .careful
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
-            .is_ok();
+        let is_sample = self.read_checks.next_is_sampled();
+        let is_careful = self.read_checks.next_is_verified();
         let check = |slice: &mut Slice<E::Disk>| {
             slice.check(from)?;
             if is_careful {
@@ -382,7 +367,7 @@ impl<E: Env> Partition<E> {
     /// Records a disk read error that occurred while sending a response. When the reader retries, it gets the
     /// records before the unreadable part.
     pub(crate) fn cannot_send(&self, e: &io::Error) {
-        self.careful.store(CAREFUL_READS, Ordering::Relaxed);
+        self.read_checks.read_failed();
         let mut inner = self.lock();
         let what = format!("{}: part of the requested data cannot be read: {e}", inner.dir());
         inner.errors.log(&what);
@@ -515,12 +500,12 @@ impl<E: Env> Inner<E> {
     /// Takes the log offline after a failed write. A write that ran out of disk space may be partial, so the
     /// log is reopened and then ends after the last complete batch.
     pub(super) fn write_failed(&mut self, e: &io::Error) {
-        self.give_up_half_done("writing", e);
+        self.fail_unretriable("writing", e);
     }
 
     /// Takes the log offline after an operation that may be half done and so cannot be retried. If the disk
     /// itself is healthy, the log is reopened later.
-    fn give_up_half_done(&mut self, doing: &str, e: &io::Error) {
+    fn fail_unretriable(&mut self, doing: &str, e: &io::Error) {
         let why = format!("{doing} failed: {e}");
         if self.has_lost_files(&why, e) {
             return;
@@ -532,7 +517,7 @@ impl<E: Env> Inner<E> {
                     log.was_refused();
                 }
                 self.take_offline(&why, trouble);
-                self.errors.alerts.troubled.notify_one();
+                self.errors.alerts.needs_repair.notify_one();
             }
             _ => {
                 tracing::error!(name: "replica-io", "{}: {why}; the partition is offline", self.dir());
@@ -553,7 +538,7 @@ impl<E: Env> Inner<E> {
                 self.dir()
             );
             self.take_offline(what, Trouble::Damaged);
-            self.errors.alerts.troubled.notify_one();
+            self.errors.alerts.needs_repair.notify_one();
         }
         is_lost
     }
@@ -610,7 +595,7 @@ impl<E: Env> Inner<E> {
     /// Schedules a retry of a failed read, unless one is pending. Returns whether any retries remain.
     fn schedule_read_retry(&mut self, from: Offset) -> bool {
         let (_, tries) = *self.errors.failed_read.get_or_insert_with(|| {
-            self.errors.alerts.troubled.notify_one();
+            self.errors.alerts.needs_repair.notify_one();
             (from, 0)
         });
         tries < READ_RETRIES
@@ -646,7 +631,7 @@ impl<E: Env> Inner<E> {
                     "{what}; rebuilding this replica from another broker"
                 );
                 self.take_offline(&what, Trouble::Damaged);
-                self.errors.alerts.troubled.notify_one();
+                self.errors.alerts.needs_repair.notify_one();
             }
             Trouble::Damaged | Trouble::Failing | Trouble::Refused => {
                 let mut remedy =
@@ -733,7 +718,7 @@ impl<E: Env> Inner<E> {
             }
             _ => return self.unretriable_result(doing, Err(e)),
         }
-        self.errors.alerts.troubled.notify_one();
+        self.errors.alerts.needs_repair.notify_one();
         Err(ErrorCode::KafkaStorageError)
     }
 
@@ -744,7 +729,7 @@ impl<E: Env> Inner<E> {
         result: io::Result<T>,
     ) -> Result<T, ErrorCode> {
         result.map_err(|e| {
-            self.give_up_half_done(doing, &e);
+            self.fail_unretriable(doing, &e);
             ErrorCode::KafkaStorageError
         })
     }

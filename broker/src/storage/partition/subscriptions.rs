@@ -2,7 +2,7 @@
 
 use std::{
     pin::pin,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
 };
 
 use ottla_core::{
@@ -10,9 +10,8 @@ use ottla_core::{
     types::{Offset, PartitionId},
 };
 use ottla_net::wire::Str;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
-
-use crate::common::NO_PANIC;
 
 /// The partitions of one fetch session, or of a connection without one, that have changed since it last
 /// subscribed to them.
@@ -28,7 +27,7 @@ impl Changes {
     /// resubscribe before reading the partition.
     pub(crate) fn drain(&self, mut visit: impl FnMut(PartitionId, Str)) {
         ready(&mut pin!(self.wake.notified()));
-        self.partitions.lock().expect(NO_PANIC).drain(..).for_each(|(id, name)| visit(id, name));
+        self.partitions.lock().drain(..).for_each(|(id, name)| visit(id, name));
     }
 }
 
@@ -78,7 +77,7 @@ impl Subscription {
     fn report(&mut self, wakes: bool) -> bool {
         let Some(changes) = self.changes.upgrade() else { return false };
         if !std::mem::replace(&mut self.is_reported, true) {
-            changes.partitions.lock().expect(NO_PANIC).push((self.partition, std::mem::take(&mut self.name)));
+            changes.partitions.lock().push((self.partition, std::mem::take(&mut self.name)));
         }
         if wakes {
             changes.wake.notify_one();

@@ -78,7 +78,7 @@ impl TopicTraffic {
         if !self.topics.contains_key(topic) {
             self.topics.insert(topic.to_owned(), TrafficCounts::default());
         }
-        *self.topics.get_mut(topic).expect("it is there") += counts.since(before);
+        *self.topics.get_mut(topic).expect("the topic was just inserted") += counts.since(before);
     }
 
     /// Forgets topics and partitions that no longer exist.
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_topic_has_seen_never_falls() {
+    fn topic_counters_never_decrease() {
         let (mut traffic, all) =
             (TopicTraffic::default(), |records| TrafficCounts { records, ..Default::default() });
         let [first, second] =

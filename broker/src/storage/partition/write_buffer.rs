@@ -5,7 +5,7 @@ use std::{
     io,
     ops::{Bound, RangeInclusive},
     sync::{
-        Arc, Mutex, MutexGuard, Weak,
+        Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
 };
@@ -16,10 +16,11 @@ use ottla_core::{
     planted,
     types::{Offset, PartitionId},
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, RwLock};
 
 use super::Partition;
-use crate::{common::NO_PANIC, storage::buffer_space::BufferSpace};
+use crate::storage::buffer_space::BufferSpace;
 
 /// A partition, and the base offset of one of its segments.
 pub(in crate::storage) type Key = (PartitionId, Offset);
@@ -69,7 +70,7 @@ impl<E: Env> WriteBuffer<E> {
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting<E>> {
-        self.waiting.lock().expect(NO_PANIC)
+        self.waiting.lock()
     }
 
     pub(in crate::storage) fn is_open(&self) -> bool {
@@ -131,7 +132,7 @@ impl<E: Env> WriteBuffer<E> {
         if let Some((at, bytes)) = tail.contents() {
             let len = bytes.len() as u64;
             let mut written = self.disk.submit(&file, at, &mut vec![bytes.clone()]).await;
-            if written.as_ref().is_err_and(|e| Trouble::of(e) == Trouble::Full) && self.space.give_up() {
+            if written.as_ref().is_err_and(|e| Trouble::of(e) == Trouble::Full) && self.space.release() {
                 // The other tails should get that space before anything else does.
                 self.set_open(false);
                 self.wake.notify_one();

@@ -31,30 +31,30 @@ pub(crate) struct Checkpoints {
     /// be ruled out.
     pub(super) has_lost_starts: bool,
     /// The metadata offset that the broker had applied when it last served.
-    pub(super) served: Offset,
+    pub(super) applied_metadata_offset: Offset,
     /// The last stop was clean.
     pub(crate) clean: bool,
     /// Set if the directory was copied while its broker was running. The logs may end before their
     /// checkpointed offsets.
     pub(crate) is_copy: bool,
     /// Set if the directory was copied after a clean shutdown. It is consistent, but may be out of date.
-    pub(crate) is_moved: bool,
+    pub(crate) is_clean_copy: bool,
     /// Set if this secondary directory has been used with another primary directory since its last use with
     /// the current one.
     pub(crate) was_used_elsewhere: bool,
     /// The metadata offset of the broker's last startup with this secondary directory, if the broker has
     /// since run without it.
     pub(crate) away_since: Option<Offset>,
-    pub(super) cache_in_doubt: bool,
+    pub(super) is_cache_untrusted: bool,
     pub(super) unsynced: Unsynced,
     /// The suspect replicas, which may have lost acknowledged records.
-    pub(super) in_doubt: BTreeSet<PartitionId>,
+    pub(super) suspects: BTreeSet<PartitionId>,
 }
 
 /// The clean shutdown marker.
 pub(crate) const CLEAN_FILE: &str = ".kafka_cleanshutdown";
 /// The marker's contents in earlier releases.
-const CLEAN_ONCE: &[u8] = b"{\"version\":0}";
+const LEGACY_CLEAN_MARKER: &[u8] = b"{\"version\":0}";
 
 /// Returns the contents of the clean shutdown marker: the broker epoch and the sum of the recovery points.
 /// These tie the marker to the other files, because a backup that was written over an older one may still
@@ -75,7 +75,7 @@ pub(crate) fn clean_marker<D: Disk>(disk: &D) -> io::Result<String> {
 /// A disk read fails.
 pub(crate) fn is_clean<D: Disk>(disk: &D) -> io::Result<bool> {
     let Some(found) = read_file(disk, CLEAN_FILE)? else { return Ok(false) };
-    let is_own = found == CLEAN_ONCE || found == clean_marker(disk)?.as_bytes();
+    let is_own = found == LEGACY_CLEAN_MARKER || found == clean_marker(disk)?.as_bytes();
     if !is_own {
         tracing::warn!(
             "{CLEAN_FILE} is from an earlier shutdown than the other files: they are checked as after a \
@@ -139,7 +139,7 @@ impl Checkpoints {
     /// A disk read fails, or a checkpoint is corrupt.
     pub(crate) fn read<D: Disk>(
         disk: &D,
-        cache_in_doubt: bool,
+        is_cache_untrusted: bool,
         boot: Uuid,
         had_lock: bool,
     ) -> Result<Checkpoints, StartError> {
@@ -178,10 +178,11 @@ impl Checkpoints {
         let log_starts =
             log_starts(disk, found).map_err(|e| StartError::disk("listing the log directory", e))?;
         // Tolerate a missing or corrupt file, because replication re-establishes the high watermarks.
-        let (high_watermarks, served) = match offsets(checkpoint::HIGH_WATERMARK_FILE) {
+        let (high_watermarks, applied_metadata_offset) = match offsets(checkpoint::HIGH_WATERMARK_FILE) {
             Ok(Some(found)) => {
-                let served = found.get(&(METADATA_TOPIC.to_owned(), PartitionIndex(0))).copied();
-                (found, served.unwrap_or(Offset(0)))
+                let applied_metadata_offset =
+                    found.get(&(METADATA_TOPIC.to_owned(), PartitionIndex(0))).copied();
+                (found, applied_metadata_offset.unwrap_or(Offset(0)))
             }
             // Without the file no topic counts as deleted since the last stop.
             Ok(None) | Err(_) => (Offsets::new(), Offset(i64::MAX)),
@@ -197,14 +198,14 @@ impl Checkpoints {
             high_watermarks,
             compacted: compacted.unwrap_or_default(),
             has_lost_starts,
-            served,
+            applied_metadata_offset,
             clean,
             is_copy: is_copy && !clean,
-            is_moved: is_copy && clean,
+            is_clean_copy: is_copy && clean,
             was_used_elsewhere: false,
             away_since: None,
-            cache_in_doubt,
-            in_doubt: unsynced.in_doubt(boot, cache_in_doubt),
+            is_cache_untrusted,
+            suspects: unsynced.in_doubt(boot, is_cache_untrusted),
             unsynced,
         })
     }
@@ -217,7 +218,7 @@ impl Checkpoints {
             recovery_point: of(&self.recovery_points),
             log_start: of(&self.log_starts),
             clean: self.clean,
-            cache_in_doubt: self.cache_in_doubt,
+            cache_in_doubt: self.is_cache_untrusted,
         }
     }
 
@@ -241,7 +242,7 @@ impl Checkpoints {
                 disk.rename(&hidden, name)?;
             }
         }
-        let mut journal = Recovered::scan(disk, self.is_copy || self.clean, self.cache_in_doubt)?;
+        let mut journal = Recovered::scan(disk, self.is_copy || self.clean, self.is_cache_untrusted)?;
         journal.remove(|_| self.clean);
         Ok(journal)
     }

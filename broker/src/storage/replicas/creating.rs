@@ -10,10 +10,7 @@ use ottla_core::{
 };
 
 use super::{MADE_AT_ONCE, ReplicaManager, placing::Assigned, uncreated, unforgotten};
-use crate::{
-    common::NO_PANIC,
-    storage::{log_dir::LogDir, partition::Offline},
-};
+use crate::storage::{log_dir::LogDir, partition::Offline};
 
 impl<E: Env> ReplicaManager<E> {
     pub(super) async fn create_missing(
@@ -76,17 +73,14 @@ impl<E: Env> ReplicaManager<E> {
         topic: &str,
         indexes: &[PartitionIndex],
     ) -> bool {
-        let is_named = |index: &PartitionIndex| {
-            dir.checkpointed.lock().expect(NO_PANIC).contains(&(topic.to_owned(), *index))
-        };
+        let is_named = |index: &PartitionIndex| dir.checkpointed.lock().contains(&(topic.to_owned(), *index));
         if !indexes.iter().any(is_named) {
             return true;
         }
         let all = self.all_in(dir);
         let is_rewritten = dir.rewrite_checkpoints().await;
         if is_rewritten {
-            *dir.checkpointed.lock().expect(NO_PANIC) =
-                all.iter().map(|p| (p.topic.to_string(), p.index)).collect();
+            *dir.checkpointed.lock() = all.iter().map(|p| (p.topic.to_string(), p.index)).collect();
         }
         is_rewritten
     }
@@ -105,7 +99,7 @@ impl<E: Env> ReplicaManager<E> {
             let topic = image.topic_by_id(topic).expect("the caller has the topic from this image");
             // After a stall, the partitions may have been deleted or placed elsewhere.
             let wanted = wanted.into_iter().take_while(|_| own.is_online());
-            wanted.map(|index| this.make(&own, topic, index, start)).collect()
+            wanted.map(|index| this.create_empty_log(&own, topic, index, start)).collect()
         });
         let mut logs: Vec<_> = created.await.unwrap_or_default();
         logs.resize_with(indexes.len(), || Err(uncreated("its log directory went offline")));

@@ -32,11 +32,14 @@ impl<E: Env> ReplicaManager<E> {
     /// Whether a directory's logs may be deferred. A directory that is a copy, or whose page cache is
     /// untrusted, is checked in full.
     pub(super) fn opens_lazily(&self, image: &Image, checkpoints: &Checkpoints) -> bool {
-        let Checkpoints { is_copy, was_used_elsewhere, cache_in_doubt, has_lost_starts, .. } = *checkpoints;
+        let Checkpoints { is_copy, was_used_elsewhere, is_cache_untrusted, has_lost_starts, .. } =
+            *checkpoints;
         // The metadata may have been replaced by an older copy.
-        let lacks_metadata = self.metadata.ends().is_ok_and(|(end, _)| end < checkpoints.served);
-        let is_suspect = lacks_metadata || is_copy || was_used_elsewhere || cache_in_doubt || has_lost_starts;
-        let mut mine = image.topics().flat_map(|topic| self.mine(topic));
+        let lacks_metadata =
+            self.metadata.ends().is_ok_and(|(end, _)| end < checkpoints.applied_metadata_offset);
+        let is_suspect =
+            lacks_metadata || is_copy || was_used_elsewhere || is_cache_untrusted || has_lost_starts;
+        let mut mine = image.topics().flat_map(|topic| self.assigned_partitions(topic));
         !is_suspect && mine.nth(self.settings.latest().disks.lazy_above).is_some()
     }
 
@@ -117,7 +120,7 @@ impl<E: Env> ReplicaManager<E> {
             old.leave("it has been opened");
         }
         if opened.iter().any(|partition| partition.is_damaged()) {
-            self.node_wide().alerts.troubled.notify_one();
+            self.node_wide().alerts.needs_repair.notify_one();
         }
         Some((opened, reports.iter().filter_map(|report| report.last_producer).max()))
     }

@@ -16,13 +16,10 @@ use ottla_core::{
 };
 
 use super::ReplicaManager;
-use crate::{
-    common::NO_PANIC,
-    storage::{
-        log_dir::{Health, LogDir},
-        partition::Partition,
-        placement::PRIMARY,
-    },
+use crate::storage::{
+    log_dir::{Health, LogDir},
+    partition::Partition,
+    placement::PRIMARY,
 };
 
 /// The maximum number of replicas listed in the state of a missing directory.
@@ -93,10 +90,9 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     /// Whether all directories are online and have no strays. This does not allocate.
-    pub(crate) fn are_dirs_well(&self) -> bool {
-        let is_well = |dir: &Arc<LogDir<E>>| {
-            state_of(dir, &[]).0 == DirState::Online && dir.strays.lock().expect(NO_PANIC).is_empty()
-        };
+    pub(crate) fn are_dirs_healthy(&self) -> bool {
+        let is_well =
+            |dir: &Arc<LogDir<E>>| state_of(dir, &[]).0 == DirState::Online && dir.strays.lock().is_empty();
         self.unusable.is_empty() && self.dirs.iter().all(is_well) && self.offline().is_empty()
     }
 
@@ -132,7 +128,7 @@ impl<E: Env> ReplicaManager<E> {
 
     pub(crate) fn stray_conditions(&self) -> impl Iterator<Item = Condition> {
         self.dirs.iter().filter_map(|dir| {
-            let strays = dir.strays.lock().expect(NO_PANIC);
+            let strays = dir.strays.lock();
             let cause = format!(
                 "{} of broker {} has stray directories ({}), such as {}",
                 dir.path,

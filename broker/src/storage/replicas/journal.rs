@@ -126,7 +126,7 @@ impl<E: Env> ReplicaManager<E> {
             });
         let ids: Vec<_> = suspects.iter().chain(&sole).map(|(id, _)| *id).collect();
         dir.flusher.note_suspects(&ids).await.map_err(failed)?;
-        checkpoints.in_doubt.extend(ids);
+        checkpoints.suspects.extend(ids);
         let describe = |(id, topic): &(PartitionId, &TopicImage)| {
             format!(
                 "{}: {PENDING_FILE} is missing, and had acknowledged records of {}-{}",
@@ -162,7 +162,7 @@ impl<E: Env> ReplicaManager<E> {
         planted!("journal/trusts-replicas-after-damage", return Ok(()););
         let (mut suspects, mut sole) = (Vec::new(), None);
         for topic in image.topics() {
-            for (index, partition) in self.mine(topic) {
+            for (index, partition) in self.assigned_partitions(topic) {
                 let id = PartitionId { topic: topic.id, index };
                 if locations.is_in(id, dir.index) {
                     // A sole replica is recorded too, so that a start without the journal reports its loss.
@@ -187,7 +187,7 @@ impl<E: Env> ReplicaManager<E> {
             name: "journal-damaged",
             "{}: {damage}; its replicas are suspect, and catch up from other brokers", dir.name
         );
-        checkpoints.in_doubt.extend(suspects);
+        checkpoints.suspects.extend(suspects);
         Ok(())
     }
 

@@ -29,7 +29,7 @@ use super::{
     topic_id::{is_id_of, read_id},
 };
 use crate::{
-    common::{NO_PANIC, StartError},
+    common::StartError,
     storage::{
         log_dir::{Health, LogDir},
         partition::Partition,
@@ -57,25 +57,25 @@ pub(super) struct Strays {
 /// partition that became obsolete before the last shutdown was removed at the time, so if its directory
 /// exists, an operator has restored it.
 #[derive(Default)]
-struct Needless {
+struct Obsolete {
     /// Topics that were deleted.
     deleted: BTreeSet<Uuid>,
     /// Partitions that were reassigned to other brokers.
     moved: BTreeSet<PartitionId>,
     /// The directory names of the partitions that the metadata log has assigned to this broker.
-    given: BTreeSet<String>,
+    assigned_names: BTreeSet<String>,
 }
 
 /// Returns the name for a partition directory that is not in use. The topic name is truncated if the result
 /// would be too long.
-pub(crate) fn unused(topic: &str, index: PartitionIndex, id: Uuid, why: &str) -> String {
+pub(crate) fn leftover_name(topic: &str, index: PartitionIndex, id: Uuid, why: &str) -> String {
     let end = format!("-{index}.{id}-{why}");
     let kept = topic.len().min(NAME_MAX_BYTES - end.len());
     // Legal names are ASCII.
     format!("{}{end}", &topic[..kept])
 }
 
-/// Parses the partition index from a name that [`unused`] generated with the suffix `why`.
+/// Parses the partition index from a name that [`leftover_name`] generated with the suffix `why`.
 fn unused_index(name: &str, why: &str) -> Option<PartitionIndex> {
     let (partition, id) = name.strip_suffix(why)?.strip_suffix('-')?.rsplit_once('.')?;
     split(partition).filter(|_| id.parse::<Uuid>().is_ok()).map(|(_, index)| index)
@@ -91,8 +91,7 @@ const REPLACED: &str = "replaced";
 const STRAY: &str = "stray";
 
 fn note_strays<E: Env>(dir: &LogDir<E>, names: &[String]) {
-    *dir.strays.lock().expect(NO_PANIC) =
-        names.iter().filter(|name| unused_index(name, STRAY).is_some()).cloned().collect();
+    *dir.strays.lock() = names.iter().filter(|name| unused_index(name, STRAY).is_some()).cloned().collect();
 }
 
 /// Whether a name is that of a deleted partition's directory.
@@ -106,14 +105,14 @@ pub(crate) fn is_replaced(name: &str) -> bool {
 }
 
 /// Returns a predicate for whether a partition has a leftover directory among `names`, which are in the
-/// format of [`unused`].
-pub(super) fn any_is_of<'a>(
+/// format of [`leftover_name`].
+pub(super) fn leftover_matcher<'a>(
     names: impl Iterator<Item = &'a String>,
 ) -> impl Fn(&str, PartitionIndex) -> bool {
     let place = |name: &str| name.rsplit_once('.').map(|(place, _)| place.to_owned());
     let places: BTreeSet<_> = names.map(|name| place(name)).collect();
     move |topic, index| {
-        !places.is_empty() && places.contains(&place(&unused(topic, index, Uuid::ZERO, DELETED)))
+        !places.is_empty() && places.contains(&place(&leftover_name(topic, index, Uuid::ZERO, DELETED)))
     }
 }
 
@@ -143,7 +142,7 @@ impl<E: Env> ReplicaManager<E> {
         &self,
         dir: &LogDir<E>,
         image: &Image,
-        &Checkpoints { served, away_since, .. }: &Checkpoints,
+        &Checkpoints { applied_metadata_offset: served, away_since, .. }: &Checkpoints,
         locations: &Locations,
         is_lazy: bool,
     ) -> Result<Strays, StartError> {
@@ -196,14 +195,14 @@ impl<E: Env> ReplicaManager<E> {
                 needless.deleted.contains(&id) || needless.moved.contains(&PartitionId { topic: id, index });
             // Check the name too, because an operator's copy of a partition has the same topic id under
             // another name.
-            let is_named = || dir.checkpointed.lock().expect(NO_PANIC).contains(&(topic.to_owned(), index));
+            let is_named = || dir.checkpointed.lock().contains(&(topic.to_owned(), index));
             let is_spare = is_same && own.is_some_and(|own| locations.is_spare(own, dir.index));
             // If the deletion had been applied to this directory, its checkpoints would no longer list the
             // partition.
             let was_deleted_while_away = while_away.deleted.contains(&id) && is_named();
             if is_spare
                 || was_deleted_while_away
-                || is_needless && (needless.given.contains(&name) || is_named())
+                || is_needless && (needless.assigned_names.contains(&name) || is_named())
             {
                 strays
                     .discarded
@@ -228,8 +227,8 @@ impl<E: Env> ReplicaManager<E> {
         Ok(())
     }
 
-    fn needless(&self, served: Offset) -> Needless {
-        let Needless { mut deleted, mut moved, mut given } = Needless::default();
+    fn needless(&self, served: Offset) -> Obsolete {
+        let Obsolete { mut deleted, mut moved, mut assigned_names } = Obsolete::default();
         let (mut held, mut names) = (BTreeSet::new(), BTreeMap::<Uuid, String>::new());
         let node = self.node.0;
         let read = self.metadata.read_all(|batch| {
@@ -237,7 +236,8 @@ impl<E: Env> ReplicaManager<E> {
             let was_served = view.last_offset() < served;
             let mut place = |names: &BTreeMap<Uuid, String>, partition: PartitionId, nodes: &[i32]| {
                 if nodes.contains(&node) {
-                    given.extend(names.get(&partition.topic).map(|topic| directory(topic, partition.index)));
+                    assigned_names
+                        .extend(names.get(&partition.topic).map(|topic| directory(topic, partition.index)));
                     moved.remove(&partition);
                     held.insert(partition);
                 } else if held.remove(&partition) && !was_served {
@@ -271,7 +271,7 @@ impl<E: Env> ReplicaManager<E> {
         if let Err(code) = read {
             tracing::warn!("the metadata log cannot be searched for deleted topics: {code}");
         }
-        Needless { deleted, moved, given }
+        Obsolete { deleted, moved, assigned_names }
     }
 
     /// Renames a directory with a partition's name whose records may still be needed; returns its new name.
@@ -282,9 +282,9 @@ impl<E: Env> ReplicaManager<E> {
         index: PartitionIndex,
     ) -> std::io::Result<String> {
         let name = directory(topic, index);
-        let aside = unused(topic, index, Uuid::from_random(|| self.env.random_u64()), STRAY);
+        let aside = leftover_name(topic, index, Uuid::from_random(|| self.env.random_u64()), STRAY);
         dir.disk.rename(&name, &aside)?;
-        dir.strays.lock().expect(NO_PANIC).push(aside.clone());
+        dir.strays.lock().push(aside.clone());
         tracing::warn!(
             "{name} was renamed to {aside}: no partition of this broker has its records. Remove it if they \
              are not needed"
@@ -301,7 +301,7 @@ impl<E: Env> ReplicaManager<E> {
         let Some(dir) = dir.filter(|_| !partition.is_uncreated()) else { return };
         match dir.health() {
             Health::Online => self.discard_files(dir, partition, delay_ms),
-            Health::Stalled => dir.undiscarded.lock().expect(NO_PANIC).push(partition.clone()),
+            Health::Stalled => dir.pending_deletions.lock().push(partition.clone()),
             // The next startup finds the leftover files.
             Health::Failed(_) => {}
         }
@@ -309,7 +309,7 @@ impl<E: Env> ReplicaManager<E> {
 
     /// Deletes the files of partitions that were removed while their directory was stalled.
     pub(crate) fn discard_postponed(&self, dir: &Arc<LogDir<E>>) {
-        let postponed = std::mem::take(&mut *dir.undiscarded.lock().expect(NO_PANIC));
+        let postponed = std::mem::take(&mut *dir.pending_deletions.lock());
         postponed.iter().for_each(|partition| self.discard_files(dir, partition, 0));
     }
 
@@ -335,12 +335,12 @@ impl<E: Env> ReplicaManager<E> {
         id: Uuid,
         why: &str,
     ) -> std::io::Result<String> {
-        let (name, aside) = (directory(topic, index), unused(topic, index, id, why));
+        let (name, aside) = (directory(topic, index), leftover_name(topic, index, id, why));
         match dir.disk.rename(&name, &aside) {
             Err(e) if matches!(e.kind(), ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists) => {
                 // A leftover from an earlier reassignment or move has this name. The id only has to be
                 // unique.
-                let aside = unused(topic, index, Uuid::from_random(|| self.env.random_u64()), why);
+                let aside = leftover_name(topic, index, Uuid::from_random(|| self.env.random_u64()), why);
                 dir.disk.rename(&name, &aside).map(|()| aside)
             }
             renamed => renamed.map(|()| aside),
@@ -476,14 +476,15 @@ mod tests {
     #[test]
     fn names_of_deleted_partitions_fit_and_are_known_again() {
         let id = Uuid([0xfb; 16]);
-        assert_eq!(unused("a.b-c", PartitionIndex(7), id, "delete"), format!("a.b-c-7.{id}-delete"));
+        assert_eq!(leftover_name("a.b-c", PartitionIndex(7), id, "delete"), format!("a.b-c-7.{id}-delete"));
         assert_eq!(
-            unused_index(&unused("a.b-c", PartitionIndex(7), id, REPLACED), REPLACED),
+            unused_index(&leftover_name("a.b-c", PartitionIndex(7), id, REPLACED), REPLACED),
             Some(PartitionIndex(7))
         );
         for length in [1, 200, 213, 214, 249] {
             let topic = "t".repeat(length);
-            let names = [0, 10, 99_999].map(|index| unused(&topic, PartitionIndex(index), id, "delete"));
+            let names =
+                [0, 10, 99_999].map(|index| leftover_name(&topic, PartitionIndex(index), id, "delete"));
             assert!(names.iter().all(|name| name.len() <= NAME_MAX_BYTES && is_deleted(name)), "{names:?}");
             assert_ne!(names[0], names[1]);
         }

@@ -23,7 +23,7 @@ use crate::{
     storage::{
         log_dir::{Health, LogDir},
         partition::{Offline, storage_errors::Checkpointed},
-        placement::{PRIMARY, Place},
+        placement::{PRIMARY, ReplicaLocation},
     },
 };
 
@@ -73,10 +73,10 @@ impl<E: Env> ReplicaManager<E> {
         }
         let listings = self.dirs.iter().map(|dir| list(dir)).collect::<Result<Vec<_>, _>>()?;
         for topic in image.topics() {
-            for (index, _) in self.mine(topic) {
+            for (index, _) in self.assigned_partitions(topic) {
                 let id = PartitionId { topic: topic.id, index };
                 let mut location = self.locate_one((topic, index), &listings, checkpoints)?;
-                let may_have_had = checkpoints[0].is_copy || checkpoints[0].in_doubt.contains(&id);
+                let may_have_had = checkpoints[0].is_copy || checkpoints[0].suspects.contains(&id);
                 if matches!(location, Location::New) && (may_have_had || !journal.entries(id).is_empty()) {
                     location = Location::In(0, None);
                 }
@@ -108,7 +108,7 @@ impl<E: Env> ReplicaManager<E> {
         let others: Vec<_> = others.filter(|dir| is_topics(dir) == Some(true)).collect();
         if has_name(home) && (others.is_empty() || is_topics(home) != Some(false)) {
             if spare.is_some() {
-                self.placer.placement().set(id, Place::at(place.dir));
+                self.placer.placement().set(id, ReplicaLocation::at(place.dir));
             }
             return Ok(Location::In(home.index, spare));
         }
@@ -122,8 +122,8 @@ impl<E: Env> ReplicaManager<E> {
                 other.name, home.name
             ))),
             [other] => {
-                self.placer.placement().set(id, Place::at(other.id));
-                checkpoints[other.index].in_doubt.insert(id);
+                self.placer.placement().set(id, ReplicaLocation::at(other.id));
+                checkpoints[other.index].suspects.insert(id);
                 Ok(Location::In(other.index, None))
             }
             [one, another, ..] => Err(StartError::Refused(format!(

@@ -20,7 +20,7 @@ pub(crate) mod watching;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, RwLock, atomic::AtomicBool},
+    sync::{Arc, atomic::AtomicBool},
 };
 
 use hashlink::LinkedHashMap;
@@ -36,16 +36,17 @@ use ottla_core::{
     share::config::STATE_TOPIC,
     types::{INTERNAL_TOPICS, LeaderEpoch, NodeId, Offset, PartitionId, PartitionIndex, Uuid, is_internal},
 };
+use parking_lot::RwLock;
 
 pub(crate) use self::{
     checkpoints::{CLEAN_FILE, Checkpoints, clean_marker, is_clean, log_starts, remove_marker},
     delta::Delta,
-    leftovers::{is_deleted, is_replaced, split, unused},
+    leftovers::{is_deleted, is_replaced, leftover_name, split},
     topic_id::{is_id_of, read_id},
 };
 use self::{moves::Moves, placing::Placer};
 use crate::{
-    common::{NO_PANIC, published::Published, settings::Settings},
+    common::{published::Published, settings::Settings},
     storage::{
         log_dir::{Health, LogDir, Unusable},
         partition::{
@@ -140,7 +141,7 @@ impl<E: Env> ReplicaManager<E> {
                 let (this, index) = (this.clone(), dir.index);
                 let all = move || this.upgrade().map(|replicas| replicas.all_in(&replicas.dirs[index]));
                 dir.flusher.register(checkpoints.inherited(), checkpoints.unsynced.clone(), all);
-                *dir.checkpointed.lock().expect(NO_PANIC) = checkpoints.names();
+                *dir.checkpointed.lock() = checkpoints.names();
             }
             ReplicaManager {
                 nowhere: Shared::new(env.clone(), node_wide, None, "log.dirs", disk),
@@ -176,7 +177,7 @@ impl<E: Env> ReplicaManager<E> {
 
     /// The partition of a topic's name, if this broker holds it.
     pub(crate) fn find(&self, topic: &str, index: PartitionIndex) -> Option<Arc<Partition<E>>> {
-        let table = self.table.read().expect(NO_PANIC);
+        let table = self.table.read();
         table.by_name.get(topic)?.get(&index).cloned()
     }
 
@@ -187,7 +188,7 @@ impl<E: Env> ReplicaManager<E> {
 
     /// The partition of a topic's id, if this broker holds it.
     pub(crate) fn find_by_id(&self, id: Uuid, index: PartitionIndex) -> Option<Arc<Partition<E>>> {
-        let table = self.table.read().expect(NO_PANIC);
+        let table = self.table.read();
         table.by_id.get(&PartitionId { topic: id, index }).cloned()
     }
 
@@ -223,7 +224,7 @@ impl<E: Env> ReplicaManager<E> {
 
     /// The ids of the topics of which partitions are here.
     pub(crate) fn topics(&self) -> Vec<Uuid> {
-        self.table.read().expect(NO_PANIC).names.keys().copied().collect()
+        self.table.read().names.keys().copied().collect()
     }
 
     /// Every partition, in the order of names and numbers.
@@ -233,7 +234,7 @@ impl<E: Env> ReplicaManager<E> {
 
     /// Returns what `view` makes of each partition, in the same order.
     pub(crate) fn filter_map<T>(&self, view: impl Fn(&Arc<Partition<E>>) -> Option<T>) -> Vec<T> {
-        let table = self.table.read().expect(NO_PANIC);
+        let table = self.table.read();
         let mut views = Vec::with_capacity(table.by_name.values().map(BTreeMap::len).sum());
         table.by_name.values().for_each(|partitions| views.extend(partitions.values().filter_map(&view)));
         views
@@ -241,7 +242,7 @@ impl<E: Env> ReplicaManager<E> {
 
     /// The partitions of internal topics that `is_wanted` takes.
     pub(crate) fn internal(&self, is_wanted: impl Fn(&Partition<E>) -> bool) -> Vec<Arc<Partition<E>>> {
-        let table = self.table.read().expect(NO_PANIC);
+        let table = self.table.read();
         let all =
             INTERNAL_TOPICS.iter().filter_map(|topic| table.by_name.get(*topic)).flat_map(BTreeMap::values);
         all.filter(|partition| is_wanted(partition)).cloned().collect()
@@ -314,10 +315,10 @@ impl<E: Env> ReplicaManager<E> {
             has_offline |= partition.is_offline();
             // From now on any checkpoint may name it.
             if let Some(dir) = self.dir_of(partition) {
-                dir.checkpointed.lock().expect(NO_PANIC).insert((topic.name.to_string(), partition.index));
+                dir.checkpointed.lock().insert((topic.name.to_string(), partition.index));
             }
         }
-        let mut table = self.table.write().expect(NO_PANIC);
+        let mut table = self.table.write();
         table.names.insert(topic.id, topic.name.to_string());
         table.by_id.extend(partitions.iter().map(|partition| (partition.id(), partition.clone())));
         let by_index = partitions.into_iter().map(|partition| (partition.index, partition));
@@ -357,7 +358,7 @@ impl<E: Env> ReplicaManager<E> {
         let is_replicated = || {
             self.image().partition(partition.topic_id, partition.index).is_some_and(|p| 1 < p.replicas.len())
         };
-        let is_suspect = checkpoints.in_doubt.contains(&partition.id());
+        let is_suspect = checkpoints.suspects.contains(&partition.id());
         if (is_cut || is_suspect && !checkpoints.clean) && !checkpoints.is_copy && !is_replicated() {
             self.report_sole_suspect(partition, is_cut);
         }
@@ -525,7 +526,7 @@ impl<E: Env> ReplicaManager<E> {
         };
         for dir in &self.dirs[1..] {
             let loses_some = {
-                let table = self.table.read().expect(NO_PANIC);
+                let table = self.table.read();
                 let topics = delta.removed.iter().chain(delta.touched.keys());
                 let held = topics.filter_map(|id| table.by_name.get(table.names.get(id)?));
                 held.flat_map(BTreeMap::values).any(|partition| dir.holds(partition) && is_removed(partition))
@@ -559,7 +560,7 @@ impl<E: Env> ReplicaManager<E> {
 
     fn configure(&self, topic: &TopicImage) {
         let config = self.log_config(topic);
-        let table = self.table.read().expect(NO_PANIC);
+        let table = self.table.read();
         let partitions = table.by_name.get(topic.name.as_str()).into_iter().flat_map(BTreeMap::values);
         self.configure_tiering(topic, partitions.clone());
         for partition in partitions {
@@ -570,14 +571,14 @@ impl<E: Env> ReplicaManager<E> {
 
     /// The partitions of a topic that this broker is to hold, and does not yet.
     fn missing(&self, topic: &TopicImage) -> Vec<PartitionId> {
-        let indexes = self.mine(topic).map(|(index, _)| index);
+        let indexes = self.assigned_partitions(topic).map(|(index, _)| index);
         let missing = indexes.filter(|index| self.find(topic.name.as_str(), *index).is_none());
         missing.map(|index| PartitionId { topic: topic.id, index }).collect()
     }
 
     fn remove_topic(&self, id: Uuid) -> Vec<Arc<Partition<E>>> {
         let gone = {
-            let mut table = self.table.write().expect(NO_PANIC);
+            let mut table = self.table.write();
             let gone =
                 table.names.remove(&id).and_then(|name| table.by_name.remove(&name)).unwrap_or_default();
             gone.values().for_each(|partition| _ = table.by_id.remove(&partition.id()));
@@ -593,7 +594,7 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     fn take_out(&self, topic: &TopicImage, index: PartitionIndex) -> Option<Arc<Partition<E>>> {
-        let mut table = self.table.write().expect(NO_PANIC);
+        let mut table = self.table.write();
         let gone = table.by_name.get_mut(topic.name.as_str())?.remove(&index)?;
         table.by_id.remove(&gone.id());
         Some(gone)

@@ -9,11 +9,7 @@
 //! 4. The placement names the target (DIRS-2). A crash before this leaves the replica where it was.
 //! 5. A new [`Partition`] serves from the copy, and the old files are deleted.
 
-use std::{
-    io,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{io, sync::Arc, time::Duration};
 
 use ottla_core::{
     controller::{Image, TopicImage},
@@ -26,21 +22,19 @@ use ottla_core::{
     planted,
     types::{Offset, PartitionId, PartitionIndex, Uuid},
 };
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{
     ReplicaManager,
     copy::{LogCopy, Pace},
     directory,
-    leftovers::{DELETED, FUTURE, unused},
+    leftovers::{DELETED, FUTURE, leftover_name},
 };
-use crate::{
-    common::NO_PANIC,
-    storage::{
-        log_dir::{Health, LogDir, went_offline},
-        partition::Partition,
-        placement::{Move, PLACEMENT_FILE, Place},
-    },
+use crate::storage::{
+    log_dir::{Health, LogDir, went_offline},
+    partition::Partition,
+    placement::{Move, PLACEMENT_FILE, ReplicaLocation},
 };
 
 /// The switch begins after a pass that has copied less than this.
@@ -110,7 +104,7 @@ impl<E: Env> ReplicaManager<E> {
             let image = self.image();
             let known = image.topic(topic).filter(|known| known.partition(index).is_some());
             let id = PartitionId { topic: known.ok_or(ErrorCode::UnknownTopicOrPartition)?.id, index };
-            let mut preferred = self.placer.preferred.lock().expect(NO_PANIC);
+            let mut preferred = self.placer.preferred.lock();
             preferred.retain(|id, _| image.topic_by_id(id.topic).is_some());
             preferred.insert(id, to.index);
             // A reassignment to this broker may be in progress. The client retries.
@@ -119,7 +113,7 @@ impl<E: Env> ReplicaManager<E> {
         let is_readable = !partition.is_offline();
         let from = self.dir_of(&partition).filter(|_| is_readable).ok_or(ErrorCode::KafkaStorageError)?;
         let moves = (from.index != to.index).then_some(Move::To(to.id));
-        self.placer.placement().set(partition.id(), Place { dir: from.id, moves });
+        self.placer.placement().set(partition.id(), ReplicaLocation { dir: from.id, moves });
         self.moves.requested.notify_one();
         Ok(())
     }
@@ -138,7 +132,7 @@ impl<E: Env> ReplicaManager<E> {
 
     /// The replicas that are to move, each with the id of its target.
     pub(crate) fn pending_moves(&self) -> Vec<(Arc<Partition<E>>, Uuid)> {
-        let pending = |(id, place): (PartitionId, Place)| match place.moves? {
+        let pending = |(id, place): (PartitionId, ReplicaLocation)| match place.moves? {
             Move::To(to) => Some((self.find_by_id(id.topic, id.index)?, to)),
             Move::From(_) => None,
         };
@@ -148,7 +142,7 @@ impl<E: Env> ReplicaManager<E> {
     /// The replicas that are on their way to `dir`. A move is committed before the replica serves from its
     /// target, so this includes those that are between these two steps.
     pub(crate) fn incoming(&self, dir: &LogDir<E>) -> Vec<Arc<Partition<E>>> {
-        let incoming = |(id, place): (PartitionId, Place)| {
+        let incoming = |(id, place): (PartitionId, ReplicaLocation)| {
             let target = match place.moves? {
                 Move::To(to) => to,
                 Move::From(_) => place.dir,
@@ -160,7 +154,7 @@ impl<E: Env> ReplicaManager<E> {
 
     /// The segment bytes and the end offset of a replica's copy.
     pub(crate) fn move_progress(&self, partition: PartitionId) -> (u64, Offset) {
-        let progress = *self.moves.progress.lock().expect(NO_PANIC);
+        let progress = *self.moves.progress.lock();
         progress.filter(|(id, _)| *id == partition).map_or((0, Offset(0)), |(_, copied)| copied)
     }
 
@@ -174,7 +168,7 @@ impl<E: Env> ReplicaManager<E> {
     pub(crate) async fn cancel_move(&self, partition: &Partition<E>, to: Uuid) {
         let place = self.placer.placement().of(partition.id());
         if place.moves == Some(Move::To(to)) {
-            self.placer.placement().set(partition.id(), Place::at(place.dir));
+            self.placer.placement().set(partition.id(), ReplicaLocation::at(place.dir));
             // If this fails, the next start tries the move once more.
             let _ = self.save_placement(|_| false).await;
         }
@@ -193,7 +187,7 @@ impl<E: Env> ReplicaManager<E> {
         let to = to.ok_or_else(|| io::Error::other("its target is cordoned, offline or missing"))?;
         let (from, layout) = self.dir_of(&partition).zip(partition.layout()).ok_or_else(went_offline)?;
         let (topic, index) = (partition.topic.as_str(), partition.index);
-        let future = unused(topic, index, Uuid::from_random(|| self.env.random_u64()), FUTURE);
+        let future = leftover_name(topic, index, Uuid::from_random(|| self.env.random_u64()), FUTURE);
         let copy = LogCopy::new(from.clone(), to.clone(), directory(topic, index), future.clone());
         partition.set_moving(true);
         Ok(Moving { replicas: self, partition, copy, generation: layout.generation, leftover: Some(future) })
@@ -210,7 +204,7 @@ struct Throttled<'a, E: Env> {
 impl<E: Env> Pace for Throttled<'_, E> {
     async fn step(&self, mut bytes: u64, copied: (u64, Offset)) -> io::Result<()> {
         let Throttled { replicas, partition, to } = *self;
-        *replicas.moves.progress.lock().expect(NO_PANIC) = Some((partition.id(), copied));
+        *replicas.moves.progress.lock() = Some((partition.id(), copied));
         replicas.env.race("a replica is partly copied").await;
         loop {
             if !replicas.is_to_move(partition, to) {
@@ -283,13 +277,16 @@ impl<E: Env> Moving<'_, E> {
         };
         let prepared = to.unless_offline(Box::pin(prepared)).await;
         let log = prepared.unwrap_or_else(|| Err(went_offline())).inspect_err(|_| {
-            to.flusher.expect(&key, lines([Offset(0); 4]));
+            to.flusher.set_incoming_entries(&key, lines([Offset(0); 4]));
             old.detach();
-            replicas.node_wide().alerts.troubled.notify_one();
+            replicas.node_wide().alerts.needs_repair.notify_one();
         })?;
         self.leftover = None;
         let before = replicas.placer.placement().of(old.id());
-        replicas.placer.placement().set(old.id(), Place { dir: to.id, moves: Some(Move::From(from.id)) });
+        replicas
+            .placer
+            .placement()
+            .set(old.id(), ReplicaLocation { dir: to.id, moves: Some(Move::From(from.id)) });
         if let Err(e) = replicas.save_placement(|_| false).await {
             // After a restart the placement may name either directory, so leave both copies unchanged.
             replicas.placer.placement().set(old.id(), before);
@@ -301,7 +298,7 @@ impl<E: Env> Moving<'_, E> {
         }
         let new = replicas.partition(Some(&to), (topic, old.index), Ok(log), old.last_high_watermark());
         replicas.insert(topic, vec![new.clone()]);
-        to.flusher.expect(&key, lines([Offset(0); 4]));
+        to.flusher.set_incoming_entries(&key, lines([Offset(0); 4]));
         replicas.take_role(image, topic, old.index, old.proposal()).await;
         replicas.discard(&old, "it has moved to another log directory");
         tracing::info!("{} has moved from {} to {}", self.copy.name, from.name, to.name);
@@ -328,8 +325,8 @@ impl<E: Env> Moving<'_, E> {
         let offsets =
             [layout.end, layout.start, old.last_high_watermark().min(layout.end), layout.compacted_to];
         planted!("dirs/moves-without-checkpoint": offsets = [Offset(0); 4]);
-        to.checkpointed.lock().expect(NO_PANIC).insert(key.clone());
-        to.flusher.expect(&key, lines(offsets));
+        to.checkpointed.lock().insert(key.clone());
+        to.flusher.set_incoming_entries(&key, lines(offsets));
         if !replicas.release_journal(&to, topic, &[old.index]).await || !to.rewrite_checkpoints().await {
             let failed = io::Error::other("the checkpoints of its target cannot be written");
             return Err(if to.is_online() { failed } else { went_offline() });
@@ -370,7 +367,7 @@ impl<E: Env> Drop for Moving<'_, E> {
     fn drop(&mut self) {
         let Moving { replicas, partition, copy, leftover, .. } = self;
         partition.set_moving(false);
-        *replicas.moves.progress.lock().expect(NO_PANIC) = None;
+        *replicas.moves.progress.lock() = None;
         let leftover = match leftover.take() {
             // Rename the copy first, because a new replica could take this name before the removal. If
             // renaming fails, the next startup does it.

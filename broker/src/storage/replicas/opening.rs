@@ -21,7 +21,7 @@ use ottla_core::{
 
 use super::{
     Checkpoints, EMPTY_LOG_BYTES, PARTITION_FILE, ReplicaManager, directory,
-    leftovers::{Strays, any_is_of},
+    leftovers::{Strays, leftover_matcher},
     locating::Locations,
     metadata_file,
     topic_id::{is_id_of, read_id},
@@ -42,7 +42,7 @@ const SEALED_AT_ONCE: usize = 32;
 const _: () = assert!(SYNCED_AT_ONCE + SEALED_AT_ONCE < DESCRIPTORS_RESERVED);
 
 /// Advice for the operator when a sole replica has lost its first segments.
-const WITHOUT_BEGINNING: &str = ". If no other broker has the partition, restore the segment from a \
+const MISSING_FIRST_SEGMENTS_REMEDY: &str = ". If no other broker has the partition, restore the segment from a \
      backup; or stop this broker, write the offset of the next segment into the partition's line in \
      log-start-offset-checkpoint, and start it: the remaining segments are kept";
 /// Advice for the operator when a tiered log has lost its first segments. Advancing its log start offset
@@ -68,12 +68,12 @@ impl<E: Env> ReplicaManager<E> {
     ) -> Result<Report, StartError> {
         let journal = self.read_journal(self.primary(), &checkpoints[0])?;
         let locations = self.locate(image, checkpoints, &journal)?;
-        let served = checkpoints[0].served;
+        let served = checkpoints[0].applied_metadata_offset;
         let mut total =
             self.open_dir(self.primary(), image, &mut checkpoints[0], journal, &locations).await?;
         for (dir, checkpoints) in self.dirs.iter().zip(checkpoints).skip(1).filter(|(dir, _)| dir.is_online())
         {
-            checkpoints.served = served;
+            checkpoints.applied_metadata_offset = served;
             let opened = match self.read_journal(dir, checkpoints) {
                 Ok(journal) => self.open_dir(dir, image, checkpoints, journal, &locations).await,
                 Err(e) => Err(e),
@@ -114,7 +114,7 @@ impl<E: Env> ReplicaManager<E> {
         let mut samples = self.settings.latest().disks.lazy_above / self.dirs.len();
         for topic in image.topics() {
             let mut logs = Vec::new();
-            for (index, partition) in self.mine(topic) {
+            for (index, partition) in self.assigned_partitions(topic) {
                 let id = PartitionId { topic: topic.id, index };
                 if !locations.is_in(id, dir.index) {
                     continue;
@@ -132,7 +132,7 @@ impl<E: Env> ReplicaManager<E> {
                     known.log_start = Offset(0);
                 }
                 // A copy is compared with the object store before anything is served.
-                let must_compare = checkpoints.is_moved
+                let must_compare = checkpoints.is_clean_copy
                     && self.settings.latest().config.uploads_topic(topic.name.as_str(), &topic.configs);
                 if is_lazy
                     && !must_compare
@@ -244,11 +244,11 @@ impl<E: Env> ReplicaManager<E> {
     /// Returns the partitions that have no directory yet, and whose checkpoint entries belong to a deleted
     /// topic with the same name.
     fn cleared(&self, dir: &LogDir<E>, image: &Image, strays: &Strays) -> Vec<(String, PartitionIndex)> {
-        let is_gone = any_is_of(strays.discarded.iter());
+        let is_gone = leftover_matcher(strays.discarded.iter());
         let mut cleared = Vec::new();
         for topic in image.topics() {
             let name = topic.name.as_str();
-            for (index, _) in self.mine(topic) {
+            for (index, _) in self.assigned_partitions(topic) {
                 let is_held = || is_dir(&dir.disk, &directory(name, index)).unwrap_or(true);
                 if is_gone(name, index) && !is_held() {
                     cleared.push((name.to_owned(), index));
@@ -265,7 +265,7 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     /// Returns the partitions of `topic` that are assigned to this broker.
-    pub(super) fn mine<'a>(
+    pub(super) fn assigned_partitions<'a>(
         &self,
         topic: &'a TopicImage,
     ) -> impl Iterator<Item = (PartitionIndex, &'a PartitionImage)> {
@@ -316,7 +316,7 @@ impl<E: Env> ReplicaManager<E> {
         let mut sets = sets.into_iter();
         for log in logs {
             let Ok(open) = log else { continue };
-            let set = sets.next().expect("one set a log").map_err(|e| (Trouble::of(&e), e));
+            let set = sets.next().expect("each open log has a sync set").map_err(|e| (Trouble::of(&e), e));
             let result = set.and_then(|set| {
                 synced.as_ref().map_err(|e| (Trouble::Failing, io::Error::new(e.kind(), e.to_string())))?;
                 open.synced(&set);
@@ -472,7 +472,7 @@ impl<E: Env> ReplicaManager<E> {
                     log.rebuild_epochs()?;
                 }
                 if !has_id {
-                    self.mend_id(log_dir, topic, &mut log, known.cache_in_doubt);
+                    self.repair_topic_id(log_dir, topic, &mut log, known.cache_in_doubt);
                 }
                 Ok((log, report))
             });
@@ -482,14 +482,14 @@ impl<E: Env> ReplicaManager<E> {
                     OpenError::Damaged { file, .. } if file.ends_with(LOCAL_START_FILE) => {
                         TIERED_WITHOUT_BEGINNING
                     }
-                    OpenError::Beheaded { .. } => WITHOUT_BEGINNING,
+                    OpenError::Beheaded { .. } => MISSING_FIRST_SEGMENTS_REMEDY,
                     OpenError::Damaged { .. } => REMEDY,
                     OpenError::Disk { source, .. } => return failed(e.to_string(), source),
                 };
                 Offline { remedy, ..offline(e.to_string(), e.trouble()) }
             })
         } else if recovery_point == Offset(0) {
-            self.make(log_dir, topic, index, log_start).map(|log| (log, Report::default()))
+            self.create_empty_log(log_dir, topic, index, log_start).map(|log| (log, Report::default()))
         } else {
             let why = format!("{dir} is missing, and held records up to offset {recovery_point}");
             Err(Offline { remedy: REMEDY, ..offline(why, Trouble::Damaged) })
@@ -498,10 +498,16 @@ impl<E: Env> ReplicaManager<E> {
 
     /// Rewrites the topic id file if it is corrupt, or was lost in a crash before its first sync. Without the
     /// id, a later topic with the same name would adopt the log.
-    fn mend_id(&self, log_dir: &LogDir<E>, topic: &TopicImage, log: &mut Log<E::Disk>, cache_in_doubt: bool) {
+    fn repair_topic_id(
+        &self,
+        log_dir: &LogDir<E>,
+        topic: &TopicImage,
+        log: &mut Log<E::Disk>,
+        is_cache_untrusted: bool,
+    ) {
         let path = format!("{}/{PARTITION_FILE}", log.dir());
         // After a failed sync, the page cache may show an id that no later sync writes to the device.
-        if cache_in_doubt && let Ok(file) = log_dir.disk.open(&path, OpenMode::Existing) {
+        if is_cache_untrusted && let Ok(file) = log_dir.disk.open(&path, OpenMode::Existing) {
             file.forget_clean();
         }
         let is_lost = read_file(&log_dir.disk, &path)
@@ -512,7 +518,7 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     /// Creates an empty log.
-    pub(super) fn make(
+    pub(super) fn create_empty_log(
         &self,
         log_dir: &LogDir<E>,
         topic: &TopicImage,

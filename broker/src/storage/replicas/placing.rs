@@ -7,7 +7,7 @@ use std::{
     collections::BTreeMap,
     io,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -18,14 +18,12 @@ use ottla_core::{
     planted,
     types::{BrokerEpoch, PartitionId, Uuid},
 };
+use parking_lot::{Mutex, MutexGuard};
 
 use super::ReplicaManager;
-use crate::{
-    common::NO_PANIC,
-    storage::{
-        log_dir::LogDir,
-        placement::{Member, PLACEMENT_FILE, Place, Placement},
-    },
+use crate::storage::{
+    log_dir::LogDir,
+    placement::{PLACEMENT_FILE, Placement, ReplicaLocation, SecondaryDir},
 };
 
 /// The placement, in memory and on disk.
@@ -50,7 +48,7 @@ impl Placer {
     }
 
     pub(super) fn placement(&self) -> MutexGuard<'_, Placement> {
-        self.placement.lock().expect(NO_PANIC)
+        self.placement.lock()
     }
 }
 
@@ -138,13 +136,13 @@ impl<E: Env> ReplicaManager<E> {
         }
         let mut loads = self.candidates().await;
         for id in missing {
-            let preferred = self.placer.preferred.lock().expect(NO_PANIC).remove(&id);
+            let preferred = self.placer.preferred.lock().remove(&id);
             let best =
                 loads.iter_mut().rev().max_by_key(|(dir, load)| (Some(**dir) == preferred, load.emptiness()));
             let Some((dir, load)) = best else { break };
             load.add(0);
             assigned.insert(id, *dir);
-            self.placer.placement().set(id, Place::at(self.dirs[*dir].id));
+            self.placer.placement().set(id, ReplicaLocation::at(self.dirs[*dir].id));
         }
         planted!("dirs/creates-before-placement", return Assigned::Each(assigned););
         if let Err(e) = self.save_placement(|id| assigned.contains_key(&id)).await {
@@ -196,7 +194,7 @@ impl<E: Env> ReplicaManager<E> {
             for dir in &self.dirs[1..] {
                 let known = placement.members.get(&dir.id).map_or(BrokerEpoch::NONE, |member| member.epoch);
                 let epoch = epochs.get(&dir.id).copied().unwrap_or(known);
-                placement.members.insert(dir.id, Member { epoch, path: dir.name.clone() });
+                placement.members.insert(dir.id, SecondaryDir { epoch, path: dir.name.clone() });
             }
         }
         self.save_placement(|_| false).await
@@ -212,7 +210,7 @@ impl<E: Env> ReplicaManager<E> {
             placement.retain(|id| is_coming(id) || self.find_by_id(id.topic, id.index).is_some());
             placement.clone()
         };
-        let written = || self.placer.written.lock().expect(NO_PANIC);
+        let written = || self.placer.written.lock();
         if written().as_ref() != Some(&placement) {
             *written() = None;
             replace_file(&self.primary().disk, PLACEMENT_FILE, placement.print().into()).await?;

@@ -21,13 +21,13 @@ enum Attempt<E: Env> {
     Replaced(Arc<Partition<E>>),
     Failed,
     /// Disk space or file descriptors have run out, so the directory's other logs would fail too.
-    Hopeless,
+    DirUnavailable,
 }
 
 impl<E: Env> ReplicaManager<E> {
     /// Retries the logs that could not be created or opened, and returns the partitions that replace the
     /// offline ones. The caller must serialize changes to the replicas.
-    pub(crate) async fn open_again(self: &Arc<Self>, image: &Arc<Image>) -> Vec<Arc<Partition<E>>> {
+    pub(crate) async fn reopen_offline(self: &Arc<Self>, image: &Arc<Image>) -> Vec<Arc<Partition<E>>> {
         let waiting: Vec<_> = self.offline().into_iter().filter_map(|p| Some((p.unopened()?, p))).collect();
         let uncreated = waiting.iter().filter(|(offline, _)| offline.is_uncreated);
         let assigned = self.assign(|| uncreated.map(|(_, partition)| partition.id()).collect()).await;
@@ -62,12 +62,12 @@ impl<E: Env> ReplicaManager<E> {
                 match self.attempt(dir, image, partition, offline).await {
                     Attempt::Replaced(new) => changed.push(new),
                     Attempt::Failed => {}
-                    Attempt::Hopeless => break,
+                    Attempt::DirUnavailable => break,
                 }
             }
         }
         if changed.iter().any(|partition| partition.is_damaged()) {
-            self.node_wide().alerts.troubled.notify_one();
+            self.node_wide().alerts.needs_repair.notify_one();
         }
         changed
     }
@@ -110,7 +110,7 @@ impl<E: Env> ReplicaManager<E> {
             match &log {
                 Ok(log) => tracing::warn!("{} is now online. It was offline: {}", log.dir(), offline.why),
                 Err(still) if matches!(still.trouble, Trouble::Exhausted | Trouble::Full) => {
-                    return Err(Attempt::Hopeless);
+                    return Err(Attempt::DirUnavailable);
                 }
                 Err(still) if still.may_open && still.why == offline.why => {
                     waiting.still_unopened(partition.in_sync.iter().any(|node| *node != self.node.0));
@@ -135,7 +135,7 @@ impl<E: Env> ReplicaManager<E> {
         let log = match opened.await.filter(|_| dir.is_online()) {
             Some(Ok(log)) => log,
             Some(Err(attempt)) => return attempt,
-            None => return Attempt::Hopeless,
+            None => return Attempt::DirUnavailable,
         };
         self.insert(
             topic,

@@ -6,10 +6,7 @@ use std::{ops::Bound, sync::Arc};
 use ottla_core::{env::Env, types::PartitionIndex};
 
 use super::ReplicaManager;
-use crate::{
-    common::NO_PANIC,
-    storage::{log_dir::LogDir, partition::Partition},
-};
+use crate::storage::{log_dir::LogDir, partition::Partition};
 
 /// The number of logs checked per step.
 const LOGS_AT_ONCE: usize = 100;
@@ -39,7 +36,7 @@ impl<E: Env> LogWatch<E> {
     }
 
     fn select(&mut self, replicas: &ReplicaManager<E>) {
-        let (table, (topic, index)) = (replicas.table.read().expect(NO_PANIC), &mut self.last);
+        let (table, (topic, index)) = (replicas.table.read(), &mut self.last);
         let topics = table.by_name.range::<str, _>((Bound::Included(topic.as_str()), Bound::Unbounded));
         let later = topics.flat_map(|(name, partitions)| {
             partitions.range((

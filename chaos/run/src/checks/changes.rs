@@ -9,7 +9,6 @@ use super::{
     probes::{Probe, Probes, Shape},
 };
 use crate::{
-    NO_PANIC,
     cluster::{
         Cluster,
         look::Look,
@@ -133,8 +132,7 @@ impl Checker<'_> {
         if !cluster.recorder.is_on() {
             return;
         }
-        let (group, transactions) =
-            (self.clients.group.lock().expect(NO_PANIC), self.clients.transactions.lock().expect(NO_PANIC));
+        let (group, transactions) = (self.clients.group.lock(), self.clients.transactions.lock());
         for (member, told) in
             group[self.changes.members..].iter().filter(|(_, told)| !matches!(told, Told::Read(..)))
         {
@@ -159,7 +157,7 @@ impl Checker<'_> {
 
     /// Notes what producers did.
     pub(crate) fn observe_clients(&self, cluster: &Cluster<'_>) {
-        let histories = self.clients.histories.iter().map(|history| history.lock().expect(NO_PANIC).clone());
+        let histories = self.clients.histories.iter().map(|history| history.lock().clone());
         cluster.recorder.with(|observed| observed.histories = histories.collect());
     }
 }

@@ -13,7 +13,6 @@ use ottla_core::{config::is_tiered, controller::Image, transaction::Status};
 
 use super::{Checker, model::coordinators::is_complete, probes::Probe};
 use crate::{
-    NO_PANIC,
     cluster::Cluster,
     common::settings::config,
     plan::{Oracle, Plan, Topic},
@@ -89,10 +88,8 @@ impl Checker<'_> {
             return;
         }
         self.deadlines.sampled = now;
-        let processes = cluster
-            .nodes
-            .iter()
-            .map(|node| node.served.lock().expect(NO_PANIC).as_ref().map(|_| node.incarnation));
+        let processes =
+            cluster.nodes.iter().map(|node| node.served.lock().as_ref().map(|_| node.incarnation));
         let processes: Vec<Option<u64>> = processes.collect();
         if processes != self.deadlines.processes || cluster.outages.is_disturbed {
             self.deadlines.processes = processes;
@@ -109,12 +106,8 @@ impl Checker<'_> {
             if cluster.outages.held.contains(node) || watch.excuses.disks.is_ailing(*node) {
                 continue;
             }
-            let mut replicas = cluster.nodes[*node]
-                .served
-                .lock()
-                .expect(NO_PANIC)
-                .as_ref()
-                .map_or_else(Vec::new, Running::replicas);
+            let mut replicas =
+                cluster.nodes[*node].served.lock().as_ref().map_or_else(Vec::new, Running::replicas);
             waits_for_store |=
                 is_store_faulty && replicas.iter().any(|state| awaits_manifest(*node, &view.image, state));
             replicas.retain(|state| {

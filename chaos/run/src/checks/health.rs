@@ -8,9 +8,7 @@ use ottla_core::{
 };
 
 use super::Checker;
-use crate::{
-    NO_PANIC, check::Misplaced, cluster::Cluster, history::Contents, plan::Oracle, workloads::target::TOPIC,
-};
+use crate::{check::Misplaced, cluster::Cluster, history::Contents, plan::Oracle, workloads::target::TOPIC};
 
 fn newest_image(cluster: &Cluster<'_>) -> Option<Arc<Image>> {
     cluster.quorum().into_iter().map(|(_, view)| view).max_by_key(|view| view.replayed).map(|view| view.image)
@@ -31,7 +29,7 @@ impl Checker<'_> {
         let image = newest_image(cluster).filter(|_| self.plan.oracle == Oracle::Promise)?;
         let histories =
             self.clients.histories.iter().zip(&self.plan.clients).filter(|(_, client)| client.acks == -1);
-        histories.map(|(history, _)| history.lock().expect(NO_PANIC)).find_map(|history| {
+        histories.map(|(history, _)| history.lock()).find_map(|history| {
             // Without a record, a partition does not show how much was deleted on purpose.
             contents.get(&history.partition)?.first()?;
             let mut misplaced = Misplaced::default();

@@ -9,7 +9,6 @@ use ottla_sim::{Crash, media::Disks};
 
 use super::{Checker, invariants::Kept, units::units};
 use crate::{
-    NO_PANIC,
     cluster::Cluster,
     common::{hosts::name, settings::config, slot::slot},
     plan::Flush,
@@ -25,7 +24,7 @@ impl Checker<'_> {
         if self.plan.images == 0 || !self.world.is_up(&name(node)) {
             return;
         }
-        let kept = match &*cluster.nodes[node].served.lock().expect(NO_PANIC) {
+        let kept = match &*cluster.nodes[node].served.lock() {
             Some(running) => self.invariants.kept(node, cluster.nodes[node].incarnation, running),
             None => return,
         };
@@ -68,7 +67,7 @@ impl Checker<'_> {
         let (result, mut taken) = slot();
         world.spawn(IMAGE, async move {
             let recovered = recover(&env, &config, &partitions).await;
-            *result.lock().expect(NO_PANIC) = Some(recovered);
+            *result.lock() = Some(recovered);
         });
         let mut recovered = None;
         for _ in 0..10_000 {

@@ -1,9 +1,10 @@
 //! Compares the histories of the clients with what is read back in the end.
 
-use std::{collections::BTreeMap, sync::Mutex};
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
 
 use crate::{
-    NO_PANIC,
     check::{Misplaced, Removed, check},
     common::settings::remembers_producers,
     excuses::{Relaxed, sent_while_forgotten},
@@ -122,13 +123,12 @@ fn check_around_expiry(
 pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn Leaderships) -> Judgement {
     let mut judgement = Judgement::default();
     let is_promise = plan.oracle == Oracle::Promise;
-    match group::check::check(&told.group.lock().expect(NO_PANIC), &read.kept, &plan.members) {
+    match group::check::check(&told.group.lock(), &read.kept, &plan.members) {
         Ok(seen) => judgement.seen = seen,
         Err(_) if is_promise && leaders.affects_group() => {}
         Err(violation) => judgement.violations.push(violation),
     }
-    let mut clients: Vec<_> =
-        told.histories.iter().map(|history| history.lock().expect(NO_PANIC).clone()).collect();
+    let mut clients: Vec<_> = told.histories.iter().map(|history| history.lock().clone()).collect();
     for (history, client) in clients.iter_mut().zip(&plan.clients).filter(|_| is_promise) {
         keep_promised(plan, client.acks, leaders, history, &mut judgement.relaxed);
         check_around_expiry(plan, history, &read.contents, &mut judgement);
@@ -144,7 +144,7 @@ pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn
     for partition in 0..plan.partitions {
         let of_partition = |reading: &Mutex<Vec<Saw>>| {
             let is_own = |(Saw::Record(of, ..) | Saw::End(of, _)): &&Saw| *of == partition;
-            reading.lock().expect(NO_PANIC).iter().filter(is_own).cloned().collect()
+            reading.lock().iter().filter(is_own).cloned().collect()
         };
         let readings: Vec<_> = told.readings.iter().map(of_partition).collect();
         let allowed = Allowed {

@@ -40,7 +40,6 @@ use self::{
     watch::SharedWatch,
 };
 use crate::{
-    NO_PANIC,
     cluster::{Cluster, look::Look},
     common::{hosts::copy_name, settings::config, spec::Spec, spent::Spent},
     plan::Oracle,
@@ -119,7 +118,7 @@ impl<'a> Checker<'a> {
         if !is_checked && !cluster.recorder.is_on() && self.queue.is_none() {
             return Ok(());
         }
-        let guards: Vec<_> = cluster.nodes.iter().map(|node| node.served.lock().expect(NO_PANIC)).collect();
+        let guards: Vec<_> = cluster.nodes.iter().map(|node| node.served.lock()).collect();
         let up: Vec<_> = guards
             .iter()
             .enumerate()

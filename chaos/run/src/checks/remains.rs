@@ -13,7 +13,6 @@ use ottla_core::{
 
 use super::Checker;
 use crate::{
-    NO_PANIC,
     common::{hosts::name, settings::URL},
     history::{self, Contents, Outcome},
     workloads::target::TOPIC,
@@ -24,7 +23,7 @@ impl Checker<'_> {
     pub(crate) fn on_no_disk(&self, read: &Contents) -> Vec<String> {
         let mut lost = Vec::new();
         for history in self.clients.histories.iter() {
-            let history = history.lock().expect(NO_PANIC);
+            let history = history.lock();
             let index = history.partition;
             if read.contains_key(&index) {
                 continue;

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use super::Checker;
-use crate::{NO_PANIC, cluster::Cluster, history::Outcome, plan::Timestamps, workloads::target::TOPIC};
+use crate::{cluster::Cluster, history::Outcome, plan::Timestamps, workloads::target::TOPIC};
 
 /// Clocks that are no further off are right: retention may come so much earlier.
 const CLOCK_ERROR_MAX_MS: u64 = 3_000;
@@ -38,7 +38,7 @@ impl Checker<'_> {
         let since = self.world.elapsed().saturating_sub(kept);
         let mut young = BTreeMap::new();
         for (history, client) in self.clients.histories.iter().zip(&self.plan.clients) {
-            let history = history.lock().expect(NO_PANIC);
+            let history = history.lock();
             let partition = format!("{TOPIC}-{}", history.partition);
             let excuses = &self.watch.lock().excuses;
             let is_young = |made: Timestamps, sent: Duration| match made {

@@ -13,7 +13,6 @@ use ottla_core::{
 
 use super::{Checker, probes::Probe, steady::SteadyPartitions};
 use crate::{
-    NO_PANIC,
     cluster::Cluster,
     common::hosts::{client_name, name, reader_name},
     excuses::{Ailment, Elections, Relaxed},
@@ -40,7 +39,7 @@ impl Checker<'_> {
     pub(crate) fn progress(&self) -> BTreeMap<String, u64> {
         let (plan, mut progress) = (self.plan, self.clients.notebook.notes().progress.clone());
         for (at, history) in self.clients.histories.iter().enumerate() {
-            progress.insert(client_name(at), history.lock().expect(NO_PANIC).acknowledged());
+            progress.insert(client_name(at), history.lock().acknowledged());
         }
         let mut count_reads = |client: &str, partitions: &mut dyn Iterator<Item = i32>| {
             let mut counts = vec![0; plan.partitions as usize];
@@ -55,9 +54,9 @@ impl Checker<'_> {
         for (at, saw) in self.clients.readings.iter().enumerate() {
             let partition =
                 |saw: &Saw| if let Saw::Record(partition, ..) = saw { Some(*partition) } else { None };
-            count_reads(&reader_name(at), &mut saw.lock().expect(NO_PANIC).iter().filter_map(partition));
+            count_reads(&reader_name(at), &mut saw.lock().iter().filter_map(partition));
         }
-        let group = self.clients.group.lock().expect(NO_PANIC);
+        let group = self.clients.group.lock();
         if !plan.members.is_empty() {
             let partition = |(_, told): &(usize, Told)| {
                 if let Told::Read((_, index), _) = told { Some(*index) } else { None }
@@ -69,7 +68,7 @@ impl Checker<'_> {
                 progress.insert("the group's committer".into(), commits as u64);
             }
         }
-        let transactions = self.clients.transactions.lock().expect(NO_PANIC);
+        let transactions = self.clients.transactions.lock();
         for at in 0..plan.writers() {
             let start = format!("{}{at}-", if at < plan.transactional { 't' } else { 'z' });
             let committed = transactions.iter().filter(|written| written.is_committed == Some(true));
@@ -113,7 +112,6 @@ impl Checker<'_> {
                 let leader = cluster.nodes[partition.leader?.0 as usize]
                     .served
                     .lock()
-                    .expect(NO_PANIC)
                     .as_ref()?
                     .replica(topic.id, index)?;
                 let is_well =
@@ -124,8 +122,7 @@ impl Checker<'_> {
                     && partition.in_sync.iter().chain(&leader.maximal_in_sync).all(is_well);
                 is_steady.then_some(partition)
             });
-            let was_owed =
-                self.service.partitions.check(self.plan, now, steady, &history.lock().expect(NO_PANIC))?;
+            let was_owed = self.service.partitions.check(self.plan, now, steady, &history.lock())?;
             if was_owed && quorum.as_ref().is_some_and(|(healthy, _)| healthy.len() < self.plan.nodes) {
                 self.watch
                     .lock()

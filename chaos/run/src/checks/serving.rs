@@ -9,7 +9,7 @@ use ottla_core::{
 };
 
 use super::{Checker, health};
-use crate::{NO_PANIC, cluster::Cluster, workloads::producers::stuck};
+use crate::{cluster::Cluster, workloads::producers::stuck};
 
 /// How long a cluster has, once nothing goes wrong any more, to serve everything again.
 pub(crate) const HEAL: Duration = Duration::from_secs(60);
@@ -38,7 +38,7 @@ impl Checker<'_> {
     fn states_of(&self, cluster: &Cluster<'_>, topic: Uuid, index: i32) -> Vec<(usize, ReplicaState)> {
         let mut states = Vec::new();
         for node in 1..=self.plan.nodes {
-            let served = cluster.nodes[node].served.lock().expect(NO_PANIC);
+            let served = cluster.nodes[node].served.lock();
             let all = served.as_ref().map_or_else(Vec::new, Running::replicas);
             states.extend(
                 all.into_iter()
@@ -54,7 +54,7 @@ impl Checker<'_> {
         let mut missing = Vec::new();
         let mut views = Vec::new();
         for node in 1..=self.plan.nodes {
-            match &*cluster.nodes[node].served.lock().expect(NO_PANIC) {
+            match &*cluster.nodes[node].served.lock() {
                 Some(running) => views.push(running.quorum()),
                 None => missing.push(format!("node {node} does not serve")),
             }

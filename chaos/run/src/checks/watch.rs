@@ -1,8 +1,9 @@
 //! The checks that see every step of a broker.
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use ottla_sim::{World, observer::Step};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     decisions::{Brokers, DecisionChecks, Decisions, Findings},
@@ -13,7 +14,6 @@ use super::{
     writes::Writes,
 };
 use crate::{
-    NO_PANIC,
     cluster::Cluster,
     excuses::{ErrorLines, Excuses},
     logs,
@@ -93,6 +93,6 @@ impl SharedWatch {
 
     /// The caller lets no node take a step while it holds this.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Watch> {
-        self.0.lock().expect(NO_PANIC)
+        self.0.lock()
     }
 }

@@ -6,7 +6,7 @@ pub(crate) mod recorder;
 
 use std::{
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -18,11 +18,11 @@ use ottla_broker::{
 };
 use ottla_core::{env::Env, group::partition_of};
 use ottla_sim::{SimEnv, World};
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use self::{outages::Outages, recorder::Recorder};
 use crate::{
-    NO_PANIC,
     common::{hosts::name, settings::config, spec::Spec},
     journal::Fact,
     plan::Who,
@@ -80,7 +80,7 @@ impl<'a> Cluster<'a> {
                 Ok(Some(running)) => {
                     env.trace(format_args!("serves on {:?}", running.addresses));
                     recorder.record(env.world().elapsed(), &name(node), || Fact::Serves);
-                    *served.lock().expect(NO_PANIC) = Some(running);
+                    *served.lock() = Some(running);
                 }
                 Ok(None) => env.trace(format_args!("stops before it serves")),
                 Err(e) => {
@@ -97,7 +97,7 @@ impl<'a> Cluster<'a> {
 
     /// A node is told to stop; it is gone when its process ends.
     pub(crate) fn stop(&mut self, node: usize) {
-        let Some(running) = self.nodes[node].served.lock().expect(NO_PANIC).take() else {
+        let Some(running) = self.nodes[node].served.lock().take() else {
             return self.nodes[node].starting.cancel();
         };
         self.groups += running.group_stats();
@@ -106,15 +106,13 @@ impl<'a> Cluster<'a> {
 
     /// How those that are up see the quorum.
     pub(crate) fn quorum(&self) -> Vec<(usize, QuorumView)> {
-        let view =
-            |node: usize| Some((node, self.nodes[node].served.lock().expect(NO_PANIC).as_ref()?.quorum()));
+        let view = |node: usize| Some((node, self.nodes[node].served.lock().as_ref()?.quorum()));
         (1..=self.plan.nodes).filter_map(view).collect()
     }
 
     pub(crate) fn replicas(&self) -> Vec<(usize, ReplicaState)> {
-        let of = |node: usize| {
-            self.nodes[node].served.lock().expect(NO_PANIC).as_ref().map_or_else(Vec::new, Running::replicas)
-        };
+        let of =
+            |node: usize| self.nodes[node].served.lock().as_ref().map_or_else(Vec::new, Running::replicas);
         (1..=self.plan.nodes).flat_map(|node| of(node).into_iter().map(move |state| (node, state))).collect()
     }
 

@@ -1,13 +1,10 @@
 //! The course of a run, seen from outside, for a report.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
 
 use crate::{
-    NO_PANIC,
     history::ClientHistory,
     journal::{Entry, Fact},
 };
@@ -62,7 +59,7 @@ impl Recorder {
     }
 
     pub(crate) fn with(&self, change: impl FnOnce(&mut Observed)) {
-        if let Some(mut recording) = self.0.as_ref().map(|recording| recording.lock().expect(NO_PANIC))
+        if let Some(mut recording) = self.0.as_ref().map(|recording| recording.lock())
             && !recording.has_stopped
         {
             change(&mut recording.observed);
@@ -74,13 +71,10 @@ impl Recorder {
     }
 
     pub(crate) fn stop(&self) {
-        self.0.iter().for_each(|recording| recording.lock().expect(NO_PANIC).has_stopped = true);
+        self.0.iter().for_each(|recording| recording.lock().has_stopped = true);
     }
 
     pub(crate) fn take(&self) -> Observed {
-        self.0
-            .as_ref()
-            .map(|recording| std::mem::take(&mut recording.lock().expect(NO_PANIC).observed))
-            .unwrap_or_default()
+        self.0.as_ref().map(|recording| std::mem::take(&mut recording.lock().observed)).unwrap_or_default()
     }
 }

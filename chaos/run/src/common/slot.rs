@@ -1,8 +1,8 @@
 //! Passes the result of a node's task to the run.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use crate::NO_PANIC;
+use parking_lot::Mutex;
 
 pub(crate) type Slot<T> = Arc<Mutex<Option<T>>>;
 
@@ -10,5 +10,5 @@ pub(crate) type Slot<T> = Arc<Mutex<Option<T>>>;
 pub(crate) fn slot<T>() -> (Slot<T>, impl FnMut() -> Option<T>) {
     let slot: Slot<T> = Slot::default();
     let taken = slot.clone();
-    (slot, move || taken.lock().expect(NO_PANIC).take())
+    (slot, move || taken.lock().take())
 }

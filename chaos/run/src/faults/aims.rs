@@ -1,14 +1,11 @@
 //! The faults that wait for a step, a message or a race point.
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use ottla_sim::{World, draw::Stream, observer::Message};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::{
-    NO_PANIC,
     common::{hosts, spec::Spec},
     plan::{Api, Fate, Fault, Harm, HoldPlan, Point, Step},
 };
@@ -205,6 +202,6 @@ impl SharedAims {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Aims> {
-        self.0.lock().expect(NO_PANIC)
+        self.0.lock()
     }
 }

@@ -49,7 +49,7 @@ impl Nemesis<'_, '_> {
     /// Whether every node is up, serves, and hears the others.
     pub(crate) fn is_calm(&self) -> bool {
         let is_well = |node: usize| {
-            let serves = self.cluster.nodes[node].served.lock().expect(crate::NO_PANIC).is_some();
+            let serves = self.cluster.nodes[node].served.lock().is_some();
             serves && self.cluster.nodes[node].downs == 0 && !self.cluster.outages.held.contains(&node)
         };
         (1..=self.plan.nodes).all(is_well)

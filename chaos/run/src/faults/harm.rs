@@ -12,7 +12,6 @@ use super::{
     timeline::{aimed, moments},
 };
 use crate::{
-    NO_PANIC,
     cluster::outages::Split,
     common::hosts::name,
     journal::Fact,
@@ -207,7 +206,7 @@ impl Nemesis<'_, '_> {
                 Harm::Pause => world.hold(at),
                 Harm::Isolate | Harm::Cut | Harm::Disk => {}
             }
-            *trapped.lock().expect(NO_PANIC) = Some(node);
+            *trapped.lock() = Some(node);
             true
         });
     }
@@ -218,7 +217,7 @@ impl Nemesis<'_, '_> {
         struck.into_iter().for_each(|(node, harm, for_ms)| self.harm(node, harm, for_ms));
         let held = self.faults.aims.lock().held.take();
         held.into_iter().for_each(|(node, hold)| self.during_hold(node, hold));
-        let Some(node) = self.faults.strikes.trapped.lock().expect(NO_PANIC).take() else { return };
+        let Some(node) = self.faults.strikes.trapped.lock().take() else { return };
         let mut faults = self.plan.events.iter().map(|event| event.fault);
         let Some((harm, for_ms)) = faults.find_map(|fault| match fault {
             Fault::AtEvent { harm, for_ms, .. } => Some((harm, for_ms)),

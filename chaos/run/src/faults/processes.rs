@@ -6,10 +6,7 @@ use ottla_broker::Running;
 use ottla_sim::Crash;
 
 use super::Nemesis;
-use crate::{
-    NO_PANIC,
-    common::{hosts::name, spent},
-};
+use crate::common::{hosts::name, spent};
 
 /// How long a supervisor waits before it starts a process again whose disk has failed: faults of disks go on for a second.
 const RESTART_AFTER: Duration = Duration::from_secs(2);
@@ -18,15 +15,11 @@ impl Nemesis<'_, '_> {
     /// A supervisor starts processes again that have ended.
     pub(crate) async fn start_again(&mut self) {
         for node in 1..=self.plan.nodes {
-            if self.cluster.nodes[node].served.lock().expect(NO_PANIC).is_some() {
+            if self.cluster.nodes[node].served.lock().is_some() {
                 self.faults.losses.refusals.entry(node).and_modify(|refusals| *refusals = 0);
             }
-            let has_lost = self.cluster.nodes[node]
-                .served
-                .lock()
-                .expect(NO_PANIC)
-                .as_ref()
-                .is_some_and(Running::has_lost_metadata);
+            let has_lost =
+                self.cluster.nodes[node].served.lock().as_ref().is_some_and(Running::has_lost_metadata);
             let since = self.cluster.nodes[node].ended.unwrap_or(self.world.elapsed());
             self.cluster.nodes[node].ended = has_lost.then_some(since);
             // A restart does not repair a disk, so wait until a short fault has ended.
@@ -51,7 +44,7 @@ impl Nemesis<'_, '_> {
             self.checker.recover_images(self.cluster, node).await;
             self.checker.spent.images += spent::now() - before;
         }
-        let running = self.cluster.nodes[node].served.lock().expect(NO_PANIC).take();
+        let running = self.cluster.nodes[node].served.lock().take();
         if let Some(running) = &running {
             self.cluster.groups += running.group_stats();
         }

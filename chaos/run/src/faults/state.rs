@@ -2,11 +2,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
 use ottla_sim::{disk::DiskFaults, media::Disks};
+use parking_lot::Mutex;
 
 use crate::plan::Harm;
 

@@ -7,7 +7,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     path::PathBuf,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -18,12 +18,12 @@ use ottla_core::{
     types::Mono,
 };
 use ottla_net::env::TokioEnv;
+use parking_lot::Mutex;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use self::nodes::Nodes;
 use crate::{
-    NO_PANIC,
     checks::judge::{Told, judge},
     faults::{action::Action, timeline::timeline},
     plan::{Fault, Plan},
@@ -192,7 +192,7 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
         self.clients.cancel();
         self.members.iter().for_each(CancellationToken::cancel);
         // Copy the histories: answers to later retries of the producers are not judged.
-        let known = self.histories.iter().map(|history| Mutex::new(history.lock().expect(NO_PANIC).clone()));
+        let known = self.histories.iter().map(|history| Mutex::new(history.lock().clone()));
         let known: Histories = Arc::new(known.collect());
         // Restart all nodes: data that is in no file is lost.
         for node in 1..=self.plan.nodes {
@@ -213,7 +213,7 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
         }
         verdict.violations.extend(self.nodes.ended());
         verdict.acknowledged = acknowledged(&known);
-        verdict.read = self.readings.iter().map(|read| read.lock().expect(NO_PANIC).len() as u64).sum();
+        verdict.read = self.readings.iter().map(|read| read.lock().len() as u64).sum();
         Ok(verdict)
     }
 
@@ -333,9 +333,7 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
         let until = self.elapsed()
             + 3 * (Duration::from_millis(self.plan.group_session_ms) + REBALANCE)
             + Duration::from_secs(10);
-        while !up.is_empty()
-            && !group::is_stable(&self.group.lock().expect(NO_PANIC), &up, TOPIC, self.plan.partitions)
-        {
+        while !up.is_empty() && !group::is_stable(&self.group.lock(), &up, TOPIC, self.plan.partitions) {
             if until < self.elapsed() {
                 return Err("UNSTABLE: the members do not share all partitions in time".into());
             }

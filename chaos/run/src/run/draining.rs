@@ -2,7 +2,6 @@
 
 use super::Run;
 use crate::{
-    NO_PANIC,
     common::slot::slot,
     plan::Oracle,
     workloads::{queue::ending, target::Target},
@@ -36,7 +35,7 @@ impl Run<'_> {
             ending::read(env, run.queue.clone(), Target::of(self.plan), is_compacted, self.plan.unclean);
         self.world.spawn(READER, async move {
             let read = reading.await;
-            *sender.lock().expect(NO_PANIC) = Some(read);
+            *sender.lock() = Some(read);
         });
         let late = "STUCK: the state of the share group cannot be read within ten minutes";
         let read = self.await_result(result, 600, late).await?;

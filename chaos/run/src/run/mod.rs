@@ -28,7 +28,6 @@ use self::{
     verdict::{gravity, is_late},
 };
 use crate::{
-    NO_PANIC,
     check::Misplaced,
     checks::{Checker, judge::Judgement, watch::SharedWatch},
     cluster::{Cluster, recorder::Recorder},
@@ -350,9 +349,8 @@ impl<'a> Run<'a> {
                     "STUCK: committed records cannot be copied within three minutes",
                 )
                 .await?;
-            let judged = found.and_then(|found| {
-                transactions::check::check(&self.clients.transactions.lock().expect(NO_PANIC), &found)
-            });
+            let judged =
+                found.and_then(|found| transactions::check::check(&self.clients.transactions.lock(), &found));
             self.violations.extend(judged.err());
         }
         let of_queue = self.check_queue().await?;
@@ -368,7 +366,7 @@ impl<'a> Run<'a> {
         self.clients
             .histories
             .iter()
-            .for_each(|history| self.stats.misplaced.count(&history.lock().expect(NO_PANIC), &read.contents));
+            .for_each(|history| self.stats.misplaced.count(&history.lock(), &read.contents));
         self.violations.extend(found);
         if self.violations.is_empty() {
             self.violations.extend(self.checker.check_reported_losses(&self.cluster, &read.contents));

@@ -1,18 +1,14 @@
 //! Watches every step of a run's nodes: for the checkers, for aimed faults, for coverage and for reports.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_sim::{
     World,
     observer::{Delivery, Message, Observer, Segment, Step},
 };
+use parking_lot::Mutex;
 
 use crate::{
-    NO_PANIC,
     checks::{
         probes::Probe,
         watch::{SharedWatch, Watch},
@@ -90,7 +86,7 @@ impl Monitor {
 
     /// Adds a step to the journal.
     fn record(&self, now: Duration, node: &str, step: Step<'_>) {
-        let mut syncs = self.syncs.lock().expect(NO_PANIC);
+        let mut syncs = self.syncs.lock();
         let fact = match step {
             Step::Write { path, at, bytes, .. } => {
                 Fact::Wrote { path: path.clone(), at, bytes: bytes.clone() }

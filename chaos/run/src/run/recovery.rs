@@ -4,7 +4,6 @@ use std::{collections::BTreeMap, time::Duration};
 
 use super::Run;
 use crate::{
-    NO_PANIC,
     checks::serving::HEAL,
     common::{hosts::name, slot::slot},
     plan::Oracle,
@@ -56,8 +55,7 @@ impl Run<'_> {
         let until = self.world.elapsed()
             + 3 * (Duration::from_millis(self.plan.group_session_ms) + REBALANCE)
             + Duration::from_secs(10);
-        while !group::is_stable(&self.clients.group.lock().expect(NO_PANIC), &up, TOPIC, self.plan.partitions)
-        {
+        while !group::is_stable(&self.clients.group.lock(), &up, TOPIC, self.plan.partitions) {
             if until < self.world.elapsed() {
                 return Err("UNSTABLE: the members do not share all partitions in time".into());
             }
@@ -75,13 +73,13 @@ impl Run<'_> {
         let (served, world) = (self.cluster.nodes[node].served.clone(), self.world);
         world.spawn(&name(node), async move {
             // The node is put back before anything else looks for it.
-            let running = served.lock().expect(NO_PANIC).take();
+            let running = served.lock().take();
             let verdict = match &running {
                 Some(running) => running.verify_groups().await,
                 None => Ok(()),
             };
-            *served.lock().expect(NO_PANIC) = running;
-            *result.lock().expect(NO_PANIC) = Some(verdict);
+            *served.lock() = running;
+            *result.lock() = Some(verdict);
         });
         for _ in 0..1_000 {
             if let Some(verdict) = taken() {

@@ -6,7 +6,6 @@ use ottla_sim::Crash;
 
 use super::Run;
 use crate::{
-    NO_PANIC,
     checks::{Checker, bucket::restore::URLS},
     cluster::Cluster,
     common::{
@@ -108,7 +107,7 @@ impl<'a> Run<'a> {
         let (sender, result) = slot();
         self.world.spawn(NODE, async move {
             let done = process.await;
-            *sender.lock().expect(NO_PANIC) = Some(done);
+            *sender.lock() = Some(done);
         });
         let done = self.await_result(result, 120, "the restored node is not read within two minutes").await;
         self.world.crash(NODE, Crash::Power).await;

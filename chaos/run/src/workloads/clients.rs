@@ -1,8 +1,9 @@
 //! All clients of a run.
 
-use std::sync::{Arc, Mutex, atomic::AtomicBool};
+use std::sync::{Arc, atomic::AtomicBool};
 
 use ottla_sim::World;
+use parking_lot::Mutex;
 
 use super::{
     auditor, erratic,

@@ -2,16 +2,17 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
     time::Duration,
 };
 
 use ottla_chaos_check::log::Response;
 use ottla_core::{log::checkpoint, types::PartitionIndex};
 use ottla_sim::World;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::effect::Effect;
-use crate::{NO_PANIC, common::hosts::name};
+use crate::common::hosts::name;
 
 /// The most nodes that a plan can have.
 const NODES_MAX: usize = 9;
@@ -77,7 +78,7 @@ impl Notebook {
     }
 
     pub(crate) fn notes(&self) -> MutexGuard<'_, Notes> {
-        self.notes.lock().expect(NO_PANIC)
+        self.notes.lock()
     }
 
     pub(crate) fn succeeded(&self) {

@@ -1,10 +1,6 @@
 //! The requests of an operator, and what each promises once it is confirmed.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use ottla_client::{
@@ -13,10 +9,10 @@ use ottla_client::{
     producer::{Producer, ProducerConfig, ProducerRecord},
 };
 use ottla_core::{controller::TopicImage, env::Env, record::Codec, types::Mono};
+use parking_lot::Mutex;
 
 use super::{effect::Effect, read_back::read_partition, target::TOPIC};
 use crate::{
-    NO_PANIC,
     common::settings::topic_configs,
     plan::{BrokerSetting, Setting, TieringPlan, Topic},
 };
@@ -33,12 +29,12 @@ pub(crate) struct Trimmed(Arc<Mutex<BTreeMap<Place, i64>>>);
 impl Trimmed {
     /// Allows the removal of a partition's records below an offset.
     pub(crate) fn note(&self, place: Place, to: i64) {
-        self.0.lock().expect(NO_PANIC).entry(place).and_modify(|at| *at = to.max(*at)).or_insert(to);
+        self.0.lock().entry(place).and_modify(|at| *at = to.max(*at)).or_insert(to);
     }
 
     /// The offsets for the partitions of a topic.
     pub(crate) fn of(&self, topic: &str) -> BTreeMap<i32, i64> {
-        let all = self.0.lock().expect(NO_PANIC);
+        let all = self.0.lock();
         all.iter().filter(|((name, _), _)| name == topic).map(|((_, index), to)| (*index, *to)).collect()
     }
 }

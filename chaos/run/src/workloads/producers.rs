@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -18,10 +18,10 @@ use ottla_core::{
     errors::ErrorCode,
     types::Timestamp,
 };
+use parking_lot::Mutex;
 
 use super::target::{TOPIC, Target};
 use crate::{
-    NO_PANIC,
     history::{ClientHistory, Outcome, Sent},
     plan::{ClientPlan, Timestamps},
 };
@@ -38,7 +38,7 @@ pub(crate) fn histories(clients: &[ClientPlan]) -> Histories {
 }
 
 pub(crate) fn acknowledged(histories: &Histories) -> u64 {
-    histories.iter().map(|h| h.lock().expect(NO_PANIC).acknowledged()).sum()
+    histories.iter().map(|h| h.lock().acknowledged()).sum()
 }
 
 /// The longest time in which a client waited for an acknowledgement, between two of them.
@@ -56,13 +56,13 @@ pub(crate) fn silence(histories: &Histories) -> Duration {
         };
         told.windows(2).map(wait).max().unwrap_or_default()
     };
-    histories.iter().map(|history| longest(&history.lock().expect(NO_PANIC))).max().unwrap_or_default()
+    histories.iter().map(|history| longest(&history.lock())).max().unwrap_or_default()
 }
 
 /// When the last client got its first acknowledgement.
 pub(crate) fn served_at(histories: &Histories) -> Option<Duration> {
     histories.iter().try_fold(Duration::ZERO, |latest, history| {
-        let history = history.lock().expect(NO_PANIC);
+        let history = history.lock();
         let first = history.records.iter().find(|sent| matches!(sent.outcome, Outcome::Acknowledged(_)))?;
         Some(latest.max(first.told?))
     })
@@ -70,14 +70,14 @@ pub(crate) fn served_at(histories: &Histories) -> Option<Duration> {
 
 /// How many records each client has sent so far.
 pub(crate) fn sent(histories: &Histories) -> Vec<usize> {
-    histories.iter().map(|history| history.lock().expect(NO_PANIC).records.len()).collect()
+    histories.iter().map(|history| history.lock().records.len()).collect()
 }
 
 /// The clients of which nothing was acknowledged that they have sent since, as sentences.
 pub(crate) fn stuck(histories: &Histories, since: &[usize]) -> Vec<String> {
     let is_acknowledged = |sent: &Sent| matches!(sent.outcome, Outcome::Acknowledged(_));
     let is_stuck = |(at, mark): (usize, &usize)| {
-        let history = histories[at].lock().expect(NO_PANIC);
+        let history = histories[at].lock();
         let goes_on = history.records[*mark..].iter().any(is_acknowledged);
         (!goes_on).then(|| format!("client {at} makes no progress"))
     };
@@ -169,7 +169,7 @@ pub(crate) async fn produce<E: Env>(
         };
         let made = made(plan.timestamps, &env);
         let sent = Sent { made, ..Sent::new(value.to_vec(), elapsed()) };
-        histories[at].lock().expect(NO_PANIC).records.push(sent);
+        histories[at].lock().records.push(sent);
         let record = ProducerRecord {
             topic: TOPIC.into(),
             partition: Some(at as i32),
@@ -179,14 +179,14 @@ pub(crate) async fn produce<E: Env>(
         };
         let taken = maybe_dropped(&env, to.drops_futures, producer.post(record)).await;
         if taken.is_none() {
-            histories[at].lock().expect(NO_PANIC).records[number].outcome = Outcome::Refused;
+            histories[at].lock().records[number].outcome = Outcome::Refused;
         }
         if let Some(receipt) = taken {
             let (histories, index, elapsed) = (histories.clone(), number, elapsed.clone());
             let is_never_taken = is_oversized && to.never_takes_oversized;
             env.spawn("report", async move {
                 let report = receipt.await;
-                let sent = &mut histories[at].lock().expect(NO_PANIC).records[index];
+                let sent = &mut histories[at].lock().records[index];
                 sent.outcome = outcome(&report, is_never_taken);
                 sent.told = Some(elapsed());
             });

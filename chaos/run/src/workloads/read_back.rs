@@ -17,7 +17,7 @@ use super::{
     },
     target::{OFFSETS_TOPIC, TOPIC, Target},
 };
-use crate::{NO_PANIC, common::slot::slot, history::Contents};
+use crate::{common::slot::slot, history::Contents};
 
 /// The records and the group's state at the end, as they were read back.
 pub(crate) struct ReadBack {
@@ -36,7 +36,7 @@ pub(crate) fn read_back(
     let (from, env, (sender, receiver)) = (from.clone(), world.boot("reader"), slot());
     world.spawn("reader", async move {
         let result = read_all(env, &from, has_group).await;
-        *sender.lock().expect(NO_PANIC) = Some(result);
+        *sender.lock() = Some(result);
     });
     receiver
 }

@@ -1,21 +1,18 @@
 //! Clients that read a topic all the while, and what they must never see.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use ottla_client::{
     Client,
     consumer::{Consumer, Position},
 };
 use ottla_core::env::Env;
+use parking_lot::Mutex;
 
 use super::{
     producers::wait_for_topic,
     target::{TOPIC, Target},
 };
-use crate::NO_PANIC;
 
 pub use ottla_chaos_check::readers::{Allowed, Saw, check};
 
@@ -33,7 +30,7 @@ pub(crate) async fn read<E: Env>(env: E, from: Target, at: usize, readings: Read
             env.sleep(Duration::from_millis(100)).await;
         }
     }
-    let saw = |what: Saw| readings[at].lock().expect(NO_PANIC).push(what);
+    let saw = |what: Saw| readings[at].lock().push(what);
     loop {
         match consumer.poll().await {
             Ok(records) => {
@@ -59,5 +56,5 @@ pub(crate) async fn read<E: Env>(env: E, from: Target, at: usize, readings: Read
 /// How many records readers were given.
 pub(crate) fn read_of(readings: &Readings) -> u64 {
     let is_record = |saw: &&Saw| matches!(saw, Saw::Record(..));
-    readings.iter().map(|saw| saw.lock().expect(NO_PANIC).iter().filter(is_record).count() as u64).sum()
+    readings.iter().map(|saw| saw.lock().iter().filter(is_record).count() as u64).sum()
 }

@@ -32,7 +32,7 @@ use ottla_client::{
     },
 };
 use ottla_core::{env::Env, record::BatchBuilder};
-use ottla_harness::tokens::Issuer;
+use ottla_security::sasl::test_issuer::Issuer;
 use ottla_sim::SimEnv;
 
 use super::{

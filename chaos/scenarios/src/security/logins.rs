@@ -8,11 +8,11 @@ use ottla_chaos_plan::Plan;
 use ottla_chaos_run::run::scenario::Control;
 use ottla_client::{Security, security::Scram};
 use ottla_core::env::{Env, Network};
-use ottla_harness::tokens::{self, Issuer};
 use ottla_http::{
     Parts, Peer, Request, Response,
     server::{Server, Service},
 };
+use ottla_security::sasl::test_issuer::{self, Issuer};
 use ottla_sim::SimEnv;
 
 use super::history::{Ending, Tenant};
@@ -78,8 +78,8 @@ pub(super) fn broker_settings(plan: &Plan) -> Settings {
     if has_tokens {
         all.extend([
             ("sasl.oauthbearer.jwks.endpoint.url", keys.as_str()),
-            ("sasl.oauthbearer.expected.issuer", tokens::ISSUER),
-            ("sasl.oauthbearer.expected.audience", tokens::AUDIENCE),
+            ("sasl.oauthbearer.expected.issuer", test_issuer::ISSUER),
+            ("sasl.oauthbearer.expected.audience", test_issuer::AUDIENCE),
             ("sasl.oauthbearer.clock.skew.seconds", "0"),
         ]);
     }

@@ -21,7 +21,7 @@ impl ClassicGroup {
         let member = join.member.clone();
         let done = |code: ErrorCode, out: &mut Out| out.reply(ticket, Joined::refused(code, &member));
         // Reject only this request. An existing member stays in the group unchanged.
-        if GROUP_MAX_BYTES < self.would_keep(&join) || PROTOCOLS_MAX < join.protocols.len() {
+        if GROUP_MAX_BYTES < self.bytes_after_join(&join) || PROTOCOLS_MAX < join.protocols.len() {
             return out.reply(ticket, Joined::refused(ErrorCode::GroupMaxSizeReached, ""));
         }
         if self.is_full(config, &join) {
@@ -32,11 +32,11 @@ impl ClassicGroup {
             }
             return out.reply(ticket, Joined::refused(ErrorCode::GroupMaxSizeReached, ""));
         }
-        if !self.speaks(&join) {
+        if !self.supports_protocols(&join) {
             return done(ErrorCode::InconsistentGroupProtocol, out);
         }
         if member.is_empty() {
-            return self.join_anew(config, now, ticket, join, out);
+            return self.join_new_member(config, now, ticket, join, out);
         }
         if self.pending.contains_key(&member) {
             // Pending member ids are issued only to dynamic members.
@@ -45,26 +45,26 @@ impl ClassicGroup {
             }
             return self.add(config, now, ticket, member, join, out);
         }
-        if let Err(code) = self.identify(&member, join.instance.as_deref()) {
+        if let Err(code) = self.validate_member(&member, join.instance.as_deref()) {
             return done(code, out);
         }
         let matches = self.members[&member].protocols == join.protocols;
         let is_leader = self.leader.as_ref() == Some(&member);
         match self.state {
-            State::PreparingRebalance => self.join_again(config, now, ticket, &member, join, out),
+            State::PreparingRebalance => self.rejoin(config, now, ticket, &member, join, out),
             // The member missed the response to its join, so send it again.
             State::CompletingRebalance if matches => out.reply(ticket, self.joined(&member, is_leader)),
             // An unchanged follower needs no rebalance, but a leader that rejoins is requesting one.
             State::Stable if matches && !is_leader => out.reply(ticket, self.joined(&member, false)),
             State::CompletingRebalance | State::Stable => {
-                self.join_again(config, now, ticket, &member, join, out);
+                self.rejoin(config, now, ticket, &member, join, out);
             }
             State::Empty => done(ErrorCode::UnknownMemberId, out),
         }
     }
 
     /// Returns the memory that the coordinator would keep for all members after this join, in bytes.
-    fn would_keep(&self, join: &Join) -> usize {
+    fn bytes_after_join(&self, join: &Join) -> usize {
         let others = self.members.iter().filter(|(id, _)| **id != join.member);
         others.map(|(_, member)| member.bytes()).sum::<usize>() + join.bytes()
     }
@@ -84,7 +84,7 @@ impl ClassicGroup {
     }
 
     /// Whether the joining member supports a protocol that all current members support.
-    fn speaks(&self, join: &Join) -> bool {
+    fn supports_protocols(&self, join: &Join) -> bool {
         if join.protocol_type.is_empty() || join.protocols.is_empty() {
             return false;
         }
@@ -92,12 +92,19 @@ impl ClassicGroup {
             return true;
         }
         self.protocol_type.as_ref() == Some(&join.protocol_type) && {
-            let (speakers, all) = (self.speakers(), self.members.len());
+            let (speakers, all) = (self.protocol_counts(), self.members.len());
             join.protocols.iter().any(|(name, _)| speakers.get(name.as_str()) == Some(&all))
         }
     }
 
-    fn join_anew(&mut self, config: &GroupConfig, now: Now, ticket: Ticket, join: Join, out: &mut Out<'_>) {
+    fn join_new_member(
+        &mut self,
+        config: &GroupConfig,
+        now: Now,
+        ticket: Ticket,
+        join: Join,
+        out: &mut Out<'_>,
+    ) {
         let id = join.new_id.clone();
         if let Some(old) = join.instance.as_ref().and_then(|i| self.instances.get(i)).cloned() {
             return self.replace(config, now, ticket, &old, join, out);
@@ -150,12 +157,12 @@ impl ClassicGroup {
         };
         self.members.insert(id, member);
         if let Some(delay) = &mut self.delay {
-            delay.somebody_came = true;
+            delay.member_joined = true;
         }
         self.rebalance(config, now, out);
     }
 
-    fn join_again(
+    fn rejoin(
         &mut self,
         config: &GroupConfig,
         now: Now,
@@ -212,9 +219,9 @@ impl ClassicGroup {
         if was_leader {
             self.leader = Some(id.clone());
         }
-        let stays = self.state == State::Stable && self.choose() == chosen;
+        let stays = self.state == State::Stable && self.select_protocol() == chosen;
         if !stays {
-            return self.join_again(config, now, ticket, &id, join, out);
+            return self.rejoin(config, now, ticket, &id, join, out);
         }
         out.decision.records.push(self.record());
         crate::planted!("group/static-rejoin-is-not-stored", out.decision.records.pop(););

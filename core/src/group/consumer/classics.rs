@@ -23,7 +23,7 @@ use crate::{
 pub(in crate::group) const CONSUMER: &str = "consumer";
 
 /// Resolves topic names to ids. Skips topics and partitions that do not exist.
-pub(in crate::group) fn places_of(named: &Named, image: &Image) -> Places {
+pub(in crate::group) fn partition_ids(named: &Named, image: &Image) -> Places {
     let mut places = Places::new();
     for (topic, partitions) in named {
         let Some(topic) = image.topic(topic) else { continue };
@@ -54,7 +54,7 @@ impl Stored {
     }
 
     /// Returns the protocols that all classic members support, or `None` if there is no classic member.
-    pub(in crate::group) fn spoken_by_all(&self) -> Option<BTreeSet<&str>> {
+    pub(in crate::group) fn common_protocols(&self) -> Option<BTreeSet<&str>> {
         let mut classics = self.members.values().filter_map(|member| member.classic.as_ref());
         let first = classics.next()?;
         let mut common: BTreeSet<&str> = first.protocols.iter().map(|(name, _)| name.as_str()).collect();
@@ -66,8 +66,8 @@ impl Stored {
     }
 
     /// Whether one of `protocols` is supported by all classic members.
-    fn speak(&self, protocols: &[(String, bytes::Bytes)]) -> bool {
-        match self.spoken_by_all() {
+    fn supports_any(&self, protocols: &[(String, bytes::Bytes)]) -> bool {
+        match self.common_protocols() {
             None => !protocols.is_empty(),
             Some(common) => protocols.iter().any(|(name, _)| common.contains(name.as_str())),
         }
@@ -85,7 +85,7 @@ impl Group<'_> {
         if PROTOCOLS_MAX < join.protocols.len() {
             return Err(ErrorCode::GroupMaxSizeReached);
         }
-        if join.protocol_type != CONSUMER || !self.stored.speak(&join.protocols) {
+        if join.protocol_type != CONSUMER || !self.stored.supports_any(&join.protocols) {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         let said = join.protocols.first().and_then(|(_, metadata)| read_subscription(metadata));
@@ -109,20 +109,20 @@ impl Group<'_> {
             // Clear the regular expression that an earlier member of the instance may have had.
             regex: Some(String::new()),
             assignor: None,
-            owned: Some(places_of(&said.owned, image)),
+            owned: Some(partition_ids(&said.owned, image)),
             classic: Some(Classic {
                 session_timeout_ms: join.session_timeout_ms,
                 protocols: join.protocols.clone(),
             }),
             image: image.clone(),
         };
-        let had_to_give_back = !self.stored.current(id).revoking.is_empty();
+        let was_revoking = !self.stored.current(id).revoking.is_empty();
         self.step(&beat).map_err(|refused| refused.code)?;
         // The join clears the member's deadline to rejoin, but not a revocation deadline.
-        if !had_to_give_back && self.stored.current(id).revoking.is_empty() {
+        if !was_revoking && self.stored.current(id).revoking.is_empty() {
             self.live.revocations.remove(id);
         }
-        self.must_act(id);
+        self.start_rebalance_deadline(id);
         let current = self.stored.current(id);
         Ok(Joined {
             code: ErrorCode::None,
@@ -145,7 +145,7 @@ impl Group<'_> {
     }
 
     /// Gives the member its rebalance timeout to sync or rejoin, unless it already has a deadline.
-    fn must_act(&mut self, id: &str) {
+    fn start_rebalance_deadline(&mut self, id: &str) {
         let timeout_ms = super::positive(self.stored.members[id].rebalance_timeout_ms);
         let until = after(self.now, timeout_ms);
         self.live.revocations.entry(id.to_owned()).or_insert(until);
@@ -168,7 +168,7 @@ impl Group<'_> {
     }
 
     /// Whether rejoining would move the member closer to its target assignment.
-    fn has_further_to_go(&self, id: &str) -> bool {
+    fn needs_rejoin(&self, id: &str) -> bool {
         let current = self.stored.current(id);
         let nothing = Places::new();
         let target = self.stored.targets.get(id).unwrap_or(&nothing);
@@ -182,15 +182,15 @@ impl Group<'_> {
     }
 
     /// Renews a member's session.
-    pub(in crate::group) fn hears_of_classic(&mut self, id: &str) {
+    pub(in crate::group) fn renew_session(&mut self, id: &str) {
         let until = self.session_end(id);
-        self.live.hears_of(id, until);
+        self.live.renew_session(id, until);
     }
 
     /// Extends the session of a member, if there is such a member.
-    pub(in crate::group) fn hears_of_known(&mut self, id: &str) {
+    pub(in crate::group) fn renew_session_if_member(&mut self, id: &str) {
         if self.stored.members.contains_key(id) {
-            self.hears_of_classic(id);
+            self.renew_session(id);
         }
     }
 
@@ -198,21 +198,25 @@ impl Group<'_> {
     pub(super) fn session_end(&self, id: &str) -> Mono {
         let classic = self.stored.members.get(id).and_then(|member| member.classic.as_ref());
         let own = classic.map(|classic| super::positive(classic.session_timeout_ms));
-        let own = own.or_else(|| self.own("consumer.session.timeout.ms"));
+        let own = own.or_else(|| self.group_override("consumer.session.timeout.ms"));
         after(self.now, own.unwrap_or(self.config.consumer.session_ms))
     }
 
     /// Handles Heartbeat from a classic member.
-    pub(in crate::group) fn beat(&mut self, who: &Identity, image: &Arc<Image>) -> Result<(), ErrorCode> {
+    pub(in crate::group) fn classic_heartbeat(
+        &mut self,
+        who: &Identity,
+        image: &Arc<Image>,
+    ) -> Result<(), ErrorCode> {
         self.identify(who)?;
-        self.hears_of_classic(&who.member);
+        self.renew_session(&who.member);
         self.live.image = Some(image.clone());
-        self.advance(false, image);
+        self.update_group_epoch(false, image);
         self.assign(image);
-        if !self.has_further_to_go(&who.member) {
+        if !self.needs_rejoin(&who.member) {
             return Ok(());
         }
-        self.must_act(&who.member);
+        self.start_rebalance_deadline(&who.member);
         Err(ErrorCode::RebalanceInProgress)
     }
 
@@ -231,10 +235,10 @@ impl Group<'_> {
         if is_other_type || sync.protocol.as_ref().is_some_and(|said| *said != name) {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
-        self.hears_of_classic(id);
+        self.renew_session(id);
         let current = self.stored.current(id);
         if current.epoch < self.stored.target_epoch && current.state == MemberState::Stable {
-            self.must_act(id);
+            self.start_rebalance_deadline(id);
             return Err(ErrorCode::RebalanceInProgress);
         }
         if current.revoking.is_empty() {

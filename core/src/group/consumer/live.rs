@@ -30,10 +30,10 @@ pub struct Live {
     /// rejoined or synced.
     pub(super) revocations: BTreeMap<String, Mono>,
     /// The topic metadata version for which the hash was last computed, if any.
-    pub(super) seen: Option<u64>,
+    pub(super) hashed_version: Option<u64>,
     /// The topic metadata version against which the regular expressions were resolved, and the earliest time
     /// for the next refresh.
-    pub(super) searched: (Option<u64>, Mono),
+    pub(super) resolved: (Option<u64>, Mono),
     /// The ACLs under which the regular expressions were resolved.
     pub(super) searched_acls: Weak<Acls>,
     /// The member that most recently subscribed with a regular expression, if any. Expressions match only
@@ -61,8 +61,8 @@ impl Hash for Live {
         let Live {
             sessions,
             revocations,
-            seen,
-            searched,
+            hashed_version,
+            resolved,
             searched_acls,
             subscriber,
             bytes,
@@ -73,7 +73,8 @@ impl Hash for Live {
             image,
             alarm,
         } = self;
-        (sessions, revocations, seen, searched, bytes, names, regexes, instances, held, alarm).hash(state);
+        (sessions, revocations, hashed_version, resolved, bytes, names, regexes, instances, held, alarm)
+            .hash(state);
         subscriber.as_ref().map(|who| format!("{who:?}")).hash(state);
         (searched_acls.ptr_eq(&Weak::new()), image.as_ref().map(|image| image.topics_version())).hash(state);
     }
@@ -85,8 +86,8 @@ impl Live {
         Live {
             sessions: BTreeMap::new(),
             revocations: BTreeMap::new(),
-            seen: None,
-            searched: (None, Mono(0)),
+            hashed_version: None,
+            resolved: (None, Mono(0)),
             searched_acls: Weak::new(),
             subscriber: None,
             bytes: 0,
@@ -123,7 +124,7 @@ impl Live {
     }
 
     /// Updates the indexes for `change`. Must be called before the change is applied to `stored`.
-    pub(super) fn follow(&mut self, stored: &Stored, change: &Change) {
+    pub(super) fn update_indexes(&mut self, stored: &Stored, change: &Change) {
         match change {
             Change::Member(id, member) => {
                 if let Some(before) = stored.members.get(id) {
@@ -185,7 +186,7 @@ impl Live {
         self.alarm = due.min().copied().unwrap_or(Mono::NEVER);
     }
 
-    pub(super) fn hears_of(&mut self, id: &str, until: Mono) {
+    pub(super) fn renew_session(&mut self, id: &str, until: Mono) {
         match self.sessions.get_mut(id) {
             Some(due) => *due = until,
             None => {
@@ -196,7 +197,7 @@ impl Live {
     }
 
     /// Clears a member's session and revocation deadlines.
-    pub(super) fn forget(&mut self, id: &str) {
+    pub(super) fn clear_deadlines(&mut self, id: &str) {
         self.sessions.remove(id);
         self.revocations.remove(id);
     }

@@ -27,8 +27,8 @@ impl Group<'_> {
     /// Adds or validates the sender of a heartbeat, and stores the properties that it reports. Returns
     /// whether its subscription changed.
     pub(super) fn admit(&mut self, beat: &Heartbeat) -> Result<bool, Refused> {
-        let admission = self.recognise(beat)?;
-        if matches!(admission, Admission::Known) && says_nothing(beat, &self.stored.members[&beat.member]) {
+        let admission = self.classify_sender(beat)?;
+        if matches!(admission, Admission::Known) && has_no_updates(beat, &self.stored.members[&beat.member]) {
             return Ok(false);
         }
         let known = match admission {
@@ -36,11 +36,11 @@ impl Group<'_> {
             Admission::Replaces(id) => &self.stored.members[id],
             Admission::New => &Subscription::default(),
         };
-        let said = said(known, beat);
+        let said = updated_subscription(known, beat);
         self.check(&said, known, beat, &admission)?;
         let has_other_topics = known.topics != said.topics || known.regex != said.regex;
         let (is_changed, left) = (*known != said, known.regex.clone());
-        let is_classic_no_more = known.classic.is_some() && said.classic.is_none();
+        let is_upgraded = known.classic.is_some() && said.classic.is_none();
         let replaced = match admission {
             Admission::Replaces(id) => Some(id.to_owned()),
             Admission::New | Admission::Known => None,
@@ -57,14 +57,14 @@ impl Group<'_> {
             self.change(Change::Member(beat.member.clone(), Some(said)));
             self.forget_regex(&left);
         }
-        if is_classic_no_more && self.stored.current(&beat.member).revoking.is_empty() {
+        if is_upgraded && self.stored.current(&beat.member).revoking.is_empty() {
             // A member of the consumer protocol has no deadline to join or sync.
             self.live.revocations.remove(&beat.member);
         }
         Ok(has_other_topics)
     }
 
-    fn recognise(&self, beat: &Heartbeat) -> Result<Admission<'_>, Refused> {
+    fn classify_sender(&self, beat: &Heartbeat) -> Result<Admission<'_>, Refused> {
         let is_known = self.stored.members.contains_key(&beat.member);
         let Some(instance) = &beat.instance else {
             return match (is_known, beat.epoch) {
@@ -126,13 +126,13 @@ impl Group<'_> {
     /// have been lost, but only if the member owns nothing outside its current assignment.
     fn check_epoch(&self, beat: &Heartbeat) -> Result<(), Refused> {
         let current = self.stored.current(&beat.member);
-        let has_missed_the_answer = || {
+        let has_missed_response = || {
             let is_mine = |place| current.assigned.contains_key(place);
             beat.epoch == current.previous_epoch
                 && beat.epoch < current.epoch
                 && beat.owned.as_ref().is_some_and(|owned| owned.iter().all(is_mine))
         };
-        if beat.epoch == 0 || beat.epoch == current.epoch || has_missed_the_answer() {
+        if beat.epoch == 0 || beat.epoch == current.epoch || has_missed_response() {
             return Ok(());
         }
         let (said, known) = (beat.epoch, current.epoch);
@@ -199,7 +199,7 @@ impl Group<'_> {
         let target = self.stored.targets.get(old).cloned();
         let assigned = self.stored.current(old).assigned.clone();
         if old != new {
-            self.live.forget(old);
+            self.live.clear_deadlines(old);
             member_tombstones(old).into_iter().for_each(|change| self.change(change));
             self.change(Change::Member(new.to_owned(), Some(member)));
             if target.is_some() {
@@ -241,7 +241,10 @@ impl Group<'_> {
 
     /// Removes members by member id or instance id at an administrator's request (LeaveGroup). If a member is
     /// listed twice, both entries succeed.
-    pub(in crate::group) fn expel(&mut self, members: &[(String, Option<String>)]) -> Vec<ErrorCode> {
+    pub(in crate::group) fn remove_members(
+        &mut self,
+        members: &[(String, Option<String>)],
+    ) -> Vec<ErrorCode> {
         let find = |(id, instance): &(String, Option<String>)| {
             let known = match instance {
                 None => self.stored.members.contains_key(id).then_some(id.as_str()),
@@ -262,7 +265,7 @@ impl Group<'_> {
     pub(super) fn remove(&mut self, id: &str) {
         let Some(member) = self.stored.members.get(id) else { return };
         let regex = member.regex.clone();
-        self.live.forget(id);
+        self.live.clear_deadlines(id);
         member_tombstones(id).into_iter().for_each(|change| self.change(change));
         self.forget_regex(&regex);
         self.change(Change::Epoch(Some((self.stored.epoch + 1, self.stored.hash))));
@@ -326,7 +329,7 @@ impl Stored {
 }
 
 /// Whether the heartbeat reports no member properties that need to be stored.
-fn says_nothing(beat: &Heartbeat, known: &Subscription) -> bool {
+fn has_no_updates(beat: &Heartbeat, known: &Subscription) -> bool {
     let is_said = beat.classic != known.classic
         || beat.topics.is_some()
         || beat.regex.is_some()
@@ -338,7 +341,7 @@ fn says_nothing(beat: &Heartbeat, known: &Subscription) -> bool {
 }
 
 /// Returns a member's properties after a heartbeat. Fields that the heartbeat omits are unchanged.
-fn said(known: &Subscription, beat: &Heartbeat) -> Subscription {
+fn updated_subscription(known: &Subscription, beat: &Heartbeat) -> Subscription {
     let or = |said: &Option<String>, known: &Option<String>| said.clone().or_else(|| known.clone());
     Subscription {
         instance: or(&beat.instance, &known.instance),

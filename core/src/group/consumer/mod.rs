@@ -110,7 +110,7 @@ pub(super) struct Group<'a> {
 impl Group<'_> {
     /// Applies a change to the durable state, so that the rest of the step sees it, and emits it as a record.
     pub(super) fn change(&mut self, change: Change) {
-        self.live.follow(self.stored, &change);
+        self.live.update_indexes(self.stored, &change);
         self.stored.replay(&change);
         self.records.push(Record::Consumers(self.name.to_owned(), change));
     }
@@ -120,22 +120,22 @@ impl Group<'_> {
         let id = &beat.member;
         let before = self.step(beat)?;
         let current = self.stored.current(id);
-        let says_all = beat.rebalance_timeout_ms != -1
+        let is_full_request = beat.rebalance_timeout_ms != -1
             && (beat.topics.is_some() || beat.regex.is_some())
             && beat.owned.is_some();
-        let is_told = beat.epoch == 0 || says_all || before.assigned != current.assigned;
+        let sends_assignment = beat.epoch == 0 || is_full_request || before.assigned != current.assigned;
         Ok(Beaten {
             member: id.clone(),
             epoch: current.epoch,
             interval_ms: self
-                .own("consumer.heartbeat.interval.ms")
+                .group_override("consumer.heartbeat.interval.ms")
                 .unwrap_or(self.config.consumer.heartbeat_ms),
-            assignment: is_told.then(|| current.assigned.keys().copied().collect()),
+            assignment: sends_assignment.then(|| current.assigned.keys().copied().collect()),
         })
     }
 
     /// Returns the group-level override of `setting`, if any.
-    fn own<T: std::str::FromStr>(&self, setting: &str) -> Option<T> {
+    fn group_override<T: std::str::FromStr>(&self, setting: &str) -> Option<T> {
         self.live.image.as_ref()?.group_configs(self.name).get(setting)?.parse().ok()
     }
 
@@ -143,39 +143,44 @@ impl Group<'_> {
     /// its assignment from before the reconciliation.
     fn step(&mut self, beat: &Heartbeat) -> Result<Current, Refused> {
         let id = &beat.member;
-        let has_other_topics = self.admit(beat)?;
+        // Counting the members' preferences takes time, and most heartbeats state none.
+        let assignors = &self.config.consumer.assignors;
+        let assignor_before = beat.assignor.as_ref().map(|_| self.stored.assignor(assignors));
+        let subscription_changed = self.admit(beat)?;
+        let assignor_changed =
+            assignor_before.is_some_and(|before| before != self.stored.assignor(assignors));
         self.live.image = Some(beat.image.clone());
         let until = self.session_end(id);
-        self.live.hears_of(id, until);
+        self.live.renew_session(id, until);
         if self.stored.members.get(id).is_some_and(|member| !member.regex.is_empty())
-            && (has_other_topics || self.live.subscriber.is_none())
+            && (subscription_changed || self.live.subscriber.is_none())
         {
             self.live.subscriber = Some(self.requester.cloned().map(Box::new));
         }
-        self.advance(has_other_topics, &beat.image);
+        self.update_group_epoch(subscription_changed || assignor_changed, &beat.image);
         self.assign(&beat.image);
         let before = self.stored.current(id).clone();
-        self.reconcile(beat, has_other_topics);
+        self.reconcile(beat, subscription_changed);
         Ok(before)
     }
 
-    /// Bumps the group epoch if a subscription or the metadata of a subscribed topic has changed.
-    fn advance(&mut self, has_other_topics: bool, image: &Image) {
+    /// Bumps the group epoch if a subscription, the assignor or the metadata of a subscribed topic has changed.
+    fn update_group_epoch(&mut self, subscription_changed: bool, image: &Image) {
         let version = image.topics_version();
-        let found_others = self.search(image);
-        if self.live.seen == Some(version) && !has_other_topics && !found_others {
+        let found_others = self.resolve_regexes(image);
+        if self.live.hashed_version == Some(version) && !subscription_changed && !found_others {
             return;
         }
         let hash = self.hash(image);
-        if hash != self.stored.hash || has_other_topics || found_others {
+        if hash != self.stored.hash || subscription_changed || found_others {
             self.change(Change::Epoch(Some((self.stored.epoch + 1, hash))));
         }
-        self.live.seen = Some(version);
+        self.live.hashed_version = Some(version);
     }
 
     /// Resolves regular expressions to topics. A new expression is resolved immediately, and known ones at
     /// most once per `REGEX_REFRESH_MIN_MS`. Returns whether any result changed.
-    fn search(&mut self, image: &Image) -> bool {
+    fn resolve_regexes(&mut self, image: &Image) -> bool {
         let version = image.topics_version();
         // After a failover, wait for a member that subscribes with a regular expression. Any other member may
         // be authorized to see more topics.
@@ -187,8 +192,8 @@ impl Group<'_> {
             })
         };
         let has_other_acls = subscriber.is_some() && !self.live.searched_acls.ptr_eq(&Arc::downgrade(acls));
-        let is_due = (self.live.searched.0 != Some(version) || has_other_acls)
-            && self.live.searched.1 <= self.now.mono;
+        let is_due = (self.live.resolved.0 != Some(version) || has_other_acls)
+            && self.live.resolved.1 <= self.now.mono;
         let are_known = self.live.regexes.keys().all(|regex| self.stored.regexes.contains_key(regex));
         if are_known && !is_due {
             return false;
@@ -211,7 +216,7 @@ impl Group<'_> {
         }
         if is_due {
             self.live.searched_acls = Arc::downgrade(acls);
-            self.live.searched = (Some(version), after(self.now, REGEX_REFRESH_MIN_MS));
+            self.live.resolved = (Some(version), after(self.now, REGEX_REFRESH_MIN_MS));
         }
         let found_others = !found.is_empty();
         found.into_iter().for_each(|(regex, resolved)| self.change(Change::Regex(regex, Some(resolved))));
@@ -239,7 +244,7 @@ impl Group<'_> {
     /// has not elapsed.
     fn assign(&mut self, image: &Image) {
         // The range starts at zero, so that a clock that was set back does not delay the assignment.
-        let interval = self.own("consumer.assignment.interval.ms");
+        let interval = self.group_override("consumer.assignment.interval.ms");
         let interval = 0..interval.unwrap_or(self.config.consumer.assignment_interval_ms);
         let is_early = self.stored.target_at.is_some_and(|at| interval.contains(&(self.now.wall.0 - at.0)));
         if self.stored.epoch <= self.stored.target_epoch || is_early {
@@ -281,10 +286,10 @@ impl Group<'_> {
     }
 
     /// Moves a member towards its target.
-    fn reconcile(&mut self, beat: &Heartbeat, has_other_topics: bool) {
+    fn reconcile(&mut self, beat: &Heartbeat, subscription_changed: bool) {
         let (id, no_target) = (&beat.member, Places::new());
         let is_new = !self.stored.currents.contains_key(id);
-        if self.stored.has_arrived(id) && !has_other_topics && !is_new {
+        if self.stored.has_arrived(id) && !subscription_changed && !is_new {
             return;
         }
         let current = self.stored.current(id);
@@ -295,7 +300,7 @@ impl Group<'_> {
             epoch: self.stored.target_epoch,
             target: self.stored.targets.get(id).unwrap_or(&no_target),
             owned: beat.owned.as_ref(),
-            has_other_topics,
+            has_other_topics: subscription_changed,
         };
         let is_taken = |place: &PartitionId| {
             planted!("group/waits-for-nobody", return false;);
@@ -303,17 +308,17 @@ impl Group<'_> {
         };
         let next = reconcile::step(current, &goal, is_taken, |topic| read.contains(topic));
         assert!(next.epoch <= self.stored.epoch, "GROUP-1: {id} of {} would have {next:?}", self.name);
-        let has_more_time = next.revoking != current.revoking;
+        let restarts_deadline = next.revoking != current.revoking;
         if *current != next || is_new {
             self.change(Change::Current(id.clone(), Some(next)));
         }
-        self.watch_revocation(id, has_more_time);
+        self.watch_revocation(id, restarts_deadline);
     }
 
     /// Gives a member its rebalance timeout to revoke partitions. The timeout restarts when the set of
     /// partitions to revoke changes.
-    fn watch_revocation(&mut self, id: &str, has_more_time: bool) {
-        if has_more_time {
+    fn watch_revocation(&mut self, id: &str, restarts_deadline: bool) {
+        if restarts_deadline {
             self.live.revocations.remove(id);
         }
         if self.stored.current(id).revoking.is_empty() {

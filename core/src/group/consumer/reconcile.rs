@@ -27,34 +27,35 @@ pub(super) struct Goal<'a> {
 }
 
 /// Returns the member's next assignment. `is_taken` reports whether another member owns a partition, and
-/// `is_read` whether this member subscribes to a topic.
+/// `is_subscribed` whether this member subscribes to a topic.
 pub(super) fn step(
     current: &Current,
     goal: &Goal<'_>,
     is_taken: impl Fn(&PartitionId) -> bool,
-    is_read: impl Fn(&Uuid) -> bool,
+    is_subscribed: impl Fn(&Uuid) -> bool,
 ) -> Current {
-    let has_given_back = |held: &Held| match goal.owned {
+    let has_revoked = |held: &Held| match goal.owned {
         Some(owned) => !owned.iter().any(|place| held.contains_key(place)),
         None => held.is_empty(),
     };
     let epoch = match current.state {
         MemberState::Stable if current.epoch != goal.epoch => current.epoch,
-        MemberState::Unrevoked if has_given_back(&current.revoking) => current.epoch,
+        MemberState::Unrevoked if has_revoked(&current.revoking) => current.epoch,
         MemberState::Unreleased => current.epoch,
         MemberState::Stable | MemberState::Unrevoked if goal.has_other_topics => {
-            return drop_unread(current, has_given_back, is_read);
+            return revoke_unsubscribed(current, has_revoked, is_subscribed);
         }
         MemberState::Stable | MemberState::Unrevoked => return current.clone(),
     };
-    let aim = |place: &PartitionId| goal.target.contains(place) && is_read(&place.topic);
+    let aim = |place: &PartitionId| goal.target.contains(place) && is_subscribed(&place.topic);
     let (assigned, revoking): (Held, Held) =
         current.assigned.iter().map(|(place, epoch)| (*place, *epoch)).partition(|(place, _)| aim(place));
     // A member that has just joined reports no owned partitions, so it has nothing to revoke.
-    if !has_given_back(&revoking) {
+    if !has_revoked(&revoking) {
         return moved(current, epoch, MemberState::Unrevoked, assigned, revoking);
     }
-    let new = goal.target.iter().filter(|place| !assigned.contains_key(*place) && is_read(&place.topic));
+    let new =
+        goal.target.iter().filter(|place| !assigned.contains_key(*place) && is_subscribed(&place.topic));
     let (taken, free): (Vec<_>, Vec<_>) = new.copied().partition(|place| is_taken(place));
     let state = if taken.is_empty() { MemberState::Stable } else { MemberState::Unreleased };
     let given = free.into_iter().map(|place| (place, goal.epoch));
@@ -63,18 +64,18 @@ pub(super) fn step(
 
 /// Immediately revokes the partitions of topics that the member no longer subscribes to, even if they are
 /// still in its target.
-fn drop_unread(
+fn revoke_unsubscribed(
     current: &Current,
-    has_given_back: impl Fn(&Held) -> bool,
-    is_read: impl Fn(&Uuid) -> bool,
+    has_revoked: impl Fn(&Held) -> bool,
+    is_subscribed: impl Fn(&Uuid) -> bool,
 ) -> Current {
     let held = current.assigned.iter().map(|(place, epoch)| (*place, *epoch));
-    let (assigned, unread): (Held, Held) = held.partition(|(place, _)| is_read(&place.topic));
+    let (assigned, unread): (Held, Held) = held.partition(|(place, _)| is_subscribed(&place.topic));
     if unread.is_empty() {
         return current.clone();
     }
     let revoking: Held = current.revoking.clone().into_iter().chain(unread).collect();
-    if has_given_back(&revoking) {
+    if has_revoked(&revoking) {
         return moved(current, current.epoch, current.state, assigned, current.revoking.clone());
     }
     moved(current, current.epoch, MemberState::Unrevoked, assigned, revoking)

@@ -20,7 +20,7 @@ const REGEX: i16 = 16;
 pub(super) const KINDS: [i16; 6] = [EPOCH, MEMBER, TARGET_EPOCH, TARGET, CURRENT, REGEX];
 
 /// The byte before a nullable struct that is not null.
-const IS_THERE: u8 = 1;
+const NOT_NULL: u8 = 1;
 
 /// The assignment epoch of a partition whose record does not include one.
 const UNKNOWN_EPOCH: i32 = i32::MAX;
@@ -97,11 +97,11 @@ pub(crate) fn encode(group: &str, change: &Change) -> (Vec<u8>, Option<Vec<u8>>)
     }
 }
 
-/// Writes an array of topics. Each entry has the topic id, the partitions, and the output of `behind`.
+/// Writes an array of topics. Each entry has the topic id, the partitions, and the output of `put_trailer`.
 pub(crate) fn put_by_topic(
     out: &mut Vec<u8>,
     places: impl Iterator<Item = PartitionId>,
-    behind: impl Fn(&(Uuid, Vec<i32>), &mut Vec<u8>),
+    put_trailer: impl Fn(&(Uuid, Vec<i32>), &mut Vec<u8>),
 ) {
     let mut topics: Vec<(Uuid, Vec<i32>)> = Vec::new();
     for PartitionId { topic: id, index } in places {
@@ -114,7 +114,7 @@ pub(crate) fn put_by_topic(
     for topic in topics {
         out.extend(topic.0.0);
         put_numbers(out, topic.1.iter().copied());
-        behind(&topic, out);
+        put_trailer(&topic, out);
     }
 }
 
@@ -138,7 +138,7 @@ fn put_member(member: &Subscription, out: &mut Vec<u8>) {
     out.extend(member.rebalance_timeout_ms.to_be_bytes());
     put_compact_string(out, member.assignor.as_deref());
     let Some(classic) = &member.classic else { return no_tags(out) };
-    let mut inner = vec![IS_THERE];
+    let mut inner = vec![NOT_NULL];
     inner.extend(classic.session_timeout_ms.to_be_bytes());
     put_compact_count(&mut inner, classic.protocols.len());
     for (name, metadata) in &classic.protocols {
@@ -229,7 +229,7 @@ pub(crate) fn numbers(fields: &mut Fields<'_>) -> Option<Vec<i32>> {
 
 fn classic(bytes: &[u8]) -> Option<Classic> {
     let mut fields = Fields { rest: bytes, is_flexible: true };
-    (fields.i8()? == IS_THERE as i8).then_some(())?;
+    (fields.i8()? == NOT_NULL as i8).then_some(())?;
     let session_timeout_ms = fields.i32()?;
     let protocol = |fields: &mut Fields<'_>| {
         let protocol = (fields.string()?, fields.bytes()?);

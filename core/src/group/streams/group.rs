@@ -85,15 +85,15 @@ impl Group<'_> {
         let is_behind = beat.owned.as_ref().is_some_and(|owned| *owned != self.stored.current(id).assigned);
         let delay = self.assign();
         let has_other_tasks = self.reconcile(beat);
-        self.hears_of(id);
+        self.renew_session(id);
         if beat.shuts_down {
             self.live.shut_down_by.get_or_insert_with(|| id.clone());
         }
-        let is_news = beat.epoch == 0 || has_other_tasks;
-        if is_news && self.stored.members[id].endpoint.is_some() {
+        let assignment_changed = beat.epoch == 0 || has_other_tasks;
+        if assignment_changed && self.stored.members[id].endpoint.is_some() {
             self.live.endpoints_change();
         }
-        Ok(self.respond(beat, &topology, delay, is_news || is_behind))
+        Ok(self.respond(beat, &topology, delay, assignment_changed || is_behind))
     }
 
     /// Checks a member's epoch and the group's limits. Returns its properties after this heartbeat.
@@ -212,7 +212,7 @@ impl Group<'_> {
         beat: &Heartbeat,
         topology: &Topology,
         delay: Option<&str>,
-        tells_tasks: bool,
+        sends_assignment: bool,
     ) -> Beaten {
         let (member, current) = (&self.stored.members[&beat.member], self.stored.current(&beat.member));
         let layout = &self.live.derived.as_ref().expect("the heartbeat has derived it").layout;
@@ -236,7 +236,7 @@ impl Group<'_> {
             epoch: current.epoch,
             interval_ms: self.config.heartbeat_ms,
             statuses,
-            assignment: tells_tasks.then(|| current.assigned.clone()),
+            assignment: sends_assignment.then(|| current.assigned.clone()),
             endpoints_epoch: self.live.endpoints_epoch,
             endpoints: (beat.endpoints_epoch != self.live.endpoints_epoch)
                 .then(|| self.endpoints(topology, beat)),
@@ -273,7 +273,7 @@ impl Group<'_> {
     }
 
     /// Renews a member's session. Ignores unknown ids.
-    pub(super) fn hears_of(&mut self, id: &str) {
+    pub(super) fn renew_session(&mut self, id: &str) {
         if self.stored.members.contains_key(id) {
             let until = after(self.now, self.config.session_ms);
             self.live.sessions.insert(id.to_owned(), until);

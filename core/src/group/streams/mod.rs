@@ -19,7 +19,7 @@ use messages::{Beaten, Description, Heartbeat};
 use stored::{Change, Stored};
 
 pub use super::streams_model::{messages, stored, topology};
-use super::{GroupCoordinator, Out, messages::Refused, news};
+use super::{GroupCoordinator, Out, log_message, messages::Refused};
 use crate::{controller::Image, errors::ErrorCode, limits::STREAMS_TOPOLOGY_MAX_BYTES, shard::Now};
 
 /// The broker's settings for streams groups.
@@ -98,10 +98,10 @@ impl GroupCoordinator {
         let result = step(&mut Group { name, stored, live, config, now, records: &mut out.decision.records });
         if epoch < stored.target_epoch() {
             self.counts.rebalances += 1;
-            self.news = Some(news(name, format_args!("epoch {} begins", stored.target_epoch())));
+            self.news = Some(log_message(name, format_args!("epoch {} begins", stored.target_epoch())));
         }
         let after = live.alarm();
-        self.alarm_moves(name, before, after);
+        self.reschedule(name, before, after);
         Some(result)
     }
 
@@ -136,7 +136,7 @@ impl GroupCoordinator {
             .heartbeat(beat)?;
         out.decision.records.append(&mut records);
         if let Some(super::Live::Classic(group)) = self.groups.get_mut(name) {
-            group.dismiss(out);
+            group.fail_parked_requests(out);
         }
         // As in Kafka, the first member's endpoint does not count as a change.
         live.endpoints_epoch = 0;
@@ -154,9 +154,15 @@ impl GroupCoordinator {
     }
 
     /// Renews a session although the heartbeat cannot be handled now.
-    pub(super) fn streams_member_lives(&mut self, now: Now, name: &str, beat: &Heartbeat, out: &mut Out<'_>) {
+    pub(super) fn renew_streams_session(
+        &mut self,
+        now: Now,
+        name: &str,
+        beat: &Heartbeat,
+        out: &mut Out<'_>,
+    ) {
         self.with_streams(name, self.streams_config.of(name, &beat.image), now, out, |group| {
-            group.hears_of(&beat.member)
+            group.renew_session(&beat.member)
         });
     }
 

@@ -26,7 +26,7 @@ struct Pages {
     /// The unused remainder of the newest block.
     block: BytesMut,
     free: Vec<BytesMut>,
-    lent: usize,
+    in_use: usize,
 }
 
 impl Pool {
@@ -46,25 +46,25 @@ impl Pool {
 
     /// The total size of the pages in use by tails.
     pub fn used_bytes(&self) -> usize {
-        self.pages().lent * PAGE_BYTES
+        self.pages().in_use * PAGE_BYTES
     }
 
     /// Frees all memory, unless a page is in use.
     pub fn release(&self) {
         let mut pages = self.pages();
-        let released = (pages.lent == 0).then(|| std::mem::take(&mut *pages));
+        let released = (pages.in_use == 0).then(|| std::mem::take(&mut *pages));
         drop(pages);
         drop(released);
     }
 
     /// Appends `count` empty pages to `to`. Returns `false` if that would exceed the pool's capacity.
-    pub(super) fn lend(&self, count: usize, to: &mut VecDeque<BytesMut>) -> bool {
-        let Pages { block, free, lent } = &mut *self.pages();
-        if self.capacity_bytes < (*lent + count) * PAGE_BYTES {
+    pub(super) fn allocate(&self, count: usize, to: &mut VecDeque<BytesMut>) -> bool {
+        let Pages { block, free, in_use } = &mut *self.pages();
+        if self.capacity_bytes < (*in_use + count) * PAGE_BYTES {
             return false;
         }
-        *lent += count;
-        let mut cut = || {
+        *in_use += count;
+        let mut split_page = || {
             if block.capacity() < PAGE_BYTES {
                 let is_small = self.capacity_bytes <= SMALL_BYTES;
                 *block = BytesMut::with_capacity(if is_small { self.capacity_bytes } else { BLOCK_BYTES });
@@ -72,16 +72,16 @@ impl Pool {
             let rest = block.split_off(PAGE_BYTES);
             std::mem::replace(block, rest)
         };
-        to.extend((0..count).map(|_| free.pop().unwrap_or_else(&mut cut)));
+        to.extend((0..count).map(|_| free.pop().unwrap_or_else(&mut split_page)));
         true
     }
 
-    pub(super) fn take_back(&self, returned: impl Iterator<Item = BytesMut>) {
+    pub(super) fn free(&self, returned: impl Iterator<Item = BytesMut>) {
         let mut pages = self.pages();
         for mut page in returned {
             page.clear();
             pages.free.push(page);
-            pages.lent -= 1;
+            pages.in_use -= 1;
         }
     }
 }

@@ -11,7 +11,7 @@ pub(in crate::log) struct SegmentReader<F> {
     pub(in crate::log) file: F,
     pub(in crate::log) tail: Option<Arc<Tail>>,
     /// Whether a read may block on the device. If not, it fails like [`File::try_read_at`].
-    pub(in crate::log) may_wait: bool,
+    pub(in crate::log) may_block: bool,
 }
 
 impl<F: File> SegmentReader<F> {
@@ -24,7 +24,7 @@ impl<F: File> SegmentReader<F> {
     }
 
     fn read_file(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
-        if self.may_wait {
+        if self.may_block {
             return self.file.read_at(at, buf);
         }
         let mut read = 0;

@@ -92,7 +92,7 @@ impl Tail {
         let before = (at - state.range.start) as usize;
         let needed = (at - state.origin) as usize + batches.iter().map(Bytes::len).sum::<usize>();
         let missing = needed.div_ceil(PAGE_BYTES) - state.pages.len();
-        if max_bytes <= before || 0 < missing && !self.pool.lend(missing, &mut state.pages) {
+        if max_bytes <= before || 0 < missing && !self.pool.allocate(missing, &mut state.pages) {
             return None;
         }
         batches.iter().for_each(|batch| state.append(batch));
@@ -152,7 +152,7 @@ impl Tail {
         let count =
             if range.is_empty() { pages.len() } else { (range.start - *origin) as usize / PAGE_BYTES };
         if 0 < count {
-            self.pool.take_back(pages.drain(..count));
+            self.pool.free(pages.drain(..count));
             *origin += (count * PAGE_BYTES) as u64;
         }
     }
@@ -161,7 +161,7 @@ impl Tail {
 impl Drop for Tail {
     fn drop(&mut self) {
         if let Ok(state) = self.state.get_mut() {
-            self.pool.take_back(state.pages.drain(..));
+            self.pool.free(state.pages.drain(..));
         }
     }
 }

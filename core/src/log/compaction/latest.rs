@@ -55,7 +55,7 @@ impl OffsetMap {
 
     /// Records the latest offset of `key`. Offsets must ascend. A new key that does not fit is ignored, so
     /// its older records are retained.
-    pub(super) fn note(&mut self, key: &[u8], offset: Offset) {
+    pub(super) fn insert(&mut self, key: &[u8], offset: Offset) {
         let (at, key) = self.find(key);
         if self.slots[at].1 == 0 {
             if self.slots.len() / 8 * 7 <= self.count {
@@ -68,9 +68,9 @@ impl OffsetMap {
 
     /// Whether a record after `offset` has the same key.
     pub(super) fn is_replaced(&self, key: &[u8], offset: Offset) -> bool {
-        let behind = self.slots[self.find(key).0].1;
-        planted!("compaction/removes-the-last": behind = if behind == 0 { 0 } else { behind + 1 });
-        offset.0 + 1 < behind
+        let next_offset = self.slots[self.find(key).0].1;
+        planted!("compaction/removes-the-last": next_offset = if next_offset == 0 { 0 } else { next_offset + 1 });
+        offset.0 + 1 < next_offset
     }
 }
 
@@ -79,10 +79,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_found_as_long_as_there_is_room() {
+    fn keys_are_found_up_to_the_capacity() {
         let mut latest = OffsetMap::new(3, 1_000, 24 * 100);
         for n in 0..200i64 {
-            latest.note(&(n % 90).to_be_bytes(), Offset(n));
+            latest.insert(&(n % 90).to_be_bytes(), Offset(n));
         }
         assert_eq!((latest.count, latest.make_capacity(1)), (56, false));
         for n in 0..56i64 {
@@ -90,14 +90,14 @@ mod tests {
             let is_replaced = |offset| latest.is_replaced(&n.to_be_bytes(), Offset(offset));
             assert_eq!((is_replaced(last - 1), is_replaced(last)), (true, false), "{n}");
         }
-        assert!(!latest.is_replaced(&80i64.to_be_bytes(), Offset(0)), "it was not noted");
+        assert!(!latest.is_replaced(&80i64.to_be_bytes(), Offset(0)), "the key was not inserted");
     }
 
     #[test]
-    fn a_first_batch_finds_room_for_all_its_keys() {
+    fn the_map_grows_to_fit_the_first_batch() {
         let mut latest = OffsetMap::new(3, 10, 24 * 100);
         assert!(latest.make_capacity(1_000));
-        (0..1_000i64).for_each(|n| latest.note(&n.to_be_bytes(), Offset(n)));
+        (0..1_000i64).for_each(|n| latest.insert(&n.to_be_bytes(), Offset(n)));
         assert!((0..1_000i64).all(|n| latest.is_replaced(&n.to_be_bytes(), Offset(n - 1))));
     }
 }

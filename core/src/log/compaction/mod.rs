@@ -166,7 +166,7 @@ impl<D: Disk> Log<D> {
             found.iter().map(source).collect(),
             OffsetMap::new(rules.seed, records, rules.memory_bytes),
             rules,
-            pass::Known {
+            pass::LogState {
                 cleaned,
                 aborted: self.aborted.between(self.segments[0].base, end),
                 last_of_producers: self.producers.last_offsets().collect::<BTreeSet<_>>(),
@@ -234,8 +234,8 @@ impl<D: Disk> Log<D> {
             let aborted = segment::path(&self.dir, replaced.base, segment::TXNINDEX);
             renamed.extend(segment::rename_deleted(&self.disk, &aborted)?);
         }
-        let is_there = |base: &Offset| self.segments.binary_search_by_key(base, |s| s.base).is_ok();
-        for base in replaced.others.iter().filter(|base| !is_there(base)) {
+        let exists = |base: &Offset| self.segments.binary_search_by_key(base, |s| s.base).is_ok();
+        for base in replaced.others.iter().filter(|base| !exists(base)) {
             for extension in segment::EXTENSIONS {
                 let path = segment::path(&self.dir, *base, extension);
                 renamed.extend(segment::rename_deleted(&self.disk, &path)?);

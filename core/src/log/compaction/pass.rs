@@ -59,7 +59,7 @@ pub(super) struct Source {
 }
 
 /// The state of the log at the start of the run.
-pub(super) struct Known {
+pub(super) struct LogState {
     /// The offset up to which earlier runs have compacted the log.
     pub(super) cleaned: Offset,
     pub(super) aborted: Vec<Aborted>,
@@ -202,7 +202,7 @@ impl<D: Disk> Compaction<D> {
         sources: Vec<Source>,
         latest: OffsetMap,
         rules: &CompactionRules,
-        known: Known,
+        known: LogState,
     ) -> Compaction<D> {
         let mut aborted: BTreeMap<ProducerId, Vec<(Offset, Offset)>> = BTreeMap::new();
         for Aborted { producer, first, last, .. } in known.aborted {
@@ -246,7 +246,7 @@ impl<D: Disk> Compaction<D> {
     /// A disk operation fails, or a segment is corrupt ([`io::ErrorKind::InvalidData`]).
     pub async fn step(&mut self) -> io::Result<Step<D>> {
         if !self.is_map_built {
-            return self.note().map(Step::Read);
+            return self.build_map_step().map(Step::Read);
         }
         self.rewrite().await
     }
@@ -285,7 +285,7 @@ impl<D: Disk> Compaction<D> {
     }
 
     /// Runs one step of the first pass, which adds keys to the offset map.
-    fn note(&mut self) -> io::Result<u64> {
+    fn build_map_step(&mut self) -> io::Result<u64> {
         let bytes = self.read()?;
         if bytes.is_empty() {
             self.end_of_segment();
@@ -296,10 +296,10 @@ impl<D: Disk> Compaction<D> {
             return Ok(0);
         }
         for (_, batch) in batches(&bytes).filter(|(_, batch)| self.from <= batch.last_offset()) {
-            let is_void = batch.is_control() || self.is_aborted(&batch);
-            planted!("compaction/counts-what-was-aborted": is_void = batch.is_control());
+            let is_ignored = batch.is_control() || self.is_aborted(&batch);
+            planted!("compaction/counts-what-was-aborted": is_ignored = batch.is_control());
             // Unreadable records stay as they are.
-            let plain = if is_void { Default::default() } else { plain(&batch).unwrap_or_default() };
+            let plain = if is_ignored { Default::default() } else { plain(&batch).unwrap_or_default() };
             // A header may claim more records than there are bytes for.
             let count = (batch.record_count().max(0) as usize).min(plain.len() / RECORD_BYTES_MIN);
             if !self.latest.make_capacity(count) {
@@ -310,7 +310,7 @@ impl<D: Disk> Compaction<D> {
             self.until = batch.last_offset() + 1;
             for record in records(&plain) {
                 if let Some(key) = record.key {
-                    self.latest.note(key, batch.base_offset() + record.offset_delta);
+                    self.latest.insert(key, batch.base_offset() + record.offset_delta);
                 }
             }
         }
@@ -457,7 +457,7 @@ impl<D: Disk> Compaction<D> {
             return Action::Keep;
         }
         match delete_horizon(view) {
-            Some(horizon) if self.is_over(horizon) && !self.is_indexed(view) => Action::Remove,
+            Some(horizon) if self.has_expired(horizon) && !self.is_indexed(view) => Action::Remove,
             Some(_) => Action::Keep,
             None => {
                 let marked = retain(batch, view.payload(), Some(self.horizon_ms), |_| true);
@@ -478,7 +478,7 @@ impl<D: Disk> Compaction<D> {
     }
 
     /// Whether the delete horizon of a tombstone or marker has passed.
-    fn is_over(&self, horizon_ms: i64) -> bool {
+    fn has_expired(&self, horizon_ms: i64) -> bool {
         let lasts_ms = self.config.delete_retention_ms;
         self.expiry.is_over(Timestamp(horizon_ms.saturating_sub(lasts_ms)), lasts_ms)
     }
@@ -493,8 +493,8 @@ impl<D: Disk> Compaction<D> {
             return Some(Action::Keep);
         };
         let horizon = delete_horizon(view);
-        let is_over = !self.keeps_tombstones && horizon.is_some_and(|horizon| self.is_over(horizon));
-        let (mut stays, mut has_tombstones) = (Vec::new(), false);
+        let is_over = !self.keeps_tombstones && horizon.is_some_and(|horizon| self.has_expired(horizon));
+        let (mut is_retained, mut has_tombstones) = (Vec::new(), false);
         for record in records(&plain) {
             let offset = view.base_offset() + record.offset_delta;
             let is_last = record.key.is_some_and(|key| !self.latest.is_replaced(key, offset));
@@ -503,22 +503,22 @@ impl<D: Disk> Compaction<D> {
             }
             let is_tombstone = record.value.is_none();
             planted!("compaction/expires-values": is_tombstone = true);
-            stays.push(is_last && !(is_tombstone && is_over));
+            is_retained.push(is_last && !(is_tombstone && is_over));
             has_tombstones |= is_last && is_tombstone;
         }
-        if stays.len() != view.record_count().max(0) as usize {
+        if is_retained.len() != view.record_count().max(0) as usize {
             self.keeps_tombstones = true;
             return Some(Action::Keep);
         }
-        if !stays.contains(&true) {
+        if !is_retained.contains(&true) {
             return None;
         }
         let horizon = Some(self.horizon_ms).filter(|_| has_tombstones && horizon.is_none());
-        if horizon.is_none() && !stays.contains(&false) {
+        if horizon.is_none() && !is_retained.contains(&false) {
             return Some(Action::Keep);
         }
-        let mut stays = stays.into_iter();
-        let less = retain(batch, &plain, horizon, |_| stays.next() == Some(true));
+        let mut is_retained = is_retained.into_iter();
+        let less = retain(batch, &plain, horizon, |_| is_retained.next() == Some(true));
         Some(less.map_or(Action::Keep, Action::Rewrite))
     }
 }

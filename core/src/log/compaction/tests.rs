@@ -34,7 +34,7 @@ enum Act {
     /// Writes key-value pairs. A value of 0 deletes the key.
     Write(Vec<(u8, u8)>, bool),
     /// Writes within the open transaction.
-    WriteWithin(Vec<(u8, u8)>),
+    WriteTransactional(Vec<(u8, u8)>),
     End(bool),
     Epoch,
     /// Compacts. The fields are the offset map's capacity, the milliseconds that pass first, and the number
@@ -49,7 +49,7 @@ fn act() -> impl Strategy<Value = Act> {
     let pairs = || prop::collection::vec((0..12u8, 0..20u8), 1..5);
     prop_oneof![
         12 => (pairs(), any::<bool>()).prop_map(|(pairs, packed)| Act::Write(pairs, packed)),
-        4 => pairs().prop_map(Act::WriteWithin),
+        4 => pairs().prop_map(Act::WriteTransactional),
         2 => any::<bool>().prop_map(Act::End),
         1 => Just(Act::Epoch),
         3 => (0..40usize, 0..1_500i64, prop::option::of(0..40usize)).prop_map(|(m, t, s)| Act::Compact(m, t, s)),
@@ -59,7 +59,7 @@ fn act() -> impl Strategy<Value = Act> {
 }
 
 /// A log and its expected contents.
-struct Bench {
+struct Harness {
     disk: MemDisk,
     log: Log<MemDisk>,
     now: i64,
@@ -75,11 +75,11 @@ struct Bench {
 
 const PRODUCER: ProducerId = ProducerId(7);
 
-impl Bench {
-    fn new() -> Bench {
+impl Harness {
+    fn new() -> Harness {
         let disk = MemDisk::default();
         let log = Log::create(disk.clone(), DIR, Arc::new(COMPACTED), Offset(0), Timestamp(0)).unwrap();
-        let mut bench = Bench {
+        let mut harness = Harness {
             disk,
             log,
             now: 10_000,
@@ -89,8 +89,8 @@ impl Bench {
             written: BTreeMap::new(),
             expected: BTreeMap::new(),
         };
-        bench.checkpoint();
-        bench
+        harness.checkpoint();
+        harness
     }
 
     fn stage(&mut self, builder: &BatchBuilder) {
@@ -172,8 +172,8 @@ impl Bench {
         self.sync(set);
     }
 
-    /// Runs a compaction, and simulates a power loss after `power_lasts` steps.
-    fn compact(&mut self, keys: usize, power_lasts: Option<usize>) {
+    /// Runs a compaction, and simulates a power loss after `steps_before_power_loss` steps.
+    fn compact(&mut self, keys: usize, steps_before_power_loss: Option<usize>) {
         let last_stable = self.log.last_stable(self.log.log_end());
         if self.log.dirty_ratio(last_stable, Timestamp(self.now), &Expiry::by(Timestamp(self.now))).is_none()
         {
@@ -182,7 +182,7 @@ impl Bench {
         let now = Timestamp(self.now);
         let rules = CompactionRules { now, expiry: Expiry::by(now), memory_bytes: 24 * keys, seed: 1 };
         let mut run = self.log.compact(last_stable, &rules);
-        let mut steps = 0..power_lasts.unwrap_or(usize::MAX);
+        let mut steps = 0..steps_before_power_loss.unwrap_or(usize::MAX);
         loop {
             if steps.next().is_none() {
                 break self.lose_power();
@@ -267,7 +267,7 @@ impl Bench {
                 self.write(&pairs, if packed { Codec::Lz4 } else { Codec::None }, false);
                 self.count(&pairs);
             }
-            Act::Write(pairs, _) | Act::WriteWithin(pairs) => {
+            Act::Write(pairs, _) | Act::WriteTransactional(pairs) => {
                 self.write(&pairs, Codec::None, true);
                 self.open.extend(pairs);
             }
@@ -277,10 +277,10 @@ impl Bench {
                 self.epoch += 1;
                 self.log.begin_epoch(LeaderEpoch(self.epoch));
             }
-            Act::Compact(keys, later_ms, power_lasts) => {
+            Act::Compact(keys, later_ms, steps_before_power_loss) => {
                 self.now += later_ms;
                 self.checkpoint();
-                self.compact(keys, power_lasts);
+                self.compact(keys, steps_before_power_loss);
             }
             Act::Remove(extension) => {
                 self.checkpoint();
@@ -301,70 +301,78 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
     #[test]
     fn the_last_value_of_each_key_stays(acts in prop::collection::vec(act(), 1..70)) {
-        let mut bench = Bench::new();
+        let mut harness = Harness::new();
         for act in acts {
-            bench.act(act);
-            if bench.open.is_empty() {
-                bench.check();
+            harness.act(act);
+            if harness.open.is_empty() {
+                harness.check();
             }
         }
     }
 }
 
 /// A log in which each of 12 keys was written a hundred times.
-fn overwritten() -> Bench {
-    let mut bench = Bench::new();
+fn overwritten() -> Harness {
+    let mut harness = Harness::new();
     for n in 0..1_200u32 {
         let pair = [((n % 12) as u8, (n % 100) as u8 + 1)];
-        bench.write(&pair, Codec::None, false);
-        bench.count(&pair);
+        harness.write(&pair, Codec::None, false);
+        harness.count(&pair);
     }
-    bench.checkpoint();
-    bench
+    harness.checkpoint();
+    harness
 }
 
 #[test]
 fn a_rolled_log_is_compacted_to_its_end() {
-    for power_lasts in (0..30).map(Some).chain([None]) {
-        let mut bench = Bench::new();
+    for steps_before_power_loss in (0..30).map(Some).chain([None]) {
+        let mut harness = Harness::new();
         for n in 0..20u8 {
-            bench.act(Act::Write(vec![(n % 3, n + 1)], false));
+            harness.act(Act::Write(vec![(n % 3, n + 1)], false));
         }
-        let end = bench.log.log_end();
-        bench.log.roll_below(end, Timestamp(bench.now)).unwrap();
-        bench.act(Act::Compact(100, 0, power_lasts));
-        bench.check();
-        bench.act(Act::Compact(100, 0, None));
-        assert_eq!((bench.log.compacted_to(), bench.log.log_end()), (end, end));
-        bench.act(Act::Restart);
-        bench.act(Act::Write(vec![(0, 99)], false));
-        bench.check();
+        let end = harness.log.log_end();
+        harness.log.roll_below(end, Timestamp(harness.now)).unwrap();
+        harness.act(Act::Compact(100, 0, steps_before_power_loss));
+        harness.check();
+        harness.act(Act::Compact(100, 0, None));
+        assert_eq!((harness.log.compacted_to(), harness.log.log_end()), (end, end));
+        harness.act(Act::Restart);
+        harness.act(Act::Write(vec![(0, 99)], false));
+        harness.check();
     }
 }
 
 #[test]
 fn a_log_becomes_as_small_as_its_keys() {
-    let mut bench = overwritten();
-    let (size, count) = (bench.log.size_bytes(), bench.log.segments.len());
+    let mut harness = overwritten();
+    let (size, count) = (harness.log.size_bytes(), harness.log.segments.len());
     assert!(50_000 < size && 100 < count);
-    bench.compact(100, None);
-    bench.check();
-    assert!(bench.log.size_bytes() < 3_000 && bench.log.segments.len() < 6, "{}", bench.log.size_bytes());
+    harness.compact(100, None);
+    harness.check();
+    assert!(
+        harness.log.size_bytes() < 3_000 && harness.log.segments.len() < 6,
+        "{}",
+        harness.log.size_bytes()
+    );
     assert_eq!(
-        bench.log.dirty_ratio(bench.log.log_end(), Timestamp(bench.now), &Expiry::by(Timestamp(bench.now))),
+        harness.log.dirty_ratio(
+            harness.log.log_end(),
+            Timestamp(harness.now),
+            &Expiry::by(Timestamp(harness.now))
+        ),
         None
     );
-    let names = bench.disk.list(DIR).unwrap();
+    let names = harness.disk.list(DIR).unwrap();
     assert!(names.iter().all(|name| !name.contains(CLEANED)));
-    assert_eq!(names.iter().filter(|name| name.ends_with(".log")).count(), bench.log.segments.len());
+    assert_eq!(names.iter().filter(|name| name.ends_with(".log")).count(), harness.log.segments.len());
 }
 
 /// Regression test: kafkajs fetched the same offset forever when a response held only an empty batch.
 #[test]
 fn a_consumer_is_led_past_empty_batches() {
-    let mut bench = overwritten();
-    bench.compact(100, None);
-    let (log, end) = (&bench.log, bench.log.log_end());
+    let mut harness = overwritten();
+    harness.compact(100, None);
+    let (log, end) = (&harness.log, harness.log.log_end());
     let begins_empty = |from| log.read(from, 1, true, end).unwrap().unwrap().begins_empty;
     let first = log.skip_empty_batches(Offset(5), end).unwrap();
     assert!(begins_empty(first + -1) && !begins_empty(first));
@@ -374,14 +382,14 @@ fn a_consumer_is_led_past_empty_batches() {
 /// Each leader epoch gets a separate empty batch, and kafka-go panics on the second in a row.
 #[test]
 fn a_consumer_gets_no_two_empty_batches_in_a_row() {
-    let mut bench = Bench::new();
+    let mut harness = Harness::new();
     for (key, epoch) in [(1, 0), (0, 0), (2, 0), (0, 0), (0, 1), (3, 1)].into_iter().chain([(0, 1); 30]) {
-        bench.epoch = epoch;
-        bench.act(Act::Write(vec![(key, 1)], false));
+        harness.epoch = epoch;
+        harness.act(Act::Write(vec![(key, 1)], false));
     }
-    bench.checkpoint();
-    bench.compact(100, None);
-    let mut slice = bench.log.read(Offset(0), 100_000, true, bench.log.log_end()).unwrap().unwrap();
+    harness.checkpoint();
+    harness.compact(100, None);
+    let mut slice = harness.log.read(Offset(0), 100_000, true, harness.log.log_end()).unwrap().unwrap();
     slice.check(Offset(0)).unwrap();
     slice.end_before_empty_run();
     let bytes = slice.region().read().unwrap();
@@ -390,48 +398,49 @@ fn a_consumer_gets_no_two_empty_batches_in_a_row() {
 
 /// The cleaner lists the due logs first, and may reach one long after its cleanup policy has changed.
 #[test]
-fn a_log_whose_policy_was_taken_back_keeps_its_records() {
+fn disabling_compaction_retains_all_records() {
     for is_under_way in [false, true] {
-        let mut bench = overwritten();
-        let (end, now, size) = (bench.log.log_end(), Timestamp(bench.now), bench.log.size_bytes());
+        let mut harness = overwritten();
+        let (end, now, size) = (harness.log.log_end(), Timestamp(harness.now), harness.log.size_bytes());
         let rules = CompactionRules { now, expiry: Expiry::by(now), memory_bytes: 2_400, seed: 1 };
-        let begun = is_under_way.then(|| bench.log.compact(end, &rules));
-        bench.log.config = Arc::new(LogConfig { compact: false, delete: true, ..COMPACTED });
-        let mut run = begun.unwrap_or_else(|| bench.log.compact(end, &rules));
+        let begun = is_under_way.then(|| harness.log.compact(end, &rules));
+        harness.log.config = Arc::new(LogConfig { compact: false, delete: true, ..COMPACTED });
+        let mut run = begun.unwrap_or_else(|| harness.log.compact(end, &rules));
         let is_refused = loop {
             match ready(&mut std::pin::pin!(run.step())).expect("MemDisk never blocks").unwrap() {
                 Step::Read(_) => {}
-                Step::Replace(new) => break bench.log.replace(*new).unwrap().is_none(),
+                Step::Replace(new) => break harness.log.replace(*new).unwrap().is_none(),
                 Step::Done(_) => break false,
             }
         };
-        assert_eq!((is_refused, bench.log.size_bytes()), (is_under_way, size));
+        assert_eq!((is_refused, harness.log.size_bytes()), (is_under_way, size));
     }
 }
 
 #[test]
-fn records_without_a_timestamp_wait_for_the_least_lag() {
-    let mut bench = Bench::new();
-    bench.log.config = Arc::new(LogConfig { min_compaction_lag_ms: 1_000, ..COMPACTED });
+fn records_without_a_timestamp_wait_for_the_minimum_lag() {
+    let mut harness = Harness::new();
+    harness.log.config = Arc::new(LogConfig { min_compaction_lag_ms: 1_000, ..COMPACTED });
     for _ in 0..60 {
         let mut builder = BatchBuilder::new(Codec::None);
         builder.push(-1, Some(b"key"), Some(&[1; 9]), &[]);
-        bench.stage(&builder);
+        harness.stage(&builder);
     }
-    bench.checkpoint();
+    harness.checkpoint();
     // A clock that is a month ahead must not age the records.
-    let (end, shown) = (bench.log.log_end(), Timestamp(bench.now + 30 * 86_400_000));
-    let is_due =
-        |after_ms| bench.log.dirty_ratio(end, shown, &Expiry::by(Timestamp(bench.now + after_ms))).is_some();
+    let (end, shown) = (harness.log.log_end(), Timestamp(harness.now + 30 * 86_400_000));
+    let is_due = |after_ms| {
+        harness.log.dirty_ratio(end, shown, &Expiry::by(Timestamp(harness.now + after_ms))).is_some()
+    };
     assert_eq!([999, 1_001].map(is_due), [false, true]);
 }
 
 #[test]
 fn a_run_is_due_by_the_ratio_and_the_lags() {
-    let mut bench = overwritten();
-    let (end, now) = (bench.log.log_end(), Timestamp(bench.now));
+    let mut harness = overwritten();
+    let (end, now) = (harness.log.log_end(), Timestamp(harness.now));
     // The records are 0 to 1,200 ms old, and a quarter of them are dirty.
-    bench.log.compacted(Offset(900));
+    harness.log.compacted(Offset(900));
     for (min_cleanable_ratio, min_compaction_lag_ms, max_compaction_lag_ms, expected) in [
         (0.2, 0, i64::MAX, Some(true)),
         (0.3, 0, i64::MAX, Some(false)),
@@ -439,17 +448,17 @@ fn a_run_is_due_by_the_ratio_and_the_lags() {
         (0.2, 200, i64::MAX, Some(false)),
         (0.0, 400, i64::MAX, None),
     ] {
-        bench.log.config = Arc::new(LogConfig {
+        harness.log.config = Arc::new(LogConfig {
             min_cleanable_ratio,
             min_compaction_lag_ms,
             max_compaction_lag_ms,
             ..COMPACTED
         });
         assert_eq!(
-            bench.log.dirty_ratio(end, now, &Expiry::by(now)).map(|dirty_ratio| dirty_ratio.is_due),
+            harness.log.dirty_ratio(end, now, &Expiry::by(now)).map(|dirty_ratio| dirty_ratio.is_due),
             expected,
             "{:?}",
-            bench.log.config
+            harness.log.config
         );
     }
 }
@@ -457,69 +466,70 @@ fn a_run_is_due_by_the_ratio_and_the_lags() {
 /// A filler that replaces a first batch without timestamps has no timestamp either.
 #[test]
 fn records_without_a_timestamp_are_as_young_after_a_restart() {
-    let mut bench = Bench::new();
-    bench.now = 1_780_000_000_000;
+    let mut harness = Harness::new();
+    harness.now = 1_780_000_000_000;
     for n in 0..60u8 {
         let mut builder = BatchBuilder::new(Codec::None);
         // Only the first key is overwritten.
         builder.push(-1, Some(&[if n == 30 { 0 } else { n }]), Some(&[1; 9]), &[]);
-        bench.stage(&builder);
+        harness.stage(&builder);
     }
-    bench.checkpoint();
-    bench.compact(100, None);
-    bench.reopen();
-    let first = bench.log.read(Offset(0), 100, true, bench.log.log_end()).unwrap().unwrap();
+    harness.checkpoint();
+    harness.compact(100, None);
+    harness.reopen();
+    let first = harness.log.read(Offset(0), 100, true, harness.log.log_end()).unwrap().unwrap();
     let first = first.region().read().unwrap();
     assert_eq!(BatchView::new(&first).unwrap().record_count(), 0);
     let both = LogConfig { delete: true, retention_ms: Some(7 * 86_400_000), ..COMPACTED };
-    bench.log.config = Arc::new(both);
-    let now = Timestamp(bench.now);
+    harness.log.config = Arc::new(both);
+    let now = Timestamp(harness.now);
     let time = RetentionClock::new(Mono(0), now).time(now);
-    assert_eq!(bench.log.expired(bench.log.log_end(), Some(time)), None);
-    assert_eq!(bench.log.time_at(Offset(0)).unwrap(), Some(-1), "the first that is left");
+    assert_eq!(harness.log.expired(harness.log.log_end(), Some(time)), None);
+    assert_eq!(harness.log.time_at(Offset(0)).unwrap(), Some(-1), "the first that is left");
 }
 
 /// Regression test: compaction merged records without timestamps in between old ones, where recovery missed
 /// them.
 #[test]
 fn records_without_a_timestamp_outlive_old_ones_around_them() {
-    let mut bench = Bench::new();
-    bench.now = 1_780_000_000_000;
-    bench.log.config = Arc::new(LogConfig { retention_ms: Some(1_000), ..COMPACTED });
+    let mut harness = Harness::new();
+    harness.now = 1_780_000_000_000;
+    harness.log.config = Arc::new(LogConfig { retention_ms: Some(1_000), ..COMPACTED });
     for (key, timestamp) in [(0, 5), (9, -1), (1, 5), (2, -1)].into_iter().chain((3..40).map(|key| (key, 5)))
     {
         let mut builder = BatchBuilder::new(Codec::None);
         builder.push(timestamp, Some(&[key]), Some(&[1; 9]), &[]);
-        bench.stage(&builder);
+        harness.stage(&builder);
     }
-    bench.checkpoint();
+    harness.checkpoint();
     let both =
         Arc::new(LogConfig { delete: true, retention_ms: Some(1_000), segment_bytes: 10_000, ..COMPACTED });
-    bench.log.config = both.clone();
-    bench.compact(100, None);
-    bench.reopen();
-    bench.log.config = both;
-    let now = Timestamp(bench.now);
-    let expired = bench.log.expired(bench.log.log_end(), Some(RetentionClock::new(Mono(0), now).time(now)));
+    harness.log.config = both.clone();
+    harness.compact(100, None);
+    harness.reopen();
+    harness.log.config = both;
+    let now = Timestamp(harness.now);
+    let expired =
+        harness.log.expired(harness.log.log_end(), Some(RetentionClock::new(Mono(0), now).time(now)));
     assert_eq!(expired.map(|gone| gone.to), Some(Offset(1)));
 }
 
 #[test]
 fn tombstones_stay_for_their_time_and_markers_too() {
-    let mut bench = Bench::new();
-    let fill = |bench: &mut Bench| {
-        (0..40).for_each(|n| bench.act(Act::Write(vec![(11, n + 1)], false)));
-        bench.checkpoint();
+    let mut harness = Harness::new();
+    let fill = |harness: &mut Harness| {
+        (0..40).for_each(|n| harness.act(Act::Write(vec![(11, n + 1)], false)));
+        harness.checkpoint();
     };
-    bench.act(Act::WriteWithin(vec![(1, 5), (2, 5)]));
-    bench.act(Act::End(true));
-    bench.act(Act::Write(vec![(1, 0), (2, 0)], false));
+    harness.act(Act::WriteTransactional(vec![(1, 5), (2, 5)]));
+    harness.act(Act::End(true));
+    harness.act(Act::Write(vec![(1, 0), (2, 0)], false));
     // A producer's latest batch is retained, and so is its marker.
-    bench.act(Act::WriteWithin(vec![(3, 5)]));
-    bench.act(Act::End(true));
-    fill(&mut bench);
-    let kept = |bench: &Bench| {
-        let slice = bench.log.read(Offset(0), 100_000, true, bench.log.log_end()).unwrap().unwrap();
+    harness.act(Act::WriteTransactional(vec![(3, 5)]));
+    harness.act(Act::End(true));
+    fill(&mut harness);
+    let kept = |harness: &Harness| {
+        let slice = harness.log.read(Offset(0), 100_000, true, harness.log.log_end()).unwrap().unwrap();
         let bytes = slice.region().read().unwrap();
         let count = |keeps: &dyn Fn(&BatchView<'_>) -> bool| {
             batches(&bytes)
@@ -530,24 +540,24 @@ fn tombstones_stay_for_their_time_and_markers_too() {
         let is_early = |batch: &BatchView<'_>| batch.last_offset() < Offset(5);
         (count(&|b| b.is_control() && is_early(b)), count(&|b| !b.is_control() && is_early(b)))
     };
-    bench.compact(100, None);
-    assert_eq!(kept(&bench), (1, 2), "the marker and the tombstones");
-    bench.now += COMPACTED.delete_retention_ms - 100;
-    fill(&mut bench);
-    bench.compact(100, None);
-    assert_eq!(kept(&bench), (1, 2));
-    bench.now += 200;
-    fill(&mut bench);
-    bench.compact(100, None);
-    assert_eq!(kept(&bench), (0, 0));
-    bench.check();
+    harness.compact(100, None);
+    assert_eq!(kept(&harness), (1, 2), "the marker and the tombstones");
+    harness.now += COMPACTED.delete_retention_ms - 100;
+    fill(&mut harness);
+    harness.compact(100, None);
+    assert_eq!(kept(&harness), (1, 2));
+    harness.now += 200;
+    fill(&mut harness);
+    harness.compact(100, None);
+    assert_eq!(kept(&harness), (0, 0));
+    harness.check();
 }
 
 #[test]
-fn a_follower_goes_on_within_what_its_leader_has_compacted() {
+fn a_follower_resumes_inside_a_compacted_range() {
     let mut leader = overwritten();
-    let mut follower = Bench::new();
-    let copy = |leader: &Bench, follower: &mut Bench, to: usize| {
+    let mut follower = Harness::new();
+    let copy = |leader: &Harness, follower: &mut Harness, to: usize| {
         while follower.log.log_end() < Offset(to as i64) {
             let from = follower.log.log_end();
             let slice = leader.log.read(from, 1, true, leader.log.log_end()).unwrap().unwrap();
@@ -571,17 +581,17 @@ fn damage_stops_a_compaction_before_anything_is_replaced() {
 }
 
 fn is_stopped_by_damage(at: u64) {
-    let bench = overwritten();
-    let size = bench.log.size_bytes();
-    let file = bench.disk.open("t-0/00000000000000000000.log", OpenMode::Existing).unwrap();
-    assert!(ready(&mut bench.disk.submit(&file, at, &mut vec![vec![0x55].into()])).is_some());
+    let harness = overwritten();
+    let size = harness.log.size_bytes();
+    let file = harness.disk.open("t-0/00000000000000000000.log", OpenMode::Existing).unwrap();
+    assert!(ready(&mut harness.disk.submit(&file, at, &mut vec![vec![0x55].into()])).is_some());
     let rules = CompactionRules {
-        now: Timestamp(bench.now),
-        expiry: Expiry::by(Timestamp(bench.now)),
+        now: Timestamp(harness.now),
+        expiry: Expiry::by(Timestamp(harness.now)),
         memory_bytes: 1_000,
         seed: 1,
     };
-    let mut run = bench.log.compact(bench.log.log_end(), &rules);
+    let mut run = harness.log.compact(harness.log.log_end(), &rules);
     let failed = loop {
         match ready(&mut std::pin::pin!(run.step())).unwrap() {
             Ok(Step::Read(_)) => {}
@@ -590,15 +600,15 @@ fn is_stopped_by_damage(at: u64) {
         }
     };
     assert_eq!(failed.kind(), std::io::ErrorKind::InvalidData);
-    assert_eq!(bench.log.size_bytes(), size);
+    assert_eq!(harness.log.size_bytes(), size);
 }
 
 #[test]
 fn a_reset_log_keeps_segments_with_the_names_of_replaced_ones() {
-    let mut bench = overwritten();
-    let now = Timestamp(bench.now);
-    let mut run = bench.log.compact(
-        bench.log.log_end(),
+    let mut harness = overwritten();
+    let now = Timestamp(harness.now);
+    let mut run = harness.log.compact(
+        harness.log.log_end(),
         &CompactionRules { now, expiry: Expiry::by(now), memory_bytes: 2_400, seed: 1 },
     );
     let new = loop {
@@ -608,65 +618,65 @@ fn a_reset_log_keeps_segments_with_the_names_of_replaced_ones() {
             Step::Done(_) => panic!("nothing was replaced"),
         }
     };
-    let replaced = bench.log.replace(*new).unwrap().expect("the log was not truncated");
-    let set = bench.log.restart_at(Offset(0), now).unwrap();
-    bench.sync(set);
+    let replaced = harness.log.replace(*new).unwrap().expect("the log was not truncated");
+    let set = harness.log.restart_at(Offset(0), now).unwrap();
+    harness.sync(set);
     // Write the same records again, so that new segments get the base offsets of the replaced ones.
     for n in 0..1_200u32 {
-        bench.write(&[((n % 12) as u8, (n % 100) as u8 + 1)], Codec::None, false);
+        harness.write(&[((n % 12) as u8, (n % 100) as u8 + 1)], Codec::None, false);
     }
-    let bases: Vec<Offset> = bench.log.segments.iter().map(|s| s.base).collect();
+    let bases: Vec<Offset> = harness.log.segments.iter().map(|s| s.base).collect();
     assert!(!replaced.others.is_empty() && replaced.others.iter().all(|base| bases.contains(base)));
-    assert!(bench.log.retire(&replaced).unwrap().is_empty());
+    assert!(harness.log.retire(&replaced).unwrap().is_empty());
     for base in bases {
-        assert!(bench.disk.open(&segment::path(DIR, base, "log"), OpenMode::Existing).is_ok());
+        assert!(harness.disk.open(&segment::path(DIR, base, "log"), OpenMode::Existing).is_ok());
     }
 }
 
 /// A broker that trusted the record count would allocate a hundred gigabytes.
 #[test]
 fn a_header_that_claims_too_many_records_costs_nothing() {
-    let mut bench = overwritten();
+    let mut harness = overwritten();
     let mut builder = BatchBuilder::new(Codec::None);
     builder.push(1, Some(b"k"), Some(b"v"), &[]);
     let mut batch = builder.build().to_vec();
     batch[57..61].copy_from_slice(&i32::MAX.to_be_bytes());
     seal(&mut batch);
-    let staged = bench.log.stage(BytesMut::from(&batch[..]), LeaderEpoch(0), Timestamp(bench.now));
+    let staged = harness.log.stage(BytesMut::from(&batch[..]), LeaderEpoch(0), Timestamp(harness.now));
     staged.unwrap();
-    complete(&mut bench.log);
+    complete(&mut harness.log);
     for n in 0..40 {
-        bench.write(&[(1, n + 1)], Codec::None, false);
+        harness.write(&[(1, n + 1)], Codec::None, false);
     }
-    bench.checkpoint();
-    bench.compact(100, None);
-    assert!(bench.log.size_bytes() < 5_000);
+    harness.checkpoint();
+    harness.compact(100, None);
+    assert!(harness.log.size_bytes() < 5_000);
 }
 
 /// Regression test: the file position of an abort entry was computed from stale entries. The broker tried to
 /// grow the file to 2^64 bytes and treated the error as a disk failure.
 #[test]
 fn a_reset_log_drops_its_aborted_transactions() {
-    let mut bench = Bench::new();
-    let now = Timestamp(bench.now);
-    bench.act(Act::WriteWithin(vec![(1, 5)]));
-    bench.act(Act::End(false));
-    let set = bench.log.restart_at(bench.log.log_end() + 100, now).unwrap();
-    bench.sync(set);
-    bench.producer.1 = 0;
-    bench.act(Act::WriteWithin(vec![(2, 5)]));
-    bench.act(Act::End(false));
-    bench.checkpoint();
-    assert!(bench.log.aborted.has_abort_from(Offset(102)));
+    let mut harness = Harness::new();
+    let now = Timestamp(harness.now);
+    harness.act(Act::WriteTransactional(vec![(1, 5)]));
+    harness.act(Act::End(false));
+    let set = harness.log.restart_at(harness.log.log_end() + 100, now).unwrap();
+    harness.sync(set);
+    harness.producer.1 = 0;
+    harness.act(Act::WriteTransactional(vec![(2, 5)]));
+    harness.act(Act::End(false));
+    harness.checkpoint();
+    assert!(harness.log.aborted.has_abort_from(Offset(102)));
 }
 
 /// Regression test: a follower that was disconnected, but not restarted, kept a transaction open after the
 /// leader had compacted its marker away. `read_committed` consumers could not read past that transaction.
 #[test]
 fn a_follower_that_was_away_asks_for_markers_again() {
-    let (mut leader, mut follower) = (Bench::new(), Bench::new());
-    leader.act(Act::WriteWithin(vec![(1, 5)]));
-    let fetch = |leader: &Bench, from: Offset| {
+    let (mut leader, mut follower) = (Harness::new(), Harness::new());
+    leader.act(Act::WriteTransactional(vec![(1, 5)]));
+    let fetch = |leader: &Harness, from: Offset| {
         let slice = leader.log.read(from, 1, true, leader.log.log_end()).unwrap().unwrap();
         slice.region().read().unwrap()
     };
@@ -675,7 +685,7 @@ fn a_follower_that_was_away_asks_for_markers_again() {
     complete(&mut follower.log);
     leader.act(Act::End(true));
     for round in 0..3 {
-        leader.act(Act::WriteWithin(vec![(1, 6)]));
+        leader.act(Act::WriteTransactional(vec![(1, 6)]));
         leader.act(Act::End(true));
         (0..40).for_each(|n| leader.act(Act::Write(vec![(11, n + 1)], false)));
         leader.checkpoint();
@@ -690,7 +700,7 @@ fn a_follower_that_was_away_asks_for_markers_again() {
         leader.now += round * COMPACTED.delete_retention_ms;
     }
     let next = fetch(&leader, follower.log.log_end());
-    assert_eq!(follower.log.misses_markers(&next), None, "it was there all the time, as far as it knows");
+    assert_eq!(follower.log.misses_markers(&next), None, "the follower has seen no interruption");
     follower.log.resume_following();
     assert_eq!(follower.log.misses_markers(&next), Some(Offset(0)));
 }

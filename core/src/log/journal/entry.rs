@@ -17,7 +17,7 @@ pub(super) const ALL_FILES: [&str; 3] = [PENDING_FILE, FILES[0], FILES[1]];
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// The leader epoch of the preceding batch, if replay must verify it.
-    pub(super) follows: Option<LeaderEpoch>,
+    pub(super) previous_epoch: Option<LeaderEpoch>,
     /// Whether the entry may fail to continue its log without that being an error, because its file may be
     /// retired or earlier entries may be lost.
     pub(super) is_uncertain: bool,

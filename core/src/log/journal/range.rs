@@ -42,7 +42,7 @@ impl<D: Disk> Range<D> {
     /// Reads the range into `buf`, which must have the same length. Fails instead of blocking on the disk: if
     /// an earlier sync covered the range, the page cache may have evicted it.
     pub(super) fn read(&self, buf: &mut [u8]) -> io::Result<()> {
-        let read = match (SegmentReader { may_wait: false, ..self.file.clone() }).read_at(self.position, buf)
+        let read = match (SegmentReader { may_block: false, ..self.file.clone() }).read_at(self.position, buf)
         {
             // Not every file system supports non-blocking reads.
             Err(e) if e.kind() != io::ErrorKind::WouldBlock => self.file.read_at(self.position, buf),

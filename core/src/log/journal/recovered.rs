@@ -111,8 +111,9 @@ impl Recovered {
         let name = scan.name();
         let visited = scan.visit(marker, |partition, entry| {
             // A pending entry stores an epoch only if that epoch must be verified.
-            let follows = entry.follows.filter(|_| is_copy || entry.is_uncertain || name == PENDING_FILE);
-            self.entries.entry(partition).or_default().push(Entry { follows, ..entry });
+            let follows =
+                entry.previous_epoch.filter(|_| is_copy || entry.is_uncertain || name == PENDING_FILE);
+            self.entries.entry(partition).or_default().push(Entry { previous_epoch: follows, ..entry });
         });
         visited.map_err(|e| unreadable(name, &e))?;
         self.repaired += scan.repaired;
@@ -217,7 +218,7 @@ impl Recovered {
                 }
                 record.push_batches(
                     *partition,
-                    entry.follows,
+                    entry.previous_epoch,
                     entry.loaded().expect("the entries are loaded"),
                 );
             }

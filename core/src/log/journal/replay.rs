@@ -39,12 +39,12 @@ impl<D: Disk> Log<D> {
         }
         let mut reader = EntryReader::new(&self.disk);
         // An uncertain entry may be stale, so use it only for offsets that the other entries do not cover.
-        let misfit = loop {
-            let misfit = self.replay_some(entries, false, &mut reader, report, now).await?;
+        let first_rejected = loop {
+            let first_rejected = self.replay_some(entries, false, &mut reader, report, now).await?;
             let end = self.log_end;
             self.replay_some(entries, true, &mut reader, report, now).await?;
             if end == self.log_end {
-                break misfit;
+                break first_rejected;
             }
         };
         self.close_all();
@@ -52,7 +52,7 @@ impl<D: Disk> Log<D> {
         // `log_start` when it was opened.
         self.advance_start(log_start.min(self.log_end));
         report.last_producer = report.last_producer.max(self.producers.last());
-        Ok(misfit)
+        Ok(first_rejected)
     }
 
     /// If `uncertain` is set, replays every uncertain entry that continues the log. Otherwise replays the
@@ -65,10 +65,10 @@ impl<D: Disk> Log<D> {
         report: &mut Report,
         now: Timestamp,
     ) -> io::Result<Option<Offset>> {
-        let (mut misfit, mut written) = (None, self.written_bytes);
+        let (mut first_rejected, mut written) = (None, self.written_bytes);
         for entry in entries.iter().filter(|entry| entry.is_uncertain == uncertain) {
-            misfit = self.stage_entry(&reader.read(entry)?, entry.follows, report, now)?;
-            if misfit.is_some() && !uncertain {
+            first_rejected = self.stage_entry(&reader.read(entry)?, entry.previous_epoch, report, now)?;
+            if first_rejected.is_some() && !uncertain {
                 break;
             }
             if written + STAGED_MAX_BYTES <= self.written_bytes {
@@ -76,7 +76,7 @@ impl<D: Disk> Log<D> {
                 written = self.written_bytes;
             }
         }
-        self.write_staged().await.map(|()| misfit)
+        self.write_staged().await.map(|()| first_rejected)
     }
 
     async fn write_staged(&mut self) -> io::Result<()> {

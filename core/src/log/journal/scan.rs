@@ -141,7 +141,7 @@ impl<F: File> Scan<F> {
                     let (position, len) = (position + range.start as u64, range.len() as u32);
                     Batches::Stored { file: self.index, position, len }
                 };
-                visit(partition, Entry { follows, is_uncertain, batches });
+                visit(partition, Entry { previous_epoch: follows, is_uncertain, batches });
             }
             self.repaired += usize::from(is_repaired);
             position += header.format.stored_bytes(record.bytes.len());

@@ -25,7 +25,7 @@ const DIR: &str = "t-0";
 const NOW: Timestamp = Timestamp(0);
 const ID: PartitionId = PartitionId { topic: Uuid([7; 16]), index: PartitionIndex(0) };
 const SALT: u64 = 0x5a17;
-const ROOMY: LogConfig = LogConfig { segment_bytes: 1 << 20, ..CONFIG };
+const LARGE_SEGMENTS: LogConfig = LogConfig { segment_bytes: 1 << 20, ..CONFIG };
 
 fn append(log: &mut Log<MemDisk>, epoch: i32) {
     let mut batch = BatchBuilder::new(Codec::None);
@@ -44,7 +44,7 @@ fn sync(disk: &MemDisk, log: &mut Log<MemDisk>) {
 /// A log with one record for each epoch, all synced.
 fn log_of(epochs: &[i32]) -> (MemDisk, Log<MemDisk>) {
     let disk = MemDisk::default();
-    let mut log = Log::create(disk.clone(), DIR, ROOMY.into(), Offset(0), NOW).unwrap();
+    let mut log = Log::create(disk.clone(), DIR, LARGE_SEGMENTS.into(), Offset(0), NOW).unwrap();
     epochs.iter().for_each(|epoch| append(&mut log, *epoch));
     sync(&disk, &mut log);
     (disk, log)
@@ -72,7 +72,8 @@ fn put(disk: &MemDisk, name: &str, contents: &[u8]) {
 /// did not continue the log.
 fn recover(disk: &MemDisk, is_copy: bool) -> io::Result<(i64, Option<Offset>)> {
     let recovered = Recovered::read(disk, is_copy, false)?;
-    let (mut log, mut report) = Log::open(disk.clone(), DIR, ROOMY.into(), Known::default(), NOW).unwrap();
+    let (mut log, mut report) =
+        Log::open(disk.clone(), DIR, LARGE_SEGMENTS.into(), Known::default(), NOW).unwrap();
     let misfit = ready(&mut pin!(log.replay(recovered.entries(ID), Offset(0), &mut report, NOW))).unwrap()?;
     Ok((log.log_end().0, misfit))
 }
@@ -183,11 +184,13 @@ fn disk_in_use(file: &[u8]) -> MemDisk {
 
 #[test]
 fn any_one_block_is_restored() {
-    let harms: [fn(&mut [u8]); 5] =
+    let corruptions: [fn(&mut [u8]); 5] =
         [|b| b.fill(0), |b| b[..512].fill(0), |b| b.fill(0xa5), |b| b[6] ^= 0x10, |b| b[100] ^= 1];
     let original = segment(&log_of(&[0; 32]).0);
     for file in [with_parity(&[30, 1]), with_parity(&[1, 30])] {
-        for (at, harm) in (0..file.len()).step_by(BLOCK_BYTES).flat_map(|at| harms.map(|harm| (at, harm))) {
+        for (at, harm) in
+            (0..file.len()).step_by(BLOCK_BYTES).flat_map(|at| corruptions.map(|harm| (at, harm)))
+        {
             let mut damaged = file.clone();
             harm(&mut damaged[at..at + BLOCK_BYTES]);
             let disk = disk_in_use(&damaged);

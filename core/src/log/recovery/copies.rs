@@ -142,7 +142,7 @@ fn the_epochs_of_a_copy_are_those_of_its_batches() {
 }
 
 #[test]
-fn only_an_original_believes_where_its_file_lets_an_epoch_begin() {
+fn the_epoch_file_of_a_backup_is_not_trusted() {
     let (original, _) = original_of(|offset| LeaderEpoch(i32::from(12 <= offset)));
     let disk = copied(&original);
     let epochs = disk.open(&format!("{DIR}/{EPOCHS_FILE}"), OpenMode::Truncate).unwrap();

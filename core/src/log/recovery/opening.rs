@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// The state of recovery while it loads the segments of one log.
-pub(super) struct Opening<'a, D: Disk> {
+pub(super) struct SegmentLoader<'a, D: Disk> {
     pub(super) disk: &'a D,
     pub(super) dir: &'a str,
     pub(super) known: Known,
@@ -38,7 +38,7 @@ enum Indexed {
     No,
 }
 
-impl<D: Disk> Opening<'_, D> {
+impl<D: Disk> SegmentLoader<'_, D> {
     pub(super) fn segments(
         &mut self,
         bases: &[Offset],
@@ -74,7 +74,7 @@ impl<D: Disk> Opening<'_, D> {
             let follows = segments.last().is_none_or(|last| last.end <= *base);
             if !follows && covered_to.is_some_and(|end| *base < end) {
                 // Compaction replaced this segment but was interrupted before removing it.
-                self.set_aside(*base)?;
+                self.mark_deleted(*base)?;
                 continue;
             }
             if !follows {
@@ -349,7 +349,7 @@ impl<D: Disk> Opening<'_, D> {
     }
 
     /// Marks a segment that a compacted one covers as `.deleted`, so that the next startup removes it.
-    fn set_aside(&mut self, base: Offset) -> Result<(), OpenError> {
+    fn mark_deleted(&mut self, base: Offset) -> Result<(), OpenError> {
         let path = segment::path(self.dir, base, "log");
         step("moving a segment aside", self.disk.rename(&path, &format!("{path}.deleted")))?;
         self.remove_from(&[base])

@@ -26,7 +26,7 @@ fn damage(disk: &MemDisk, at: u64) {
 }
 
 #[test]
-fn damage_above_the_recovery_point_cuts_and_below_it_is_reported() {
+fn corruption_is_truncated_above_the_recovery_point_and_reported_below_it() {
     let (disk, model) = four_batches(true);
     let batch_bytes = model.batches[0].1.len() as u64;
     let open = |disk: &MemDisk| {
@@ -176,7 +176,7 @@ fn records_that_a_crash_brings_back_have_their_epochs() {
 }
 
 #[test]
-fn what_a_clean_stop_left_goes_on_to_the_end_of_its_file() {
+fn a_short_segment_after_a_clean_shutdown_is_corrupt() {
     for (cut_bytes, said) in
         [(1, "the file does not end with a whole batch"), (0, "the segment ends too early")]
     {
@@ -276,7 +276,7 @@ fn no_wrong_bit_in_an_index_keeps_a_log_from_opening_after_a_crash() {
 /// Regression test: a corrupt epoch made a broker's log seem ahead of the metadata, so that it refused to
 /// start, and made a controller's log seem the most up to date.
 #[test]
-fn an_epoch_that_no_batch_has_is_not_believed() {
+fn an_epoch_that_no_batch_has_is_not_trusted() {
     let (disk, open) = closed_cleanly(CONFIG);
     let right = open(&disk).unwrap().epochs().latest();
     let file = disk.open(&format!("{DIR}/{EPOCHS_FILE}"), OpenMode::Truncate).unwrap();
@@ -378,7 +378,7 @@ fn a_damaged_time_index_makes_no_record_old() {
 }
 
 #[test]
-fn a_stale_batch_with_a_wrong_offset_is_not_believed() {
+fn a_stale_batch_with_a_wrong_offset_is_truncated() {
     let (disk, _) = four_batches(false);
     let (log, _) = Log::open(
         disk.clone(),

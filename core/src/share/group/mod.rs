@@ -26,9 +26,8 @@ use crate::{
     controller::Image,
     errors::ErrorCode,
     group::{
-        Counts, GroupCoordinator,
+        Counts, GroupCoordinator, log_message,
         messages::{self as base, Beaten, ConsumerDescription, ConsumerMember, Joined, Listed, Refused},
-        news,
     },
     shard::{Decided, Decision, Now, Shard, Ticket},
     types::{Mono, PartitionId, ProducerId},
@@ -143,7 +142,7 @@ impl Coordinator {
         });
         if epoch < group.stored.target_epoch {
             self.counts.rebalances += 1;
-            self.news = Some(news(&name, format_args!("epoch {} begins", group.stored.target_epoch)));
+            self.news = Some(log_message(&name, format_args!("epoch {} begins", group.stored.target_epoch)));
         }
         if group.exists() {
             if group.alarm() != Mono::NEVER {
@@ -367,7 +366,7 @@ impl Shard for Coordinator {
         };
         let removed = self.with(&name, now, out, |step| step.expire_sessions());
         self.counts.evictions += removed as u64;
-        self.news = Some(news(&name, format_args!("a time-out removes {removed} of its members")));
+        self.news = Some(log_message(&name, format_args!("a time-out removes {removed} of its members")));
     }
 
     fn replay(&mut self, record: &Record) {

@@ -113,7 +113,7 @@ pub(crate) struct World {
 /// From a role, on an input, to a role.
 pub(crate) type Transition = (&'static str, &'static str, &'static str);
 
-/// The name of an input; word of a later epoch is what it is, whatever brings it.
+/// The name of an input; any input with a later epoch has the same name.
 pub(crate) fn name_of(raft: &Raft, input: &Input) -> &'static str {
     let epoch = match input {
         Input::Asked(ballot) => ballot.epoch,

@@ -9,6 +9,8 @@ mod jwk;
 pub mod jwt;
 mod mechanism;
 pub mod server;
+#[doc(hidden)]
+pub mod test_issuer;
 
 pub use credential::{Credential, ITERATIONS, initial_users};
 pub use jaas::Jaas;

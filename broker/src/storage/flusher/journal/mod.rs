@@ -11,20 +11,18 @@ mod inherited;
 mod passes;
 mod retirement;
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use ottla_core::{
     env::Env,
     log::journal::{Format, RecordBuilder},
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use self::{inherited::Inherited, passes::Passes};
 use super::Flusher;
-use crate::{
-    common::{NO_PANIC, settings::JournalSettings},
-    storage::partition::Partition,
-};
+use crate::{common::settings::JournalSettings, storage::partition::Partition};
 
 /// The journal of one directory.
 pub(super) struct Journal<E: Env> {
@@ -57,11 +55,11 @@ impl<E: Env> Journal<E> {
     }
 
     fn passes(&self) -> MutexGuard<'_, Passes<E>> {
-        self.passes.lock().expect(NO_PANIC)
+        self.passes.lock()
     }
 
     fn bypass(&self, partition: Arc<Partition<E>>) {
-        self.bypassed.lock().expect(NO_PANIC).push(partition);
+        self.bypassed.lock().push(partition);
         self.wake_bypass.notify_one();
     }
 }
@@ -85,7 +83,7 @@ impl<E: Env> Flusher<E> {
     /// Syncs the partitions that bypass the journal.
     pub(super) async fn run_bypass(&self) {
         loop {
-            let round = std::mem::take(&mut *self.journal.bypassed.lock().expect(NO_PANIC));
+            let round = std::mem::take(&mut *self.journal.bypassed.lock());
             if round.is_empty() {
                 self.journal.wake_bypass.notified().await;
             } else {

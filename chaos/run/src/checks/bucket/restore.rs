@@ -11,7 +11,6 @@ use ottla_sim::World;
 
 use super::contents::{Contents, POINTS};
 use crate::{
-    NO_PANIC,
     checks::{Checker, model::Partition, writes::Writes},
     excuses::Relaxed,
     plan::{TieringPlan, Topic},
@@ -113,7 +112,7 @@ impl Checker<'_> {
         if elections.affects_writers() {
             return Ok(());
         }
-        check_transactions(&self.clients.transactions.lock().expect(NO_PANIC), restored)?;
+        check_transactions(&self.clients.transactions.lock(), restored)?;
         check_copies(restored)
     }
 

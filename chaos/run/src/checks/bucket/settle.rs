@@ -3,14 +3,14 @@
 use ottla_core::{config::is_tiered, types::PartitionId};
 
 use super::contents::POINTS;
-use crate::{NO_PANIC, checks::Checker, cluster::Cluster, plan::Topic};
+use crate::{checks::Checker, cluster::Cluster, plan::Topic};
 
 impl Checker<'_> {
     pub(crate) fn not_uploaded(&self, cluster: &Cluster<'_>) -> Option<String> {
         let run = self.tiering.as_ref()?;
         let mut has_tiered_topic = false;
         for served in cluster.nodes.iter().map(|node| &node.served) {
-            let served = served.lock().expect(NO_PANIC);
+            let served = served.lock();
             let Some(running) = &*served else { continue };
             let image = running.quorum().image;
             for state in running.replicas().into_iter().filter(|state| state.leads) {

@@ -1,7 +1,7 @@
 //! What a check can consult at the moment of a decision: devices, earlier writes, and the state of running nodes.
 
 use std::{
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -15,6 +15,7 @@ use ottla_core::{
     types::{PartitionId, PartitionIndex, Uuid},
 };
 use ottla_sim::{SimEnv, World, durability::Durability};
+use parking_lot::Mutex;
 
 use crate::{
     checks::{
@@ -37,7 +38,7 @@ impl Brokers {
     /// Inspects a node, if it is serving.
     fn with<T>(&self, node: usize, inspect_node: impl FnOnce(&Running<SimEnv>) -> T) -> Option<T> {
         let served = self.0.get(node)?.upgrade()?;
-        let running = served.try_lock().ok()?;
+        let running = served.try_lock()?;
         running.as_ref().map(inspect_node)
     }
 }

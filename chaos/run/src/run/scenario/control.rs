@@ -5,14 +5,14 @@ use std::{
     fmt,
     ops::Range,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
     time::Duration,
 };
 
 use ottla_sim::{Crash, SimEnv, World, disk::DiskFaults};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::{
-    NO_PANIC,
     checks::{scope::TopicChecks, watch::SharedWatch},
     cluster::recorder::Recorder,
     faults::action::Action,
@@ -88,7 +88,7 @@ impl Control {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().expect(NO_PANIC)
+        self.0.state.lock()
     }
 
     /// The simulated world.

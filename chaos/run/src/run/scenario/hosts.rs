@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -11,10 +11,10 @@ use std::{
 use ottla_broker::{Broker, Running};
 use ottla_core::{config::BrokerConfig, env::Env};
 use ottla_sim::{Crash, SimEnv, World};
+use parking_lot::Mutex;
 
 use super::control::{Control, ProcessMain};
 use crate::{
-    NO_PANIC,
     common::settings::config_at,
     plan::{Flush, Plan},
 };
@@ -52,7 +52,7 @@ async fn serve_peer(env: SimEnv, config: BrokerConfig, served: Served) -> Result
     match Broker::start(env.clone(), config).await {
         Ok(running) => {
             env.trace(format_args!("serves on {:?}", running.addresses));
-            *served.lock().expect(NO_PANIC) = Some(running);
+            *served.lock() = Some(running);
             std::future::pending::<()>().await;
         }
         Err(e) => env.trace(format_args!("did not start: {e}")),
@@ -104,7 +104,7 @@ impl Host {
 
     async fn crash(&mut self, world: &World, how: Crash) {
         // The broker is dropped only once its node can do nothing any more.
-        let _running = self.served.lock().expect(NO_PANIC).take();
+        let _running = self.served.lock().take();
         if world.is_up(&self.name) {
             world.crash(&self.name, how).await;
         }

@@ -13,7 +13,6 @@ use self::{
 };
 use super::{LOOK, Run, run_observed, verdict::Verdict};
 use crate::{
-    NO_PANIC,
     checks::invariants::Invariants,
     cluster::{
         look::Look,
@@ -241,7 +240,7 @@ impl Run<'_> {
         if peers.is_empty() || self.plan.oracle == Oracle::Everything {
             return Ok(());
         }
-        let guards: Vec<_> = peers.iter().map(|peer| peer.served.lock().expect(NO_PANIC)).collect();
+        let guards: Vec<_> = peers.iter().map(|peer| peer.served.lock()).collect();
         let up: Vec<_> = guards
             .iter()
             .enumerate()

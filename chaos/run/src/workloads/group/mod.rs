@@ -2,10 +2,7 @@
 
 pub mod generations;
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use ottla_client::{
     Client, ClientConfig,
@@ -14,6 +11,7 @@ use ottla_client::{
     group_admin::Offsets,
 };
 use ottla_core::env::{Env, until};
+use parking_lot::Mutex;
 
 use super::{
     notebook::Notebook,
@@ -33,8 +31,6 @@ pub const REBALANCE: Duration = Duration::from_secs(4);
 
 /// The history of all members, in the order of the run: the member's number, and the action or answer.
 pub type GroupHistory = Arc<Mutex<Vec<(usize, Told)>>>;
-
-const NO_PANIC: &str = "a run ends with its first panic";
 
 /// A member until its node goes down.
 pub async fn member<E: Env>(
@@ -85,7 +81,7 @@ async fn run_member<E: Env>(
         if !matches!(told, Told::Read(..)) {
             traced.trace(format_args!("{told:?}"));
         }
-        history.lock().expect(NO_PANIC).push((at, told));
+        history.lock().push((at, told));
     };
 
     let (changes, listening) = (history.clone(), env.clone());
@@ -99,7 +95,7 @@ async fn run_member<E: Env>(
         if let Change::Revoked(partitions) | Change::Lost(partitions) = change {
             listening.remark(format_args!("member: gives up {} in a rebalance", in_words(partitions)));
         }
-        changes.lock().expect(NO_PANIC).push((at, told));
+        changes.lock().push((at, told));
     };
     let has_pattern = plan.has_pattern && plan.protocol == Protocol::Consumer;
     let names = [topic];
@@ -187,6 +183,6 @@ fn in_words(partitions: &Partitions) -> String {
 
 /// How many records members were given.
 pub(crate) fn read_of(history: &GroupHistory) -> u64 {
-    let history = history.lock().expect(NO_PANIC);
+    let history = history.lock();
     history.iter().filter(|(_, told)| matches!(told, Told::Read(..))).count() as u64
 }

@@ -7,7 +7,7 @@ pub(crate) mod worker;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
     time::Duration,
 };
 
@@ -16,11 +16,9 @@ use ottla_chaos_check::{log::digest, queue::Delivery};
 use ottla_client::consumer::ConsumerRecord;
 use ottla_core::env::Env;
 use ottla_sim::SimEnv;
+use parking_lot::{Mutex, MutexGuard};
 
-use crate::{
-    NO_PANIC,
-    plan::{Fault, Plan, QueuePlan, Topic},
-};
+use crate::plan::{Fault, Plan, QueuePlan, Topic};
 
 pub(crate) const TOPIC: &str = Topic::Shared.name();
 pub(crate) const GROUP: &str = "workers";
@@ -76,7 +74,7 @@ impl Queue {
     }
 
     pub(crate) fn board(&self) -> MutexGuard<'_, Board> {
-        self.board.lock().expect(NO_PANIC)
+        self.board.lock()
     }
 
     /// Returns once the group has its settings. The topic is created after that, so every broker that knows it knows them too.

@@ -1,10 +1,6 @@
 //! Members of a group that reads the committed records of the shared topic.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_chaos_check::log::{Response, digest};
 use ottla_client::{
@@ -14,10 +10,10 @@ use ottla_client::{
 };
 use ottla_core::env::Env;
 use ottla_sim::SimEnv;
+use parking_lot::Mutex;
 
 use super::{TOPIC, create_topic, draw};
 use crate::{
-    NO_PANIC,
     plan::SharedPlan,
     workloads::{group::REBALANCE, notebook::Notebook, queue::Queue, target::Target},
 };
@@ -45,15 +41,14 @@ pub(super) async fn consume(
         fetch: to.consumer_config(),
         ..GroupConfig::new(TOPIC, &[TOPIC])
     };
-    let mut consumer =
-        GroupConsumer::new(client, config, Box::new(move |_| forgotten.lock().expect(NO_PANIC).clear()));
+    let mut consumer = GroupConsumer::new(client, config, Box::new(move |_| forgotten.lock().clear()));
     consumer.read_committed();
     loop {
         let polled = consumer.poll().await;
         for record in polled.iter().flatten() {
             let headers = record.headers.iter().map(|(name, value)| (&name[..], value.as_deref()));
             let digest = digest(record.key.as_deref(), record.value.as_deref(), headers);
-            let after = last.lock().expect(NO_PANIC).insert(record.partition, record.offset);
+            let after = last.lock().insert(record.partition, record.offset);
             notebook.received(
                 TOPIC,
                 record.partition,

@@ -6,7 +6,7 @@ pub(crate) mod zombie;
 use std::{
     fmt::Display,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -21,13 +21,11 @@ use ottla_client::{
 };
 use ottla_core::env::Env;
 use ottla_sim::World;
+use parking_lot::Mutex;
 
 use self::check::{Found, Written};
 use super::target::{PARTITIONS, Target};
-use crate::{
-    NO_PANIC,
-    common::{settings::topic_configs, slot::slot},
-};
+use crate::common::{settings::topic_configs, slot::slot};
 
 pub use ottla_chaos_check::transactions as check;
 
@@ -67,7 +65,7 @@ async fn create_topics<E: Env>(client: &Client<E>, to: &Target) {
 
 /// Notes that a transaction begins, and returns its number.
 fn begin(transactions: &Transactions) -> usize {
-    let mut all = transactions.lock().expect(NO_PANIC);
+    let mut all = transactions.lock();
     all.push(Written::default());
     all.len() - 1
 }
@@ -115,7 +113,7 @@ async fn write_one<E: Env>(
     for n in 0..=env.random_u64() % 5 {
         let (partition, value) =
             ((env.random_u64() % PARTITIONS as u64) as i32, format!("t{at}-{number:05}-{n}"));
-        transactions.lock().expect(NO_PANIC)[number].records.push((partition, value.clone()));
+        transactions.lock()[number].records.push((partition, value.clone()));
         let record = ProducerRecord { partition: Some(partition), ..ProducerRecord::new(TOPICS[0], value) };
         // Whether it is stored is known at the end.
         drop(producer.post(record).await);
@@ -132,7 +130,7 @@ async fn write_one<E: Env>(
         Err(TransactionError::End(_)) if commits => (None, false),
         Err(TransactionError::End(_)) => (Some(false), false),
     };
-    transactions.lock().expect(NO_PANIC)[number].is_committed = is_committed;
+    transactions.lock()[number].is_committed = is_committed;
     goes_on
 }
 
@@ -257,7 +255,7 @@ pub(crate) fn finish(
 ) -> impl FnMut() -> Option<Result<Found, String>> + use<> {
     let (env, (sender, receiver)) = (world.boot("finisher"), slot());
     world.spawn("finisher", async move {
-        *sender.lock().expect(NO_PANIC) = Some(end_and_read(env, to, writers).await);
+        *sender.lock() = Some(end_and_read(env, to, writers).await);
     });
     receiver
 }

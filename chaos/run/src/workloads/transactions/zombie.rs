@@ -23,10 +23,7 @@ use super::{
     client, create_topics, tell_end,
     wire::{Identity, Record, TIMEOUT, Version, Wire},
 };
-use crate::{
-    NO_PANIC,
-    workloads::target::{PARTITIONS, Target},
-};
+use crate::workloads::target::{PARTITIONS, Target};
 
 /// The unusual part of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -314,7 +311,7 @@ impl<E: Env> Zombie<E> {
     }
 
     fn note<T>(&self, number: usize, change: impl FnOnce(&mut Written) -> T) -> T {
-        change(&mut self.transactions.lock().expect(NO_PANIC)[number])
+        change(&mut self.transactions.lock()[number])
     }
 
     fn draw(&self, below: u64) -> u64 {

@@ -1,0 +1,138 @@
+//! Raft by example: the inputs of node 1 in a quorum of three, and what it decides.
+
+use std::time::Duration;
+
+use super::{
+    Ballot,
+    Effect::{self, *},
+    ElectionState,
+    Input::{self, *},
+    LogEnd, Membership, Raft, ReplicaKey, Timing, Vote, Voter,
+};
+use crate::types::{LeaderEpoch, Mono, NodeId, Offset, Uuid};
+
+/// Node 1 starts with ten entries of epoch 4, of which five are known to be committed.
+const LOG: LogEnd = log(4, 10);
+const EPOCH: LeaderEpoch = LeaderEpoch(5);
+
+#[test]
+fn an_election_begins_with_a_pre_vote_and_a_durable_vote() {
+    elected();
+}
+
+fn elected() -> Node {
+    let mut node = Node::start();
+    let pre_vote = Ballot { is_pre_vote: true, ..ballot(1, 4, LOG) };
+    node.times_out([Ask(replica(2), pre_vote), Ask(replica(3), pre_vote)]);
+    // Only now does the epoch rise. No request is sent until the node's own vote is on disk.
+    node.on(Answered(Vote { is_pre_vote: true, ..vote(2, 4, true) }), [Persist(state(5, Some(1)))]);
+    let request = ballot(1, 5, LOG);
+    node.on(Persisted(state(5, Some(1))), [Ask(replica(2), request), Ask(replica(3), request)]);
+    node.on(Answered(vote(3, 5, false)), []);
+    node.on(Answered(vote(2, 5, true)), [Lead(EPOCH)]);
+    node.on(EpochBegan(Offset(10)), []);
+    node
+}
+
+#[test]
+fn a_voter_grants_one_vote_and_only_to_an_up_to_date_log() {
+    let mut node = Node::start();
+    // This log is longer, but ends in an older epoch.
+    node.on(Asked(ballot(2, 5, log(3, 20))), [Persist(state(5, None)), FindLeader]);
+    node.on(Persisted(state(5, None)), [Answer(NodeId(2), vote(1, 5, false))]);
+    node.on(Asked(ballot(3, 5, LOG)), [Persist(state(5, Some(3)))]);
+    node.on(Persisted(state(5, Some(3))), [Answer(NodeId(3), vote(1, 5, true))]);
+    node.on(Asked(ballot(2, 5, log(4, 20))), [Answer(NodeId(2), vote(1, 5, false))]);
+}
+
+/// Figure 8 of the Raft paper.
+#[test]
+fn earlier_entries_commit_only_with_one_of_the_leaders_epoch() {
+    let mut node = elected();
+    node.on(Log(log(5, 11), Offset(10)), []);
+    // A majority has all ten entries of epoch 4, but another leader could still replace them.
+    node.on(Fetched(replica(2), EPOCH, Offset(10)), []);
+    // The new entry is on one disk only, because the leader's own sync is still running.
+    node.on(Fetched(replica(2), EPOCH, Offset(11)), []);
+    node.on(Log(log(5, 11), Offset(11)), [Commit(Offset(11))]);
+}
+
+#[test]
+fn a_leader_without_fetches_steps_down() {
+    elected().times_out([StepDown, FindLeader]);
+}
+
+#[test]
+fn a_resigning_leader_prefers_the_longest_log() {
+    let mut node = elected();
+    node.on(Fetched(replica(3), EPOCH, Offset(7)), []);
+    node.on(Fetched(replica(2), EPOCH, Offset(9)), []);
+    node.on(Resign, [EndEpoch(EPOCH, vec![NodeId(2), NodeId(3)]), StepDown, FindLeader]);
+}
+
+#[test]
+fn a_returning_node_cannot_depose_a_working_leader() {
+    let mut node = Node::start();
+    let epoch = LeaderEpoch(4);
+    node.on(Leads(epoch, NodeId(2)), [Follow(epoch, NodeId(2))]);
+    node.on(Heard(epoch, Offset(8)), [Commit(Offset(8))]);
+    let refusal = Vote { is_pre_vote: true, leader: Some(NodeId(2)), ..vote(1, 4, false) };
+    node.on(Asked(Ballot { is_pre_vote: true, ..ballot(3, 4, LOG) }), [Answer(NodeId(3), refusal)]);
+}
+
+struct Node {
+    raft: Raft,
+    now: Mono,
+}
+
+impl Node {
+    fn start() -> Node {
+        let voter = |id| (NodeId(id), Voter { directory: replica(id).directory, endpoints: Vec::new() });
+        let members = Membership {
+            voters: (1..=3).map(voter).collect(),
+            at: Some(Offset(0)),
+            is_formed: true,
+            ..Membership::default()
+        };
+        let timing =
+            Timing { election_timeout: Duration::from_secs(1), fetch_timeout: Duration::from_secs(2) };
+        let mut node =
+            Node { raft: Raft::new(replica(1), members, timing, state(4, None), Offset(5)), now: Mono(0) };
+        node.on(Log(LOG, LOG.offset), []);
+        node.on(Start, [FindLeader]);
+        node
+    }
+
+    #[track_caller]
+    fn on<const N: usize>(&mut self, input: Input, expected: [Effect; N]) {
+        let mut effects = Vec::new();
+        self.raft.step(self.now, 0, input, &mut effects);
+        assert_eq!(effects, expected);
+    }
+
+    #[track_caller]
+    fn times_out<const N: usize>(&mut self, expected: [Effect; N]) {
+        self.now = self.raft.deadline();
+        self.on(Tick, expected);
+    }
+}
+
+const fn log(epoch: i32, end: i64) -> LogEnd {
+    LogEnd { epoch: LeaderEpoch(epoch), offset: Offset(end) }
+}
+
+fn replica(id: i32) -> ReplicaKey {
+    ReplicaKey { node: NodeId(id), directory: Uuid([id as u8; 16]) }
+}
+
+fn state(epoch: i32, voted_for: Option<i32>) -> ElectionState {
+    ElectionState { epoch: LeaderEpoch(epoch), voted_for: voted_for.map(NodeId) }
+}
+
+fn ballot(candidate: i32, epoch: i32, last: LogEnd) -> Ballot {
+    Ballot { is_pre_vote: false, epoch: LeaderEpoch(epoch), candidate: NodeId(candidate), last }
+}
+
+fn vote(voter: i32, epoch: i32, is_granted: bool) -> Vote {
+    Vote { is_pre_vote: false, epoch: LeaderEpoch(epoch), voter: NodeId(voter), is_granted, leader: None }
+}
