@@ -26,8 +26,8 @@
 //! flusher syncs the log while followers fetch the records ([`replication`]). When the high watermark passes the
 //! batches, the partition notifies the connection, which sends the response.
 //!
-//! Each connection runs on one thread. A `parking_lot::Mutex` is never held across an await. Work that awaits and
-//! must be exclusive uses a `tokio::sync::Mutex`.
+//! Each connection runs on one thread. A `parking_lot::Mutex` is never held across an await. Work that awaits
+//! and must be exclusive uses a `tokio::sync::Mutex`.
 
 mod backup;
 mod broker;

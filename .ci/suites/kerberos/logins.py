@@ -53,6 +53,8 @@ def check_reasons(realm: Realm) -> None:
     processes.output(*realm.ottla(address, admin, "topic", "list"))
     realm.admin("cpw", "-randkey", "admin")
     refused("the keytab's key is not the KDC's", admin)
+    realm.kdc.child.send_signal(signal.SIGSTOP)
+    refused("the KDC has not responded", admin)
     realm.kdc.kill()
     refused("no KDC can be reached", admin)
 

@@ -23,6 +23,7 @@ BAD_CHANGES: list[tuple[Object, str]] = [
     ({"tls": {"certManager": {"enabled": True}}}, "would not trust restarted nodes"),
     ({"config": {"log.retention.hours": "7d"}, "tls": {"renewal": "now"}}, "log.retention.hours"),
     ({"secretConfig": {"ottla.link.secret": {"secret": "absent", "key": "text"}}}, "need the secret absent"),
+    ({"acls": [{"principal": "a", "producer": True, "topics": ["a"], "host": "10.0.0.0/33"}]}, "pre-upgrade"),
     ({"fullnameOverride": "other"}, f"fullnameOverride={NAME}"),
 ]
 
@@ -34,9 +35,7 @@ def check_upgrades(release: Release) -> None:
         expect(release.helm_refusal("upgrade", {**VALUES, **change}), words)
     assert release.secrets() == secrets, "a refused upgrade has changed a secret"
 
-    release.helm(
-        "upgrade", {**VALUES, **DELETING,  "tls": {"clients": {"extraNames": ["192.0.2.4"]}}}, "--wait"
-    )
+    release.helm("upgrade", {**VALUES, **DELETING, "tls": {"clients": {"extraNames": ["192.0.2.4"]}}}, "--wait")
     topics = {topic["name"] for topic in release.ask(admin, "topic", "list")}
     assert "migrated" in topics and "obsolete" not in topics, topics
     changed = {(name, key) for name, data in release.secrets().items() for key in data if data[key] != secrets[name][key]}

@@ -7,6 +7,8 @@
 
 Needs micromamba for conda-forge's Rust and Zig, and what .ci/support/install-programs brings."""
 
+from __future__ import annotations
+
 import sys
 from collections.abc import Callable
 from pathlib import Path

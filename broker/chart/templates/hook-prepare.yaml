@@ -54,7 +54,7 @@ kind: ConfigMap
 metadata: {{- include "ottla.prepareMetadata" . | nindent 2 }}
 data:
   {{- include "ottla.configFiles" . | nindent 2 }}
-  {{- dict "release.json" (toPrettyJson $release) | toYaml | nindent 2 }}
+  {{- dict "release.json" (toPrettyJson $release) "content.json" (pick .Values "topics" "acls" "quotas" | toPrettyJson) | toYaml | nindent 2 }}
 ---
 # The command lists here the topics that the hook `apply` may delete.
 apiVersion: v1

@@ -67,8 +67,8 @@ impl<E: Env> Quorum<E> {
         });
     }
 
-    /// Waits up to `JOIN_TIMEOUT` for auto-join to make this node a voter. Until then the cluster tolerates one
-    /// failure fewer, so the node must not appear ready.
+    /// Waits up to `JOIN_TIMEOUT` for auto-join to make this node a voter. Until then the cluster tolerates
+    /// one failure fewer, so the node must not appear ready.
     pub(crate) async fn wait_for_vote(&self) {
         let settled = async {
             while self.settings.joins

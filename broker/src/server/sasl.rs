@@ -195,7 +195,7 @@ impl Dialog {
         if let (Mechanism::Gssapi, Some(acceptor)) = (mechanism, &users.listener.kerberos) {
             let progress = match self.kerberos.take() {
                 Some(exchange) => exchange.step(message),
-                None => acceptor.clone().begin(&users.broker.env, message.to_vec()).await,
+                None => acceptor.clone().begin(message.to_vec()).await,
             };
             return self.continue_kerberos(users, origin, progress);
         }

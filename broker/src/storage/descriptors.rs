@@ -15,7 +15,8 @@ pub(crate) struct Descriptors<E: Env> {
     /// checkpoint.
     partitions: Mutex<BTreeMap<Option<usize>, usize>>,
     is_short: AtomicBool,
-    /// The value of `ottla.lazy.partitions`. `exceeds_lazy_threshold` is set while the partition count exceeds it.
+    /// The value of `ottla.lazy.partitions`. `exceeds_lazy_threshold` is set while the partition count
+    /// exceeds it.
     lazy_above: usize,
     are_many: AtomicBool,
 }

@@ -13,9 +13,9 @@ use super::partition::Partition;
 /// Returns the first record at or after `timestamp`.
 ///
 /// A producer can write batches that falsely claim to contain such a record and are slow to decompress. The
-/// search therefore yields between batches, and `false_match_budget_bytes` limits the work spent on false claims. Once that
-/// budget is exhausted, the next candidate batch's first offset is returned. A consumer may thus start
-/// earlier than it requested, but never later.
+/// search therefore yields between batches, and `false_match_budget_bytes` limits the work spent on false
+/// claims. Once that budget is exhausted, the next candidate batch's first offset is returned. A consumer may
+/// thus start earlier than it requested, but never later.
 pub(crate) async fn find_timestamp<E: Env>(
     env: &E,
     partition: &Partition<E>,

@@ -170,7 +170,7 @@ const INDEX_BYTES_MIN: u64 = 1024;
 pub fn has_effect(name: &str) -> bool {
     name.starts_with("ottla.")
         || name.starts_with("schema.registry.") && default_of(name).is_some()
-        || matches!(name, "cluster.id" | ZOOKEEPER)
+        || matches!(name, "cluster.id" | "sasl.oauthbearer.groups.claim.name" | ZOOKEEPER)
         || HONOURED.contains(&name)
         || Override::parse(name).is_some_and(|found| found.has_effect())
 }

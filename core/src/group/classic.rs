@@ -323,7 +323,8 @@ impl ClassicGroup {
         let missing = |m: &Member| m.joining.is_none() && m.instance.is_none();
         self.members.retain(|_, member| !missing(member));
         if !self.members.is_empty() && self.members.values().all(|m| m.joining.is_none()) {
-            // Wait for at least `STATIC_REJOIN_CHECK_MIN_MS`, even if the members' rebalance timeouts are shorter.
+            // Wait for at least `STATIC_REJOIN_CHECK_MIN_MS`, even if the members' rebalance timeouts are
+            // shorter.
             self.until = after(now, self.rebalance_timeout_ms().max(STATIC_REJOIN_CHECK_MIN_MS));
             return self.arm(self.until);
         }

@@ -64,7 +64,8 @@ impl<D: Disk> DirtyFiles<D> {
         self.has_new_entries &= !(self.paths.is_empty() && self.files.is_empty());
     }
 
-    /// Moves the files for one sync to `files`, and returns the directories to sync. After an error, nothing is lost.
+    /// Moves the files for one sync to `files`, and returns the directories to sync. After an error, nothing
+    /// is lost.
     pub(super) fn take(&mut self, disk: &D, dir: &str, files: &mut Vec<D::File>) -> io::Result<Vec<String>> {
         let count = self.paths.len().min(AUX_FILES_MAX);
         for path in &self.paths[..count] {

@@ -1,4 +1,5 @@
-//! Replication by example: what the leader of three replicas commits and proposes, with `min.insync.replicas=2`.
+//! Replication by example: what the leader of three replicas commits and proposes, with
+//! `min.insync.replicas=2`.
 
 use std::time::Duration;
 
@@ -102,7 +103,7 @@ fn run(steps: &[Step]) {
     for (index, step) in steps.iter().enumerate() {
         match *step {
             Append { end } => log_end = Offset(end),
-            Fetch { by, from } => _ = leader.fetched(now, NodeId(by), BrokerEpoch(1), Offset(from), log_end),
+            Fetch { by, from } => leader.fetched(now, NodeId(by), BrokerEpoch(1), Offset(from), log_end),
             Wait { seconds } => now = now + Duration::from_secs(seconds),
             Confirm(in_sync) => {
                 image.in_sync = in_sync.to_vec();

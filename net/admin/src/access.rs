@@ -13,6 +13,7 @@ pub fn principal(text: &str) -> Result<String, &'static str> {
         name if name == text && name.to_lowercase().starts_with("user:") => Err("write the type as User:"),
         "Group:" | "Group:*" => Err("name one group, as in Group:admins"),
         name if name == text && name.starts_with("Group:") => Ok(name.into()),
+        name if name == text && name.to_lowercase().starts_with("group:") => Err("write the type as Group:"),
         name => Ok(format!("User:{name}")),
     }
 }

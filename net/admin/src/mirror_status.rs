@@ -40,8 +40,8 @@ pub struct FlowStatus {
     /// The copies that are configured to keep less than their sources.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// The time since the offsets of all groups were last translated, unless that is turned off, or the instance that does it
-    /// now has not succeeded yet.
+    /// The time since the offsets of all groups were last translated, unless that is turned off, or the
+    /// instance that does it now has not succeeded yet.
     #[serde(default)]
     pub offsets_age_seconds: Option<f64>,
 }
@@ -75,7 +75,8 @@ pub struct Selection {
     pub source_cluster: String,
     /// A checksum of the settings that decide which topics and groups are copied, and under which names.
     pub digest: u32,
-    /// `topics` and `topics.exclude`, if topics keep their names. Only the first lane has them, since they can be long.
+    /// `topics` and `topics.exclude`, if topics keep their names. Only the first lane has them, since they
+    /// can be long.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub same_names: Option<[String; 2]>,
 }
@@ -139,7 +140,8 @@ pub async fn selection<E: Env>(
     }))
 }
 
-/// Reads the status of each flow that has ever written into a cluster. One whose mirror no longer reports has a problem.
+/// Reads the status of each flow that has ever written into a cluster. One whose mirror no longer reports has
+/// a problem.
 ///
 /// # Errors
 /// The cluster is unavailable.

@@ -107,14 +107,14 @@ pub(super) fn set_send_timeout(socket: &TcpStream, timeout: Duration) -> io::Res
     SockRef::from(socket).set_tcp_user_timeout(Some(timeout))
 }
 
-/// With `SO_RCVLOWAT`, a socket is also readable when its window is full or its stream has ended. Linux checks
-/// the new value at once, and lets the receive buffer grow permanently to twice as much.
+/// With `SO_RCVLOWAT`, a socket is also readable when its window is full or its stream has ended. Linux
+/// checks the new value at once, and lets the receive buffer grow permanently to twice as much.
 #[allow(unsafe_code)]
 pub(super) fn set_low_water(socket: &TcpStream, bytes: usize) {
     let bytes = libc::c_int::try_from(bytes).unwrap_or(libc::c_int::MAX);
     let size = size_of_val(&bytes) as libc::socklen_t;
-    // SAFETY: the value is an int that outlives the call, and the descriptor is open. Linux refuses no positive
-    // number.
+    // SAFETY: the value is an int that outlives the call, and the descriptor is open. Linux refuses no
+    // positive number.
     unsafe {
         libc::setsockopt(
             socket.as_raw_fd(),

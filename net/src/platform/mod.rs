@@ -1,7 +1,8 @@
 //! Everything that differs between operating systems. This module is for Ottla's own crates.
 //!
-//! Each function has a variant for Linux, and a portable one that needs only POSIX and that macOS uses. A debug
-//! build for Linux has both, and [`PORTABLE_VARIABLE`] selects the portable one, so that it can be tested there.
+//! Each function has a variant for Linux, and a portable one that needs only POSIX and that macOS uses. A
+//! debug build for Linux has both, and [`PORTABLE_VARIABLE`] selects the portable one, so that it can be
+//! tested there.
 //!
 //! Syncs need no variant: on macOS, the standard library's `sync_data` and `sync_all` use `F_FULLFSYNC`. A
 //! direct call of fsync(2) would leave the data in the drive's cache there.
@@ -117,14 +118,16 @@ dispatch! {
     pub fn name_process(name: &str);
     /// Limits the heap and the stacks, and makes this process the first to be killed for lack of memory.
     pub fn limit_memory(bytes: u64) -> io::Result<()>;
-    /// Has this process receive `signal` when its parent ends. The caller checks whether it has ended already.
+    /// Has this process receive `signal` when its parent ends. The caller checks whether it has ended
+    /// already.
     pub fn signal_at_parent_death(signal: Signal);
 }
 
 /// Whether this process was started to ignore SIGHUP, as by `nohup`.
 #[allow(unsafe_code)]
 pub fn ignores_hangup() -> bool {
-    // SAFETY: zeros are a valid `sigaction`. Without a new action, the call only writes the current one there.
+    // SAFETY: zeros are a valid `sigaction`. Without a new action, the call only writes the current one
+    // there.
     unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
         libc::sigaction(libc::SIGHUP, std::ptr::null(), &raw mut action) == 0

@@ -39,7 +39,8 @@ const TICK: Duration = Duration::from_millis(100);
 pub struct Config {
     /// The start of the names of its topics, its group and its transactional id. Default: `ottla-check`.
     pub prefix: String,
-    /// The number of partitions of each topic. From the default of 3 on, it is raised so that each broker leads one.
+    /// The number of partitions of each topic. From the default of 3 on, it is raised so that each broker
+    /// leads one.
     pub partitions: u16,
     /// The number of replicas. Default: 3, or the number of brokers if that is lower.
     pub replication_factor: Option<i16>,

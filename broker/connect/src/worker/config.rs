@@ -201,8 +201,8 @@ impl WorkerConfig {
         shared.iter().chain(own.iter().filter(|(name, _)| self.allows(name))).collect()
     }
 
-    /// Refuses a Kerberos login that a connector has chosen. Naming a keytab or a ticket cache proves no identity,
-    /// so the connector could act as any principal of the worker's machine.
+    /// Refuses a Kerberos login that a connector has chosen. Naming a keytab or a ticket cache proves no
+    /// identity, so the connector could act as any principal of the worker's machine.
     fn check_kerberos(&self, task: &Properties) -> Result<(), ClientError> {
         let mechanism = task.get("sasl.mechanism").or(task.get("sasl.mechanisms")).unwrap_or("GSSAPI");
         let has_sasl =

@@ -7,7 +7,8 @@ use ottla_core::types::Offset;
 #[derive(Default)]
 pub(super) struct Truncation {
     is_running: bool,
-    /// The directory's checkpoint may hold a later recovery point than the log's own. This outlasts an abandoned truncation.
+    /// The directory's checkpoint may hold a later recovery point than the log's own. This outlasts an
+    /// abandoned truncation.
     is_above_checkpoint: bool,
     /// The log start offset to checkpoint while the log is about to be emptied and restarted.
     restart_at: Option<Offset>,

@@ -48,7 +48,8 @@ impl Addresses {
         })
     }
 
-    /// Frees the node's own ports for its start, on a system where it cannot listen beside their reservations.
+    /// Frees the node's own ports for its start, on a system where it cannot listen beside their
+    /// reservations.
     pub(super) fn prepare_start(&self) {
         if !platform::can_reserve_ports() {
             for listener in LISTENERS {

@@ -54,8 +54,9 @@ impl Proxy {
         Proxy::default()
     }
 
-    /// Takes a loopback port for a listener, a free one for 0, and keeps it as long as the proxy lives. Connections to it wait until the
-    /// first call of [`Proxy::route`], so that nodes which start together do not have to retry.
+    /// Takes a loopback port for a listener, a free one for 0, and keeps it as long as the proxy lives.
+    /// Connections to it wait until the first call of [`Proxy::route`], so that nodes which start together do
+    /// not have to retry.
     pub(crate) fn listen(&self, node: i32, listener: Listener, port: u16) -> io::Result<SocketAddr> {
         let (rules, isolation) = (self.rules.clone(), self.isolation.clone());
         let port = Port::open(

@@ -164,7 +164,8 @@ impl Group<'_> {
         Ok(before)
     }
 
-    /// Bumps the group epoch if a subscription, the assignor or the metadata of a subscribed topic has changed.
+    /// Bumps the group epoch if a subscription, the assignor or the metadata of a subscribed topic has
+    /// changed.
     fn update_group_epoch(&mut self, subscription_changed: bool, image: &Image) {
         let version = image.topics_version();
         let found_others = self.resolve_regexes(image);

@@ -89,7 +89,7 @@ impl<E: Env> Line<E> {
         let began = self.env.now();
         let reply = self.step(stream, &ticket).await;
         if matches!(reply, Err(ClientError::Broker(..))) {
-            initiator.discard_tickets().await;
+            initiator.discard_tickets();
         }
         let offer = self.step(stream, &exchange.verify_server(&reply?.auth_bytes).map_err(failed)?).await?;
         let response = self.step(stream, &exchange.finish(&offer.auth_bytes).map_err(failed)?).await?;

@@ -133,8 +133,8 @@ impl Security {
         Security { login: Some(Arc::new(Login::FixedBearer(message.into()))), ..self }
     }
 
-    /// Authenticates as another user: with the same variant of SCRAM if that is configured, with SCRAM-SHA-512
-    /// in place of Kerberos, and otherwise with PLAIN.
+    /// Authenticates as another user: with the same variant of SCRAM if that is configured, with
+    /// SCRAM-SHA-512 in place of Kerberos, and otherwise with PLAIN.
     #[must_use]
     pub fn with_password(self, user: &str, password: Secret) -> Security {
         let login = match self.login.as_deref() {

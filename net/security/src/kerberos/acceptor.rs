@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ottla_base::env::{Env, ReadFile};
+use ottla_base::env::ReadFile;
 use tokio::sync::Semaphore;
 
 use super::{
@@ -51,9 +51,9 @@ impl Acceptor {
     }
 
     /// Handles the client's first message.
-    pub async fn begin(self: Arc<Self>, env: &impl Env, token: Vec<u8>) -> Result<Progress, Error> {
+    pub async fn begin(self: Arc<Self>, token: Vec<u8>) -> Result<Progress, Error> {
         let permit = self.threads.clone().acquire_owned().await;
-        blocking(env, move || {
+        blocking(move || {
             let _permit = permit;
             self.accept(&token)
         })

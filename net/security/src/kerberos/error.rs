@@ -6,6 +6,8 @@ use std::fmt;
 const FIRST_CODE: i32 = -1_765_328_384;
 const UNREACHABLE: &str = "no KDC can be reached: check the network, and the realm's entry in krb5.conf";
 
+pub(super) const SLOW: &str = "the KDC has not responded yet: check each kdc of the realm in krb5.conf";
+
 /// A failed step of an authentication.
 #[derive(Debug)]
 pub struct Error {
@@ -56,7 +58,7 @@ impl Error {
 
     /// Whether another attempt may succeed without any change.
     pub fn is_transient(&self) -> bool {
-        self.reason == UNREACHABLE
+        [UNREACHABLE, SLOW].contains(&self.reason)
     }
 }
 

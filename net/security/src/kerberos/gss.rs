@@ -1,7 +1,7 @@
 //! A safe security context of GSSAPI.
 //!
-//! In every call, the handles belong to the context or are null, the input buffers outlive the call, and a null
-//! pointer stands only for a parameter that RFC 2744 makes optional.
+//! In every call, the handles belong to the context or are null, the input buffers outlive the call, and a
+//! null pointer stands only for a parameter that RFC 2744 makes optional.
 #![allow(unsafe_code)]
 
 use std::{
@@ -91,9 +91,20 @@ impl Context {
         Ok(context)
     }
 
-    /// Returns the client's first token for `service@host`. This may ask the KDC.
-    pub(super) fn initiate(&mut self, service: &str) -> Result<Vec<u8>, Error> {
-        self.peer_name = import_name(self.library, service, &SERVICE_NAME)?;
+    /// Returns the client's first token. This may ask the KDC. With `resolves_host`, krb5.conf decides the host's
+    /// canonical name and its realm.
+    pub(super) fn initiate(
+        &mut self,
+        service: &str,
+        host: &str,
+        resolves_host: bool,
+    ) -> Result<Vec<u8>, Error> {
+        self.peer_name = if resolves_host {
+            import_name(self.library, &format!("{service}@{host}"), &SERVICE_NAME)?
+        } else {
+            // With an empty realm, the client's KDC refers it to the right one.
+            import_name(self.library, &format!("{service}/{host}@"), &PRINCIPAL_NAME)?
+        };
         self.step(&[], CONTINUE_NEEDED)
     }
 

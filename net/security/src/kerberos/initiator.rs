@@ -1,13 +1,14 @@
 //! The client's side of an exchange.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use ottla_base::env::{Env, ReadFile};
-use tokio::sync::Mutex;
+use ottla_base::env::{Env, ReadFile, until};
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 use super::{
     NO_LAYER, blocking,
-    error::Error,
+    error::{Error, SLOW},
     gss::{Context, Role},
     krb5::MemoryStore,
     library::library,
@@ -15,12 +16,22 @@ use super::{
 };
 use crate::Properties;
 
-/// A client's credentials. With a keytab, the library gets a new ticket when half of the old one's life is over.
+/// The logins that may wait for the KDC at once. With several, a renewal that hangs does not block valid tickets.
+const THREADS_MAX: u32 = 4;
+/// A connection gives up after this time, which is shorter than its own timeouts. A later one uses the ticket.
+const KDC_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A client's credentials. With a keytab, the library gets a new ticket when half of the old one's life is
+/// over.
 pub struct Initiator {
     service: String,
     source: Source,
-    /// The lock also keeps many connections from asking the KDC at once.
-    tickets: Arc<Mutex<Option<MemoryStore>>>,
+    tickets: Mutex<Option<Arc<MemoryStore>>>,
+    /// The hosts whose principals have another name or realm.
+    aliases: Mutex<BTreeSet<String>>,
+    /// The reason that was logged last.
+    logged: Mutex<&'static str>,
+    threads: Arc<Semaphore>,
 }
 
 // A panic leaves the tickets either present or absent.
@@ -40,7 +51,8 @@ enum Source {
 pub struct ClientExchange(Context);
 
 impl Initiator {
-    /// Checks the settings. If `is_confined`, only what `files` returns is used, and no keytab or ticket of this machine.
+    /// Checks the settings. If `is_confined`, only what `files` returns is used, and no keytab or ticket of
+    /// this machine.
     pub fn load(
         properties: &Properties,
         files: ReadFile<'_>,
@@ -55,15 +67,24 @@ impl Initiator {
                  usually `kafka`. Or set sasl.mechanism to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
             )
         })?;
+        // Like Java, a client with useTicketCache can do without its keytab.
+        let is_keytab_needed = |path: &str| properties.get(JAAS).is_none() || files(path).is_ok();
         let source = if is_confined {
             Source::Keys(settings.identity(files)?)
-        } else if settings.keytab.is_some() || !settings.may_use_cache {
+        } else if settings.keytab.as_deref().is_some_and(is_keytab_needed) || !settings.may_use_cache {
             Source::File(settings.identity(files)?)
         } else {
             library()?;
             Source::Cache { principal: settings.principal, name: settings.ticket_cache }
         };
-        Ok(Initiator { service, source, tickets: Arc::default() })
+        Ok(Initiator {
+            service,
+            source,
+            tickets: Mutex::default(),
+            aliases: Mutex::default(),
+            logged: Mutex::default(),
+            threads: Arc::new(Semaphore::new(THREADS_MAX as usize)),
+        })
     }
 
     /// Returns the first message for the broker on `host`.
@@ -72,54 +93,77 @@ impl Initiator {
         env: &impl Env,
         host: &str,
     ) -> Result<(ClientExchange, Vec<u8>), Error> {
-        let target = format!("{}@{host}", self.service);
-        let mut tickets = self.tickets.clone().lock_owned().await;
-        blocking(env, move || {
-            let first = self.initiate(&mut tickets, &target);
-            if first.is_ok() || tickets.is_none() {
-                return first;
-            }
-            // With an expired ticket, the library hides why it cannot get a new one. The old tickets stay
-            // unless new ones work, because they may still be valid for other brokers.
-            let mut fresh = None;
-            self.initiate(&mut fresh, &target).inspect(|_| *tickets = fresh)
-        })
-        .await
+        let host = host.to_lowercase();
+        let attempt = async {
+            // Without tickets, one connection fetches them for all.
+            let count = if self.tickets.lock().is_some() { 1 } else { THREADS_MAX };
+            let permit = self.threads.clone().acquire_many_owned(count).await;
+            let initiator = self.clone();
+            blocking(move || {
+                let _permit = permit;
+                initiator.log_in(&host)
+            })
+            .await
+        };
+        let result = until(env.sleep(KDC_TIMEOUT), attempt).await.unwrap_or_else(|| Err(Error::new(SLOW)));
+        if let Err(error) = &result
+            && std::mem::replace(&mut *self.logged.lock(), error.reason()) != error.reason()
+        {
+            tracing::warn!("a Kerberos login has failed: {error}");
+        }
+        result.inspect(|_| *self.logged.lock() = "")
     }
 
     /// Makes the next login fetch new tickets. A broker refuses the old one after its key was replaced.
-    pub async fn discard_tickets(&self) {
-        self.tickets.lock().await.take();
+    pub fn discard_tickets(&self) {
+        self.tickets.lock().take();
     }
 
-    fn initiate(
-        &self,
-        tickets: &mut Option<MemoryStore>,
-        target: &str,
-    ) -> Result<(ClientExchange, Vec<u8>), Error> {
-        let mut created = None;
-        let mut context = match &self.source {
+    fn log_in(&self, host: &str) -> Result<(ClientExchange, Vec<u8>), Error> {
+        let identity = match &self.source {
+            Source::File(identity) | Source::Keys(identity) => identity,
             Source::Cache { principal, name } => {
                 let store = name.as_deref().map(|name| (c"ccache", name));
-                Context::new(Role::Initiator, principal.as_deref(), store.as_slice())?
-            }
-            Source::File(identity) | Source::Keys(identity) => {
-                let memory = match tickets {
-                    Some(store) => store.name(),
-                    None => created.insert(MemoryStore::new(&identity.keys)?).name(),
-                };
-                let keytab = if matches!(self.source, Source::File(_)) { &identity.keytab } else { memory };
-                Context::new(
-                    Role::Initiator,
-                    Some(&identity.principal),
-                    &[(c"client_keytab", keytab), (c"ccache", memory)],
-                )?
+                return self.initiate(principal.as_deref(), store.as_slice(), host);
             }
         };
-        let token = context.initiate(target)?;
-        if created.is_some() {
-            *tickets = created;
+        let with = |memory: &MemoryStore| {
+            let keytab =
+                if matches!(self.source, Source::File(_)) { &identity.keytab } else { memory.name() };
+            self.initiate(
+                Some(&identity.principal),
+                &[(c"client_keytab", keytab), (c"ccache", memory.name())],
+                host,
+            )
+        };
+        let tickets = self.tickets.lock().clone();
+        if let Some(Ok(begun)) = tickets.as_deref().map(with) {
+            return Ok(begun);
         }
+        // With an expired ticket, the library hides why it cannot get a new one. The old tickets stay
+        // unless new ones work, because they may still be valid for other brokers.
+        let fresh = MemoryStore::new(&identity.keys)?;
+        with(&fresh).inspect(|_| *self.tickets.lock() = Some(Arc::new(fresh)))
+    }
+
+    /// Tries the host's name as Java uses it, and then as librdkafka does.
+    fn initiate(
+        &self,
+        principal: Option<&str>,
+        store: &[(&std::ffi::CStr, &str)],
+        host: &str,
+    ) -> Result<(ClientExchange, Vec<u8>), Error> {
+        let mut context = Context::new(Role::Initiator, principal, store)?;
+        let is_alias = self.aliases.lock().contains(host);
+        let token = match context.initiate(&self.service, host, is_alias) {
+            Err(error) if !is_alias && !error.is_transient() => {
+                context = Context::new(Role::Initiator, principal, store)?;
+                let token = context.initiate(&self.service, host, true)?;
+                self.aliases.lock().insert(host.to_owned());
+                token
+            }
+            token => token?,
+        };
         Ok((ClientExchange(context), token))
     }
 }

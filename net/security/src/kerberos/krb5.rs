@@ -73,6 +73,8 @@ pub(super) struct MemoryStore {
 
 // SAFETY: the library's objects may move between threads.
 unsafe impl Send for MemoryStore {}
+// SAFETY: a shared reference gives only the name.
+unsafe impl Sync for MemoryStore {}
 
 impl MemoryStore {
     pub(super) fn new(keys: &[Key]) -> Result<MemoryStore, Error> {
@@ -123,7 +125,8 @@ impl MemoryStore {
 impl Drop for MemoryStore {
     fn drop(&mut self) {
         let Krb5 { library, handle } = self.krb5;
-        // SAFETY: each handle is released once. The library counts the references of credentials still in use.
+        // SAFETY: each handle is released once. The library counts the references of credentials still in
+        // use.
         unsafe {
             if !self.cache.is_null() {
                 (library.krb5_cc_destroy)(handle, self.cache);

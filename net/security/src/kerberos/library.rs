@@ -1,6 +1,7 @@
 //! The C interface of MIT Kerberos: GSSAPI (RFC 2744) with credential stores, and a few functions of libkrb5.
 //!
-//! The library is loaded at run time, so that building and running without Kerberos need neither it nor its headers.
+//! The library is loaded at run time, so that building and running without Kerberos need neither it nor its
+//! headers.
 #![allow(unsafe_code)]
 
 use std::{
@@ -72,8 +73,8 @@ macro_rules! functions {
         }
 
         fn load(file: &str) -> Result<Library, libloading::Error> {
-            // SAFETY: the library's initializers have no preconditions, and the types are those of its headers.
-            // It stays loaded as long as the pointers exist.
+            // SAFETY: the library's initializers have no preconditions, and the types are those of its
+            // headers. It stays loaded as long as the pointers exist.
             unsafe {
                 let loaded = libloading::Library::new(file)?;
                 Ok(Library { $($name: *loaded.get(stringify!($name))?,)* _loaded: loaded })

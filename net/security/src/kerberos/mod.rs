@@ -1,5 +1,5 @@
-//! SASL GSSAPI (RFC 4752) with MIT Kerberos, whose library is loaded when a configuration needs it. This module
-//! is for Ottla's own crates.
+//! SASL GSSAPI (RFC 4752) with MIT Kerberos, whose library is loaded when a configuration needs it. This
+//! module is for Ottla's own crates.
 //!
 //! | Client | Server |
 //! |---|---|
@@ -20,18 +20,22 @@ mod settings;
 pub use acceptor::{Acceptor, Progress, ServerExchange};
 pub use error::Error;
 pub use initiator::{ClientExchange, Initiator};
-use ottla_base::env::Env;
 use tokio::sync::oneshot;
 
 /// The bit for no security layer, and a maximum message size of 0.
 const NO_LAYER: [u8; 4] = [1, 0, 0, 0];
 
-/// Runs calls that read files or wait for the KDC on a thread of their own.
+/// Runs calls that read files or wait for the KDC on a thread of their own. They cannot be interrupted, so
+/// the process does not wait for that thread when it exits.
+#[allow(clippy::disallowed_methods, reason = "Kerberos is not simulated")]
 async fn blocking<T: Send + 'static>(
-    env: &impl Env,
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
     let (sender, result) = oneshot::channel();
-    env.spawn_apart("kerberos", async move { drop(sender.send(work())) });
-    result.await.unwrap_or_else(|_| Err(Error::new("the process is shutting down")))
+    // A failure drops the sender.
+    let _ =
+        std::thread::Builder::new().name("ottla-kerberos".into()).spawn(move || drop(sender.send(work())));
+    result
+        .await
+        .unwrap_or_else(|_| Err(Error::new("no thread can be started for Kerberos (ulimit -u, TasksMax)")))
 }

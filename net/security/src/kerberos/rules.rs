@@ -38,7 +38,8 @@ impl Rules {
         text.split(',').map(str::trim).map(parse).collect::<Result<_, _>>().map(Rules)
     }
 
-    /// The user name by the first rule that applies. As in Kafka, a result with `/` or `@` refuses the principal.
+    /// The user name by the first rule that applies. As in Kafka, a result with `/` or `@` refuses the
+    /// principal.
     pub(super) fn user(&self, principal: &str) -> Option<String> {
         let (name, realm) = principal.split_once('@')?;
         let parts: Vec<&str> = [realm].into_iter().chain(name.split('/')).collect();
@@ -78,6 +79,18 @@ impl Custom {
             let to = java_pattern::replacement(&from, part("to").unwrap_or_default());
             (from, to)
         });
+        // Java would also replace the empty match after each other one.
+        if part("all").is_some()
+            && substitution
+                .as_ref()
+                .is_some_and(|(from, to)| !to.is_empty() && from.is_match("").unwrap_or(true))
+            && !part("from").is_some_and(|from| from.starts_with('^'))
+            && part("to") != Some("$1")
+        {
+            return Err(format!(
+                "the substitution of '{text}' can match empty text: remove g, or begin it with ^"
+            ));
+        }
         let case = match part("case") {
             Some("L") => str::to_lowercase,
             Some(_) => str::to_uppercase,
@@ -142,8 +155,14 @@ mod tests {
 
     #[test]
     fn malformed_rules_are_refused() {
-        for rules in ["DEFAULT", "RULE:[1:$2]", "RULE:[1:$1]([)", "RULE:^CN=(.*)$/$1/", "RULE:[1:$1] DEFAULT"]
-        {
+        for rules in [
+            "DEFAULT",
+            "RULE:[1:$2]",
+            "RULE:[1:$1]s/.*/x/g",
+            "RULE:[1:$1]([)",
+            "RULE:^CN=(.*)$/$1/",
+            "RULE:[1:$1] DEFAULT",
+        ] {
             assert!(Rules::parse(rules, None).is_err(), "{rules}");
         }
     }

@@ -43,8 +43,12 @@ pub(super) struct Question {
     #[arg(long)]
     host: Option<IpAddr>,
     /// A group that the user's token names. May be repeated.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = group_name)]
     member_of: Vec<String>,
+}
+
+fn group_name(text: &str) -> Result<String, std::convert::Infallible> {
+    Ok(text.strip_prefix("Group:").unwrap_or(text).into())
 }
 
 async fn policy(client: &Client) -> Result<Policy, Failure> {

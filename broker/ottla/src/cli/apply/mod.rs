@@ -105,6 +105,12 @@ pub(super) fn main(arguments: &ApplyArguments, output: Output) -> ExitCode {
     })
 }
 
+/// Finds the mistakes of a file that need no cluster.
+pub(super) fn check_file(path: &std::path::Path) -> Result<(), Failure> {
+    File::read(path)?;
+    Ok(())
+}
+
 async fn export(client: &Client, caller: Option<&str>, output: Output) -> Result<(), Failure> {
     let scope = Scope {
         topics: BTreeSet::new(),

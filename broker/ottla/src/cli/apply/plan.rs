@@ -254,6 +254,10 @@ impl Planner<'_> {
         self.plan.changes.extend(file.acls.difference(&state.acls).cloned().map(Change::AddAcl));
         for acl in state.acls.difference(&file.acls) {
             if !self.protection.covers_acl(acl) && self.deletes(Kind::Acls) {
+                let is_of_cluster = acl.resource_type == ottla_client::acl::ResourceType::Cluster;
+                if is_of_cluster && acl.principal.starts_with("Group:") && self.options.caller.is_none() {
+                    self.refusals.push(Refusal::permanent(format_args!("your own rights may come from '{acl}': list {} under ignore.users, or use `ottla acl delete`", acl.principal)));
+                }
                 self.plan.changes.push(Change::DeleteAcl(acl.clone()));
             }
         }
@@ -299,7 +303,7 @@ impl Planner<'_> {
                 )));
             } else if kind == Kind::Acls && self.options.caller.is_none() && file.ignored_users.0.is_empty() {
                 self.refusals.push(Refusal::permanent(
-                    "--delete acls could delete your own ACLs, because only the broker knows the user of a certificate or \
+                    "--delete acls could delete your own ACLs, because only the broker knows the user of a certificate, ticket or \
                      token: list that user under ignore.users",
                 ));
             }

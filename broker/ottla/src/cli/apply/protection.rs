@@ -87,7 +87,9 @@ impl Protection<'_> {
     }
 
     pub(super) fn covers_acl(&self, acl: &Acl) -> bool {
-        !can_express(acl) || acl.principal.strip_prefix("User:").is_some_and(|name| self.covers_user(name))
+        !can_express(acl)
+            || acl.principal.starts_with("Group:") && self.file.ignored_users.matches(&acl.principal)
+            || acl.principal.strip_prefix("User:").is_some_and(|name| self.covers_user(name))
     }
 
     pub(super) fn covers_quota(&self, entity: &Entity) -> bool {

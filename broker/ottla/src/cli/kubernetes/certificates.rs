@@ -56,7 +56,7 @@ pub(super) async fn provide(
         };
         let request = json!([wanted.names, wanted.days, wanted.renewal]).to_string();
         let is_current = |found: Secret| {
-            found.request() == Some(&request)
+            (found.request() == Some(&request) || is_adoptable(&found, wanted))
                 && found.text("ca.crt") == authority.certificate
                 && has_half_its_life(env, &found, wanted)
         };
@@ -85,4 +85,14 @@ pub(super) async fn provide(
 fn has_half_its_life(env: &TokioEnv, found: &Secret, wanted: &CertificateRequest) -> bool {
     let certificates = Certificate::all_in(&found.text("tls.crt"));
     certificates.first().is_some_and(|own| own.validity.end.0 - env.wall().0 > wanted.days * DAY_MS / 2)
+}
+
+/// Whether an earlier chart, whose requests are checksums, has issued a certificate with the same names.
+fn is_adoptable(found: &Secret, wanted: &CertificateRequest) -> bool {
+    let hosts = ottla_security::authority::names(&found.text("tls.crt")).unwrap_or_default().1;
+    let has_same_names =
+        hosts.len() == wanted.names.len() && wanted.names.iter().all(|name| hosts.contains(name));
+    has_same_names
+        && wanted.renewal.is_empty()
+        && found.request().is_some_and(|request| !request.starts_with('['))
 }

@@ -1,4 +1,5 @@
-//! `ottla cluster prepare`: the hook that makes the chart's decisions before each installation, upgrade and rollback.
+//! `ottla cluster prepare`: the hook that makes the chart's decisions before each installation, upgrade and
+//! rollback.
 
 use std::{
     fs,
@@ -40,6 +41,7 @@ pub(in crate::cli) struct PrepareArguments {
 pub(in crate::cli) async fn main(env: &TokioEnv, arguments: &PrepareArguments) -> Result<(), Failure> {
     let api = Api::of_this_pod(env)?;
     let release = read_release(&arguments.dir.join("release.json"))?;
+    crate::cli::apply::check_file(&arguments.dir.join("content.json"))?;
     let installed = Installed::find(&api, &release).await?;
     installed.as_ref().map_or(Ok(()), |installed| installed.check_change(&release))?;
     let running = installed.as_ref().filter(|installed| installed.is_running());
@@ -85,7 +87,7 @@ struct Hook<'a> {
 
 impl Hook<'_> {
     fn client(&self) -> Result<Client, Failure> {
-        let client = Client::from_file(&*self.arguments.dir.join(CLIENT_FILE).to_string_lossy())?;
+        let client = Client::from_file(&self.arguments.dir.join(CLIENT_FILE).to_string_lossy())?;
         Ok(client.reconfigured(ClientConfig { request_timeout: REQUEST_TIMEOUT, ..client.config().clone() }))
     }
 
@@ -130,8 +132,8 @@ impl Hook<'_> {
         }
     }
 
-    /// Lets `apply.delete` remove only the topics that this change takes out of the values. Others may have been
-    /// migrated here.
+    /// Lets `apply.delete` remove only the topics that this change takes out of the values. Others may have
+    /// been migrated here.
     async fn approve_deletions(&self) -> Result<(), Failure> {
         let applied = self.api.get(&self.release.object("configmaps", "apply")).await?.unwrap_or_default();
         let applied: Value =

@@ -87,7 +87,8 @@ impl<'a> Secrets<'a> {
         self.staged.insert(name.into(), Secret(object));
     }
 
-    /// Only certificates are ever replaced. Kubernetes refuses to create a secret that has appeared meanwhile.
+    /// Only certificates are ever replaced. Kubernetes refuses to create a secret that has appeared
+    /// meanwhile.
     pub(super) async fn commit(self) -> Result<(), String> {
         for (name, secret) in &self.staged {
             let body = Some(&secret.0);

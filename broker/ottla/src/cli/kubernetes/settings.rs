@@ -15,7 +15,8 @@ use super::{
 };
 use crate::cli::Failure;
 
-/// Writes the nodes' files from their secrets into this pod's empty volumes. Returns the secrets that are missing.
+/// Writes the nodes' files from their secrets into this pod's empty volumes. Returns the secrets that are
+/// missing.
 pub(super) async fn write_files<'a>(
     secrets: &Secrets<'_>,
     release: &'a Release,

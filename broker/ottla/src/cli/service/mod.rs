@@ -67,7 +67,8 @@ impl Drop for Foreground {
 pub(super) fn raise_descriptor_limit() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let limit = getrlimit(Resource::Nofile);
-    // macOS reports no maximum, but may refuse more than its `OPEN_MAX`. If both fail, the current limit stays.
+    // macOS reports no maximum, but may refuse more than its `OPEN_MAX`. If both fail, the current limit
+    // stays.
     const OPEN_MAX: u64 = 10_240;
     let set = |current| setrlimit(Resource::Nofile, Rlimit { current, ..limit });
     let _ = set(limit.maximum).or_else(|_| set(limit.current.map(|current| current.max(OPEN_MAX))));

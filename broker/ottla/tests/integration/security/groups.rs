@@ -45,6 +45,7 @@ fn give_groups(secured: &Secured, groups: &[&str]) {
 #[test]
 fn groups_allow_and_deny_until_the_next_login() {
     let secured = start();
+    assert!(!secured.read("log").contains("no effect"));
     secured.run("acl allow Group:staff --operation all --topic team- --prefixed");
     secured.run("acl deny Group:interns --operation all --topic team- --prefixed --host 127.0.0.0/8");
     secured.run("acl deny Group:staff --operation all --topic team- --prefixed --host 10.0.0.0/8");
