@@ -1,6 +1,7 @@
 //! The parts of a broker, put together for those who answer requests.
 
 pub(crate) mod fetch_session;
+pub(crate) mod lifecycle;
 pub(crate) mod pages;
 pub(crate) mod session_tracking;
 
@@ -90,14 +91,7 @@ pub struct Broker<E: Env> {
     pub(crate) pages: std::sync::OnceLock<Box<dyn pages::HttpPages>>,
     /// Clients are served.
     pub(crate) is_ready: AtomicBool,
-    /// `/readyz?caught-up` has succeeded since the start.
-    pub(crate) has_caught_up: AtomicBool,
-    /// A registration is on its way: the controller may know a later epoch than the log directory.
-    pub(crate) registers: AtomicBool,
-    /// The broker is about to stop: from now on every heartbeat asks for that.
-    pub(crate) is_leaving: AtomicBool,
-    /// Notified when the next heartbeat has news.
-    pub(crate) wake_heartbeats: Notify,
+    pub(crate) lifecycle: Arc<lifecycle::Lifecycle<E>>,
     /// Notified when a secondary log directory has gone offline.
     pub(crate) wake_withdrawals: Arc<Notify>,
     pub(crate) stopping: CancellationToken,
@@ -138,6 +132,7 @@ impl<E: Env> Broker<E> {
         let links = Links::new(&common, groups.clone(), reads.clone());
         let queues = Queues::new(&common, share_states.clone(), reads.clone(), security.policy.clone());
         let health = Reporter::new(&common);
+        let lifecycle = lifecycle::Lifecycle::new(&common, disk.clone(), node);
         let schema_ids = SchemaIds::new(&common);
         let backup = Backup::new(Member {
             common: common.clone(),
@@ -187,10 +182,7 @@ impl<E: Env> Broker<E> {
             taken_in: tokio::sync::Mutex::default(),
             pages: std::sync::OnceLock::new(),
             is_ready: false.into(),
-            has_caught_up: false.into(),
-            registers: false.into(),
-            is_leaving: false.into(),
-            wake_heartbeats: Notify::new(),
+            lifecycle,
             wake_withdrawals: Arc::default(),
             stopping,
         })

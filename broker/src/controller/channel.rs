@@ -138,7 +138,7 @@ impl<E: Env> Channel<E> {
     /// Returns once the connection to the current controller has ended; never if the controller is in this
     /// process.
     pub(crate) async fn disconnected(&self) {
-        let address = self.quorum.leader_address().filter(|_| !self.quorum.is_active());
+        let address = self.quorum.leader_address().filter(|_| !self.quorum.controller.is_active());
         match address.and_then(|address| self.peers.latest(&address, ConnectionPurpose::Broker)) {
             Some(connection) => connection.closed().await,
             None => std::future::pending().await,
@@ -161,7 +161,7 @@ impl<E: Env> Channel<E> {
 
     /// The controller, if it is active in this process.
     fn active_here(&self) -> Option<&Controller<E>> {
-        self.quorum.is_active().then_some(&self.local)
+        self.quorum.controller.is_active().then_some(&self.local)
     }
 
     /// Sends a request to the active controller on another node.

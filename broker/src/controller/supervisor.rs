@@ -97,7 +97,7 @@ impl<E: Env> Supervisor<E> {
     /// # Errors
     /// This node is not the controller, or the broker is not registered in the report's epoch.
     pub(crate) async fn review(&self, report: Option<(NodeId, &Report)>) -> Result<(), ErrorCode> {
-        let epoch = self.quorum.active_epoch().ok_or(ErrorCode::NotController)?;
+        let epoch = self.quorum.controller.epoch().ok_or(ErrorCode::NotController)?;
         let now = self.env.now();
         let settings = self.settings().demotion;
         let unclean = self.quorum.unclean();
@@ -147,7 +147,7 @@ impl<E: Env> Supervisor<E> {
         });
         let outcome = decided.await??;
         if outcome.has_restored {
-            self.quorum.rebalance_within(REJOIN_TIME);
+            self.quorum.controller.rebalance_within(REJOIN_TIME);
         }
         self.resign_if_unfit(epoch, outcome.is_cut_off);
         Ok(())

@@ -176,7 +176,7 @@ impl<E: Env> Broker<E> {
             Box::pin(self.backup.before_deletion(topics)).await;
         }
         let is_for_another =
-            api.decider == Decider::Controller && !origin.is_forwarded && !self.quorum.is_active();
+            api.decider == Decider::Controller && !origin.is_forwarded && !self.quorum.controller.is_active();
         let is_for_another = is_for_another && !configs::alter::is_about_loggers(&request);
         // A connection has room for all that it may wait in, idle or not: only fetches wait in place.
         if is_for_another {
@@ -451,7 +451,7 @@ impl<E: Env> Broker<E> {
         signal: &Arc<Notify>,
     ) -> EnvelopeResponse {
         let mut response = EnvelopeResponse::default();
-        if !self.quorum.is_active() {
+        if !self.quorum.controller.is_active() {
             response.error_code = ErrorCode::NotController.code();
             return response;
         }

@@ -144,7 +144,7 @@ pub(crate) async fn decide<E: Env>(
 /// A sentence about its refusal or absence.
 pub(super) async fn submit<E: Env>(common: &Common<E>, request: &AlterLinkRequest) -> Result<(), String> {
     let channel = &common.channel;
-    if channel.quorum.is_active() {
+    if channel.quorum.controller.is_active() {
         let decided = decide(&common.env, &channel.local, request).await;
         return decided.map_err(|refusal| format!("{} [{}]", refusal.message, refusal.code));
     }

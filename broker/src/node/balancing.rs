@@ -74,7 +74,7 @@ pub(super) async fn run_on_controller<E: Env>(broker: Arc<Broker<E>>) {
         let usage = supervisor.take_usage();
         let earlier = term.take();
         let image = quorum.image();
-        let Some(epoch) = quorum.active_epoch().filter(|_| HealthView::of(&image).is_tracked()) else {
+        let Some(epoch) = quorum.controller.epoch().filter(|_| HealthView::of(&image).is_tracked()) else {
             continue;
         };
         let mut planned = Ok(Vec::new());

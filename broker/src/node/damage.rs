@@ -10,8 +10,7 @@ use ottla_core::{
 };
 
 use crate::{
-    broker::Broker,
-    node::registration::Identity,
+    broker::{Broker, lifecycle::Identity},
     storage::{partition::storage_errors::READ_PAUSE, replicas::Doubted},
 };
 
@@ -56,7 +55,7 @@ impl<E: Env> Broker<E> {
         }
         identity.in_doubt = in_doubt;
         // A broker that is registered already only adds what it doubts.
-        if let Err(e) = self.register(identity).await {
+        if let Err(e) = self.lifecycle.register(identity).await {
             tracing::error!("cannot report damaged replicas to the controller: {e}");
         }
     }

@@ -15,7 +15,7 @@ use ottla_core::{
         net::is_loopback,
     },
     log::checkpoint::{self, Offsets},
-    types::{BrokerEpoch, ClusterId, NodeId, PartitionIndex, Uuid},
+    types::{ClusterId, NodeId, PartitionIndex, Uuid},
 };
 
 use crate::{
@@ -111,16 +111,6 @@ fn of_another_node(dir: &str, owner: &str, node: NodeId) -> StartError {
     StartError::Refused(format!(
         "node.id: {dir} belongs to node {owner}, not {node}: use node.id={owner} or another directory in log.dirs"
     ))
-}
-
-/// The broker epoch that a directory has served in last.
-///
-/// # Errors
-/// The disk cannot read.
-pub(super) fn read_epoch<D: Disk>(disk: &D) -> Result<BrokerEpoch, StartError> {
-    let found = read_file(disk, EPOCH_FILE).map_err(|e| StartError::disk("reading broker-epoch", e))?;
-    let epoch = found.and_then(|bytes| String::from_utf8(bytes).ok()?.trim().parse().ok());
-    Ok(epoch.map_or(BrokerEpoch::NONE, BrokerEpoch))
 }
 
 /// Keeps other processes out of a directory, which is created if it is missing.

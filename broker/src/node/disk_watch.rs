@@ -87,11 +87,11 @@ impl<E: Env> Broker<E> {
             let hangs = self.next_look(dir).await;
             dir.is_hung.store(hangs, Ordering::Relaxed);
             let is_stuck = hangs || self.quorum.partition().lacks_space();
-            let is_fenced = is_stuck && self.is_one_of_many();
+            let is_fenced = is_stuck && self.lifecycle.has_peers();
             if self.channel.reach.note_stuck(is_fenced) {
-                self.wake_heartbeats.notify_one();
+                self.lifecycle.heartbeat_now();
                 log_stuck(&dir.label, is_fenced);
-                if is_fenced && self.quorum.is_active() {
+                if is_fenced && self.quorum.controller.is_active() {
                     self.env.sleep(FENCE_WITHIN).await;
                 }
             }

@@ -172,7 +172,7 @@ impl<E: Env> Running<E> {
     pub fn quorum(&self) -> QuorumView {
         let (epoch, leader) = self.broker.quorum.leader();
         let (replayed, image) = self.broker.quorum.replayed();
-        let (controls, members) = (self.broker.quorum.active_epoch(), self.broker.quorum.members());
+        let (controls, members) = (self.broker.quorum.controller.epoch(), self.broker.quorum.members());
         let replica = self.broker.quorum.replica();
         QuorumView { epoch, leader, controls, replayed, image, members, replica }
     }

@@ -8,7 +8,7 @@ use std::{
 use ottla_core::{
     config,
     controller::{Image, PartitionImage, health::is_about_brokers, records::Record},
-    env::{Env, until},
+    env::Env,
     log::recovery::Report,
     planted,
     types::NodeId,
@@ -42,7 +42,7 @@ impl<E: Env> Broker<E> {
                     let image = self.quorum.image();
                     self.usage.update(image.access().quotas());
                     self.note_fenced(&committed);
-                    if self.gives_way(&image) {
+                    if self.stop_if_displaced(&image) {
                         return;
                     }
                     self.env.race("replayed, and not taken in").await;
@@ -320,15 +320,6 @@ impl<E: Env> Broker<E> {
             if !is_unopened || self.replicas.opens_again.swap(true, Ordering::Relaxed) {
                 return;
             }
-        }
-    }
-
-    /// Carries out the controller's alarms for as long as the node lives.
-    pub(crate) async fn run_controller(self: Arc<Self>) {
-        while !self.stopping.is_cancelled() {
-            let due = self.quorum.run_timers();
-            let woken = until(self.env.sleep_until(due), self.quorum.changed.notified());
-            self.stopping.run_until_cancelled(woken).await;
         }
     }
 }

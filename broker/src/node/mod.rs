@@ -8,6 +8,7 @@ mod damage;
 mod deferred;
 mod directory;
 mod disk_watch;
+mod displacement;
 mod empty_replicas;
 pub mod inspect;
 mod metadata;
@@ -16,7 +17,6 @@ mod moves;
 mod probing;
 #[cfg(feature = "real")]
 pub mod real;
-mod registration;
 pub mod restore;
 mod retention;
 mod scrub;
@@ -26,6 +26,7 @@ mod stop;
 mod survey;
 #[cfg(feature = "real")]
 pub mod testing;
+mod warnings;
 mod watch;
 mod withdrawal;
 

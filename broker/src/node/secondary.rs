@@ -14,9 +14,7 @@ use ottla_core::{
 };
 
 use super::{
-    directory::{
-        Directory, FORMAT_SETTING, check_path, format, lock, mark_restored, read_epoch, secondary_properties,
-    },
+    directory::{Directory, FORMAT_SETTING, check_path, format, lock, mark_restored, secondary_properties},
     survey::{Configured, Contents},
 };
 use crate::{
@@ -24,7 +22,7 @@ use crate::{
     common::{
         StartError,
         error::with_room,
-        files::{EPOCH_FILE, LOCK_FILE, META_FILE},
+        files::{EPOCH_FILE, LOCK_FILE, META_FILE, read_epoch},
     },
     storage::{
         log_dir::{self, Health, LogDir, Unusable, log_offline},

@@ -20,11 +20,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::{catch_up::StoreCatchUp, withdrawal::Withdrawals};
 use crate::{
-    broker::{self, Broker},
+    broker::{self, Broker, lifecycle::Identity},
     common::{
         StartError,
         error::with_room,
-        files::{EPOCH_FILE, LOCK_FILE, META_FILE},
+        files::{EPOCH_FILE, LOCK_FILE, META_FILE, read_epoch},
         published::Published,
         settings::Settings,
         topology::{ListenerSpec, ListenerType, Topology, address},
@@ -37,16 +37,15 @@ use crate::{
         compaction::Cleaner,
         directory::{
             Directory, adopt_restored, check_alone, find_directory, format_directory, given_cluster, lock,
-            may_have_partitions, meta_properties, read_epoch,
+            may_have_partitions, meta_properties,
         },
         missing, probing,
-        registration::Identity,
         retention::KeptClock,
         scrub,
         secondary::{Dirs, Primary},
         survey::{Survey, survey},
     },
-    quorum::{self, Quorum},
+    quorum::{self, Driver, Quorum},
     security::setup::{NodeSecurity, initial_users},
     server::listener::{ListenerOf, listen, listen_http, turn_away},
     storage::{
@@ -429,7 +428,7 @@ impl<E: Env> Broker<E> {
         let env = &self.env;
         let quorum = self.quorum.clone();
         env.spawn("name-missing", async move { quorum.warn_while_waiting().await });
-        let (voters, last_epoch) = (&self.quorum.members().voters, self.last_epoch()?);
+        let (voters, last_epoch) = (&self.quorum.members().voters, read_epoch(&self.disk)?);
         let is_one_of_many = 1 < voters.len() && voters.has(self.quorum.replica());
         // After a crash the epoch is not known for certain, and a controller alone has none.
         let primary = &mut checkpoints[0];
@@ -451,8 +450,9 @@ impl<E: Env> Broker<E> {
         is_latest?;
         primary.is_clean_copy &= awaits_store;
         env.spawn("metadata", self.clone().run_metadata());
-        env.spawn("quorum", self.quorum.clone().run());
-        env.spawn("controller", self.clone().run_controller());
+        env.spawn("quorum", Driver::new(self.quorum.clone()).run());
+        let broker = self.clone();
+        env.spawn("controller", async move { broker.quorum.controller.run(&broker.stopping).await });
         let this = self.clone();
         env.spawn("supervisor", async move {
             this.stopping.run_until_cancelled(this.channel.local.supervisor.run()).await;
@@ -484,14 +484,14 @@ impl<E: Env> Broker<E> {
             self.spawn_accept(listener, spec, topology.is_for_nodes(spec), connections);
         }
         if topology.is_broker {
-            self.wait_until_active().await?;
+            self.lifecycle.wait_until_active().await?;
             self.remote.start();
             env.spawn("measure-health", Monitor::new(self.health.clone()).run());
             env.spawn("report-health", self.health.clone().run());
             env.spawn("balance-disks", balancing::run_on_broker(self.clone()));
-            self.name_stranded();
-            self.name_idle_minimum();
-            env.spawn("heartbeats", self.clone().run_heartbeats());
+            super::warnings::leaderless_partitions(self);
+            super::warnings::ignored_min_in_sync(self);
+            env.spawn("heartbeats", self.lifecycle.clone().run_heartbeats());
             let session = self.settings.latest().intervals.session;
             let watch = self.channel.clone().watch(session, self.stopping.clone());
             env.spawn("watch-controller", watch);
@@ -512,8 +512,8 @@ impl<E: Env> Broker<E> {
         let endpoints = topology.endpoints(&self.settings.latest().config, ports)?;
         let incarnation = self.quorum.incarnation();
         let mut identity = Identity { incarnation, endpoints, directory, in_doubt: BTreeMap::new() };
-        let last_epoch = self.last_epoch()?;
-        self.register(&identity).await?;
+        let last_epoch = read_epoch(&self.disk)?;
+        self.lifecycle.register(&identity).await?;
         self.quorum.wait_for_vote().await;
         if !topology.is_controller && self.quorum.members().voters.has(self.quorum.replica()) {
             // The others count on its vote, and would find no majority without a controller that is lost.
@@ -535,7 +535,7 @@ impl<E: Env> Broker<E> {
         if !identity.in_doubt.is_empty() {
             let count: usize = identity.in_doubt.values().map(|doubted| doubted.partitions.len()).sum();
             tracing::warn!("{count} replicas are suspect and may be missing records");
-            self.register(&identity).await?;
+            self.lifecycle.register(&identity).await?;
         }
         // Losses are stored before their evidence goes, and elections must know the missing directories.
         self.health.flush().await;

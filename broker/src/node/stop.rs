@@ -1,10 +1,6 @@
 //! A clean stop: what happens in which order.
 
-use std::{
-    io,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{io, sync::Arc, time::Duration};
 
 use ottla_core::{
     env::{Env, disk::replace_file, until},
@@ -36,7 +32,7 @@ impl<E: Env> Broker<E> {
         let image = self.quorum.image();
         if self.channel.epoch() != BrokerEpoch::NONE && 1 < image.brokers().count() {
             let has_heir = image.brokers().any(|broker| broker.node != self.node && broker.is_active());
-            self.leave_cluster(if has_heir { LEAVE_MAX } else { LAST_LEAVE_MAX }).await;
+            self.lifecycle.leave_cluster(if has_heir { LEAVE_MAX } else { LAST_LEAVE_MAX }).await;
         }
         self.quorum.resign_and_wait().await;
         self.end();
@@ -65,7 +61,7 @@ impl<E: Env> Broker<E> {
     /// marker is there. The checkpoints of logs that were not opened are right only if the directory `is_recovered`.
     pub(super) async fn leave_clean(&self, dir: &Arc<LogDir<E>>, is_recovered: bool) -> bool {
         // The marker says in which epoch the broker served last.
-        let may_mark = is_recovered && !self.registers.load(Ordering::Relaxed);
+        let may_mark = is_recovered && !self.lifecycle.is_registering();
         dir.responds().await
             && dir.call(close(dir.clone(), self.replicas.all_in(dir), may_mark)).await == Some(true)
     }

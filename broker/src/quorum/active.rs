@@ -1,92 +1,210 @@
 //! The active controller's state, and how it appends its decisions to the metadata log. Its image includes
 //! uncommitted records.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::BytesMut;
 use ottla_core::{
     controller::{
-        Image, Sessions, brokers, elections::rebalance, health, health_view::HealthView, records::Record,
+        Image, Sessions, brokers,
+        elections::rebalance,
+        health,
+        health_view::HealthView,
+        partitions::{Change, allows_unclean},
+        records::{Cluster, Feature, Record},
+        version,
     },
-    env::Env,
+    env::{Env, until},
     errors::ErrorCode,
     record::{BatchBuilder, Codec},
-    types::{LeaderEpoch, Mono, NodeId, Offset},
+    types::{ClusterId, LeaderEpoch, Mono, NodeId, Offset, Uuid},
 };
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 
-use super::{Quorum, decisions};
+use super::decisions;
+use crate::{
+    common::{
+        metrics::QuorumCounts,
+        settings::{QuorumSettings, Settings},
+    },
+    storage::partition::{Appended, Partition},
+};
 
 /// The maximum number of preferred leader elections in one batch, as in Kafka.
 const ELECTIONS_MAX: usize = 1_000;
 
-/// The state that a node holds while it is the active controller.
-pub(super) struct Active {
-    pub(super) epoch: LeaderEpoch,
-    /// The metadata up to the local log end offset, including uncommitted records.
-    pub(super) image: Image,
-    /// The end offset of `image`.
-    pub(super) end: Offset,
-    pub(super) sessions: Sessions,
-    /// The time of the next automatic preferred leader election.
-    pub(super) rebalance_at: Mono,
+/// The interval between searches for partitions that await an unclean election, as in Kafka.
+const UNCLEAN_ELECTION_INTERVAL: Duration = Duration::from_secs(300);
+
+/// Makes the cluster's decisions while this node leads the quorum.
+pub(crate) struct ActiveController<E: Env> {
+    env: E,
+    partition: Arc<Partition<E>>,
+    settings: QuorumSettings,
+    session_timeout: Duration,
+    /// The credential records to append on becoming the controller of a cluster that has never had a user.
+    initial_users: Vec<Record>,
+    counts: Arc<QuorumCounts>,
+    wake_driver: Arc<Notify>,
+    active: Mutex<Option<Active>>,
+    /// Notified when the active controller or its next deadline changes.
+    changed: Notify,
 }
 
-impl<E: Env> Quorum<E> {
+/// The state that a node holds while it is the active controller.
+struct Active {
+    epoch: LeaderEpoch,
+    /// The metadata up to the local log end offset, including uncommitted records.
+    image: Image,
+    /// The end offset of `image`.
+    end: Offset,
+    sessions: Sessions,
+    /// The time of the next automatic preferred leader election.
+    rebalance_at: Mono,
+    elect_unclean_at: Mono,
+}
+
+/// A decision whose reply must wait until the log is committed up to `end` in `epoch`.
+pub(super) struct Proposal<T> {
+    pub(super) reply: T,
+    pub(super) end: Offset,
+    pub(super) epoch: LeaderEpoch,
+    /// `None` if the decision has no records.
+    pub(super) appended_at: Option<Mono>,
+}
+
+impl<E: Env> ActiveController<E> {
+    pub(super) fn new(
+        env: E,
+        partition: Arc<Partition<E>>,
+        settings: &Settings,
+        initial_users: Vec<Record>,
+        counts: Arc<QuorumCounts>,
+        wake_driver: Arc<Notify>,
+    ) -> Self {
+        ActiveController {
+            env,
+            partition,
+            settings: settings.quorum,
+            session_timeout: settings.intervals.session,
+            initial_users,
+            counts,
+            wake_driver,
+            active: Mutex::new(None),
+            changed: Notify::new(),
+        }
+    }
+
+    /// Returns the records with which a new controller begins its epoch.
+    pub(super) fn first_records(
+        &self,
+        image: &Image,
+        cluster_id: Option<ClusterId>,
+        founder: Uuid,
+    ) -> Vec<Record> {
+        let mut records = Vec::new();
+        if image.cluster_id().is_none() {
+            let draw = || Uuid::from_random(|| self.env.random_u64()).into();
+            let id = cluster_id.unwrap_or_else(draw).to_bytes();
+            records.push(Record::Cluster(Cluster { id, founder: founder.0.to_vec() }));
+        }
+        if image.cluster_id().is_none() || image.is_finalized() {
+            let is_new = image.cluster_id().is_none();
+            let level = if is_new { Feature::VERSION_MAX } else { Feature::VERSION_TRANSACTIONS };
+            records.extend(version::raise(image, level, "").ok().flatten());
+            if !image.access().has_had_users() {
+                records.extend_from_slice(&self.initial_users);
+            }
+        } else if !self.initial_users.is_empty() {
+            tracing::warn!(
+                "ottla.scram.initial.users needs format version 2: run `ottla cluster finalize`, and restart this node"
+            );
+        }
+        // If this controller does not configure `min.insync.replicas`, keep the previous controller's value
+        // so that durability is not weakened.
+        let min_in_sync = self.settings.min_in_sync.unwrap_or(image.controllers_min_in_sync().max(1));
+        records.extend(brokers::defaults(image, min_in_sync));
+        records
+    }
+
+    /// Becomes active with the metadata up to `end`, and appends `records`.
+    pub(super) fn activate(
+        &self,
+        epoch: LeaderEpoch,
+        image: Image,
+        end: Offset,
+        lost_leader: Option<NodeId>,
+        records: &[Record],
+    ) -> Result<(), ErrorCode> {
+        let now = self.env.now();
+        let mut sessions = Sessions::new(&image, self.session_timeout, now);
+        if let Some(lost) = lost_leader {
+            sessions.is_gone(lost, now);
+        }
+        let rebalance_at = self.next_rebalance();
+        // A setting in the metadata elects when it changes. One in the file has no such moment.
+        let elect_unclean_at =
+            if self.settings.unclean { now + UNCLEAN_ELECTION_INTERVAL } else { Mono::NEVER };
+        let mut active = Active { epoch, image, end, sessions, rebalance_at, elect_unclean_at };
+        if !records.is_empty() {
+            self.append(&mut active, records)?;
+        }
+        *self.active.lock() = Some(active);
+        tracing::info!(%epoch, "this node is the controller");
+        self.wake_timers();
+        Ok(())
+    }
+
+    pub(super) fn deactivate(&self) {
+        self.active.lock().take();
+    }
+
     /// Whether this node is the active controller.
     pub(crate) fn is_active(&self) -> bool {
         self.active.lock().is_some()
     }
 
     /// The epoch in which this node is the active controller, if it is.
-    pub(crate) fn active_epoch(&self) -> Option<LeaderEpoch> {
+    pub(crate) fn epoch(&self) -> Option<LeaderEpoch> {
         self.active.lock().as_ref().map(|active| active.epoch)
     }
 
-    /// Runs `decide` on the leader's image and appends the resulting records. `decide` also receives the
-    /// offset that its first record will have.
-    ///
-    /// Returns the reply once those records, and all that `decide` could see, are committed and applied
-    /// locally.
-    ///
-    /// # Errors
-    /// This node is not the active controller, or lost leadership while waiting. In the second case the
-    /// records may still be committed.
-    pub(crate) async fn command<T>(
+    /// Runs `decide` on the image and appends the resulting records.
+    pub(super) fn propose<T>(
         &self,
         decide: impl FnOnce(&Image, &mut Sessions, i64) -> (Vec<Record>, T),
-    ) -> Result<T, ErrorCode> {
+    ) -> Result<Proposal<T>, ErrorCode> {
+        let mut active = self.active.lock();
+        let active = active.as_mut().ok_or(ErrorCode::NotController)?;
+        let (records, reply) = decide(&active.image, &mut active.sessions, active.end.0);
         let mut appended_at = None;
-        let (reply, end, epoch) = {
-            let mut active = self.active.lock();
-            let active = active.as_mut().ok_or(ErrorCode::NotController)?;
-            let (records, reply) = decide(&active.image, &mut active.sessions, active.end.0);
-            if !records.is_empty() {
-                self.append(active, &records)?;
-                appended_at = Some(self.env.now());
-            }
-            (reply, active.end, active.epoch)
-        };
-        self.changed.notify_one();
-        ottla_core::planted!(
-            "controller/answers-no-ops-before-commit",
-            if appended_at.is_none() {
-                return Ok(reply);
-            }
-        );
-        self.wait_applied_as_leader(end, epoch).await?;
-        // After a step-down, the offset may have been reached with another leader's records.
-        if self.active_epoch() != Some(epoch) {
-            return Err(ErrorCode::NotController);
+        if !records.is_empty() {
+            self.append(active, &records)?;
+            appended_at = Some(self.env.now());
         }
-        if let Some(at) = appended_at {
-            self.counts.commits.inc();
-            self.counts.commit_ns.inc_by(self.env.now().since(at).as_nanos() as u64);
+        self.wake_timers();
+        Ok(Proposal { reply, end: active.end, epoch: active.epoch, appended_at })
+    }
+
+    /// Lets `append` write a control record between two decisions. Does nothing unless this node is active in
+    /// `epoch`.
+    pub(super) fn append_control(
+        &self,
+        epoch: LeaderEpoch,
+        append: impl FnOnce() -> Result<Appended, ErrorCode>,
+    ) -> Result<(), ErrorCode> {
+        if let Some(active) = self.active.lock().as_mut().filter(|active| active.epoch == epoch) {
+            let appended = append()?;
+            assert_eq!(appended.base, active.end, "RAFT-7");
+            active.end = appended.end;
         }
-        Ok(reply)
+        Ok(())
     }
 
     /// Appends `records` as one batch and applies them to the leader's image.
-    pub(super) fn append(&self, active: &mut Active, records: &[Record]) -> Result<(), ErrorCode> {
+    fn append(&self, active: &mut Active, records: &[Record]) -> Result<(), ErrorCode> {
         // Replay before appending, so that a record that is inconsistent with the image crashes only this
         // process, once. In the log, it would crash every node that replays it, on every start.
         let mut image = active.image.clone();
@@ -119,13 +237,26 @@ impl<E: Env> Quorum<E> {
         (active.image, active.end) = (image, appended.end);
         self.env
             .remark(format_args!("quorum: appends up to offset {} in epoch {}", active.end, active.epoch));
-        self.wake.notify_one();
+        self.wake_driver.notify_one();
         Ok(())
     }
 
-    /// Fences brokers whose sessions have expired, and runs the preferred leader election if it is due.
+    /// Runs the controller's timers until the node stops.
+    pub(crate) async fn run(&self, stopping: &CancellationToken) {
+        while !stopping.is_cancelled() {
+            let due = self.run_timers();
+            let woken = until(self.env.sleep_until(due), self.changed.notified());
+            stopping.run_until_cancelled(woken).await;
+        }
+    }
+
+    pub(super) fn wake_timers(&self) {
+        self.changed.notify_one();
+    }
+
+    /// Fences brokers whose sessions have expired, and runs the elections that are due.
     /// Returns the next deadline.
-    pub(crate) fn run_timers(&self) -> Mono {
+    fn run_timers(&self) -> Mono {
         let now = self.env.now();
         let mut active = self.active.lock();
         let Some(active) = active.as_mut() else { return Mono::NEVER };
@@ -150,7 +281,15 @@ impl<E: Env> Quorum<E> {
                 }
             }
         }
-        active.sessions.deadline(&active.image).min(active.rebalance_at)
+        if active.elect_unclean_at <= now {
+            active.elect_unclean_at = now + UNCLEAN_ELECTION_INTERVAL;
+            for records in unclean_elections(&active.image, self.settings.unclean).chunks(ELECTIONS_MAX) {
+                if self.append(active, records).is_err() {
+                    return Mono::NEVER;
+                }
+            }
+        }
+        active.sessions.deadline(&active.image).min(active.rebalance_at).min(active.elect_unclean_at)
     }
 
     /// Schedules the next preferred leader election within `time`, unless automatic elections are disabled.
@@ -158,11 +297,11 @@ impl<E: Env> Quorum<E> {
         if let Some(active) = self.active.lock().as_mut().filter(|_| self.settings.rebalance_every.is_some())
         {
             active.rebalance_at = active.rebalance_at.min(self.env.now() + time);
-            self.changed.notify_one();
+            self.wake_timers();
         }
     }
 
-    pub(super) fn next_rebalance(&self) -> Mono {
+    fn next_rebalance(&self) -> Mono {
         self.settings.rebalance_every.map_or(Mono::NEVER, |every| self.env.now() + every)
     }
 
@@ -170,7 +309,23 @@ impl<E: Env> Quorum<E> {
     pub(crate) fn lost_broker(&self, node: NodeId, connection: u64) {
         if let Some(active) = self.active.lock().as_mut() {
             active.sessions.lost(node, connection, self.env.now());
-            self.changed.notify_one();
+            self.wake_timers();
         }
     }
+}
+
+/// Elects leaders for the leaderless partitions of the topics that allow unclean elections.
+fn unclean_elections(image: &Image, static_default: bool) -> Vec<Record> {
+    let default = image.default_unclean().unwrap_or(static_default);
+    let mut records = Vec::new();
+    for topic in image.topics().filter(|topic| allows_unclean(topic, default)) {
+        for (index, _) in
+            topic.partitions.iter().enumerate().filter(|(_, partition)| partition.leader.is_none())
+        {
+            let mut change = Change::of(image, topic, index);
+            change.is_unclean_allowed = true;
+            records.extend(change.decide());
+        }
+    }
+    records
 }

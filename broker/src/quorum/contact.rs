@@ -32,6 +32,17 @@ impl<E: Env> Quorum<E> {
         *recent = Some(start..now + self.contact_gap_max());
     }
 
+    /// Records the time of contact with the quorum leader. A leader also calls this when it steps down.
+    pub(super) fn record_leader_contact(&self) {
+        self.state.lock().contact.heard_at = Some(self.env.now());
+    }
+
+    /// Returns the time since this node last heard from a leader or was the leader, or `None` if neither has
+    /// happened.
+    pub(crate) fn time_since_leader_contact(&self) -> Option<Duration> {
+        self.state.lock().contact.heard_at.map(|at| self.env.now().since(at))
+    }
+
     /// Returns why this node cannot take over from another yet: its metadata is stale, or it should be a
     /// voter and is not.
     pub(crate) fn why_behind(&self) -> Option<String> {
@@ -48,7 +59,7 @@ impl<E: Env> Quorum<E> {
 
     /// Whether this node has applied all metadata that was committed more than a few seconds ago.
     pub(crate) fn is_recent(&self) -> bool {
-        let decides_alone = self.is_active() && self.members().voters.len() == 1;
+        let decides_alone = self.controller.is_active() && self.members().voters.len() == 1;
         let recent = self.state.lock().contact.recent.clone();
         decides_alone
             || recent.is_some_and(|recent| recent.contains(&self.env.now()))

@@ -64,7 +64,7 @@ impl<E: Env> Quorum<E> {
         let mut places: BTreeSet<String> =
             named.chain(&self.members.own).map(VoterEndpoint::address).collect();
         // Ask the other nodes too: the log may be older than this node's move to another address.
-        for contact in self.contacts() {
+        for contact in self.members.contacts() {
             let Some(answer) = self.describe(&contact).await else { continue };
             let told = answer.brokers.iter().filter(|voter| NodeId(voter.broker_id) == self.node);
             places.extend(told.map(|voter| address(&voter.host, voter.port as u16)));
@@ -123,7 +123,7 @@ impl<E: Env> Quorum<E> {
         let (began, mut is_said) = (self.env.now(), false);
         while !self.stopping.is_cancelled() {
             let (mut heard, mut of_earlier_releases) = (BTreeSet::new(), 0);
-            for contact in self.contacts() {
+            for contact in self.members.contacts() {
                 let asked = self
                     .peers
                     .ask(
@@ -226,7 +226,7 @@ impl<E: Env> Quorum<E> {
         let voters = &self.members().voters;
         let is_alone = voters.nodes().all(|node| node == self.node);
         let Some(own) = self.cluster_id().filter(|_| is_alone) else { return Ok(()) };
-        for contact in self.contacts() {
+        for contact in self.members.contacts() {
             let other = self.describe(&contact).await.map(|answer| answer.cluster_id.to_string());
             if let Some(other) = other.filter(|other| !other.is_empty() && *other != own.to_string()) {
                 return Err(StartError::Refused(format!(
@@ -336,13 +336,13 @@ impl<E: Env> Quorum<E> {
     /// all voters change their addresses at once.
     pub(super) async fn identify_contact(&self, contact: &str) {
         let voters = &self.members().voters;
-        if voters.nodes().any(|node| self.address_of(node).as_deref() == Some(contact)) {
+        if voters.nodes().any(|node| self.members.address_of(node).as_deref() == Some(contact)) {
             return;
         }
         let Some(answer) = self.describe(contact).await else { return };
         let replica = ReplicaKey { node: NodeId(answer.node_id), directory: answer.directory_id };
         if let Some((host, port)) = host_and_port(contact).filter(|_| voters.has(replica)) {
-            self.learn(replica.node, &host, port);
+            self.members.learn(replica.node, &host, port);
         }
     }
 

@@ -46,7 +46,7 @@ impl<E: Env> Quorum<E> {
             if self.state.lock().applied.has_reached(end, &signal) {
                 return Ok(());
             }
-            let leads = self.active_epoch() == Some(epoch);
+            let leads = self.controller.epoch() == Some(epoch);
             if !leads || self.has_left() {
                 return Err(ErrorCode::NotController);
             }

@@ -34,7 +34,8 @@ pub(super) struct Voters {
 }
 
 /// The voters of a quorum, and the addresses by which this node finds them.
-pub(super) struct Members {
+pub(crate) struct Members {
+    node: NodeId,
     /// The voters from the log, or from the configuration until the log has a voter set.
     pub(super) voters: Mutex<Voters>,
     /// Endpoints reported by other nodes, which are newer than those in the log.
@@ -57,7 +58,88 @@ impl Members {
         let latest = Arc::new(first.clone());
         let voters = Voters { history: VoterHistory::new(first), latest, version: 0 };
         let (learned, changing) = (Mutex::default(), Mutex::default());
-        Members { voters: Mutex::new(voters), learned, bootstrap, contacts, own, changing }
+        Members {
+            node: topology.node,
+            voters: Mutex::new(voters),
+            learned,
+            bootstrap,
+            contacts,
+            own,
+            changing,
+        }
+    }
+
+    fn latest(&self) -> Arc<Membership> {
+        self.voters.lock().latest.clone()
+    }
+
+    /// Where this node's own controller listens.
+    pub(crate) fn own_endpoint(&self) -> Option<&VoterEndpoint> {
+        self.own.first()
+    }
+
+    /// Returns the controller endpoint of `node`, if it is known.
+    pub(crate) fn endpoint_of(&self, node: NodeId) -> Option<VoterEndpoint> {
+        if node == self.node
+            && let Some(own) = self.own_endpoint()
+        {
+            return Some(own.clone());
+        }
+        // A reported address is newer than the one in the log.
+        let learned = self.learned.lock().get(&node).cloned();
+        learned.or_else(|| self.latest().voters.get(node)?.endpoints.first().cloned())
+    }
+
+    /// The address of a node's controller, as `host:port`.
+    pub(crate) fn address_of(&self, node: NodeId) -> Option<String> {
+        Some(self.endpoint_of(node)?.address())
+    }
+
+    /// Records an endpoint of `node`, reported by that node or another.
+    pub(crate) fn learn(&self, node: NodeId, host: &str, port: u16) {
+        if !host.is_empty() && 0 <= node.0 {
+            let endpoint = VoterEndpoint { listener: String::new(), host: host.to_owned(), port };
+            let mut learned = self.learned.lock();
+            if learned.len() < LEARNED_MAX || learned.contains_key(&node) {
+                learned.insert(node, endpoint);
+            }
+        }
+    }
+
+    /// Discards the reported endpoint of each voter whose endpoints in the log have changed.
+    pub(super) fn forget_moved(&self, before: &Membership, now: &Membership) {
+        let place =
+            |members: &Membership, node| members.voters.get(node).map(|voter| voter.endpoints.clone());
+        let mut learned = self.learned.lock();
+        learned.retain(|node, _| place(before, *node) == place(now, *node));
+    }
+
+    /// Returns the other voters whose addresses are known.
+    pub(super) fn others(&self) -> Vec<(NodeId, String)> {
+        let voters = &self.latest().voters;
+        let others = voters.nodes().filter(|node| *node != self.node);
+        others.filter_map(|node| Some((node, self.address_of(node)?))).collect()
+    }
+
+    /// Returns the addresses to ask for the leader: those of the other voters, and those in the settings.
+    pub(super) fn contacts(&self) -> Vec<String> {
+        let own: Vec<String> = self.own.iter().map(VoterEndpoint::address).collect();
+        let voters = &self.latest().voters;
+        let others = voters.nodes().filter(|node| *node != self.node);
+        let mut contacts: Vec<String> = others.filter_map(|node| voters.address(node)).collect();
+        let given = self.contacts.iter().filter(|contact| !own.contains(contact));
+        contacts.extend(given.cloned());
+        contacts.sort_unstable();
+        contacts.dedup();
+        contacts
+    }
+
+    /// Sends the result of a voter change to the task that requested it.
+    pub(super) fn complete_change(&self, answer: Result<Offset, NoChange>) {
+        if let Some(waiting) = self.changing.lock().take() {
+            // A caller that has stopped waiting can find the result in the voter set.
+            let _ = waiting.send(answer);
+        }
     }
 }
 
@@ -107,7 +189,7 @@ impl Voters {
 impl<E: Env> Quorum<E> {
     /// Returns the membership at the end of the log.
     pub(crate) fn members(&self) -> Arc<Membership> {
-        self.members.voters.lock().latest.clone()
+        self.members.latest()
     }
 
     /// Returns this node's id with its directory's id.
@@ -115,70 +197,9 @@ impl<E: Env> Quorum<E> {
         ReplicaKey { node: self.node, directory: self.directory }
     }
 
-    /// Where this node's own controller listens.
-    pub(crate) fn own_endpoint(&self) -> Option<&VoterEndpoint> {
-        self.members.own.first()
-    }
-
-    /// Returns the controller endpoint of `node`, if it is known.
-    pub(crate) fn endpoint_of(&self, node: NodeId) -> Option<VoterEndpoint> {
-        if node == self.node
-            && let Some(own) = self.own_endpoint()
-        {
-            return Some(own.clone());
-        }
-        // A reported address is newer than the one in the log.
-        let learned = self.members.learned.lock().get(&node).cloned();
-        learned.or_else(|| self.members().voters.get(node)?.endpoints.first().cloned())
-    }
-
-    /// The address of a node's controller, as `host:port`.
-    pub(crate) fn address_of(&self, node: NodeId) -> Option<String> {
-        Some(self.endpoint_of(node)?.address())
-    }
-
     /// Where the leader of the quorum listens, if it is known.
     pub(crate) fn leader_address(&self) -> Option<String> {
-        self.address_of(self.leader().1?)
-    }
-
-    /// Records an endpoint of `node`, reported by that node or another.
-    pub(crate) fn learn(&self, node: NodeId, host: &str, port: u16) {
-        if !host.is_empty() && 0 <= node.0 {
-            let endpoint = VoterEndpoint { listener: String::new(), host: host.to_owned(), port };
-            let mut learned = self.members.learned.lock();
-            if learned.len() < LEARNED_MAX || learned.contains_key(&node) {
-                learned.insert(node, endpoint);
-            }
-        }
-    }
-
-    /// Discards the reported endpoint of each voter whose endpoints in the log have changed.
-    pub(super) fn forget_moved(&self, before: &Membership, now: &Membership) {
-        let place =
-            |members: &Membership, node| members.voters.get(node).map(|voter| voter.endpoints.clone());
-        let mut learned = self.members.learned.lock();
-        learned.retain(|node, _| place(before, *node) == place(now, *node));
-    }
-
-    /// Returns the other voters whose addresses are known.
-    pub(super) fn others(&self) -> Vec<(NodeId, String)> {
-        let voters = &self.members().voters;
-        let others = voters.nodes().filter(|node| *node != self.node);
-        others.filter_map(|node| Some((node, self.address_of(node)?))).collect()
-    }
-
-    /// Returns the addresses to ask for the leader: those of the other voters, and those in the settings.
-    pub(super) fn contacts(&self) -> Vec<String> {
-        let own: Vec<String> = self.members.own.iter().map(VoterEndpoint::address).collect();
-        let voters = &self.members().voters;
-        let others = voters.nodes().filter(|node| *node != self.node);
-        let mut contacts: Vec<String> = others.filter_map(|node| voters.address(node)).collect();
-        let given = self.members.contacts.iter().filter(|contact| !own.contains(contact));
-        contacts.extend(given.cloned());
-        contacts.sort_unstable();
-        contacts.dedup();
-        contacts
+        self.members.address_of(self.leader().1?)
     }
 
     /// Rebuilds the voter history from the log. `from` is the start of the log or the end of the snapshot.
@@ -213,32 +234,23 @@ impl<E: Env> Quorum<E> {
     /// Appends a membership record as the leader, and makes it visible to the state machine. Returns `false`
     /// if the append fails.
     pub(super) fn write_members(&self, epoch: LeaderEpoch, control: &Control) -> bool {
-        let mut active = self.active.lock();
-        let Some(active) = active.as_mut().filter(|active| active.epoch == epoch) else { return true };
-        let mut voters = self.members.voters.lock();
-        let is_change = voters.latest.is_formed;
-        let now = self.env.wall();
-        let batch = control_batch(std::slice::from_ref(control), Offset(0), epoch, now);
-        let Ok(appended) = self.partition.append_own(batch, epoch, now, None) else { return false };
-        assert_eq!(appended.base, active.end, "RAFT-7");
-        active.end = appended.end;
-        voters.change(|history| {
-            history.note(appended.base, control);
-        });
-        let nodes: Vec<String> = voters.latest.voters.nodes().map(|node| node.to_string()).collect();
-        tracing::info!(%epoch, "the quorum voters are {}", nodes.join(", "));
-        if is_change {
-            self.complete_change(Ok(appended.end));
-        }
-        true
-    }
-
-    /// Sends the result of a voter change to the task that requested it.
-    pub(super) fn complete_change(&self, answer: Result<Offset, NoChange>) {
-        if let Some(waiting) = self.members.changing.lock().take() {
-            // A caller that has stopped waiting can find the result in the voter set.
-            let _ = waiting.send(answer);
-        }
+        let append = || {
+            let mut voters = self.members.voters.lock();
+            let is_change = voters.latest.is_formed;
+            let now = self.env.wall();
+            let batch = control_batch(std::slice::from_ref(control), Offset(0), epoch, now);
+            let appended = self.partition.append_own(batch, epoch, now, None)?;
+            voters.change(|history| {
+                history.note(appended.base, control);
+            });
+            let nodes: Vec<String> = voters.latest.voters.nodes().map(|node| node.to_string()).collect();
+            tracing::info!(%epoch, "the quorum voters are {}", nodes.join(", "));
+            if is_change {
+                self.members.complete_change(Ok(appended.end));
+            }
+            Ok(appended)
+        };
+        self.controller.append_control(epoch, append).is_ok()
     }
 
     /// Changes the voter set to `to`, and waits until the change is committed and applied locally. Voters

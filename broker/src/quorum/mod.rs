@@ -12,7 +12,9 @@
 mod active;
 mod contact;
 mod decisions;
+mod diagnosis;
 mod driver;
+mod elections;
 mod follow;
 mod identity;
 pub(crate) mod image;
@@ -24,16 +26,18 @@ pub(crate) mod requests;
 pub(crate) mod snapshots;
 mod state;
 mod versions;
+mod voter_requests;
 
 use std::{sync::Arc, time::Duration};
 
 pub(crate) use ottla_core::controller::METADATA_TOPIC;
 use ottla_core::{
     controller::{
-        Image,
+        Image, Sessions,
         records::{QuorumState, Record},
     },
     env::{Env, disk::read_file, until},
+    errors::ErrorCode,
     raft::{Ballot, ElectionState, Input, Membership, Raft, ReplicaKey, Vote, VoterSet},
     types::{ClusterId, LeaderEpoch, NodeId, Offset, Uuid},
 };
@@ -42,8 +46,9 @@ pub(crate) use state::ReplicaProgress;
 use tokio::sync::{Notify, oneshot};
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::driver::Driver;
 use self::{
-    active::Active,
+    active::{ActiveController, Proposal},
     members::Members,
     repair::Repair,
     snapshots::{Found, Snapshots},
@@ -84,9 +89,7 @@ pub(crate) struct Quorum<E: Env> {
     flusher: Arc<Flusher<E>>,
     settings: QuorumSettings,
     state: Mutex<State>,
-    members: Members,
-    /// The credential records to append on becoming the controller of a cluster that has never had a user.
-    initial_users: Vec<Record>,
+    pub(crate) members: Members,
     snapshots: Snapshots,
     /// Held while a fetch response truncates or extends the log. A slow truncation can outlast its follower
     /// task, and would otherwise remove records that the next task appends.
@@ -98,21 +101,19 @@ pub(crate) struct Quorum<E: Env> {
     published: Arc<Published<Image>>,
     /// The election state file existed when this process started.
     has_vote_file: bool,
-    active: Mutex<Option<Active>>,
-    /// Notified when the active controller or its next deadline changes.
-    pub(crate) changed: Notify,
+    pub(crate) controller: ActiveController<E>,
     /// Notified when the leader or its epoch changes.
     new_leader: Notify,
     /// Notified when the high watermark advances.
     committed: Arc<Notify>,
-    pub(crate) counts: QuorumCounts,
+    pub(crate) counts: Arc<QuorumCounts>,
     /// The configuration lists this node as a voter.
     is_configured_voter: bool,
     /// The node started without metadata, and may not form a cluster.
     only_joins: bool,
     /// The directory id of the cluster's first controller, as stored in the log directory.
     founder: Option<Uuid>,
-    session_timeout: Duration,
+
     stopping: CancellationToken,
     /// Cancelled when this node leaves the quorum, for example because its disk has failed.
     pub(crate) ended: CancellationToken,
@@ -156,7 +157,7 @@ pub(crate) struct Parts<'a, E: Env> {
 }
 
 impl<E: Env> Quorum<E> {
-    /// Creates a quorum member from an open metadata log. It is inactive until [`Quorum::run`] is spawned.
+    /// Creates a quorum member from an open metadata log. It is inactive until its [`Driver`] runs.
     ///
     /// # Errors
     /// The log cannot be read, or contains a record that this release does not know.
@@ -193,9 +194,18 @@ impl<E: Env> Quorum<E> {
         published.publish(replayed.image.clone());
 
         let (from, now) = (replayed.end, parts.env.now());
+        let counts = Arc::new(QuorumCounts::default());
+        let wake = Arc::new(Notify::new());
         let quorum = Arc::new(Quorum {
             peers: Peers::new(parts.env.clone(), parts.security),
-            initial_users: parts.initial_users,
+            controller: ActiveController::new(
+                parts.env.clone(),
+                parts.partition.clone(),
+                settings,
+                parts.initial_users,
+                counts.clone(),
+                wake.clone(),
+            ),
             incarnation: Uuid::from_random(|| parts.env.random_u64()),
             env: parts.env,
             node,
@@ -209,18 +219,17 @@ impl<E: Env> Quorum<E> {
             repair: Repair::new(parts.found.has_corruption),
             snapshots: Snapshots::new(parts.found, snapshots, now),
             applying: tokio::sync::Mutex::default(),
-            wake: Arc::new(Notify::new()),
+            wake,
             published: Arc::new(published),
             has_vote_file: parts.state.is_some(),
-            active: Mutex::new(None),
-            changed: Notify::new(),
+
             new_leader: Notify::new(),
             committed: Arc::new(Notify::new()),
-            counts: QuorumCounts::default(),
+            counts,
             is_configured_voter: topology.voters.get(topology.node).is_some() && !topology.is_standalone,
             only_joins,
             founder: parts.founder,
-            session_timeout: settings.intervals.session,
+
             stopping: parts.stopping,
             ended: CancellationToken::new(),
             displaced: CancellationToken::new(),
@@ -236,6 +245,38 @@ impl<E: Env> Quorum<E> {
             None => StartError::Refused(why),
         })?;
         Ok(quorum)
+    }
+
+    /// Runs `decide` on the leader's image and appends the resulting records. `decide` also receives the
+    /// offset that its first record will have.
+    ///
+    /// Returns the reply once those records, and all that `decide` could see, are committed and applied
+    /// locally.
+    ///
+    /// # Errors
+    /// This node is not the active controller, or lost leadership while waiting. In the second case the
+    /// records may still be committed.
+    pub(crate) async fn command<T>(
+        &self,
+        decide: impl FnOnce(&Image, &mut Sessions, i64) -> (Vec<Record>, T),
+    ) -> Result<T, ErrorCode> {
+        let Proposal { reply, end, epoch, appended_at } = self.controller.propose(decide)?;
+        ottla_core::planted!(
+            "controller/answers-no-ops-before-commit",
+            if appended_at.is_none() {
+                return Ok(reply);
+            }
+        );
+        self.wait_applied_as_leader(end, epoch).await?;
+        // After a step-down, the offset may have been reached with another leader's records.
+        if self.controller.epoch() != Some(epoch) {
+            return Err(ErrorCode::NotController);
+        }
+        if let Some(at) = appended_at {
+            self.counts.commits.inc();
+            self.counts.commit_ns.inc_by(self.env.now().since(at).as_nanos() as u64);
+        }
+        Ok(reply)
     }
 
     /// Returns the latest committed image.
@@ -364,12 +405,8 @@ impl<E: Env> Quorum<E> {
         until(self.env.sleep(within), answer).await?.ok()
     }
 
-    /// Queues a message from another node as an input to the state machine.
-    pub(crate) fn input(&self, input: Input) {
-        self.enqueue(input);
-    }
-
-    fn enqueue(&self, input: Input) {
+    /// Queues an input to the state machine.
+    pub(crate) fn enqueue(&self, input: Input) {
         if self.has_left() {
             return;
         }
@@ -380,7 +417,7 @@ impl<E: Env> Quorum<E> {
     /// Resigns if this node is the leader and there are other voters, and asks one of them to start an
     /// election. Returns whether it resigns.
     pub(crate) fn resign(&self) -> bool {
-        let resigns = 2 <= self.members().voters.len() && self.is_active();
+        let resigns = 2 <= self.members().voters.len() && self.controller.is_active();
         if resigns {
             self.enqueue(Input::Resign);
         }
@@ -393,11 +430,28 @@ impl<E: Env> Quorum<E> {
             return;
         }
         let resigned = async {
-            while self.is_active() {
+            while self.controller.is_active() {
                 self.env.sleep(Duration::from_millis(1)).await;
             }
         };
         until(self.env.sleep(Duration::from_secs(1)), resigned).await;
+    }
+
+    fn leave_quorum(&self, why: &str) -> bool {
+        tracing::error!(name: "metadata-log", "{why}; this node has left the quorum");
+        self.env.trace(format_args!("leaves the quorum: {why}"));
+        self.partition.fail(why);
+        self.state.lock().why_ended.get_or_insert_with(|| why.to_owned());
+        self.ended.cancel();
+        self.state.lock().inbox.clear();
+        self.controller.deactivate();
+        self.wake_waiting();
+        false
+    }
+
+    /// Whether this node has left the quorum.
+    fn has_left(&self) -> bool {
+        self.stopping.is_cancelled() || self.ended.is_cancelled()
     }
 
     /// Why this node has left the quorum.

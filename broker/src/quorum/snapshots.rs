@@ -348,7 +348,7 @@ impl<E: Env> Quorum<E> {
         leader: NodeId,
         id: LogEnd,
     ) -> Option<Bytes> {
-        let address = self.address_of(leader)?;
+        let address = self.members.address_of(leader)?;
         let mut bytes = BytesMut::new();
         loop {
             let at = bytes.len() as i64;

@@ -3,15 +3,11 @@
 //!
 //! Scrapes within a second get the same answer. A scrape ends after 20 s, or when 1,024 newer ones have begun.
 
-use std::{
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use ottla_core::{
     acl::Operation,
     env::{Env, Listener},
-    types::BrokerEpoch,
 };
 use ottla_http::{
     Method, Parts, Peer, Request, Response, StatusCode, header, response,
@@ -20,15 +16,11 @@ use ottla_http::{
 };
 use ottla_net::messages::ApiId;
 
-use super::http_users::HttpUsers;
+use super::{http_users::HttpUsers, readiness::Readiness, scrape::Scraper};
 use crate::{
     broker::{Broker, pages::HttpPages},
     handlers::caller::Caller,
-    storage::partition::Partition,
 };
-
-/// A node stays ready without a controller for so long: an election takes less.
-const ELECTION_MAX: Duration = Duration::from_secs(10);
 
 /// The parameter with which `/readyz` also waits until the node has caught up.
 const CAUGHT_UP: &str = "caught-up";
@@ -53,6 +45,7 @@ fn closing(mut response: Response) -> Response {
 }
 
 struct Endpoints<E: Env> {
+    readiness: Readiness<E>,
     broker: Arc<Broker<E>>,
     users: HttpUsers,
 }
@@ -115,7 +108,9 @@ impl<E: Env> Endpoints<E> {
         let parameters = || request.uri().query().unwrap_or_default().split('&');
         let why_not_ready = || {
             let waits = parameters().any(|parameter| parameter == CAUGHT_UP);
-            self.broker.why_not_ready().or_else(|| waits.then(|| self.broker.why_not_caught_up()).flatten())
+            self.readiness
+                .why_not_ready()
+                .or_else(|| waits.then(|| self.readiness.why_not_caught_up()).flatten())
         };
         match request.uri().path() {
             "/healthz" => text(StatusCode::OK, "alive\n"),
@@ -126,15 +121,15 @@ impl<E: Env> Endpoints<E> {
             "/readyz" => match (why_not_ready(), may_describe) {
                 (Some(why), true) => text(StatusCode::SERVICE_UNAVAILABLE, why + "\n"),
                 (Some(_), false) => text(StatusCode::SERVICE_UNAVAILABLE, "not ready\n"),
-                (None, true) => text(StatusCode::OK, format!("ready\n{}", self.broker.amiss())),
+                (None, true) => text(StatusCode::OK, format!("ready\n{}", self.readiness.warnings())),
                 (None, false) => text(StatusCode::OK, "ready\n"),
             },
             "/metrics" => response(
                 StatusCode::OK,
                 "text/plain; version=0.0.4; charset=utf-8",
-                self.broker.scrape().await,
+                Scraper::of(&self.broker).scrape().await,
             ),
-            "/" if let Some(why) = self.broker.why_not_ready() => {
+            "/" if let Some(why) = self.readiness.why_not_ready() => {
                 text(StatusCode::SERVICE_UNAVAILABLE, format!("this node is not ready: {why}\n"))
             }
             _ => text(StatusCode::NOT_FOUND, "try /metrics, /healthz or /readyz\n"),
@@ -155,58 +150,11 @@ impl<E: Env> Broker<E> {
         server.tls = self.security.http.as_ref().and_then(|shared| shared.tls.clone());
         server.names = self.settings.latest().config.list("ottla.console.hosts");
         (server.keep_alive, server.body_max_bytes) = (Some(REQUEST_MAX), BODY_MAX_BYTES);
-        let endpoints = Arc::new(Endpoints { broker: self.clone(), users: HttpUsers::new() });
+        let endpoints = Arc::new(Endpoints {
+            readiness: Readiness::new(self.clone()),
+            broker: self.clone(),
+            users: HttpUsers::new(),
+        });
         server.run(self.env.clone(), listener, endpoints, self.stopping.clone()).await;
-    }
-
-    fn why_not_ready(&self) -> Option<String> {
-        if self.stopping.is_cancelled() {
-            Some("stopping".into())
-        } else if self.is_ready.load(Ordering::Relaxed) {
-            self.why_unfit()
-        } else if self.quorum.leader().1.is_none() {
-            Some(self.quorum.why_waiting())
-        } else if self.channel.epoch() == BrokerEpoch::NONE {
-            Some("waiting to register with the controller".into())
-        } else {
-            Some("opening the logs".into())
-        }
-    }
-
-    /// Why a node that has started cannot do all of its work.
-    fn why_unfit(&self) -> Option<String> {
-        let is_fenced = self.quorum.image().broker(self.node).map(|broker| broker.is_fenced);
-        // The failure of a secondary disk must not take the other disks out of service.
-        let is_alone = |p: &&Arc<Partition<E>>| self.replicas.dir_of(p).is_some_and(|dir| dir.is_online());
-        let offline = self.replicas.offline().iter().filter(is_alone).count();
-        if self.quorum.leader().1.is_none()
-            && self.quorum.time_since_leader_contact().is_some_and(|s| ELECTION_MAX < s)
-        {
-            Some(self.quorum.why_waiting())
-        } else if is_fenced == Some(true) {
-            Some("the controller has fenced this broker: see its log".into())
-        } else if is_fenced.is_none() && self.channel.epoch() != BrokerEpoch::NONE {
-            Some("this broker is no longer registered with the controller: restart it".into())
-        } else {
-            (0 < offline).then(|| format!("partitions are offline ({offline}): see the log"))
-        }
-    }
-
-    /// The troubles of a broker that is ready: it goes on serving, so its clients should stay.
-    fn amiss(&self) -> String {
-        let leaderless = self.quorum.leader().1.is_none().then(|| self.quorum.why_waiting());
-        let (groups, transactions) = (self.groups.creation_error(), self.transactions.creation_error());
-        let all = [
-            leaderless,
-            self.quorum.lost_vote(),
-            groups,
-            transactions,
-            self.share_states.shards.creation_error(),
-        ];
-        all.into_iter()
-            .flatten()
-            .chain(self.health.state().all_conditions(self.node).map(|condition| condition.cause))
-            .map(|what| format!("but {what}\n"))
-            .collect()
     }
 }

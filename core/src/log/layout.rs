@@ -46,16 +46,17 @@ pub struct Layout {
 impl<D: Disk> Log<D> {
     /// Returns the current layout.
     pub fn layout(&self) -> Layout {
-        let settled = self.segments.partition_point(|segment| segment.end <= self.recovery_point);
+        let settled =
+            self.segments.partition_point(|segment| segment.end <= self.durability.recovery_point());
         let extent = |s: &segment::Segment<D>| {
             let (bytes, end) = s.file_extent(self.completed_end);
             (s.base, bytes, end)
         };
         Layout {
-            generation: self.generation,
+            generation: self.durability.generation(),
             start: self.log_start,
             end: self.log_end,
-            recovery_point: self.recovery_point,
+            recovery_point: self.durability.recovery_point(),
             compacted_to: self.compacted_to,
             segments: self.segments.iter().map(extent).collect(),
             unsettled: self.segments[settled.min(self.segments.len() - 1)].base,

@@ -175,7 +175,7 @@ impl<D: Disk> Log<D> {
     /// # Panics
     /// The offset is above the durable end.
     pub fn advance_local_start(&mut self, start: &LocalStart) {
-        assert!(start.offset <= self.durable_end, "LOG-1");
+        assert!(start.offset <= self.durability.durable_end(), "LOG-1");
         self.stored_local_start = self.stored_local_start.max(Some(start.offset));
     }
 

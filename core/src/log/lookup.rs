@@ -176,7 +176,7 @@ impl<D: Disk> Log<D> {
         let Some((_, sealed)) = self.segments.split_last() else { return };
         if before != segment.base
             && let Ok(at) = sealed.binary_search_by_key(&before, |s| s.base)
-            && sealed[at].end <= self.synced_end
+            && sealed[at].end <= self.durability.synced_end()
         {
             sealed[at].close();
         }
@@ -188,11 +188,11 @@ impl<D: Disk> Log<D> {
         let Some((active, sealed)) = self.segments.split_last() else { return };
         let read = Offset(self.last_read.load(Ordering::Relaxed));
         if let Ok(at) = sealed.binary_search_by_key(&read, |s| s.base)
-            && sealed[at].end <= self.synced_end
+            && sealed[at].end <= self.durability.synced_end()
         {
             sealed[at].close();
         }
-        if !self.is_writing() && self.synced_end == self.log_end {
+        if !self.is_writing() && self.durability.synced_end() == self.log_end {
             active.close();
         }
     }

@@ -23,6 +23,7 @@ pub mod compaction;
 mod contents;
 pub mod contiguity;
 mod dirty_files;
+mod durability;
 pub mod index;
 pub mod journal;
 pub mod layout;
@@ -66,7 +67,10 @@ use self::{
     retention_clock::RetentionTime,
     segment::{Placed, RollLimits, Segment},
 };
-use self::{dirty_files::DirtyFiles, resumption::Resumption, unreplicated::UnreplicatedTransactions};
+use self::{
+    dirty_files::DirtyFiles, durability::Durability, resumption::Resumption,
+    unreplicated::UnreplicatedTransactions,
+};
 use crate::{
     env::{
         Disk, File, OpenMode,
@@ -178,12 +182,7 @@ pub struct Log<D: Disk> {
     log_end: Offset,
     resumption: Resumption,
     completed_end: Offset,
-    durable_end: Offset,
-    /// The offset below which the segments are synced. From there to the durable end, the journal has the records.
-    synced_end: Offset,
-    /// A durable offset from which the journal can continue, and `written_bytes` when the log ended there.
-    journal_start: (Offset, u64),
-    recovery_point: Offset,
+    durability: Durability,
     /// The offset up to which the log is compacted.
     compacted_to: Offset,
     epochs: LeaderEpochs,
@@ -210,14 +209,6 @@ pub struct Log<D: Disk> {
     dirty: DirtyFiles<D>,
     /// Recovery has found no records above the recovery point, and has changed no file.
     is_as_found: bool,
-    /// The bytes appended since the log was opened. `synced_bytes` counts those that have been synced.
-    written_bytes: u64,
-    synced_bytes: u64,
-    /// Increases with every truncation. A sync prepared before a truncation does not cover the records that later take
-    /// the same offsets.
-    generation: u64,
-    /// The number of retried writes. A sync that began before a retry does not cover the retried write.
-    retries: u64,
     /// The end of the preallocated space in the active segment, for a log that must stay writable on a full disk.
     reserved: u64,
     /// The base of the segment that was read last.
@@ -265,10 +256,7 @@ impl<D: Disk> Log<D> {
             log_end: end,
             resumption: Resumption::at(end),
             completed_end: end,
-            durable_end: start,
-            synced_end: start,
-            journal_start: (Offset(0), 0),
-            recovery_point: start,
+            durability: Durability::new(start),
             compacted_to: Offset(0),
             epochs: LeaderEpochs::default(),
             epochs_dirty: false,
@@ -288,10 +276,7 @@ impl<D: Disk> Log<D> {
             retries_when_full: false,
             dirty: DirtyFiles::new(),
             is_as_found: false,
-            written_bytes: 0,
-            synced_bytes: 0,
-            generation: 0,
-            retries: 0,
+
             reserved: 0,
             last_read: AtomicI64::new(-1),
         }
@@ -314,17 +299,17 @@ impl<D: Disk> Log<D> {
 
     /// The offset below which all records survive a power loss.
     pub fn durable_end(&self) -> Offset {
-        self.durable_end
+        self.durability.durable_end()
     }
 
     /// The offset at which recovery would begin after a crash.
     pub fn recovery_point(&self) -> Offset {
-        self.recovery_point
+        self.durability.recovery_point()
     }
 
     /// A counter that increases whenever the log is truncated.
     pub fn generation(&self) -> u64 {
-        self.generation
+        self.durability.generation()
     }
 
     /// The leader epochs.
@@ -510,7 +495,7 @@ impl<D: Disk> Log<D> {
         let active = self.active();
         (active.written_at, active.written_after) = (Some(now), retention_checked_at);
         self.log_end = placed.last_offset + 1;
-        self.written_bytes += placed.size;
+        self.durability.appended(placed.size);
         self.staged.push(batch);
         Ok(())
     }
@@ -581,7 +566,7 @@ impl<D: Disk> Log<D> {
         let segment =
             self.segments.iter().rfind(|s| s.base == write.segment).expect("the write's segment exists");
         let (at, bytes) = &write.retry;
-        self.retries += 1;
+        self.durability.write_retried();
         write.ticket = Some(self.disk.submit(&segment.file(&self.disk)?, *at, &mut bytes.clone()));
         Ok(())
     }
@@ -661,7 +646,7 @@ impl<D: Disk> Log<D> {
             .iter()
             .rev()
             .nth(UNWRITTEN_TXNINDEXES_MAX)
-            .is_some_and(|s| self.recovery_point < s.end)
+            .is_some_and(|s| self.durability.recovery_point() < s.end)
         {
             self.persist_aborted()?;
         }
@@ -710,10 +695,9 @@ impl<D: Disk> Log<D> {
 
     fn check(&self) {
         assert!(self.local_start() <= self.log_end, "LOG-1");
-        assert!(self.durable_end <= self.completed_end, "LOG-1");
+
         assert!(self.completed_end <= self.log_end, "LOG-1");
-        assert!(self.synced_end <= self.durable_end, "LOG-1");
-        assert!(self.recovery_point <= self.synced_end, "LOG-2");
+        self.durability.check(self.completed_end);
     }
 }
 

@@ -261,10 +261,8 @@ impl<D: Disk> Log<D> {
         aborting.retain(|base| log.segments.binary_search_by_key(base, |s| s.base).is_ok());
         log.aborted =
             step("reading aborted transactions", AbortedIndex::load(&log.disk, &log.dir, &aborting))?;
-        log.recovery_point = known.recovery_point.clamp(log.segments[0].base, log.log_end);
-        if known.clean {
-            log.recovery_point = log.log_end;
-        }
+        let recovery_point = known.recovery_point.clamp(log.segments[0].base, log.log_end);
+        log.durability.restart_at(if known.clean { log.log_end } else { recovery_point });
         // Read epochs and producers from where their checkpoints end, not from the beginning of the log.
         log.load_epochs((!is_copy).then_some(known.log_start))?;
         if last_epoch.is_some() && last_epoch < log.epochs.latest() {
@@ -282,10 +280,10 @@ impl<D: Disk> Log<D> {
         log.advance_start(log_start.clamp(log.log_start, log.log_end));
         if is_copy {
             // The copied files may exist only in the page cache.
-            log.recovery_point = log.segments[0].base;
+            log.durability.restart_at(log.segments[0].base);
         }
         report.last_producer = log.producers.last();
-        (log.durable_end, log.synced_end) = (log.recovery_point, log.recovery_point);
+
         log.dirty.recovered(known.clean);
         // Rewrite the epoch file, because the version just read may exist only in the page cache. The next recovery
         // point must not rely on epochs that are not on the device.
@@ -295,7 +293,7 @@ impl<D: Disk> Log<D> {
             && !has_leftovers
             && aborting.is_empty()
             && report.cut_bytes == 0
-            && log.recovery_point == log.log_end;
+            && log.recovery_point() == log.log_end;
         // Release the file descriptors, because startup may open thousands of logs.
         log.segments.iter().for_each(Segment::close);
         log.check();
@@ -338,7 +336,7 @@ impl<D: Disk> Log<D> {
         let (first, latest) = (self.epochs.first_offset(), self.epochs.latest());
         // Trust the file only below the recovery point, because later entries may predate a truncation. Without the
         // file, scan every batch.
-        self.epochs.truncate_from_end(self.recovery_point);
+        self.epochs.truncate_from_end(self.durability.recovery_point());
         // Retention shortens the file before the new log start is checkpointed, so a crash can bring back records that it lacks.
         if let Some((start, first)) = trusted_from.zip(first).filter(|(start, first)| start < first) {
             let mut earlier = LeaderEpochs::default();
@@ -347,7 +345,7 @@ impl<D: Disk> Log<D> {
             })?;
             self.epochs.replace_below(first, earlier);
         }
-        let mut from = if known { self.recovery_point } else { self.log_start };
+        let mut from = if known { self.durability.recovery_point() } else { self.log_start };
         if self.log_start < self.local_start()
             && let Some(stored) = LocalStart::read(&self.disk, &self.dir)?
         {
@@ -369,7 +367,7 @@ impl<D: Disk> Log<D> {
     /// Removes the snapshots above the recovery point. They may have survived a power loss without the aborted
     /// transaction entries that they depend on.
     fn drop_later_snapshots(&mut self) -> Result<(), OpenError> {
-        while let Some(offset) = self.snapshots.pop_if(|offset| self.recovery_point < *offset) {
+        while let Some(offset) = self.snapshots.pop_if(|offset| self.durability.recovery_point() < *offset) {
             let removed = self.disk.remove(&segment::path(&self.dir, offset, "snapshot"));
             step("removing a snapshot", removed)?;
         }

@@ -237,8 +237,10 @@ impl<D: Disk> Log<D> {
         let idle = self.staged.is_empty() && self.writes.is_empty();
         // Keep segments above the recovery point, because recovery needs their batches to rebuild the producer state.
         let below = durable_start.min(self.log_start);
-        let below =
-            self.stored_local_start.map_or(below, |stored| stored.max(below)).min(self.recovery_point);
+        let below = self
+            .stored_local_start
+            .map_or(below, |stored| stored.max(below))
+            .min(self.durability.recovery_point());
         let mut count = self.segments.iter().take_while(|s| 0 < s.size && s.end <= below).count();
         if count == self.segments.len() {
             if !idle {

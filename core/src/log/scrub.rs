@@ -43,8 +43,15 @@ impl<D: Disk> Log<D> {
             return Ok(None);
         };
         let (bytes, end) = found.file_extent(self.completed_end);
-        Scrub::open(&self.disk, &self.dir, found.base..end, bytes, self.epochs.clone(), self.generation)
-            .map(Some)
+        Scrub::open(
+            &self.disk,
+            &self.dir,
+            found.base..end,
+            bytes,
+            self.epochs.clone(),
+            self.durability.generation(),
+        )
+        .map(Some)
     }
 }
 

@@ -44,12 +44,12 @@ impl<D: Disk> Log<D> {
     /// The number of sealed segments with unsynced records. Each holds a file descriptor until it is synced.
     pub fn unsynced_segments(&self) -> usize {
         let sealed = &self.segments[..self.segments.len() - 1];
-        sealed.iter().rev().take_while(|s| self.synced_end < s.end).count()
+        sealed.iter().rev().take_while(|s| self.durability.synced_end() < s.end).count()
     }
 
     /// Whether a sync would make more of the log durable.
     pub fn needs_sync(&self) -> bool {
-        self.durable_end < self.log_end
+        self.durability.durable_end() < self.log_end
     }
 
     /// Returns the files and directories to sync, so that everything up to the log's end is durable.
@@ -57,7 +57,7 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// A file cannot be opened.
     pub fn sync_set(&mut self) -> io::Result<SyncSet<D>> {
-        let synced = self.synced_end;
+        let synced = self.durability.synced_end();
         let last = self.segments.len() - 1;
         crate::planted!("log/syncs-only-the-last-segment": synced = synced.max(self.segments[last].base));
         let dirty = self
@@ -72,18 +72,7 @@ impl<D: Disk> Log<D> {
     }
 
     fn set_of(&self, files: Vec<D::File>, dirs: Vec<String>) -> SyncSet<D> {
-        SyncSet {
-            files,
-            dirs,
-            end: self.log_end,
-            recovery_point: None,
-            is_partial: false,
-            bytes: self.written_bytes - self.synced_bytes,
-            written: self.written_bytes,
-            generation: self.generation,
-            retries: (self.retries, self.completed_end),
-            renames: Vec::new(),
-        }
+        self.durability.begin_sync(files, dirs, self.log_end, self.completed_end)
     }
 
     /// Returns a set of at most `count` of the oldest unsynced sealed segments, if there are any.
@@ -117,7 +106,7 @@ impl<D: Disk> Log<D> {
     /// A disk operation fails.
     pub fn checkpoint_set(&mut self) -> io::Result<SyncSet<D>> {
         self.has_derived_files = true;
-        let recovery_point = self.recovery_point;
+        let recovery_point = self.durability.recovery_point();
         let active = self.active().base;
         // Record each file as soon as it is written, so that the next sync covers it even if a later step
         // fails.
@@ -179,30 +168,21 @@ impl<D: Disk> Log<D> {
 
     /// Records that `set` has been synced. A set made before a truncation does not advance the durable end.
     pub fn synced(&mut self, set: &SyncSet<D>) {
-        self.synced_bytes = self.synced_bytes.max(set.written);
         self.dirty.synced(&set.dirs);
-        if set.generation != self.generation {
+        if !self.durability.synced(set, self.completed_end) {
             return;
         }
-        let (retries, completed) = set.retries;
-        let covered = if retries == self.retries { set.end } else { completed };
-        self.synced_end = self.synced_end.max(covered.min(self.completed_end));
-        self.durable_end = self.durable_end.max(self.synced_end);
-        if !set.is_partial && set.end <= self.synced_end {
-            self.journal_start = self.journal_start.max((set.end, set.written));
-        }
-        let Some(point) = set.recovery_point else {
+        if set.recovery_point.is_none() {
             self.close_sealed();
             return self.check();
-        };
-        self.recovery_point = self.recovery_point.max(point.min(self.synced_end));
+        }
         // A partition that is rarely written should hold no file descriptor between writes.
         self.close_idle();
         for segment in &mut self.segments {
             segment.tail.take_if(|tail| tail.start().is_none());
         }
         let (_, sealed) = self.segments.split_last_mut().expect("a log has an active segment");
-        for segment in sealed.iter_mut().filter(|s| s.end <= self.recovery_point) {
+        for segment in sealed.iter_mut().filter(|s| s.end <= self.durability.recovery_point()) {
             segment.offsets.seal();
             segment.times.seal();
         }
@@ -211,14 +191,14 @@ impl<D: Disk> Log<D> {
 
     /// Closes the sealed segments that are synced. Reads reopen them on demand.
     fn close_sealed(&mut self) {
-        let (synced, last) = (self.synced_end, self.segments.len() - 1);
+        let (synced, last) = (self.durability.synced_end(), self.segments.len() - 1);
         self.segments[..last].iter().filter(|s| s.end <= synced).for_each(Segment::close);
     }
 
     /// Closes all fully synced segments, including the active one.
     pub fn close_idle(&mut self) {
         self.close_sealed();
-        if !self.is_writing() && self.synced_end == self.log_end {
+        if !self.is_writing() && self.durability.synced_end() == self.log_end {
             self.active().close();
         }
     }
@@ -226,7 +206,7 @@ impl<D: Disk> Log<D> {
     /// Closes all segments, unless a write is in flight or some records are durable only in the journal. The
     /// next sync reopens them.
     pub fn close_all(&self) {
-        if !self.is_writing() && self.synced_end == self.durable_end {
+        if !self.is_writing() && self.durability.synced_end() == self.durability.durable_end() {
             self.segments.iter().for_each(Segment::close);
         }
     }
@@ -235,7 +215,7 @@ impl<D: Disk> Log<D> {
     /// directory's checkpoint. Keeps the latest one for recovery, and those at segment base offsets for
     /// truncation.
     pub fn drop_snapshots(&mut self) {
-        let covered = self.snapshots.iter().filter(|s| **s <= self.recovery_point).count();
+        let covered = self.snapshots.iter().filter(|s| **s <= self.durability.recovery_point()).count();
         let Some(last) = covered.checked_sub(1) else { return };
         let segments = &self.segments;
         let is_base = |offset: &Offset| segments.binary_search_by_key(offset, |s| s.base).is_ok();

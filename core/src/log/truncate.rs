@@ -118,9 +118,7 @@ impl<D: Disk> Log<D> {
     pub fn lower_recovery_point(&mut self, to: Offset) -> bool {
         let kept = self.segments.partition_point(|s| s.base < to).max(1);
         let begins = to.min(self.segments[kept - 1].base);
-        let is_above = begins < self.recovery_point;
-        self.generation += 1;
-        self.recovery_point = self.recovery_point.min(begins);
+        let is_above = self.durability.prepare_truncation(begins);
         self.compacted_to = self.compacted_to.min(begins);
         is_above
     }
@@ -134,7 +132,10 @@ impl<D: Disk> Log<D> {
     /// Writes are in flight, or `to` is below the local start or the recovery point.
     pub fn truncate(&mut self, to: Offset, now: Timestamp) -> io::Result<SyncSet<D>> {
         assert!(!self.is_writing(), "LOG-6: no write is in flight during a truncation");
-        assert!(self.local_start() <= to && self.recovery_point <= to.max(self.segments[0].base), "LOG-6");
+        assert!(
+            self.local_start() <= to && self.durability.recovery_point() <= to.max(self.segments[0].base),
+            "LOG-6"
+        );
         assert!(!self.has_buffered_below(self.log_end), "BUFFER-2");
         if to < self.log_end {
             let kept = self.segments.partition_point(|s| s.base < to).max(1);
@@ -175,8 +176,8 @@ impl<D: Disk> Log<D> {
         }
         self.segments = vec![Segment::create(&self.disk, &self.dir, start, now)?];
         (self.log_start, self.stored_local_start, self.log_end) = (start, None, start);
-        (self.durable_end, self.synced_end) = (start, start);
-        (self.recovery_point, self.reserved) = (start, 0);
+        self.durability.restart_at(start);
+        self.reserved = 0;
         // The old epochs may not match the leader's records below `start`.
         self.epochs = LeaderEpochs::default();
         // The `.txnindex` files were removed with their segments.
@@ -188,13 +189,10 @@ impl<D: Disk> Log<D> {
     /// Resets the tracked offsets, leader epochs and producer state to the new log end.
     fn reset_to_log_end(&mut self) -> io::Result<()> {
         let end = self.log_end;
-        self.generation += 1;
+
         self.completed_end = end;
         self.resumption.truncate(end);
-        self.durable_end = self.durable_end.min(end);
-        self.synced_end = self.synced_end.min(end);
-        self.journal_start = (Offset(0), 0);
-        self.recovery_point = self.recovery_point.min(end);
+        self.durability.truncate(end);
         self.compacted_to = self.compacted_to.min(end);
         self.epochs.truncate_from_end(end);
         (self.epochs_dirty, self.snapshot_dirty) = (true, true);

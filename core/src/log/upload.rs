@@ -191,7 +191,8 @@ impl<D: Disk> Log<D> {
         limit: Offset,
     ) -> io::Result<Option<UploadRange<D>>> {
         let from = offsets.start;
-        let is_ready = |end: &Offset| *end <= limit.min(self.durable_end) && !self.has_buffered_below(*end);
+        let is_ready =
+            |end: &Offset| *end <= limit.min(self.durability.durable_end()) && !self.has_buffered_below(*end);
         let Some(end) = self.closed_end(from).filter(is_ready) else {
             return Ok(None);
         };
@@ -200,7 +201,7 @@ impl<D: Disk> Log<D> {
         let last =
             if offsets.end < end { self.batch_at(segment, offsets.end)? } else { Some((segment.size, end)) };
         let Some((size, end)) = last.filter(|(size, _)| position < *size) else { return Ok(None) };
-        let (epochs, generation) = (self.epochs.clone(), self.generation);
+        let (epochs, generation) = (self.epochs.clone(), self.durability.generation());
         let mut reader =
             Scrub::open(&self.disk, &self.dir, segment.base..end, size, epochs.clone(), generation)?;
         reader.skip_to(position, start);

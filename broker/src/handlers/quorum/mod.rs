@@ -85,8 +85,9 @@ impl<E: Env> QuorumApis<'_, E> {
                     answer.leader_epoch = given.epoch.0;
                     answer.vote_granted = given.is_granted;
                     // The candidate may know only a place that the leader has left.
-                    let place =
-                        given.leader.and_then(|leader| Some((leader, self.quorum.endpoint_of(leader)?)));
+                    let place = given
+                        .leader
+                        .and_then(|leader| Some((leader, self.quorum.members.endpoint_of(leader)?)));
                     response.node_endpoints.extend(place.map(
                         |(leader, VoterEndpoint { host, port, .. })| vote::NodeEndpoint {
                             node_id: leader.0,
@@ -129,9 +130,9 @@ impl<E: Env> QuorumApis<'_, E> {
             answer.error_code = ErrorCode::InvalidRequest.code();
         } else {
             if let Some(endpoint) = request.leader_endpoints.first() {
-                self.quorum.learn(NodeId(told.leader_id), &endpoint.host, endpoint.port);
+                self.quorum.members.learn(NodeId(told.leader_id), &endpoint.host, endpoint.port);
             }
-            self.quorum.input(Input::Leads(LeaderEpoch(told.leader_epoch), NodeId(told.leader_id)));
+            self.quorum.enqueue(Input::Leads(LeaderEpoch(told.leader_epoch), NodeId(told.leader_id)));
         }
         (answer.leader_id, answer.leader_epoch) = (leader.map_or(-1, |id| id.0), epoch.0);
         response.topics =
@@ -159,7 +160,7 @@ impl<E: Env> QuorumApis<'_, E> {
             } else {
                 told.preferred_candidates.iter().map(|c| NodeId(c.candidate_id)).collect()
             };
-            self.quorum.input(Input::Ended(LeaderEpoch(told.leader_epoch), by_version));
+            self.quorum.enqueue(Input::Ended(LeaderEpoch(told.leader_epoch), by_version));
         }
         (answer.leader_id, answer.leader_epoch) = (leader.map_or(-1, |id| id.0), epoch.0);
         response.topics =
@@ -199,7 +200,7 @@ impl<E: Env> QuorumApis<'_, E> {
         let (epoch, leader) = self.quorum.leader();
         answer.current_leader.leader_epoch = epoch.0;
         answer.current_leader.leader_id = leader.map_or(-1, |id| id.0);
-        let leads_at = leader.and_then(|leader| Some((leader, self.quorum.endpoint_of(leader)?)));
+        let leads_at = leader.and_then(|leader| Some((leader, self.quorum.members.endpoint_of(leader)?)));
         if let Some((leader, VoterEndpoint { host, port, .. })) = leads_at {
             let (node_id, host, port) = (leader.0, Str::from(host), port.into());
             response.node_endpoints = vec![fetch::NodeEndpoint { node_id, host, port, rack: None }];

@@ -127,7 +127,7 @@ impl<E: Env> QuorumApis<'_, E> {
         let (epoch, leader) = self.quorum.leader();
         (response.current_leader.leader_id, response.current_leader.leader_epoch) =
             (leader.map_or(-1, |id| id.0), epoch.0);
-        if let Some(at) = leader.and_then(|id| self.quorum.endpoint_of(id)) {
+        if let Some(at) = leader.and_then(|id| self.quorum.members.endpoint_of(id)) {
             (response.current_leader.host, response.current_leader.port) =
                 (Str::from(at.host), at.port.into());
         }
@@ -163,7 +163,7 @@ impl<E: Env> QuorumApis<'_, E> {
         let refused = |code: ErrorCode, why: &str| (code, why.to_owned());
         check_cluster(cluster, self.quorum.cluster_id())
             .map_err(|code| refused(code, "The request is for another cluster."))?;
-        if !self.quorum.is_active() {
+        if !self.quorum.controller.is_active() {
             return Err(refused(ErrorCode::NotLeaderOrFollower, "This node does not lead the quorum."));
         }
         if voter.node.0 < 0 || voter.directory == Uuid::ZERO {
@@ -218,7 +218,7 @@ impl<E: Env> QuorumApis<'_, E> {
         let named = members.voters.iter().filter_map(|(node, v)| Some(one(node, v.endpoints.first()?)));
         response.brokers = named.collect();
         if !members.is_formed && members.voters.get(self.node).is_none() {
-            response.brokers.extend(self.quorum.own_endpoint().map(|at| one(self.node, at)));
+            response.brokers.extend(self.quorum.members.own_endpoint().map(|at| one(self.node, at)));
         }
         response
     }

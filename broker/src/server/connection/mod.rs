@@ -200,7 +200,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         }
         self.broker.queues.disconnect(self.origin.connection);
         if let Some(node) = self.origin.broker() {
-            self.broker.quorum.lost_broker(node, self.origin.connection);
+            self.broker.quorum.controller.lost_broker(node, self.origin.connection);
         }
         self.is_extra
     }

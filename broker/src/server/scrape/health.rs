@@ -14,7 +14,7 @@ const SUBJECTS_MAX: usize = 20;
 pub(super) fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
     let mut description = broker.health.describe();
     description.brokers.retain(|node, _| *node == broker.node.0);
-    if !broker.quorum.is_active() {
+    if !broker.quorum.controller.is_active() {
         // The alert about a loss must not end while there is no controller.
         let has_controller = broker.quorum.leader().1.is_some();
         description.conditions.retain(|condition| !has_controller && condition.severity() == Severity::Loss);

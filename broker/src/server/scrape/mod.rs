@@ -31,60 +31,70 @@ const AT_ONCE: usize = 200;
 /// The longest turn of a task is told for so long: more than one server may scrape.
 const HELD_FOR: Duration = Duration::from_secs(60);
 
-impl<E: Env> Broker<E> {
+/// Renders a broker's metrics.
+pub(super) struct Scraper<'a, E: Env> {
+    broker: &'a Broker<E>,
+}
+
+impl<'a, E: Env> Scraper<'a, E> {
+    pub(super) fn of(broker: &'a Broker<E>) -> Self {
+        Scraper { broker }
+    }
+
     /// All metrics, in Prometheus' text format.
     pub(super) async fn scrape(&self) -> Bytes {
-        let asked = self.env.now();
-        let mut last = self.metrics.scraped.lock().await;
-        let now = self.env.now();
+        let asked = self.broker.env.now();
+        let mut last = self.broker.metrics.scraped.lock().await;
+        let now = self.broker.env.now();
         if let Some(last) = last.as_ref().filter(|last| asked < last.at + SAME_FOR) {
             return last.text.clone();
         }
-        let all = self.replicas.all();
-        self.metrics.partitions.set(all.len() as i64);
-        self.metrics
+        let all = self.broker.replicas.all();
+        self.broker.metrics.partitions.set(all.len() as i64);
+        self.broker
+            .metrics
             .partitions_offline
             .set(all.iter().filter(|p| p.is_offline() || p.lacks_records()).count() as i64);
-        let mut text = self.metrics.text();
-        security::write(self, &mut text);
-        health::write(self, &mut text);
-        let usage = self.env.usage().unwrap_or_default();
-        let (before, counts) = (last.clone().unwrap_or_default(), &self.quorum.counts);
+        let mut text = self.broker.metrics.text();
+        security::write(self.broker, &mut text);
+        health::write(self.broker, &mut text);
+        let usage = self.broker.env.usage().unwrap_or_default();
+        let (before, counts) = (last.clone().unwrap_or_default(), &self.broker.quorum.counts);
         let stays = usage.held_max < before.held.0 && now.since(before.held.1) < HELD_FOR;
         let now = Scraped {
             at: now,
             text: Bytes::new(),
             cpu: usage.cpu,
-            metadata_end: Some(self.quorum.ends().0),
+            metadata_end: Some(self.broker.quorum.ends().0),
             commits: [counts.commits.get(), counts.commit_ns.get()],
             held: if stays { before.held } else { (usage.held_max, now) },
         };
-        self.tell_process(&usage, &before, &now, &mut text);
-        self.tell_counts(&mut text);
+        self.write_process(&usage, &before, &now, &mut text);
+        self.write_counts(&mut text);
         // Dashboards count brokers by these series.
-        if self.settings.latest().config.list("process.roles").iter().any(|role| role == "broker") {
-            self.tell_partitions(&mut text).await;
+        if self.broker.settings.latest().config.list("process.roles").iter().any(|role| role == "broker") {
+            self.write_partitions(&mut text).await;
         }
-        self.tell_cluster(&mut text);
-        groups::GroupMetrics::of(self).write(&mut text).await;
-        share_groups::write(self, &mut text).await;
-        queues::write_leader(self, &mut text);
-        links::write(self, &mut text).await;
-        tiers::write(self, &mut text).await;
+        self.write_cluster(&mut text);
+        groups::GroupMetrics::of(self.broker).write(&mut text).await;
+        share_groups::write(self.broker, &mut text).await;
+        queues::write_leader(self.broker, &mut text);
+        links::write(self.broker, &mut text).await;
+        tiers::write(self.broker, &mut text).await;
         let text = Bytes::from(text);
-        *last = Some(Scraped { text: text.clone(), at: self.env.now(), ..now });
+        *last = Some(Scraped { text: text.clone(), at: self.broker.env.now(), ..now });
         text
     }
 
     /// The log directories. The series of a node with several have a `dir` label.
-    fn tell_disks(&self, out: &mut String) {
+    fn write_disks(&self, out: &mut String) {
         let mut size = Family::gauge("ottla_disk_size_bytes", "Size of the file system of a log directory");
         let mut free =
             Family::gauge("ottla_disk_free_bytes", "Free space on the file system of a log directory");
         let mut full =
             Family::gauge("ottla_disk_full", "1 while writes are rejected because the disk is full");
-        let has_several = 1 < self.replicas.dirs.len() + self.replicas.unusable.len();
-        for dir in self.replicas.dirs.iter().filter(|dir| dir.is_online()) {
+        let has_several = 1 < self.broker.replicas.dirs.len() + self.broker.replicas.unusable.len();
+        for dir in self.broker.replicas.dirs.iter().filter(|dir| dir.is_online()) {
             let Ok(Volume { total_bytes, free_bytes, .. }) = dir.disk.volume() else { continue };
             let labels = if has_several { label("dir", &dir.path) } else { String::new() };
             size.add(&labels, total_bytes);
@@ -95,15 +105,15 @@ impl<E: Env> Broker<E> {
     }
 
     /// The process, and what has changed since the last answer.
-    fn tell_process(&self, usage: &Usage, last: &Scraped, now: &Scraped, out: &mut String) {
+    fn write_process(&self, usage: &Usage, last: &Scraped, now: &Scraped, out: &mut String) {
         let gauge = |name, help, value: u64| Family::gauge(name, help).with("", value);
         let mut connections =
             Family::gauge("kafka_server_socket_server_metrics_connection_count", "Open connections");
-        for (listener, count) in self.connections.by_listener() {
+        for (listener, count) in self.broker.connections.by_listener() {
             connections.add(&label("listener", &listener), count);
         }
         connections.write(out);
-        self.tell_disks(out);
+        self.write_disks(out);
         if *usage != Usage::default() {
             for family in [
                 gauge("process_open_fds", "Open file descriptors", usage.open_files),
@@ -125,13 +135,14 @@ impl<E: Env> Broker<E> {
             }
         }
         let elapsed = now.at.since(last.at).as_secs_f64();
-        let busy = now.cpu.saturating_sub(last.cpu).as_secs_f64() / elapsed / self.env.cores() as f64;
+        let busy = now.cpu.saturating_sub(last.cpu).as_secs_f64() / elapsed / self.broker.env.cores() as f64;
         let idle = (1.0 - busy).clamp(0.0, 1.0);
         let rate = now.metadata_end.zip(last.metadata_end).map_or(0, |(now, last)| (now - last).max(0))
             as f64
             / elapsed;
         let [commits, commit_ns] = [0, 1].map(|at| (now.commits[at] - last.commits[at]) as f64);
-        let [appended, fetched] = if self.quorum.is_active() { [rate, 0.0] } else { [0.0, rate] };
+        let [appended, fetched] =
+            if self.broker.quorum.controller.is_active() { [rate, 0.0] } else { [0.0, rate] };
         for (name, help, value) in [
             (
                 "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
@@ -165,8 +176,8 @@ impl<E: Env> Broker<E> {
     }
 
     /// The decisions of this controller, and the traffic of its listener.
-    fn tell_counts(&self, out: &mut String) {
-        let c = &self.quorum.counts;
+    fn write_counts(&self, out: &mut String) {
+        let c = &self.broker.quorum.counts;
         #[rustfmt::skip]
         let counters = [
             ("ottla_leader_elections_total", "Partition leader changes", &c.elections),
@@ -181,14 +192,14 @@ impl<E: Env> Broker<E> {
         counters
             .into_iter()
             .for_each(|(name, help, count)| Family::counter(name, help).with("", count.get()).write(out));
-        let is_lost = self.quorum.lost_vote().or_else(|| self.quorum.missing_vote()).is_some();
+        let is_lost = self.broker.quorum.lost_vote().or_else(|| self.broker.quorum.missing_vote()).is_some();
         Family::gauge("ottla_vote_lost", "1 if this controller should be a voter but is not")
             .with("", u8::from(is_lost))
             .write(out);
     }
 
-    async fn tell_partitions(&self, out: &mut String) {
-        let image = self.quorum.image();
+    async fn write_partitions(&self, out: &mut String) {
+        let image = self.broker.quorum.image();
         let gauge = Family::gauge;
         let mut sizes = gauge("kafka_log_log_size", "Size of the partition's log on this broker in bytes");
         let mut replicas = gauge("kafka_cluster_partition_replicascount", "Replicas");
@@ -217,21 +228,21 @@ impl<E: Env> Broker<E> {
         );
         let mut producers = 0;
         let (mut led, mut led_behind, mut led_under_min) = (0, 0, 0);
-        for (at, partition) in self.replicas.all().iter().enumerate() {
+        for (at, partition) in self.broker.replicas.all().iter().enumerate() {
             if (at + 1).is_multiple_of(AT_ONCE) {
-                self.env.yield_now().await;
+                self.broker.env.yield_now().await;
             }
             let topic = partition.topic.as_str();
             let labels = format!("{},partition=\"{}\"", label("topic", topic), partition.index);
             sizes.add(&labels, partition.size_bytes());
             producers += partition.producer_count() as u64;
             let (id, counts) = (partition.id(), partition.traffic.counts());
-            self.replicas.node_wide().topic_traffic.lock().update(topic, id, counts);
+            self.broker.replicas.node_wide().topic_traffic.lock().update(topic, id, counts);
             let known = image.topic_by_id(partition.topic_id);
             let Some((of, known)) = known.and_then(|t| Some((t, t.partition(partition.index)?))) else {
                 continue;
             };
-            if known.leader != Some(self.node) {
+            if known.leader != Some(self.broker.node) {
                 continue;
             }
             let min = image.min_in_sync(of, known.replicas.len() - known.adding.len());
@@ -244,8 +255,8 @@ impl<E: Env> Broker<E> {
             at_min.add(&labels, u8::from(known.in_sync.len() == min));
             in_sync.add(&labels, known.in_sync.len());
             held.add(&labels, known.replicas.len());
-            leaders.add(&labels, self.node.0);
-            preferred.add(&labels, u8::from(known.replicas.first() == Some(&self.node.0)));
+            leaders.add(&labels, self.broker.node.0);
+            preferred.add(&labels, u8::from(known.replicas.first() == Some(&self.broker.node.0)));
             behind.add(&labels, u8::from(is_behind));
             if let Ok(positions) = partition.positions() {
                 ends.add(&labels, positions.high_watermark);
@@ -263,7 +274,7 @@ impl<E: Env> Broker<E> {
             (
                 "kafka_server_replicamanager_partitioncount",
                 "Partitions on this broker",
-                self.replicas.all().len() as u64,
+                self.broker.replicas.all().len() as u64,
             ),
             (
                 "kafka_server_replicamanager_produceridcount",
@@ -284,12 +295,12 @@ impl<E: Env> Broker<E> {
         ] {
             gauge(name, help).with("", value).write(out);
         }
-        self.env.yield_now().await;
-        self.tell_traffic(out);
+        self.broker.env.yield_now().await;
+        self.write_traffic(out);
     }
 
     /// The traffic of clients: of this broker, and of each topic.
-    fn tell_traffic(&self, out: &mut String) {
+    fn write_traffic(&self, out: &mut String) {
         type Count = fn(&TrafficCounts) -> u64;
         let counters: [(&'static str, &'static str, Count); 7] = [
             ("kafka_server_brokertopicmetrics_messagesin_total", "Records from producers", |c| c.records),
@@ -312,9 +323,9 @@ impl<E: Env> Broker<E> {
                 c.refused_reads
             }),
         ];
-        let (all, image) = (self.replicas.node_wide().traffic.counts(), self.quorum.image());
-        let mut topics = self.replicas.node_wide().topic_traffic.lock();
-        let is_held = |id: &PartitionId| self.replicas.find_by_id(id.topic, id.index).is_some();
+        let (all, image) = (self.broker.replicas.node_wide().traffic.counts(), self.broker.quorum.image());
+        let mut topics = self.broker.replicas.node_wide().topic_traffic.lock();
+        let is_held = |id: &PartitionId| self.broker.replicas.find_by_id(id.topic, id.index).is_some();
         topics.retain(|topic| image.topic(topic).is_some(), is_held);
         for (name, help, count) in counters {
             let mut family = Family::counter(name, help).with("", count(&all));
@@ -324,12 +335,12 @@ impl<E: Env> Broker<E> {
     }
 
     /// The cluster as the active controller sees it, and the controllers themselves.
-    fn tell_cluster(&self, out: &mut String) {
-        let (image, is_active) = (self.quorum.image(), self.quorum.is_active());
+    fn write_cluster(&self, out: &mut String) {
+        let (image, is_active) = (self.broker.quorum.image(), self.broker.quorum.controller.is_active());
         let gauge = |name, help, value: i64| Family::gauge(name, help).with("", value);
         let partitions = || image.topics().flat_map(|topic| &topic.partitions);
         let offline = if is_active { partitions().filter(|p| p.leader.is_none()).count() } else { 0 };
-        let ((epoch, leader), (end, committed)) = (self.quorum.leader(), self.quorum.ends());
+        let ((epoch, leader), (end, committed)) = (self.broker.quorum.leader(), self.broker.quorum.ends());
         let leader = leader.map_or(-1, |NodeId(leader)| leader.into());
         for family in [
             gauge(
@@ -345,18 +356,19 @@ impl<E: Env> Broker<E> {
             gauge(
                 "kafka_log_logmanager_offlinelogdirectorycount",
                 "Log directories that are offline",
-                self.replicas.directories().iter().filter(|dir| dir.state().is_offline()).count() as i64,
+                self.broker.replicas.directories().iter().filter(|dir| dir.state().is_offline()).count()
+                    as i64,
             ),
             gauge(
                 "ottla_write_buffer_bytes",
                 "Memory that holds batches until they are written to their segments",
-                self.replicas.node_wide().pool.used_bytes() as i64,
+                self.broker.replicas.node_wide().pool.used_bytes() as i64,
             ),
             gauge("kafka_server_raftmetrics_current_leader", "Controller, or -1", leader),
             gauge(
                 "kafka_server_raftmetrics_current_vote",
                 "Node that this one voted for, or -1",
-                self.quorum.vote(),
+                self.broker.quorum.vote(),
             ),
             gauge("kafka_server_raftmetrics_current_epoch", "Epoch of the controller", epoch.0.into()),
             gauge(
@@ -371,7 +383,7 @@ impl<E: Env> Broker<E> {
             ),
             Family::gauge("kafka_server_raftmetrics_current_state", "Role of this node in the quorum").with(
                 &["current_state", "state"]
-                    .map(|name| label(name, &self.quorum.role().to_lowercase()))
+                    .map(|name| label(name, &self.broker.quorum.role().to_lowercase()))
                     .join(","),
                 1,
             ),

@@ -47,7 +47,7 @@ impl<E: Env> Partition<E> {
 
     /// Returns the files to sync in this round of the flusher.
     pub(crate) fn sync_set(self: &Arc<Self>) -> Option<SyncSet<E::Disk>> {
-        self.queued.clear();
+        self.marks.sync_began();
         let mut inner = self.lock();
         let set = inner.log.as_mut().ok()?.sync_set();
         if is_exhausted(&set) {
@@ -58,7 +58,7 @@ impl<E: Env> Partition<E> {
             {
                 log.close_all();
             }
-            self.shared.queues.enqueue_later(&self.queued, self);
+            self.marks.retry_sync(self);
             return None;
         }
         inner.disk_result("opening files to sync", set).ok()
@@ -66,7 +66,7 @@ impl<E: Env> Partition<E> {
 
     /// Begins a checkpoint and returns the files that it must sync.
     pub(crate) fn checkpoint_set(self: &Arc<Self>) -> Option<SyncSet<E::Disk>> {
-        self.touched.clear();
+        self.marks.checkpoint_began();
         let mut inner = self.lock();
         let log = inner.log.as_mut().ok()?;
         let set = if self.shared.node.descriptors.exceeds_lazy_threshold() {
@@ -75,7 +75,7 @@ impl<E: Env> Partition<E> {
             log.checkpoint_set()
         };
         if is_exhausted(&set) {
-            self.shared.queues.touch(&self.touched, self);
+            self.marks.request_checkpoint(self);
             return None;
         }
         inner.disk_result("writing indexes and snapshots", set).ok()
@@ -114,7 +114,7 @@ impl<E: Env> Partition<E> {
 
     /// Ends an attempt at the partition's first checkpoint. If it failed, the partition is queued again.
     pub(crate) fn end_first_checkpoint(self: &Arc<Self>) {
-        self.young.clear();
+        self.marks.first_checkpoint_ended();
         self.written(&self.lock());
     }
 }

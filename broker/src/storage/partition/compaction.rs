@@ -76,7 +76,7 @@ impl<E: Env> Partition<E> {
     /// Starts to compact the log, unless a change of settings has made it ineligible since it was selected.
     pub(crate) fn compact(&self, rules: &CompactionRules) -> Option<Compaction<E::Disk>> {
         let inner = self.lock();
-        let log = inner.log.as_ref().ok().filter(|_| !inner.is_moving)?;
+        let log = inner.log.as_ref().ok().filter(|_| inner.suspensions.may_compact())?;
         let limit = inner.compactable_to(log, self.env.now());
         log.dirty_ratio(limit, rules.now, &rules.expiry).map(|_| log.compact(limit, rules))
     }
@@ -86,8 +86,9 @@ impl<E: Env> Partition<E> {
     #[cfg(feature = "real")]
     pub(crate) fn seal_below(&self, end: Option<Offset>, now: Timestamp) -> Option<(Offset, Offset)> {
         let mut inner = self.lock();
-        let (high_watermark, is_moving) = (inner.high_watermark, inner.is_moving);
-        let log = inner.log.as_mut().ok().filter(|_| !is_moving)?;
+        let high_watermark = inner.high_watermark;
+        let may_compact = inner.suspensions.may_compact();
+        let log = inner.log.as_mut().ok().filter(|_| may_compact)?;
         let (end, stable) = (end.unwrap_or(log.log_end()), log.last_stable(high_watermark));
         let rolled = if end <= stable { log.roll_below(end, now) } else { Ok(()) };
         inner.disk_result("starting a segment", rolled).ok()?;
@@ -98,8 +99,8 @@ impl<E: Env> Partition<E> {
     /// directory is synced.
     pub(crate) fn replace(&self, new: Replacement<E::Disk>) -> Option<(String, Replaced)> {
         let mut inner = self.lock();
-        let is_moving = inner.is_moving;
-        let log = inner.log.as_mut().ok().filter(|_| !is_moving)?;
+        let may_compact = inner.suspensions.may_compact();
+        let log = inner.log.as_mut().ok().filter(|_| may_compact)?;
         let (dir, replaced) = (log.dir().to_owned(), log.replace(new));
         let replaced = inner.unretriable_result("replacing segments", replaced).ok()??;
         Some((dir, replaced))

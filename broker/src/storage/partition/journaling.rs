@@ -4,7 +4,7 @@ use std::{io, sync::Arc};
 
 use ottla_core::{
     env::{Disk, Env},
-    log::journal::Range,
+    log::{Log, journal::Range},
     types::Offset,
 };
 
@@ -13,6 +13,20 @@ use super::{Inner, Partition, replication::Role};
 /// The maximum size of one partition's range in a journal record. Writing a larger range twice would take
 /// longer than syncing its segment.
 const RANGE_MAX_BYTES: usize = 128 * 1024;
+
+/// The segments of an offline log that must be synced before the journal forgets their records.
+pub(super) struct OfflineSegments<D: Disk>(Vec<D::File>);
+
+impl<D: Disk> OfflineSegments<D> {
+    pub(super) fn none() -> Self {
+        OfflineSegments(Vec::new())
+    }
+
+    /// Keeps those segments of a log that is about to go offline.
+    pub(super) fn of(log: &Log<D>) -> Self {
+        OfflineSegments(log.journaled_files(log.log_end()).unwrap_or_default())
+    }
+}
 
 impl<E: Env> Inner<E> {
     pub(super) fn may_journal(&self) -> bool {
@@ -31,7 +45,7 @@ impl<E: Env> Partition<E> {
         let log = inner.log.as_ref().ok().filter(|_| inner.may_journal())?;
         let range = log.journal_range(RANGE_MAX_BYTES)?;
         // Writers queue the partition under the same lock, so none is missed.
-        self.queued.clear();
+        self.marks.sync_began();
         Some(range)
     }
 
@@ -52,7 +66,7 @@ impl<E: Env> Partition<E> {
         let inner = self.lock();
         match &inner.log {
             Ok(log) => log.journaled_files(end),
-            Err(_) => Ok(inner.journaled_files.clone()),
+            Err(_) => Ok(inner.offline_segments.0.clone()),
         }
     }
 }

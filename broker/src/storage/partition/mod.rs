@@ -14,7 +14,9 @@ mod checkpoint_state;
 mod checkpoints;
 mod cold;
 mod compaction;
+mod completion;
 mod deferred;
+mod flush_marks;
 mod journaling;
 pub(crate) mod linked;
 mod metadata_errors;
@@ -29,6 +31,7 @@ pub(crate) mod shared;
 mod state;
 pub(crate) mod storage_errors;
 pub(crate) mod subscriptions;
+mod suspensions;
 pub(crate) mod tiering;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
@@ -47,7 +50,7 @@ use std::{
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::{
-    env::{Disk, Env, disk::Trouble},
+    env::{Env, disk::Trouble},
     errors::ErrorCode,
     limits::UNSYNCED_SEGMENTS_MAX,
     log::{
@@ -75,7 +78,7 @@ use self::{
     transactions::VerificationGuards,
     waiters::{Reached, Waiters},
 };
-use crate::{common::error::DISK_FULL_BACKOFF, storage::backlog::Mark};
+use crate::common::error::DISK_FULL_BACKOFF;
 
 /// A partition of a topic, as this broker serves it.
 pub(crate) struct Partition<E: Env> {
@@ -87,14 +90,7 @@ pub(crate) struct Partition<E: Env> {
     pub index: PartitionIndex,
     env: E,
     shared: Arc<Shared<E>>,
-    /// Set while the partition waits for the flusher.
-    queued: Mark,
-    /// Set while the partition waits for the next checkpoint.
-    touched: Mark,
-    /// Set while the partition waits for its first checkpoint.
-    young: Mark,
-    /// Set while the partition waits for a sync that is due after `flush.ms`.
-    aging: Mark,
+    marks: flush_marks::FlushMarks,
     read_checks: read_checks::ReadChecks,
     pub(crate) validated: validated::ValidatedFields,
     /// Set until a client first asks for a partition whose opening was deferred.
@@ -107,8 +103,7 @@ struct Inner<E: Env> {
     arrivals: arrivals::Arrivals,
     /// The log, or the reason why it is offline.
     log: Result<Log<E::Disk>, Offline>,
-    /// The segments of an offline log that must be synced before the journal forgets their records.
-    journaled_files: Vec<<E::Disk as Disk>::File>,
+    offline_segments: journaling::OfflineSegments<E::Disk>,
     epoch: LeaderEpoch,
     /// The first epoch of this broker's uninterrupted leadership. Everything it has appended since is still
     /// in the log.
@@ -119,21 +114,13 @@ struct Inner<E: Env> {
     /// log's high watermark starts at 0 in each process.
     ever_committed: Option<Offset>,
     waiters: Waiters,
-    /// Set while a background task completes the writes in flight.
-    completing: bool,
-    /// Wakes that task while the directory counts its write as in flight. A log that goes offline drops the write's ticket.
-    completer: Option<Waker>,
+    completion: completion::CompletionTask,
     /// A wrapping count of writes, used to time one write in sixteen.
     writes: u8,
-    /// Set while a role change is pending. Appends are rejected meanwhile.
-    is_changing: bool,
+    suspensions: suspensions::Suspensions,
     truncation: truncation::Truncation,
     /// How often the high watermark was lowered ahead of a truncation.
     uncommits: u32,
-    /// Set while the log is copied to another directory. It is not compacted meanwhile.
-    is_moving: bool,
-    /// Set during shutdown. Appends are rejected because the final checkpoint would not cover them.
-    is_finished: bool,
     /// Set from a start after a crash until a compacted replica has caught up. An old image of a volume looks like a crash.
     may_be_outdated: bool,
     queue_hold: queue_hold::QueueHold,
@@ -245,21 +232,19 @@ impl<E: Env> Partition<E> {
         let mut inner = Inner {
             arrivals: Default::default(),
             log,
-            journaled_files: Vec::new(),
+            offline_segments: journaling::OfflineSegments::none(),
             epoch: LeaderEpoch(-1),
             leads_since: LeaderEpoch(-1),
             role: Role::Follower(None),
             high_watermark,
             ever_committed: None,
             waiters: Waiters::default(),
-            completing: false,
-            completer: None,
+            completion: Default::default(),
             writes: 0,
-            is_changing: false,
+            suspensions: Default::default(),
             truncation: Default::default(),
             uncommits: 0,
-            is_moving: false,
-            is_finished: false,
+
             may_be_outdated: false,
             queue_hold: queue_hold::QueueHold::default(),
             is_listed_unsynced: false,
@@ -280,10 +265,7 @@ impl<E: Env> Partition<E> {
             index,
             env,
             shared,
-            queued: Mark::new(),
-            touched: Mark::new(),
-            young: Mark::new(),
-            aging: Mark::new(),
+            marks: flush_marks::FlushMarks::new(),
             read_checks: Default::default(),
             validated: Default::default(),
             is_unasked: inner.log.as_ref().is_err_and(|offline| offline.deferred.is_some()).into(),
@@ -426,11 +408,11 @@ impl<E: Env> Partition<E> {
         }
         match submitted {
             Err(e) => inner.write_failed(&e),
-            Ok(()) if inner.completing => {}
+            Ok(()) if inner.completion.is_running() => {}
             Ok(()) => match inner.complete(&mut Context::from_waker(Waker::noop())) {
                 Poll::Ready(()) => self.written(inner),
                 Poll::Pending => {
-                    inner.completing = true;
+                    inner.completion.started();
                     let partition = self.clone();
                     self.env.spawn("complete-writes", async move { partition.complete_later().await });
                 }
@@ -451,10 +433,7 @@ impl<E: Env> Partition<E> {
                     .as_ref()
                     .filter(|_| done.is_pending())
                     .map(|writes| writes.begin(0, 0));
-                inner.completer = _in_flight.as_ref().map(|_| cx.waker().clone());
-                if done.is_ready() {
-                    inner.completing = false;
-                }
+                inner.completion.polled(done.is_ready(), _in_flight.as_ref().map(|_| cx.waker().clone()));
                 self.written(&inner);
                 let lacks_space = inner.lacks_space();
                 if lacks_space { Poll::Ready(true) } else { done.map(|()| false) }
@@ -482,18 +461,18 @@ impl<E: Env> Partition<E> {
         let is_due =
             log.config().flush_messages <= unsynced || UNSYNCED_SEGMENTS_MAX <= log.unsynced_segments();
         if is_due || !inner.is_listed_unsynced && 0 < unsynced {
-            self.shared.queues.enqueue(&self.queued, self);
+            self.marks.request_sync(self);
         } else if 0 < unsynced
             && let Some(after) = log.config().flush_after
         {
-            self.shared.queues.enqueue_after(&self.aging, self, after);
+            self.marks.request_sync_after(self, after);
         }
         if log.recovery_point() < log.log_end() {
-            self.shared.queues.touch(&self.touched, self);
+            self.marks.request_checkpoint(self);
             // Until a checkpoint shows that the log has records, recovery would mistake missing or empty
             // files for a new log.
             if log.local_start() < log.log_end() && inner.checkpointed.recovery_point <= log.local_start() {
-                self.shared.queues.enqueue_first_checkpoint(&self.young, self);
+                self.marks.request_first_checkpoint(self);
             }
         }
     }
@@ -731,12 +710,12 @@ impl<E: Env> Partition<E> {
     /// Stops appends permanently, so that the next checkpoint is the final one.
     pub(crate) fn finish(self: &Arc<Self>) {
         let mut inner = self.lock();
-        inner.is_finished = true;
+        inner.suspensions.shut_down();
         let is_light = self.shared.node.descriptors.exceeds_lazy_threshold();
         let is_longer = inner.log.as_mut().is_ok_and(|log| !(is_light && log.is_bare()) && log.finish());
         drop(inner);
         if is_longer {
-            self.shared.queues.touch(&self.touched, self);
+            self.marks.request_checkpoint(self);
         }
     }
 
@@ -867,7 +846,11 @@ impl<E: Env> Inner<E> {
     /// high watermark and no role change is pending.
     fn replica_positions(&self) -> Result<Positions, ErrorCode> {
         let is_written = self.log.as_ref().is_ok_and(|log| self.high_watermark <= log.completed_end());
-        if is_written && !self.is_changing { self.positions() } else { Err(ErrorCode::NotLeaderOrFollower) }
+        if is_written && !self.suspensions.is_changing_role() {
+            self.positions()
+        } else {
+            Err(ErrorCode::NotLeaderOrFollower)
+        }
     }
 
     /// Returns the end offset of the persisted records. That is normally the synced end. It is the written

@@ -16,7 +16,7 @@ const COMMIT_WITHIN: Duration = Duration::from_millis(500);
 impl<E: Env> Partition<E> {
     /// Suspends or resumes compaction, which would replace files that are being copied.
     pub(crate) fn set_moving(&self, is_moving: bool) {
-        self.lock().is_moving = is_moving;
+        self.lock().suspensions.set_moving(is_moving);
     }
 
     /// Returns the log's layout, or `None` if it is offline.

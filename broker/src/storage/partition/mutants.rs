@@ -32,7 +32,8 @@ impl<E: Env> Partition<E> {
         }
         self.quiesce().await;
         let mut inner = self.lock();
-        (inner.is_changing, inner.role) = (false, Role::Follower(None));
+        inner.suspensions.end_role_change();
+        inner.role = Role::Follower(None);
         Some((inner.epoch, inner.high_watermark))
     }
 }

@@ -109,7 +109,7 @@ impl<E: Env> Partition<E> {
         inner.tiering.empty.is_complete = true;
         inner.tiering.empty.is_behind = false;
         // If a role change is in progress, leave it to assign the role.
-        if !inner.is_changing
+        if !inner.suspensions.is_changing_role()
             && let Some(pending) = inner.tiering.empty.pending.take()
         {
             let (me, image, min_in_sync) = *pending;
@@ -158,7 +158,7 @@ impl<E: Env> Partition<E> {
     pub(crate) fn next_local_start(&self, to: Offset, generation: u64) -> Option<NextLocalStart<E::Disk>> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok().filter(|log| log.generation() == generation)?;
-        let is_allowed = inner.tiering.settings.is_enabled && !inner.is_moving && !inner.is_finished;
+        let is_allowed = inner.tiering.settings.is_enabled && inner.suspensions.may_change_start();
         let is_within = log.local_start() < to && to <= log.recovery_point().min(inner.high_watermark);
         (is_allowed && is_within).then(|| NextLocalStart {
             log_start: log.log_start(),
@@ -213,7 +213,7 @@ impl<E: Env> Partition<E> {
     pub(crate) fn may_restart_from(&self, start: &LocalStart) -> bool {
         let inner = self.lock();
         let is_behind = inner.log.as_ref().is_ok_and(|log| !log.is_writing() && log.log_end() < start.offset);
-        is_behind && !inner.is_moving && !inner.is_finished
+        is_behind && inner.suspensions.may_change_start()
     }
 
     /// Restarts the log at a local start that is durable, and returns the files that must be synced. Recovery

@@ -94,7 +94,7 @@ impl<E: Env> Inner<E> {
             return Err(ErrorCode::KafkaStorageError);
         }
         match &self.role {
-            _ if self.is_changing || self.is_finished => Err(ErrorCode::NotLeaderOrFollower),
+            _ if !self.suspensions.may_append() => Err(ErrorCode::NotLeaderOrFollower),
             Role::Leader(leader) if acks_all && !leader.has_min_in_sync() => {
                 reached(Situation::NotEnough);
                 Err(ErrorCode::NotEnoughReplicas)
@@ -130,7 +130,9 @@ impl<E: Env> Partition<E> {
     /// them before waiting for any, so that one sync covers them all.
     pub(crate) fn expect_role(&self, me: NodeId, image: &PartitionImage) {
         let mut inner = self.lock();
-        inner.is_changing |= !inner.has_role(image) && !inner.stays_leader(me, image);
+        if !inner.has_role(image) && !inner.stays_leader(me, image) {
+            inner.suspensions.begin_role_change();
+        }
     }
 
     /// Stops appends before a role change and waits until the whole log is persisted. This is needed because
@@ -140,7 +142,7 @@ impl<E: Env> Partition<E> {
         loop {
             {
                 let mut inner = self.lock();
-                inner.is_changing = true;
+                inner.suspensions.begin_role_change();
                 let Ok(log) = &inner.log else { return };
                 let end = log.log_end();
                 if !log.is_writing() && end <= inner.persisted_end() && !inner.truncation.is_running() {
@@ -199,13 +201,13 @@ impl<E: Env> Partition<E> {
     }
 
     /// Applies an `image` without a leader, so that the log can be truncated before the next role change. If
-    /// the partition is already leaderless, `is_changing` may be set for that next change. It is cleared,
+    /// the partition is already leaderless, appends may be suspended for that next change. That ends,
     /// because it would block the truncation.
     pub(crate) async fn become_leaderless(self: &Arc<Self>, me: NodeId, image: &PartitionImage) {
         self.take_role(me, image, 1, None).await;
         let mut inner = self.lock();
         if matches!(inner.role, Role::Follower(None)) {
-            inner.is_changing = false;
+            inner.suspensions.end_role_change();
         }
     }
 
@@ -243,7 +245,7 @@ impl<E: Env> Partition<E> {
             }
             Role::Follower(image.leader)
         };
-        inner.is_changing = false;
+        inner.suspensions.end_role_change();
         self.abort_copied(inner);
         self.abort_unmarked(inner);
         inner.waiters.notify_all();
@@ -509,7 +511,7 @@ impl<E: Env> Partition<E> {
     pub(crate) fn follows(&self, leader: NodeId) -> Option<FollowerPosition> {
         let inner = self.lock();
         let is_following = matches!(inner.role, Role::Follower(Some(node)) if node == leader);
-        if !is_following || inner.is_changing {
+        if !is_following || inner.suspensions.is_changing_role() {
             return None;
         }
         match &inner.log {
@@ -598,7 +600,7 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         let is_of_epoch = inner.epoch == epoch;
         planted!("replica/appends-of-older-epochs": is_of_epoch = true);
-        if !is_of_epoch || inner.leads() || inner.is_changing || inner.is_finished {
+        if !is_of_epoch || inner.leads() || !inner.suspensions.may_append() {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         let is_replica = matches!(inner.role, Role::Follower(_));
@@ -725,7 +727,7 @@ impl<E: Env> Partition<E> {
         reset: bool,
     ) -> Result<bool, ErrorCode> {
         let mut inner = self.lock();
-        if inner.epoch != epoch || inner.leads() || inner.is_changing {
+        if inner.epoch != epoch || inner.leads() || inner.suspensions.is_changing_role() {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         let is_quorum = matches!(inner.role, Role::Quorum { .. });
@@ -766,7 +768,7 @@ impl<E: Env> Partition<E> {
         now: Timestamp,
     ) -> Result<SyncSet<E::Disk>, ErrorCode> {
         let mut inner = self.lock();
-        if inner.epoch != epoch || inner.leads() || inner.is_changing {
+        if inner.epoch != epoch || inner.leads() || inner.suspensions.is_changing_role() {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         let is_quorum = matches!(inner.role, Role::Quorum { .. });

@@ -14,7 +14,7 @@
 //! A full disk or a shortage of file descriptors does not mean that the disk or the replica is bad. A log
 //! that could not be created, opened or written for such a reason is reopened when the shortage ends.
 
-use std::{io, sync::Arc, task::Waker, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use ottla_core::{
     env::{Disk, Env, File, OpenMode, disk::Trouble},
@@ -28,7 +28,7 @@ use ottla_core::{
     types::{NodeId, Offset},
 };
 
-use super::{Inner, Partition, alerts::Alerts, replication::Role};
+use super::{Inner, Partition, alerts::Alerts, journaling::OfflineSegments, replication::Role};
 
 /// The storage errors that a partition has had without going offline.
 pub(super) struct StorageErrors {
@@ -189,7 +189,7 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         inner.role = Role::Follower(None);
         inner.fail(why);
-        inner.journaled_files.clear();
+        inner.offline_segments = OfflineSegments::none();
         self.shared.buffer.discard(self);
     }
 
@@ -556,11 +556,11 @@ impl<E: Env> Inner<E> {
             log_start: log.log_start().min(self.checkpointed.log_start),
         };
         // This cannot fail: a log keeps these files open.
-        self.journaled_files = log.journaled_files(log.log_end()).unwrap_or_default();
-        ottla_core::planted!("journal/forgets-offline-logs", self.journaled_files.clear(););
+        self.offline_segments = OfflineSegments::of(log);
+        ottla_core::planted!("journal/forgets-offline-logs", self.offline_segments = OfflineSegments::none(););
         self.log = Err(Offline::new(why, trouble, checkpointed));
         self.errors.alerts.note_offline();
-        self.completer.take().into_iter().for_each(Waker::wake);
+        self.completion.interrupt();
         self.waiters.notify_all();
     }
 

@@ -65,7 +65,7 @@ pub(crate) struct TierState {
 
 impl<E: Env> Inner<E> {
     fn leads_in(&self, epoch: LeaderEpoch) -> bool {
-        self.epoch == epoch && self.leads() && !self.is_changing
+        self.epoch == epoch && self.leads() && !self.suspensions.is_changing_role()
     }
 
     /// The first offset that must remain unchanged until it is uploaded.
@@ -198,7 +198,7 @@ impl<E: Env> Partition<E> {
         }
         if log.closed_end(from).is_some_and(|end| log.durable_end() < end || log.has_buffered_below(end)) {
             // A topic that relies on the page cache would not sync the segment before the next checkpoint.
-            self.shared.queues.enqueue(&self.queued, self);
+            self.marks.request_sync(self);
         }
         let range = log.upload_part(offsets, positions.high_watermark);
         range.map_err(|e| inner.cannot_read(from, &e))
@@ -248,7 +248,7 @@ impl<E: Env> Partition<E> {
         };
         self.tier_state().is_some_and(is_same) && {
             let inner = self.lock();
-            !inner.is_moving && !inner.is_finished
+            inner.suspensions.may_change_start()
         }
     }
 
@@ -271,7 +271,7 @@ impl<E: Env> Partition<E> {
     /// Closes the active segment if it has the record at `from`, as the leader of `epoch`.
     pub(crate) fn roll_for_upload(&self, epoch: LeaderEpoch, from: Offset) {
         let mut inner = self.lock();
-        let may_roll = inner.leads_in(epoch) && !inner.is_finished;
+        let may_roll = inner.leads_in(epoch) && inner.suspensions.may_append();
         let Ok(log) = &mut inner.log else { return };
         if may_roll && (log.active_base()..log.log_end()).contains(&from) {
             let rolled = log.roll_now(self.env.wall());

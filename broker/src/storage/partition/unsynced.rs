@@ -9,8 +9,8 @@ use super::Partition;
 impl<E: Env> Partition<E> {
     /// Queues the partition for a sync because its `flush.ms` has elapsed.
     pub(crate) fn has_aged(self: &Arc<Self>) {
-        self.aging.clear();
-        self.shared.queues.enqueue(&self.queued, self);
+        self.marks.delay_elapsed();
+        self.marks.request_sync(self);
     }
 
     /// Applies new topic settings to the log.

@@ -1,6 +1,7 @@
 //! Answers to clients while a part of the cluster is missing: codes that clients know, and leaders in reach.
 
 mod coordinators;
+mod elections;
 mod frozen;
 mod library;
 mod mishaps;

@@ -53,7 +53,7 @@ impl<D: Disk> Log<D> {
     pub fn buffer_staged(&mut self, pool: &Arc<Pool>) -> Option<Buffered<D>> {
         let (bytes, active) = (self.staged.iter().map(Bytes::len).sum(), self.segments.last_mut()?);
         let is_small = (1..=APPEND_MAX_BYTES).contains(&bytes);
-        if !is_small || self.journal_start.0 <= active.base || !self.writes.is_empty() {
+        if !is_small || self.durability.unjournaled().0 <= active.base || !self.writes.is_empty() {
             return None;
         }
         let file = active.file(&self.disk).ok()?;
@@ -69,7 +69,8 @@ impl<D: Disk> Log<D> {
     /// Whether a segment that begins below `end` has buffered bytes that are not yet in its file.
     #[doc(hidden)]
     pub fn has_buffered_below(&self, end: Offset) -> bool {
-        let mut unsynced = self.segments.iter().rev().take_while(|segment| self.synced_end < segment.end);
+        let mut unsynced =
+            self.segments.iter().rev().take_while(|segment| self.durability.synced_end() < segment.end);
         unsynced.any(|segment| segment.base < end && segment.buffered_from().is_some())
     }
 

@@ -109,7 +109,7 @@ impl<D: Disk> Log<D> {
     /// Everything below `limit` must be committed, outside any open transaction, and below the recovery point
     /// in the directory's checkpoint.
     pub fn dirty_ratio(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
-        self.dirty_ratio_after_checkpoint(limit.min(self.recovery_point), now, expiry)
+        self.dirty_ratio_after_checkpoint(limit.min(self.durability.recovery_point()), now, expiry)
     }
 
     #[doc(hidden)]
@@ -149,7 +149,8 @@ impl<D: Disk> Log<D> {
     /// Starts a compaction run. `limit` has the same meaning as in [`Log::dirty_ratio`].
     pub fn compact(&self, limit: Offset, rules: &CompactionRules) -> Compaction<D> {
         let cleaned = self.compacted_to;
-        let found = &self.segments[..self.compactable(limit.min(self.recovery_point), &rules.expiry)];
+        let found =
+            &self.segments[..self.compactable(limit.min(self.durability.recovery_point()), &rules.expiry)];
         let source = |s: &Segment<D>| Source {
             base: s.base,
             end: s.end,
@@ -171,7 +172,7 @@ impl<D: Disk> Log<D> {
                 aborted: self.aborted.between(self.segments[0].base, end),
                 last_of_producers: self.producers.last_offsets().collect::<BTreeSet<_>>(),
                 epochs: self.epochs.clone(),
-                generation: self.generation,
+                generation: self.durability.generation(),
             },
         )
     }
@@ -191,7 +192,8 @@ impl<D: Disk> Log<D> {
         // An empty active segment also ends at `end`, and is not replaced.
         let last = self.segments.partition_point(|s| s.base < end);
         let covers = self.segments.get(first).is_some_and(|s| s.base == base) && first < last;
-        let is_same = self.config.compact && generation == self.generation && last < self.segments.len();
+        let is_same =
+            self.config.compact && generation == self.durability.generation() && last < self.segments.len();
         if !covers || !is_same || self.segments[last - 1].end != end {
             discard(&self.disk, &self.dir, base);
             return Ok(None);
@@ -230,7 +232,7 @@ impl<D: Disk> Log<D> {
     pub fn retire(&self, replaced: &Replaced) -> io::Result<Vec<String>> {
         let mut renamed = Vec::new();
         // After a truncation, a file with this name may hold new entries.
-        if replaced.generation == self.generation || self.aborted.is_stale(replaced.base) {
+        if replaced.generation == self.durability.generation() || self.aborted.is_stale(replaced.base) {
             let aborted = segment::path(&self.dir, replaced.base, segment::TXNINDEX);
             renamed.extend(segment::rename_deleted(&self.disk, &aborted)?);
         }

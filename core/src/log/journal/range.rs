@@ -5,7 +5,6 @@ use std::io;
 use crate::{
     env::Disk,
     log::{Log, buffer::SegmentReader},
-    planted,
     types::{LeaderEpoch, Offset},
 };
 
@@ -59,8 +58,8 @@ impl<D: Disk> Log<D> {
     /// is in flight, or the active segment has never been synced. The journal thus only extends files whose
     /// names survive a power loss.
     pub fn journal_range(&self, max_bytes: usize) -> Option<Range<D>> {
-        let (active, (from, written)) = (self.segments.last()?, self.journal_start);
-        let len = self.written_bytes - written;
+        let active = self.segments.last()?;
+        let (from, len) = self.durability.unjournaled();
         if from <= active.base || self.is_writing() || (max_bytes as u64) < len {
             return None;
         }
@@ -70,19 +69,15 @@ impl<D: Disk> Log<D> {
             len: len as usize,
             follows: self.epochs.epoch_at(from + -1),
             end: self.log_end,
-            written: self.written_bytes,
-            generation: self.generation,
+            written: self.durability.written_bytes(),
+            generation: self.durability.generation(),
         })
     }
 
     /// Records that `range` is durable in the journal. A range from before a truncation does not advance the
     /// durable end.
     pub fn journaled(&mut self, range: &Range<D>) {
-        if range.generation == self.generation {
-            self.durable_end = self.durable_end.max(range.end);
-            self.journal_start = self.journal_start.max((range.end, range.written));
-            planted!("journal/counts-as-synced", self.synced_end = self.durable_end;);
-        }
+        self.durability.journaled(range.generation, range.end, range.written);
         self.check();
     }
 
@@ -91,11 +86,12 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// A segment cannot be opened.
     pub fn journaled_files(&self, end: Offset) -> io::Result<Vec<D::File>> {
-        let end = end.min(self.durable_end);
-        if end <= self.synced_end {
+        let end = end.min(self.durability.durable_end());
+        if end <= self.durability.synced_end() {
             return Ok(Vec::new());
         }
-        let unsynced = self.segments.iter().rev().take_while(|segment| self.synced_end < segment.end);
+        let unsynced =
+            self.segments.iter().rev().take_while(|segment| self.durability.synced_end() < segment.end);
         unsynced.filter(|segment| segment.base < end).map(|segment| segment.file(&self.disk)).collect()
     }
 }

@@ -65,15 +65,15 @@ impl<D: Disk> Log<D> {
         report: &mut Report,
         now: Timestamp,
     ) -> io::Result<Option<Offset>> {
-        let (mut first_rejected, mut written) = (None, self.written_bytes);
+        let (mut first_rejected, mut written) = (None, self.durability.written_bytes());
         for entry in entries.iter().filter(|entry| entry.is_uncertain == uncertain) {
             first_rejected = self.stage_entry(&reader.read(entry)?, entry.previous_epoch, report, now)?;
             if first_rejected.is_some() && !uncertain {
                 break;
             }
-            if written + STAGED_MAX_BYTES <= self.written_bytes {
+            if written + STAGED_MAX_BYTES <= self.durability.written_bytes() {
                 self.write_staged().await?;
-                written = self.written_bytes;
+                written = self.durability.written_bytes();
             }
         }
         self.write_staged().await.map(|()| first_rejected)

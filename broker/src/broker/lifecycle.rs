@@ -1,35 +1,49 @@
-//! A broker in its cluster: it registers, sends heartbeats, and stops without leaving anybody waiting.
+//! A broker's session with the controller: registration, heartbeats and controlled shutdown.
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
 use ottla_core::{
     controller::{
-        BrokerImage, Image, PartitionImage,
+        BrokerImage,
         brokers::{Heartbeat, HeartbeatReply, Registration},
         records::{Endpoint, NEWEST_KIND},
     },
     env::{Env, disk::replace_file, until},
     errors::ErrorCode,
-    types::{BrokerEpoch, Offset, PartitionIndex, Uuid},
+    types::{BrokerEpoch, NodeId, Offset, PartitionIndex, Uuid},
 };
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 
 use crate::{
-    broker::Broker,
-    common::{StartError, error::with_room, files::EPOCH_FILE},
-    node::directory::read_epoch,
-    storage::replicas::Doubted,
+    common::{
+        StartError,
+        clock::ComparedClock,
+        error::with_room,
+        files::{EPOCH_FILE, read_epoch},
+        metrics::Metrics,
+        published::Published,
+        settings::Settings,
+    },
+    controller::{Channel, Common},
+    quorum::Quorum,
+    storage::replicas::{Doubted, ReplicaManager},
 };
 
-/// The pause between two questions to a controller that is not there.
+/// The backoff while no controller responds.
 const BACKOFF: Duration = Duration::from_millis(50);
-/// After how long a broker says what it waits for.
-const SAID_AFTER: Duration = Duration::from_secs(1);
-/// After how long a registration that keeps timing out moves to a new connection. A controller refuses requests on a connection
-/// that is older than the broker's latest, and it may have accepted an abandoned connection last.
+/// How long a broker waits to register before it logs the reason.
+const LOG_AFTER: Duration = Duration::from_secs(1);
+/// After how long a registration that keeps timing out moves to a new connection. A controller refuses
+/// requests on a connection that is older than the broker's latest, and it may have accepted an abandoned
+/// connection last.
 const RECONNECT_AFTER: Duration = Duration::from_secs(10);
 
 /// The identity with which a broker registers.
@@ -41,14 +55,57 @@ pub(crate) struct Identity {
     pub(crate) in_doubt: BTreeMap<Uuid, Doubted>,
 }
 
-impl<E: Env> Broker<E> {
-    /// The broker epoch that the directory was served in last.
-    pub(crate) fn last_epoch(&self) -> Result<BrokerEpoch, StartError> {
-        read_epoch(&self.disk)
+/// This broker's session with the controller.
+pub(crate) struct Lifecycle<E: Env> {
+    env: E,
+    /// The primary log directory.
+    disk: E::Disk,
+    node: NodeId,
+    settings: Arc<Published<Settings>>,
+    clock: Arc<ComparedClock>,
+    metrics: Arc<Metrics>,
+    replicas: Arc<ReplicaManager<E>>,
+    quorum: Arc<Quorum<E>>,
+    channel: Arc<Channel<E>>,
+    stopping: CancellationToken,
+    is_registering: AtomicBool,
+    /// The broker is about to stop, so every heartbeat asks for a controlled shutdown.
+    is_leaving: AtomicBool,
+    wake_heartbeats: Notify,
+}
+
+impl<E: Env> Lifecycle<E> {
+    pub(crate) fn new(common: &Common<E>, disk: E::Disk, node: NodeId) -> Arc<Self> {
+        let Common { env, settings, clock, metrics, replicas, channel, stopping } = common.clone();
+        Arc::new(Lifecycle {
+            env,
+            disk,
+            node,
+            settings,
+            clock,
+            metrics,
+            replicas,
+            quorum: channel.quorum.clone(),
+            channel,
+            stopping,
+            is_registering: false.into(),
+            is_leaving: false.into(),
+            wake_heartbeats: Notify::new(),
+        })
     }
 
-    /// Registers, again and again until the controller lets it in, and waits until that is known here. Who is registered
-    /// already says only what it doubts.
+    /// Whether a registration is in flight, so that the controller may know a later epoch than the log
+    /// directory.
+    pub(crate) fn is_registering(&self) -> bool {
+        self.is_registering.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn heartbeat_now(&self) {
+        self.wake_heartbeats.notify_one();
+    }
+
+    /// Registers, with retries, and waits until the registration is applied locally. A registered broker
+    /// calls this again to report suspect replicas.
     ///
     /// # Errors
     /// The cluster is another, or another process has this node's id.
@@ -56,7 +113,7 @@ impl<E: Env> Broker<E> {
         let in_doubt = identity.in_doubt.iter();
         // A report of damage must not depend on the disk that has just failed.
         let previous_epoch = match self.channel.epoch() {
-            BrokerEpoch::NONE => self.last_epoch()?,
+            BrokerEpoch::NONE => read_epoch(&self.disk)?,
             registered => registered,
         };
         let mut registration = Registration {
@@ -71,11 +128,11 @@ impl<E: Env> Broker<E> {
             connection: 0,
             newest_kind: NEWEST_KIND,
         };
-        let (mut said, began) = (ErrorCode::None, self.env.now());
+        let (mut logged, began) = (ErrorCode::None, self.env.now());
         let mut reconnect_at = began + RECONNECT_AFTER;
         let epoch = loop {
             if self.quorum.leader().1.is_some() {
-                self.registers.store(true, Ordering::Relaxed);
+                self.is_registering.store(true, Ordering::Relaxed);
             }
             match self.channel.register(&registration).await {
                 Ok(epoch) => break epoch,
@@ -109,8 +166,8 @@ impl<E: Env> Broker<E> {
                         self.channel.reconnect();
                     }
                     // A new controller takes a moment.
-                    let is_long = began + SAID_AFTER <= self.env.now();
-                    if is_long && std::mem::replace(&mut said, code) != code {
+                    let is_long = began + LOG_AFTER <= self.env.now();
+                    if is_long && std::mem::replace(&mut logged, code) != code {
                         tracing::info!("waiting to register with the controller: {code}");
                     }
                 }
@@ -121,35 +178,35 @@ impl<E: Env> Broker<E> {
             // A node that is set to send quick heartbeats also notices a new controller quickly.
             let pause = BACKOFF.min(self.settings.latest().intervals.heartbeat / 5);
             self.env.sleep(pause).await;
-            self.forget_mended(&mut registration);
+            self.forget_rebuilt(&mut registration);
         };
         // Before it serves anything: what it holds from now on is of this epoch.
         if epoch != self.channel.epoch() {
             let write = || replace_file(&self.disk, EPOCH_FILE, format!("{}\n", epoch.0).into());
             with_room(&self.env, "writing broker-epoch", write).await?;
         }
-        self.registers.store(false, Ordering::Relaxed);
+        self.is_registering.store(false, Ordering::Relaxed);
         self.channel.set_epoch(epoch);
         let registered = async { self.quorum.wait_applied(Offset(epoch.0 + 1)).await };
         self.stopping.run_until_cancelled(registered).await;
         Ok(())
     }
 
-    /// Takes back what a registration says of copies that were begun from scratch since its last try: as damaged ones they would never
+    /// Removes the replicas that were rebuilt since the last attempt. Reported as damaged, they would never
     /// be in sync again.
-    fn forget_mended(&self, registration: &mut Registration) {
-        let is_mended = |id: Uuid, index: i32| {
+    fn forget_rebuilt(&self, registration: &mut Registration) {
+        let is_rebuilt = |id: Uuid, index: i32| {
             self.replicas
                 .find_by_id(id, PartitionIndex(index))
                 .is_some_and(|partition| !partition.is_damaged())
         };
         for ((id, doubted), (_, damaged)) in registration.in_doubt.iter_mut().zip(&mut registration.damaged) {
-            let mended: Vec<i32> = damaged.extract_if(.., |index| is_mended(*id, *index)).collect();
-            doubted.retain(|index| !mended.contains(index));
+            let rebuilt: Vec<i32> = damaged.extract_if(.., |index| is_rebuilt(*id, *index)).collect();
+            doubted.retain(|index| !rebuilt.contains(index));
         }
     }
 
-    /// Why this broker is not let in beside another process with its id.
+    /// The error for a registration that conflicts with another process.
     fn duplicate(&self, directory: Uuid) -> StartError {
         let (node, image) = (self.node, self.quorum.image());
         let other = image.broker(node);
@@ -168,12 +225,8 @@ impl<E: Env> Broker<E> {
         })
     }
 
-    /// Tells the controller that this broker is there, once.
-    pub(crate) async fn heartbeat(
-        &self,
-        wants_fence: bool,
-        wants_shutdown: bool,
-    ) -> Result<HeartbeatReply, ErrorCode> {
+    /// Sends one heartbeat.
+    async fn heartbeat(&self, wants_fence: bool, wants_shutdown: bool) -> Result<HeartbeatReply, ErrorCode> {
         let (wall, now) = (self.env.wall(), self.env.now());
         let beat = Heartbeat {
             node: self.node,
@@ -201,25 +254,27 @@ impl<E: Env> Broker<E> {
         Ok(reply)
     }
 
-    pub(super) fn is_one_of_many(&self) -> bool {
+    pub(crate) fn has_peers(&self) -> bool {
         1 < self.quorum.image().brokers().count()
     }
 
-    /// A broker whose primary disk has failed to write leads nothing, until an operator has restarted it; one that could not open a
-    /// copy, until it can; one whose disk is stuck, until that answers.
+    /// Whether this broker must not lead: its primary disk has failed or is stalled, or it cannot open a
+    /// replica.
     fn wants_fence(&self) -> bool {
         // This node knows by the metadata who leads.
         let is_stuck = || self.channel.reach.is_stuck() || self.quorum.partition().lacks_space();
-        self.is_one_of_many() && (is_stuck() || self.failing().is_some())
+        self.has_peers() && (is_stuck() || self.failing().is_some())
     }
 
-    /// The failure of the primary disk for which this broker gives up leadership. An unopened sole replica does not count.
+    /// The failure of the primary disk for which this broker gives up leadership. An unopened sole replica
+    /// does not count.
     fn failing(&self) -> Option<String> {
         let image = self.quorum.image();
         self.replicas.offline().into_iter().find_map(|partition| {
             let offline = partition.failing().filter(|_| self.replicas.primary().holds(&partition))?;
             let placed = image.partition(partition.topic_id, partition.index);
-            // Root may own the files on all nodes. The broker then stays fenced only while another copy can be elected.
+            // Root may own the files on all nodes. The broker then stays fenced only while another copy can
+            // be elected.
             let has_others = placed.is_some_and(|placed| {
                 let may_lead = |node: &i32| {
                     image.is_active(*node)
@@ -255,114 +310,8 @@ impl<E: Env> Broker<E> {
         Ok(())
     }
 
-    /// Warns if this broker's `min.insync.replicas` is not the controllers': theirs counts.
-    pub(crate) fn name_idle_minimum(&self) {
-        const SETTING: &str = "min.insync.replicas";
-        let settings = self.settings.latest();
-        let (counts, own) = (self.quorum.image().default_min_in_sync(), settings.quorum.min_in_sync);
-        if let Some(own) = own.filter(|own| i64::from(*own) != counts as i64) {
-            tracing::warn!(
-                "{SETTING}: the effective value is {counts}, not this broker's {own}: set it on the \
-                 controllers or on each topic"
-            );
-        }
-    }
-
-    /// Names partitions of this broker that nobody can lead, and what to bring back: the log directory that a broker was
-    /// started without, if one has everything.
-    pub(crate) fn name_stranded(&self) {
-        let image = self.quorum.image();
-        let own = image.broker(self.node);
-        let (mut lost, mut absent) = (Vec::new(), BTreeMap::<_, Vec<String>>::new());
-        let is_damaged =
-            |id, index| self.replicas.find_by_id(id, index).is_some_and(|partition| partition.is_damaged());
-        for topic in image.topics() {
-            let is_stranded = |p: &PartitionImage| {
-                let leads_soon = own.is_some_and(|broker| p.returned(broker).is_some());
-                p.leader.is_none()
-                    && p.in_sync.is_empty()
-                    && p.eligible.is_empty()
-                    && p.has_replica(self.node.0)
-                    && !leads_soon
-            };
-            for (index, partition) in topic.partitions.iter().enumerate().filter(|(_, p)| is_stranded(p)) {
-                let name = format!("{}-{index}", topic.name);
-                match partition.absent.first() {
-                    Some(directory) => {
-                        let place = (directory.node, directory.directory.clone());
-                        absent.entry(place).or_default().push(name);
-                    }
-                    // Its own line tells the way out.
-                    None if is_damaged(topic.id, PartitionIndex(index as i32)) => {}
-                    None => lost.push(name),
-                }
-            }
-        }
-        for ((node, directory), partitions) in &absent {
-            // A restored directory gets its id at its first start.
-            let Ok(id) = directory[..].try_into().map(Uuid) else {
-                tracing::info!(
-                    "{} partitions are waiting for broker {node} with its restored directory",
-                    partitions.len()
-                );
-                continue;
-            };
-            tracing::warn!(
-                "{} partitions have no leader, {} among them: broker {node} runs without the log directory \
-                 that has their acknowledged records. Start broker {node} with that directory: its \
-                 meta.properties says directory.id={id}, and so does that of each older copy. Before you copy \
-                 single partitions out of it, run `ottla restore --journal-only` on it. If the \
-                 directory is lost, `ottla elect --unclean` elects another replica, and those records are \
-                 lost",
-                partitions.len(),
-                partitions[0]
-            );
-        }
-        if let Some(first) = lost.first() {
-            tracing::warn!(
-                "{} partitions have no leader, {first} among them: no replica is known to have all \
-                 acknowledged records. If this log directory has the latest replica, elect it with `ottla \
-                 elect --unclean`",
-                lost.len()
-            );
-        }
-    }
-
-    /// Ends what this process does if another one has registered with this node's id since: the controller lets that
-    /// happen only after this one was silent. Both would take themselves for the leader of the same partitions.
-    pub(crate) fn gives_way(&self, image: &Image) -> bool {
-        let is_later =
-            |b: &&BrokerImage| self.channel.epoch() < b.epoch && b.incarnation != self.quorum.incarnation();
-        if self.channel.epoch() == BrokerEpoch::NONE
-            || !image.broker(self.node).as_ref().is_some_and(is_later)
-        {
-            return false;
-        }
-        let place = self.channel.address_of(self.node);
-        self.quorum.exit_as_duplicate(&format!(
-            "node.id: another process has replaced node {} in the cluster while this one could not be \
-             reached: it runs at {}. Stop one of them permanently and restart the other",
-            self.node,
-            place.unwrap_or_default()
-        ));
-        self.stopping.cancel();
-        self.fetchers.stop();
-        self.channel.close();
-        true
-    }
-
-    /// Returns when another process has taken this node's place in the cluster.
-    pub async fn displaced(&self) {
-        self.quorum.displaced.cancelled().await;
-    }
-
-    /// Says which process that is.
-    pub fn why_displaced(&self) -> StartError {
-        StartError::Refused(self.quorum.why_ended())
-    }
-
-    /// Sends heartbeats for as long as the broker serves: at once where the controller is another, or the disk is full or has room again,
-    /// and again at each interval.
+    /// Sends a heartbeat at each interval, and at once when the controller changes or the disk becomes full
+    /// or has space again.
     pub(crate) async fn run_heartbeats(self: Arc<Self>) {
         let interval = self.settings.latest().intervals.heartbeat;
         let (room, mut was_fenced) = (self.replicas.primary().room(), false);
@@ -404,7 +353,7 @@ impl<E: Env> Broker<E> {
         }
     }
 
-    /// Gives up what it leads, and waits until everybody knows; for at most `within`.
+    /// Requests a controlled shutdown, and waits up to `within` for its leaderships to move.
     pub(crate) async fn leave_cluster(&self, within: Duration) {
         if self.quorum.displaced.is_cancelled() {
             return;
