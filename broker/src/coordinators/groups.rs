@@ -108,6 +108,7 @@ impl<E: Env> Groups<E> {
         let (settings, replicas) = (common.settings.clone(), common.replicas.clone());
         let may_have_work = Arc::new(Notify::new());
         let loaded = may_have_work.clone();
+        let metadata = common.channel.quorum.published().clone();
         let coordinators = Coordinators::new(
             common,
             OFFSETS_TOPIC,
@@ -117,6 +118,7 @@ impl<E: Env> Groups<E> {
                 let groups = &settings.groups;
                 let mut coordinator = GroupCoordinator::new(groups.config.clone());
                 coordinator.set_streams_config(groups.streams);
+                coordinator.load_with(metadata.latest());
                 let defaults = ShareGroupConfig::with_overrides(&settings.share, &BTreeMap::new());
                 Coordinator::new(coordinator, defaults.session_timeout_ms)
             },

@@ -9,6 +9,7 @@ use super::{GroupCoordinator, Live, Stored};
 impl Hash for GroupCoordinator {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let GroupCoordinator {
+            loading_image: _,
             requester,
             config: _,
             streams_config: _,

@@ -24,7 +24,10 @@ pub mod streams;
 mod streams_model;
 pub mod subscription;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use classic::ClassicGroup;
 use consumer::ConsumerConfig;
@@ -35,6 +38,7 @@ use stored::Change;
 
 use crate::{
     acl::Requester,
+    controller::Image,
     planted,
     shard::{Decided, Decision, Now, Shard, Ticket},
     types::{Mono, PartitionIndex, ProducerId, Uuid},
@@ -136,6 +140,8 @@ pub struct GroupCoordinator {
     requester: Option<Requester>,
     config: GroupConfig,
     streams_config: streams::StreamsConfig,
+    /// The metadata with the groups' own settings, until the partition is loaded.
+    loading_image: Option<Arc<Image>>,
     /// Durable: groups as they are stored.
     stored: BTreeMap<String, Stored>,
     /// Durable: offsets.
@@ -160,6 +166,7 @@ impl GroupCoordinator {
         GroupCoordinator {
             config,
             streams_config: streams::StreamsConfig::default(),
+            loading_image: None,
             stored: BTreeMap::new(),
             offsets: Offsets::default(),
             open: OpenOffsets::default(),
@@ -172,6 +179,16 @@ impl GroupCoordinator {
             news: None,
             requester: None,
         }
+    }
+
+    /// Sets the metadata from which loaded groups take their own session timeouts.
+    #[doc(hidden)]
+    pub fn load_with(&mut self, image: Arc<Image>) {
+        self.loading_image = Some(image);
+    }
+
+    pub(crate) fn loading_image(&self) -> Arc<Image> {
+        self.loading_image.clone().unwrap_or_default()
     }
 
     /// Returns the durable state, which is identical for every replay of the same log.
@@ -463,17 +480,21 @@ impl Shard for GroupCoordinator {
 
     fn loaded(&mut self, now: Now) {
         self.next_check = now.mono + std::time::Duration::from_millis(self.config.check_interval_ms);
+        let image = self.loading_image.take().unwrap_or_default();
         for (name, stored) in &mut self.stored {
             let live = match stored {
                 Stored::Classic(stored) => Live::Classic(Box::new(ClassicGroup::restore(name, stored, now))),
                 Stored::Streams(stored) => Live::Streams(Box::new(streams::Live::restore(
                     stored,
-                    self.streams_config.session_ms,
+                    self.streams_config.of(name, &image).session_ms,
                     now,
                 ))),
                 Stored::Consumers(stored) => {
                     stored.mend();
-                    Live::Consumers(Box::new(consumer::Live::restore(stored, &self.config.consumer, now)))
+                    let own = image.group_configs(name).get("consumer.session.timeout.ms");
+                    let session_ms =
+                        own.and_then(|ms| ms.parse().ok()).unwrap_or(self.config.consumer.session_ms);
+                    Live::Consumers(Box::new(consumer::Live::restore(stored, session_ms, now)))
                 }
             };
             if live.alarm() != Mono::NEVER {

@@ -8,9 +8,11 @@ use std::{
 
 use crate::classic::Classic;
 use ottla_core::{
+    config::BrokerConfig,
     controller::{
-        Image,
-        records::{Partition, Record as Metadata, RemoveTopic, Topic},
+        ConfigChange, Image, Subject, alter_configs,
+        records::{Feature, Partition, Record as Metadata, RemoveTopic, Topic},
+        version,
     },
     errors::ErrorCode,
     group::{
@@ -197,6 +199,7 @@ impl World {
             next.replay(&Record::decode(key, value.as_deref()).unwrap().unwrap());
         }
         assert_eq!(next.durable(), self.coordinator.durable(), "the replay is the state");
+        next.load_with(self.image.clone());
         next.loaded(time(self.now_ms));
         self.coordinator = next;
         self.asked.clear();
@@ -382,6 +385,24 @@ impl World {
 }
 
 /// Short-lived groups each kept a copy of all metadata, until their offsets expired.
+#[test]
+fn a_groups_own_session_timeout_applies_after_a_failover() {
+    let mut world = World::new();
+    let change = [("consumer.session.timeout.ms".to_owned(), ConfigChange::Set("50000".into()))];
+    let image = Arc::make_mut(&mut world.image);
+    image.replay(&version::raise(image, Feature::VERSION_MAX, "").unwrap().unwrap());
+    for record in alter_configs(image, Subject::Group(GROUP, &BrokerConfig::default()), &change).unwrap() {
+        image.replay(&record);
+    }
+    world.beat(0, false);
+    world.crash();
+    let members = |world: &World| world.stored().map_or(0, |group| group.members.len());
+    world.pass(49_000);
+    assert_eq!(members(&world), 1);
+    world.pass(2_000);
+    assert_eq!(members(&world), 0);
+}
+
 #[test]
 fn a_group_that_is_empty_keeps_no_metadata() {
     let mut world = World::new();

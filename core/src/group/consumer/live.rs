@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use super::{ConsumerConfig, after, positive};
+use super::{after, positive};
 use crate::{
     acl::{Acls, Requester},
     controller::Image,
@@ -101,12 +101,12 @@ impl Live {
     }
 
     /// Rebuilds the state of a loaded group. All session and revocation timeouts restart.
-    pub(in crate::group) fn restore(stored: &Stored, config: &ConsumerConfig, now: Now) -> Live {
+    pub(in crate::group) fn restore(stored: &Stored, session_ms: u64, now: Now) -> Live {
         let mut live = Live::new();
         for (id, member) in &stored.members {
             live.add(id, member);
             let own = member.classic.as_ref().map(|classic| positive(classic.session_timeout_ms));
-            live.sessions.insert(id.clone(), after(now, own.unwrap_or(config.session_ms)));
+            live.sessions.insert(id.clone(), after(now, own.unwrap_or(session_ms)));
             if !stored.current(id).revoking.is_empty() {
                 live.revocations.insert(id.clone(), after(now, positive(member.rebalance_timeout_ms)));
             }

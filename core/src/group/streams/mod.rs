@@ -54,7 +54,7 @@ impl Default for StreamsConfig {
 
 impl StreamsConfig {
     /// Returns these settings with the group-level overrides applied.
-    fn of(self, group: &str, image: &Image) -> StreamsConfig {
+    pub(super) fn of(self, group: &str, image: &Image) -> StreamsConfig {
         let own = |name: &str| image.group_configs(group).get(name)?.trim().parse::<i32>().ok();
         StreamsConfig {
             session_ms: own("streams.session.timeout.ms").map_or(self.session_ms, i64::from),

@@ -39,7 +39,7 @@ pub struct Coordinator {
     groups: BTreeMap<String, Group>,
     /// Durable: see [`Record::StateEpoch`].
     last_state_epoch: i32,
-    /// The session timeout of a loaded member, until its next heartbeat.
+    /// The session timeout of a loaded member whose group sets none.
     session_timeout_ms: i32,
     alarms: BTreeSet<(Mono, String)>,
     counts: Counts,
@@ -389,15 +389,18 @@ impl Shard for Coordinator {
     }
 
     fn loaded(&mut self, now: Now) {
+        let image = self.base.loading_image();
         self.base.loaded(now);
         self.base.set_share_groups(self.groups.len());
         for (name, group) in &mut self.groups {
             group.is_unverified = true;
+            let own = image.group_configs(name).get("share.session.timeout.ms");
+            let session_ms = own.and_then(|ms| ms.trim().parse().ok()).unwrap_or(self.session_timeout_ms);
             // A member's three records may be in two batches, of which only the first was committed.
             let stored = &group.stored;
             let ids = stored.members.keys().chain(stored.targets.keys()).chain(stored.currents.keys());
             for id in ids.cloned().collect::<Vec<_>>() {
-                group.renew_session(&id, now, self.session_timeout_ms);
+                group.renew_session(&id, now, session_ms);
             }
             if group.alarm() != Mono::NEVER {
                 self.alarms.insert((group.alarm(), name.clone()));
