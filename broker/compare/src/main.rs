@@ -62,6 +62,7 @@ struct Options {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
+    Defaults,
     Produce,
     Fetch,
     Replicate,
@@ -147,7 +148,7 @@ fn compare(options: &Options) -> Result<(), String> {
     };
     let mut report = Report::begin(&products);
     single::load(options, &start(1, &[Part::Produce, Part::Fetch]), &mut report);
-    let parts = [Part::Replicate, Part::Lines, Part::Latency, Part::Failover];
+    let parts = [Part::Defaults, Part::Replicate, Part::Lines, Part::Latency, Part::Failover];
     replicated::load(options, start(3, &parts), &lines, &mut report);
     if options.has(Part::Wide) {
         partitions::wide_requests(options, &start(1, &[Part::Wide]), &mut report);

@@ -8,27 +8,14 @@ use crate::{Options, Part, deployment::Deployment, latency::of_calls, real_clien
 
 pub(crate) fn load(options: &Options, all: Vec<Deployment>, lines: &[&[u8]], report: &mut Report) {
     if options.has(Part::Replicate) {
-        let (request, count) = (produce(0, &batch(1_000, 1_000_000).0), 250);
-        let costs = options.in_rounds(&all, |deployment| {
-            let leader = deployment.create_topic(1, &[]);
-            let cost = deployment.cost(|| send(leader, &request, count, 1, 5));
-            deployment.delete_topic();
-            cost * 1e9 / (count as f64 * request.len() as f64)
-        });
-        report.row("three nodes: CPU s of all per GB produced", costs, Vec::new());
+        replicate(options, &all, Flushing::PageCache, report);
     }
     if options.has(Part::Lines) {
-        let costs = options.in_rounds(&all, |deployment| {
-            deployment.create_topic(real_client::PARTITIONS, &[]);
-            let cost = deployment.cost(|| real_client::carry(&deployment.bootstrap(), lines));
-            deployment.delete_topic();
-            cost
-        });
-        report.row(
-            &format!("three nodes: CPU s for {} lines in and out, librdkafka", lines.len()),
-            costs,
-            Vec::new(),
-        );
+        carry_lines(options, &all, lines, Flushing::PageCache, report);
+    }
+    if options.has(Part::Defaults) {
+        replicate(options, &all, Flushing::Default, report);
+        carry_lines(options, &all, lines, Flushing::Default, report);
     }
     if options.has(Part::Latency) {
         synced_latency(options, &all, report);
@@ -44,6 +31,58 @@ pub(crate) fn load(options: &Options, all: Vec<Deployment>, lines: &[&[u8]], rep
         });
         report.row("three nodes: longest wait in s after kill -9 of a leader", longest, Vec::new());
     }
+}
+
+#[derive(Clone, Copy)]
+enum Flushing {
+    /// Ottla syncs each write, and Kafka does not.
+    Default,
+    PageCache,
+}
+
+impl Flushing {
+    fn arguments(self, deployment: &Deployment) -> &'static [&'static str] {
+        match self {
+            Flushing::Default if !deployment.is_kafka() => &["--config", "flush.messages=1"],
+            _ => &[],
+        }
+    }
+
+    fn label(self) -> &'static str {
+        match self {
+            Flushing::Default => "three nodes, default flushing",
+            Flushing::PageCache => "three nodes",
+        }
+    }
+}
+
+fn replicate(options: &Options, all: &[Deployment], flushing: Flushing, report: &mut Report) {
+    let request = produce(0, &batch(1_000, 1_000_000).0);
+    let count = 250;
+    let costs = options.in_rounds(all, |deployment| {
+        let leader = deployment.create_topic(1, flushing.arguments(deployment));
+        let cost = deployment.cost(|| send(leader, &request, count, 1, 5));
+        deployment.delete_topic();
+        cost * 1e9 / (count as f64 * request.len() as f64)
+    });
+    report.row(&format!("{}: CPU s of all per GB produced", flushing.label()), costs, Vec::new());
+}
+
+fn carry_lines(
+    options: &Options,
+    all: &[Deployment],
+    lines: &[&[u8]],
+    flushing: Flushing,
+    report: &mut Report,
+) {
+    let costs = options.in_rounds(all, |deployment| {
+        deployment.create_topic(real_client::PARTITIONS, flushing.arguments(deployment));
+        let cost = deployment.cost(|| real_client::carry(&deployment.bootstrap(), lines));
+        deployment.delete_topic();
+        cost
+    });
+    let name = format!("{}: CPU s for {} lines in and out, librdkafka", flushing.label(), lines.len());
+    report.row(&name, costs, Vec::new());
 }
 
 /// One record of 1 KB at a time, synced on every replica before its acknowledgement. The plain loop appends and syncs once.
