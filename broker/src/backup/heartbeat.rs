@@ -91,12 +91,14 @@ async fn beat<E: Env>(
     {
         let cause = format!(
             "broker {} had later metadata at {} than the cluster has now, as after a start from an old copy of a disk. Later \
-             topics, partitions and settings are gone, so an old retention may be deleting records. Set the settings and partition \
-             counts again, and get topics and records back with `ottla topic attach`, within ottla.remote.backup.retention.ms",
+             topics, partitions and settings are gone, so an old retention may be deleting records",
             next.node,
             Timestamp(later.time_ms)
         );
-        common.replicas.node_wide().alerts.raise(Condition::loss("metadata-outdated", "cluster", cause));
+        let mut condition = Condition::loss("metadata-outdated", "cluster", cause);
+        condition.remedy = "set the settings and partition counts again, and get topics and records back with `ottla topic attach`, \
+             within ottla.remote.backup.retention.ms. Then run `ottla health --acknowledge metadata-outdated`".to_owned();
+        common.replicas.node_wide().alerts.raise(condition);
     }
     bucket.create(&next.key(), Vec::new()).await?;
     for beat in old {

@@ -85,7 +85,7 @@ pub(super) async fn attach(
             Ok(writeln!(stdout(), "If an earlier topic had this name, attach that one with --as.")?)
         }
         0 => Ok(()),
-        count => Err(format!("records stay deleted in {count} of {} partitions", partitions.len()).into()),
+        count => Err(format!("records may be missing in {count} of {} partitions", partitions.len()).into()),
     }
 }
 

@@ -144,7 +144,7 @@ pub(super) async fn run<E: Env>(env: E, command: Command) -> Result<Outcome> {
     };
     if let Some(sink) = command.sinks.iter().find(is_obstacle) {
         return Err(Error::task(format_args!(
-            "the sink {} would ignore the truncate event: set its truncate.enabled=true. If one of its transforms drops the event, empty its tables yourself, take a snapshot without it, and dismiss the warning",
+            "the sink {} would ignore the truncate event: it needs truncate.enabled=true, and no transform that drops the event. Otherwise empty its tables yourself, take a snapshot without it, and dismiss the warning",
             sink.context.name
         )));
     }

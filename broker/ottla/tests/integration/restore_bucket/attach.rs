@@ -19,7 +19,7 @@ fn records_that_a_deleted_topic_had_not_uploaded_are_named() {
         "-b",
         &format!("127.0.0.1:{at}"),
     ]));
-    assert!(said.contains("records stay deleted"), "{said}");
+    assert!(said.contains("records may be missing"), "{said}");
     assert_eq!(command(at, "consume orders"), lines(0..100));
 }
 

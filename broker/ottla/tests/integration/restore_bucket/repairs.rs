@@ -59,7 +59,7 @@ fn a_wrong_retention_and_a_deletion_are_undone_before_any_upload_was_due() {
         "-b",
         &format!("127.0.0.1:{at}"),
     ]));
-    assert!(said.contains("records stay deleted"), "{said}");
+    assert!(said.contains("records may be missing"), "{said}");
     command(at, "topic alter orders -c retention.ms=-1");
     ottla(at, &["produce", "orders"], &lines(100..110));
     assert_eq!(command(at, "topic attach orders"), "orders-0: attached offsets 0 to 99\n");
