@@ -91,8 +91,8 @@ impl Context {
         Ok(context)
     }
 
-    /// Returns the client's first token. This may ask the KDC. With `resolves_host`, krb5.conf decides the host's
-    /// canonical name and its realm.
+    /// Returns the client's first token. This may ask the KDC. With `resolves_host`, krb5.conf decides the
+    /// host's canonical name and its realm.
     pub(super) fn initiate(
         &mut self,
         service: &str,

@@ -16,9 +16,11 @@ use super::{
 };
 use crate::Properties;
 
-/// The logins that may wait for the KDC at once. With several, a renewal that hangs does not block valid tickets.
+/// The logins that may wait for the KDC at once. With several, a renewal that hangs does not block valid
+/// tickets.
 const THREADS_MAX: u32 = 4;
-/// A connection gives up after this time, which is shorter than its own timeouts. A later one uses the ticket.
+/// A connection gives up after this time, which is shorter than its own timeouts. A later one uses the
+/// ticket.
 const KDC_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A client's credentials. With a keytab, the library gets a new ticket when half of the old one's life is
