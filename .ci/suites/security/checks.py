@@ -13,7 +13,7 @@ from suites.security.server import Server
 
 WAYS = ("SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN", "OAUTHBEARER", "mTLS")
 VALUES = ["one", "two", "three"]
-TOOLS = {"acls": "org.apache.kafka.tools.AclCommand", "configs": "kafka.admin.ConfigCommand"}
+TOOLS = {"acls": "org.apache.kafka.tools.AclCommand", "configs": "org.apache.kafka.tools.ConfigCommand"}
 BAD_PASSWORD = "invalid credentials|invalid username or password"
 BAD_TOKEN = "invalid_token"
 # kafkajs takes the challenge that refuses a token for success, and its next request gets ILLEGAL_SASL_STATE.

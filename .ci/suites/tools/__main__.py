@@ -17,7 +17,7 @@ from support.processes import Programs, supervised
 PACKAGE = "org.apache.kafka.tools"
 CLASSES = {
     "cluster": f"{PACKAGE}.ClusterTool",
-    "configs": "kafka.admin.ConfigCommand",
+    "configs": f"{PACKAGE}.ConfigCommand",
     "console-consumer": f"{PACKAGE}.consumer.ConsoleConsumer",
     "console-producer": f"{PACKAGE}.ConsoleProducer",
     "consumer-groups": f"{PACKAGE}.consumer.group.ConsumerGroupCommand",
