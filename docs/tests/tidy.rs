@@ -21,7 +21,7 @@ fn files(extension: &str) -> Vec<(String, String)> {
             let path = entry.unwrap().path();
             if path.is_dir() && !path.ends_with("generated") && !path.ends_with("target") {
                 dirs.push(path);
-            } else if path.extension().is_some_and(|e| e == extension) {
+            } else if path.extension().is_some_and(|e| e == extension) && !path.is_symlink() {
                 let name = path.strip_prefix(root()).unwrap().display().to_string();
                 found.push((name, fs::read_to_string(path).unwrap()));
             }

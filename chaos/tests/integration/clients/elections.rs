@@ -14,7 +14,7 @@ fn a_leaderless_partition_follows_the_unclean_setting_in_the_controllers_file() 
     simulate(9, 0, |world| async move {
         let setup = Setup {
             broker: &[(UNCLEAN, "true")],
-            topic: &[(UNCLEAN, "false")],
+            topic: &[(UNCLEAN, "false"), ("min.insync.replicas", "1")],
             has_two_replicas: true,
             ..Setup::default()
         };

@@ -46,7 +46,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Queues, "A member of a share group that sends no heartbeat for this long is removed."),
     topic("streams.assignment.interval.ms", Int, "1000", AtLeast(0), &["group.streams.assignment.interval.ms"])
         .effect(Groups, "In a streams group, the minimum time between two computations of the assignment."),
-    row("streams.assignor.name", String, None, OneOf(&["sticky"]), true)
+    topic("streams.assignor.name", String, "sticky", OneOf(&["sticky"]), &["group.streams.assignors"])
         .effect(Groups, "The assignor of a streams group's tasks. `sticky` is the only one."),
     topic("streams.heartbeat.interval.ms", Int, "5000", AtLeast(1), &["group.streams.heartbeat.interval.ms"])
         .effect(Groups, "How often the members of a streams group send a heartbeat."),
