@@ -28,9 +28,11 @@ fn a_leaderless_partition_follows_the_unclean_setting_in_the_controllers_file() 
         crash(&site, leader).await;
         site.start_node(follower);
         site.sleep(330).await;
-        assert_eq!(leaders(&site.client, "t").await[0].0, -1, "the topic forbids it");
+        // The first request may go to the crashed node.
+        let is_leaderless = || async { matches!(leaders(&site.client, "t").await[..], [(-1, _)]) };
+        until_so(site.client.env(), WITHIN, "the topic forbids the election", is_leaderless).await;
 
-        site.client.alter_topic_config("t", UNCLEAN, None).await.unwrap();
+        site.client.retry_for(WITHIN, || site.client.alter_topic_config("t", UNCLEAN, None)).await.unwrap();
         site.sleep(300).await;
         assert_eq!(leaders(&site.client, "t").await, [(follower, 1)]);
     });

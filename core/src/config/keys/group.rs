@@ -1,6 +1,6 @@
 //! The keys of a group.
 
-use super::{Check::*, Key, Kind::*, Subject::*, row, topic};
+use super::{Check::*, Key, Kind::*, Subject::*, topic};
 
 /// Kafka's keys.
 #[rustfmt::skip]
