@@ -266,8 +266,8 @@ def check_dump_log():
     last = int(re.findall(abort, told)[0])
     entry = f"^version: 0 producerId: {producer} firstOffset: {first} lastOffset: {last} lastStableOffset: {last + 1}$"
     dump("marked-0", "txnindex", "", entry)
-    # The states are Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit and CompleteAbort.
-    states = [f'"transactionalId":"marked".*"producerId":{producer},.*"transactionStatus":{n}' for n in range(6)]
+    names = ("Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort")
+    states = [f'"transactionalId":"marked".*"producerId":{producer},.*"transactionStatus":"{name}"' for name in names]
     dump("__transaction_state-0", "log", "--transaction-log-decoder", *states)
 
     create("compacted", "-c", "cleanup.policy=compact", "-c", "segment.ms=100", "-c", "min.cleanable.dirty.ratio=0")
