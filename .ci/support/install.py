@@ -95,13 +95,16 @@ def jars(*artifacts: str) -> str:
     return f"{cache.entry('jars', artifacts, fill)}/libs/*"
 
 
-def kafka_jars(*names: str, others: Iterable[str] = ()) -> str:
+def kafka_jars(*names: str, others: Iterable[str] = (), version: str = versions.KAFKA) -> str:
     """Returns the class path of artifacts of Apache Kafka, with a logging backend and any `others`."""
-    connectors = ("connect-file", "connect-mirror", "connect-mirror-client")
-    artifacts = [
-        f"org.apache.kafka:{name}:{versions.KAFKA_CONNECTORS if name in connectors else versions.KAFKA}" for name in names
-    ]
+    artifacts = [f"org.apache.kafka:{name}:{version}" for name in names]
     return jars(*artifacts, *others, f"org.apache.logging.log4j:log4j-slf4j-impl:{versions.LOG4J}")
+
+
+def kafka_connectors() -> str:
+    """Returns the class path of MirrorMaker and the file connectors, with the Connect runtime of their own release."""
+    names = ("connect-runtime", "connect-file", "connect-mirror", "connect-mirror-client")
+    return kafka_jars(*names, version=versions.KAFKA_CONNECTORS)
 
 
 def kafka_tools() -> str:

@@ -85,9 +85,9 @@ class Processes:
         file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
         return file
 
-    def java(self, *arguments: object) -> list[object]:
-        """The command for a class of the suite's class path."""
-        return [*JAVA, "-Dlog4j2.level=INFO", "-cp", self.programs.class_path, *arguments]
+    def java(self, *arguments: object, class_path: str = "") -> list[object]:
+        """The command for a class, by default of the suite's class path."""
+        return [*JAVA, "-Dlog4j2.level=INFO", "-cp", class_path or self.programs.class_path, *arguments]
 
     def launch(self, name: str, command: Sequence[object], **options: Any) -> subprocess.Popen[bytes]:
         """Starts a process that may end by itself. Its output goes to NAME.log, unless the `options` of Popen redirect it."""

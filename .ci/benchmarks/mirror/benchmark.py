@@ -6,7 +6,7 @@ import dataclasses
 import random
 import time
 
-from suites.clusters import mirrors
+from suites.clusters import install, mirrors
 from support import usage
 from support.java import PRODUCTION_OPTIONS
 from support.processes import Process, Processes
@@ -74,7 +74,7 @@ class Benchmark:
     def mirror_maker(self) -> Cost:
         file = mirrors.write_file(self.processes, {"maker": self.source, "target": self.target}, self.flow("maker", "data"))
         copier = self.processes.start(
-            "maker", ["java", *PRODUCTION_OPTIONS, "-cp", self.processes.programs.class_path, mirrors.MIRROR_MAKER, file]
+            "maker", ["java", *PRODUCTION_OPTIONS, "-cp", install.mirror_maker(), mirrors.MIRROR_MAKER, file]
         )
         cost = self.measure(copier, "maker.data")
         copier.kill()

@@ -8,7 +8,14 @@ from support.processes import Programs
 HERE = Path(__file__).resolve().parent
 
 
+def mirror_maker() -> str:
+    """Returns the class path of MirrorMaker and of Remote.java."""
+    return install.java_classes([HERE / "Remote.java"], install.kafka_connectors())
+
+
 def programs(ottla: Path) -> Programs:
     """Afterwards this process can import confluent_kafka too."""
-    jars = install.kafka_jars("kafka_2.13", "connect-runtime", "connect-mirror", "connect-mirror-client")
-    return Programs(ottla, install.importable(install.CONFLUENT_KAFKA), install.java_classes(HERE.glob("*.java"), jars))
+    mirror_maker()
+    clients = install.java_classes([HERE / "Consume.java", HERE / "Produce.java"], install.kafka_tools())
+
+    return Programs(ottla, install.importable(install.CONFLUENT_KAFKA), clients)

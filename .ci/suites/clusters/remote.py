@@ -4,6 +4,8 @@ import dataclasses
 
 from support.servers import Server
 
+from suites.clusters import install
+
 
 @dataclasses.dataclass(frozen=True)
 class Answer:
@@ -14,7 +16,10 @@ class Answer:
 
 
 def ask(target: Server, source_alias: str, group: str, topic: str) -> Answer:
-    command = target.processes.java("-Dlog4j2.level=ERROR", "Remote", target.bootstrap, source_alias, group)
+    command = target.processes.java(
+        "-Dlog4j2.level=ERROR", "Remote", target.bootstrap, source_alias, group, class_path=install.mirror_maker()
+    )
+
     rows = [line.split() for line in target.processes.output(*command).splitlines()]
     return Answer(
         hops={row[1]: int(row[2]) for row in rows if row[:1] == ["hops"]},

@@ -4,7 +4,7 @@ from support.processes import Processes
 from support.records import Record
 from support.servers import Kafka, Ottla
 
-from suites.clusters import load, mirrors, remote
+from suites.clusters import install, load, mirrors, remote
 from suites.clusters.load import PARTITIONS, Client
 
 SETTINGS = {
@@ -49,7 +49,8 @@ def check(processes: Processes, _seed: int) -> str:
     kafka.admin.create("orders", PARTITIONS)
     settings = {**SETTINGS, "listeners": f"http://{processes.free_address()}"}
     file = mirrors.write_file(processes, {"A": kafka, "B": ottla}, settings)
-    mirror_maker = processes.start("mirror-maker", processes.java("-Xmx384m", mirrors.MIRROR_MAKER, file))
+    command = processes.java("-Xmx384m", mirrors.MIRROR_MAKER, file, class_path=install.mirror_maker())
+    mirror_maker = processes.start("mirror-maker", command)
     producers = [Client(kafka, "Produce", "orders", "java"), Client(kafka, "produce.py", "orders", "python")]
     mirrors.wait_for_progress(ottla, "A.orders", 200)
 

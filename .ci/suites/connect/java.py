@@ -52,7 +52,7 @@ def prepare(processes: Processes) -> str:
         (folder / name).mkdir()
     (folder / "plugins/debezium-connector-mysql").symlink_to(packages.jars(install.DEBEZIUM_MYSQL).removesuffix("/*"))
     (folder / "bin/ottla").symlink_to(processes.programs.ottla)
-    kafka = packages.kafka_jars("connect-runtime", "connect-file")
+    kafka = packages.kafka_connectors()
     java = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", kafka, "org.apache.kafka.connect.cli.ConnectDistributed"]
     (folder / "bin/connect-distributed.sh").write_text(f'#!/bin/sh\nexec {shlex.join(java)} "$@"\n')
     (folder / "bin/connect-distributed.sh").chmod(0o755)

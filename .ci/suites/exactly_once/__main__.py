@@ -78,13 +78,13 @@ def fetch():
     """Builds what can be had, and returns how each client is started."""
     commands = {"python": [python, HERE / "copy_flights.py"]}
     if shutil.which("mvn") and shutil.which("javac"):
-        jars = install.kafka_jars("kafka-streams", "connect-runtime", "connect-file")
+        jars = install.kafka_jars("kafka-streams")
         class_path = install.java_classes(HERE.glob("*.java"), jars)
         # A killed JVM leaves the native libraries that it has unpacked in its temporary directory.
-        java = [*JAVA, f"-Djava.io.tmpdir={work}", "-Dlog4j2.level=INFO", "-cp", class_path]
-        commands["connect"] = [*java, connect.MAIN]
-        commands["java"] = [*java, "Copy"]
-        commands["streams"] = [*java, "Count"]
+        java = [*JAVA, f"-Djava.io.tmpdir={work}", "-Dlog4j2.level=INFO", "-cp"]
+        commands["connect"] = [*java, install.kafka_connectors(), connect.MAIN]
+        commands["java"] = [*java, class_path, "Copy"]
+        commands["streams"] = [*java, class_path, "Count"]
     if shutil.which("go"):
         commands["go"] = [install.go_program(HERE / "copy.go")]
     for name in given.clients.split(","):

@@ -12,7 +12,7 @@ BOTO3 = "boto3==1.45.10"
 READERS = ("pyarrow==27.0.0", "fastavro[snappy]==1.16.0")
 AZURITE = "azurite@3.37.0"
 # LocalTieredStorage is only in this artifact.
-KAFKA_PLUG_IN = f"org.apache.kafka:kafka-storage:{versions.KAFKA}:test"
+KAFKA_PLUG_IN = f"org.apache.kafka:kafka-storage:{versions.KAFKA}:test-fixtures"
 
 
 def programs(ottla: Path, has_kafka: bool = False) -> Programs:
