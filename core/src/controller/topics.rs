@@ -371,6 +371,14 @@ pub(super) fn add_partitions(
                 return refuse(ErrorCode::InvalidReplicaAssignment, why);
             }
             given.iter().try_for_each(|nodes| check_replicas(image, nodes))?;
+            if let Some(nodes) = given.iter().find(|nodes| nodes.len() != factor) {
+                let why = format!(
+                    "The manual partition assignment includes a partition with {} replica(s), but the existing \
+                     partitions of {name} have {factor}.",
+                    nodes.len()
+                );
+                return refuse(ErrorCode::InvalidReplicaAssignment, why);
+            }
             given.to_vec()
         }
     };
@@ -475,6 +483,16 @@ mod tests {
             (code(4, Some(&[vec![1]])), code(4, Some(&[])), code(20_000, None)),
             (Ok(1), Err(39), Err(44))
         );
+    }
+
+    #[test]
+    fn added_partitions_have_the_replication_factor_of_their_topic() {
+        let mut image = image();
+        let broker = records::RegisterBroker { node: 2, incarnation: vec![0; 16], ..Default::default() };
+        image.replay(&Record::RegisterBroker(broker));
+        assert!(create_partitions(&image, "a.b", 5, Some(&[vec![1], vec![2]])).is_ok());
+        let refused = create_partitions(&image, "a.b", 5, Some(&[vec![1], vec![1, 2]])).unwrap_err();
+        assert_eq!(refused.code, ErrorCode::InvalidReplicaAssignment);
     }
 
     #[test]
