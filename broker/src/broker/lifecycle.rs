@@ -262,7 +262,8 @@ impl<E: Env> Lifecycle<E> {
     /// replica.
     fn wants_fence(&self) -> bool {
         // This node knows by the metadata who leads.
-        let is_stuck = || self.channel.reach.is_stuck() || self.quorum.partition().lacks_space();
+        let is_stuck =
+            || self.channel.reach.is_stuck() || self.quorum.partition().as_metadata_log().lacks_space();
         self.has_peers() && (is_stuck() || self.failing().is_some())
     }
 

@@ -36,7 +36,7 @@ pub(super) async fn confirm<E: Env, S: Drivable>(
         return Ok(());
     }
     let (began, partition) = (common.env.now(), driver.partition());
-    let witnesses = partition.witnesses(driver.epoch()).ok_or(UNCONFIRMED)?;
+    let witnesses = partition.as_leader().witnesses(driver.epoch()).ok_or(UNCONFIRMED)?;
     let topic =
         MetadataRequestTopic { name: Some(Str::from(partition.topic.as_str())), ..Default::default() };
     let request =

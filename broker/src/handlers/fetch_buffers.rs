@@ -216,7 +216,7 @@ impl<E: Env> FetchBuffers<E> {
             };
             let partition = answers[*at].partition.as_ref().filter(|_| !answers[*at].redirects());
             partition.is_some_and(|partition| {
-                partition.is_caught_up(follower, Offset(partitions[*at].fetch_offset))
+                partition.as_leader().is_caught_up(follower, Offset(partitions[*at].fetch_offset))
             })
         };
         self.active.extend((0..partitions.len()).filter(|at| !is_quiet(at)));

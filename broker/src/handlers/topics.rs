@@ -460,7 +460,8 @@ impl<E: Env> TopicApis<'_, E> {
         loop {
             let image = self.quorum.image();
             let lives = |node| image.broker(node).is_some_and(|broker| broker.is_active());
-            if partition.is_deleted_below(start, lives)? && !self.remote.would_attach_below(partition, start)
+            if partition.as_leader().is_deleted_below(start, lives)?
+                && !self.remote.would_attach_below(partition, start)
             {
                 return Ok(());
             }

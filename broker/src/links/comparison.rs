@@ -36,7 +36,8 @@ pub(crate) async fn compare_range<E: Env>(
     let (here, max_bytes) = (|code| (code, String::new()), max_bytes.clamp(1, STEP_MAX_BYTES));
     let (start, end) = match is_linked {
         true => partition
-            .linked_offsets()
+            .link_target()
+            .offsets()
             .map(|LinkedOffsets { start, high_watermark, .. }| (start, high_watermark)),
         false => partition.positions().map(|positions| (positions.log_start, positions.high_watermark)),
     }

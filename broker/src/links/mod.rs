@@ -123,7 +123,7 @@ impl<E: Env> Links<E> {
             Some((link, partition, entry))
         });
         let Some((link, partition, entry)) = found else { return refuse(ErrorCode::NotLeaderOrFollower, "") };
-        let end = partition.linked_offsets().or_else(|code| refuse(code, ""))?.end;
+        let end = partition.link_target().offsets().or_else(|code| refuse(code, ""))?.end;
         let copied_end = if entry.is_following() { ottla_core::types::Offset(i64::MAX) } else { end };
         let is_compacted =
             entry.unverified(index).is_some() || partition.config().is_some_and(|config| config.compact);

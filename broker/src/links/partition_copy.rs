@@ -205,7 +205,7 @@ impl<E: Env> PartitionCopy<E> {
     }
 
     fn offsets(&self) -> Result<LinkedOffsets, Problem> {
-        self.partition.linked_offsets().map_err(failed_here)
+        self.partition.link_target().offsets().map_err(failed_here)
     }
 
     /// Begins an attempt, and returns the offset to fetch.
@@ -224,7 +224,7 @@ impl<E: Env> PartitionCopy<E> {
         planted!("link/trusts-the-source": from = end);
         (self.has_found_tail, self.has_found_remnant) = (from == end, false);
         (self.tail, self.is_verified, self.has_skipped) = (Some((tail, end)), false, false);
-        (self.open, self.checked_open) = (self.partition.open_transactions(), None);
+        (self.open, self.checked_open) = (self.partition.link_target().open_transactions(), None);
         Ok(from)
     }
 
@@ -525,7 +525,7 @@ impl<E: Env> PartitionCopy<E> {
             self.has_found_tail = true;
         }
         if !self.open.is_empty() && may_hide_marker(end, new) {
-            let still_open = self.partition.open_transactions();
+            let still_open = self.partition.link_target().open_transactions();
             self.open.retain(|first| still_open.contains(first));
             self.checked_open = self.open.last().copied();
             if let Some(first) = self.checked_open {
@@ -585,7 +585,7 @@ impl<E: Env> PartitionCopy<E> {
         if gap <= 0
             || self.has_skipped
             || self.is_compacted()
-            || (self.partition.open_transactions().len() as i64) < gap
+            || (self.partition.link_target().open_transactions().len() as i64) < gap
         {
             return Ok(());
         }
@@ -636,7 +636,7 @@ impl<E: Env> PartitionCopy<E> {
     }
 
     fn append(&mut self, source: &SourceBatches<'_>) -> Result<(), Problem> {
-        self.partition.append_linked(self.epoch, source).map_err(failed_here)?;
+        self.partition.link_target().append(self.epoch, source).map_err(failed_here)?;
         if take(&mut self.has_skipped) {
             let (link, Partition { topic, index, .. }) = (&self.link, &*self.partition);
             tracing::info!(
@@ -659,7 +659,7 @@ impl<E: Env> PartitionCopy<E> {
     pub(super) fn settle(&mut self, now: Mono) -> bool {
         let Ok(LinkedOffsets { high_watermark, end, .. }) = self.offsets() else { return true };
         if self.is_verified {
-            self.partition.follow_source_start(self.source_start);
+            self.partition.link_target().follow_source_start(self.source_start);
             if let Some((_, [asked_after, reported_at])) =
                 self.goal.take_if(|(goal, _)| *goal <= high_watermark)
             {

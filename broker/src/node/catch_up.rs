@@ -77,7 +77,7 @@ impl<E: Env> StoreCatchUp<E> {
                 self.replicas
                     .all()
                     .iter()
-                    .for_each(|partition| partition.set_behind_manifest(partition.is_uploaded()));
+                    .for_each(|partition| partition.manifest_check().set_behind(partition.is_uploaded()));
                 return true;
             }
             tracing::warn!(

@@ -150,6 +150,7 @@ impl<E: Env> Cleaner<E> {
         resting.retain(|id, _| self.replicas.find_by_id(id.topic, id.index).is_some());
         let ratio = |partition: Arc<Partition<E>>| {
             let dirty_ratio = partition
+                .compaction()
                 .dirty_ratio_after_checkpoint(now, &expiry)
                 .filter(|dirty_ratio| dirty_ratio.is_due)?;
             Some((dirty_ratio.ratio, partition))
@@ -174,7 +175,8 @@ impl<E: Env> Cleaner<E> {
         // Only what a checkpoint covers may be compacted. If this one fails, the runs end at the last.
         let is_uncovered = |p: &Arc<Partition<E>>| {
             self.may_compact(p, resting)
-                && p.dirty_ratio(now, &expiry) != p.dirty_ratio_after_checkpoint(now, &expiry)
+                && p.compaction().dirty_ratio(now, &expiry)
+                    != p.compaction().dirty_ratio_after_checkpoint(now, &expiry)
         };
         let uncovered: Vec<_> =
             due.iter().map(|(_, partition)| partition.clone()).filter(is_uncovered).collect();
@@ -199,7 +201,8 @@ impl<E: Env> Cleaner<E> {
         let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
         let is_urgent = |dirty_ratio: DirtyRatio| dirty_ratio.is_due && URGENT_BYTES <= dirty_ratio.bytes;
         let mut urgent = self.replicas.internal(|p| {
-            self.dir.holds(p) && p.dirty_ratio_after_checkpoint(now, &expiry).is_some_and(is_urgent)
+            self.dir.holds(p)
+                && p.compaction().dirty_ratio_after_checkpoint(now, &expiry).is_some_and(is_urgent)
         });
         urgent.retain(|partition| self.may_compact(partition, resting));
         if urgent.is_empty() {
@@ -246,7 +249,7 @@ impl<E: Env> Cleaner<E> {
                 resting.insert(place, Resting { until: self.env.now() + rest, rest });
                 let (topic, index) = (&partition.topic, partition.index);
                 self.metrics.warn_once(&format!("{topic}-{index} cannot be compacted: {e}"), self.env.now());
-                partition.cannot_compact(partition.checkpoint_state().compacted_to, &e);
+                partition.compaction().cannot_compact(partition.checkpoint_state().compacted_to, &e);
                 if trouble == Trouble::Failing {
                     // Readers will meet the bad place, too: find it.
                     scrub(&self.env, &self.dir.disk, partition).await;
@@ -263,8 +266,12 @@ impl<E: Env> Cleaner<E> {
             memory_bytes: settings.memory_bytes / self.replicas.dirs.len(),
             seed: self.env.random_u64(),
         };
-        partition.hold_for(retaining_groups(&self.quorum.image()).get(partition.topic.as_str()));
-        let (Some(mut run), Some((before, _))) = (partition.compact(&rules), partition.size_and_lag()) else {
+        partition
+            .queue_retention()
+            .hold_for(retaining_groups(&self.quorum.image()).get(partition.topic.as_str()));
+        let (Some(mut run), Some((before, _))) =
+            (partition.compaction().begin(&rules), partition.size_and_lag())
+        else {
             return Ok(());
         };
         let (topic, index) = (&partition.topic, partition.index);
@@ -286,7 +293,7 @@ impl<E: Env> Cleaner<E> {
         let to = loop {
             let step = run.step().await;
             // A segment that was cut meanwhile would look damaged.
-            if step.is_err() && partition.was_truncated(run.generation()) {
+            if step.is_err() && partition.compaction().was_truncated(run.generation()) {
                 return gives_up();
             }
             match step? {
@@ -305,10 +312,12 @@ impl<E: Env> Cleaner<E> {
                     let dirs: Vec<&str> = new.dirs.iter().map(String::as_str).collect();
                     self.dir.disk.sync(&new.files, &dirs).await?;
                     self.env.race("a compacted segment is durable, and not in use").await;
-                    let Some((dir, replaced)) = partition.replace(*new) else { return gives_up() };
+                    let Some((dir, replaced)) = partition.compaction().replace(*new) else {
+                        return gives_up();
+                    };
 
                     self.dir.disk.sync(&[], &[dir.as_str()]).await?;
-                    for path in partition.retire(&replaced) {
+                    for path in partition.compaction().retire(&replaced) {
                         match self.dir.disk.remove_beside(&path).await {
                             Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
                             _ => {}
@@ -318,7 +327,7 @@ impl<E: Env> Cleaner<E> {
                 Step::Done(to) => break to,
             }
         };
-        partition.compacted(to, run.generation());
+        partition.compaction().compacted(to, run.generation());
         if 0 < run.keyless() {
             tracing::warn!(
                 "{}-{}: {} records without a key were removed: a compacted topic keeps the last record of each key",

@@ -86,7 +86,7 @@ impl<E: Env> Broker<E> {
         while !self.stopping.is_cancelled() {
             let hangs = self.next_look(dir).await;
             dir.is_hung.store(hangs, Ordering::Relaxed);
-            let is_stuck = hangs || self.quorum.partition().lacks_space();
+            let is_stuck = hangs || self.quorum.partition().as_metadata_log().lacks_space();
             let is_fenced = is_stuck && self.lifecycle.has_peers();
             if self.channel.reach.note_stuck(is_fenced) {
                 self.lifecycle.heartbeat_now();

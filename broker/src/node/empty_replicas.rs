@@ -19,7 +19,9 @@ fn line<E: Env>(partition: &Partition<E>) -> String {
 
 pub(super) async fn store<E: Env>(disk: &E::Disk, all: &[Arc<Partition<E>>]) {
     let text = String::from_iter(
-        all.iter().filter(|partition| partition.is_known_empty()).map(|partition| line(partition)),
+        all.iter()
+            .filter(|partition| partition.manifest_check().is_known_empty())
+            .map(|partition| line(partition)),
     );
     if !text.is_empty()
         && let Err(e) = replace_file(disk, FILE, text.into()).await
@@ -36,6 +38,6 @@ pub(super) fn load<E: Env>(disk: &E::Disk, candidates: &[Arc<Partition<E>>]) {
         candidates
             .iter()
             .filter(|partition| lines.contains(line(partition).as_bytes()))
-            .for_each(|partition| partition.set_new());
+            .for_each(|partition| partition.manifest_check().set_new());
     }
 }

@@ -45,7 +45,7 @@ fn apply_settings<E: Env>(table: &Table<E>) -> Vec<Held<E>> {
     let by_topic = retaining_groups(&image);
     let held = common.replicas.all().into_iter().filter_map(|partition| {
         let groups = by_topic.get(partition.topic.as_str());
-        partition.hold_for(groups);
+        partition.queue_retention().hold_for(groups);
         Some((partition, groups?.clone()))
     });
     held.filter(|(partition, _)| {
@@ -66,7 +66,7 @@ async fn update_one<E: Env>(
     }
     let starts = join_all(starts).await;
     let (start, slowest) = starts.into_iter().zip(&groups).min().expect("a hold has a group");
-    partition.release_finished(&groups, epoch, start.unwrap_or_default());
+    partition.queue_retention().release_finished(&groups, epoch, start.unwrap_or_default());
     (partition, slowest.clone())
 }
 
@@ -96,8 +96,8 @@ impl<E: Env> Holds<E> {
         for dir in &replicas.dirs {
             let (mut kept, mut local_bytes) = (Vec::new(), 0);
             for (partition, group) in self.0.iter().filter(|(partition, _)| dir.holds(partition)) {
-                let expired = partition.take_kept_bytes();
-                let bytes = expired.max(partition.uncompacted_bytes());
+                let expired = partition.queue_retention().take_retained_bytes();
+                let bytes = expired.max(partition.queue_retention().uncompacted_bytes());
                 local_bytes += bytes.min(partition.size_bytes());
                 kept.push(Kept {
                     partition: format!("{}-{}", partition.topic, partition.index),

@@ -149,7 +149,7 @@ impl<E: Env> Driver<E> {
                 if self.quorum.state.lock().contact.lost != Some((epoch, leader)) {
                     tracing::info!(%epoch, "node {leader} is the controller");
                 }
-                self.quorum.partition.lead_quorum(epoch, false);
+                self.quorum.partition.as_metadata_log().enter_epoch(epoch, false);
                 self.quorum.controller.wake_timers();
                 self.quorum.env.spawn("follow-quorum", follow(self.quorum.clone(), epoch, leader));
             }
@@ -162,7 +162,7 @@ impl<E: Env> Driver<E> {
                         "quorum: commits up to offset {high_watermark} in epoch {epoch}"
                     ));
                 }
-                self.quorum.partition.quorum_committed(high_watermark);
+                self.quorum.partition.as_metadata_log().commit(high_watermark);
                 self.quorum.committed.notify_one();
             }
             Effect::WriteVoters(epoch, voters) => {
@@ -211,7 +211,7 @@ impl<E: Env> Driver<E> {
 
     /// Becomes the active controller: appends the leader change record and replays the log up to it.
     async fn lead(&mut self, epoch: LeaderEpoch) -> bool {
-        self.quorum.partition.lead_quorum(epoch, true);
+        self.quorum.partition.as_metadata_log().enter_epoch(epoch, true);
         let now = self.quorum.env.wall();
         let members = self.quorum.members();
         let voters = &members.voters;
@@ -271,7 +271,7 @@ impl<E: Env> Driver<E> {
         self.quorum.controller.deactivate();
         self.quorum.record_leader_contact();
         self.quorum.state.lock().followers.observers.clear();
-        self.quorum.partition.lead_quorum(epoch, false);
+        self.quorum.partition.as_metadata_log().enter_epoch(epoch, false);
         self.quorum.wake_waiting();
         self.quorum.controller.wake_timers();
     }

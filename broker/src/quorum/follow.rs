@@ -111,8 +111,11 @@ impl<E: Env> Follower<E> {
         ottla_core::planted!("quorum/truncates-twice": turn = turn.filter(|_| false));
         if 0 <= response.diverging_epoch.end_offset {
             let reported = &response.diverging_epoch;
-            let to =
-                self.quorum.partition.divergence(LeaderEpoch(reported.epoch), Offset(reported.end_offset));
+            let to = self
+                .quorum
+                .partition
+                .as_follower()
+                .divergence(LeaderEpoch(reported.epoch), Offset(reported.end_offset));
             if !self.quorum.keeps_committed(leader, to).await {
                 return;
             }
@@ -161,7 +164,12 @@ impl<E: Env> Follower<E> {
     ) -> Option<Offset> {
         // Hold the lock across both updates, so that readers always see the voter set that matches the log.
         let mut voters = self.quorum.members.voters.lock();
-        let end = self.quorum.partition.append_fetched(self.epoch, records, high_watermark, now).ok()?;
+        let end = self
+            .quorum
+            .partition
+            .as_follower()
+            .append_fetched(self.epoch, records, high_watermark, now)
+            .ok()?;
         let noted = voters.apply(records, from, end);
         drop(voters);
         if let Err(why) = noted {

@@ -164,15 +164,16 @@ impl<E: Env> Quorum<E> {
     pub(crate) fn new(mut parts: Parts<'_, E>, settings: &Settings) -> Result<Arc<Quorum<E>>, StartError> {
         let QuorumSettings { timing, joins, may_form, snapshots, .. } = settings.quorum;
         let (node, topology) = (parts.topology.node, parts.topology);
-        parts.partition.serve_quorum();
+        parts.partition.as_metadata_log().serve_quorum();
         let newest = parts.found.newest.take();
-        let is_empty =
-            newest.is_none() && parts.partition.follower_position().is_none_or(|at| at.end == Offset(0));
+        let is_empty = newest.is_none()
+            && parts.partition.as_metadata_log().follower_position().is_none_or(|at| at.end == Offset(0));
         // With an empty voter set, the node never starts an election and only looks for a leader.
         let only_joins = !may_form && is_empty && !topology.is_standalone;
         let voters = if only_joins { VoterSet::default() } else { topology.voters.clone() };
         let given = Membership { voters, ..Membership::default() };
-        let last = parts.partition.follower_position().map_or(LeaderEpoch(0), |at| at.last_epoch);
+        let last =
+            parts.partition.as_metadata_log().follower_position().map_or(LeaderEpoch(0), |at| at.last_epoch);
         let last = newest.as_ref().map_or(last, |newest| last.max(newest.id.epoch)).max(LeaderEpoch(0));
         // The epoch must never decrease. Use the log's if it is newer, as happens when the state file was
         // deleted.
@@ -180,7 +181,7 @@ impl<E: Env> Quorum<E> {
         let state = state.unwrap_or(ElectionState { epoch: last, voted_for: None });
         let (replayed, first) = match newest {
             Some(newest) => {
-                parts.partition.quorum_committed(newest.id.offset);
+                parts.partition.as_metadata_log().commit(newest.id.offset);
                 let (end, image, last) = (newest.id.offset, Arc::new(newest.image), newest.last);
                 let first = if newest.members.at.is_some() { newest.members } else { given };
                 (Replayed { end, image, last, bytes: 0 }, first)
@@ -344,7 +345,7 @@ impl<E: Env> Quorum<E> {
     /// Returns the local log's position. If the log is empty after a snapshot, the last epoch is the
     /// snapshot's.
     fn position(&self) -> Option<FollowerPosition> {
-        let mut at = self.partition.follower_position()?;
+        let mut at = self.partition.as_metadata_log().follower_position()?;
         if at.last_epoch < LeaderEpoch(0) {
             at.last_epoch = self.snapshots.epoch_before(at.end).unwrap_or(at.last_epoch);
         }
@@ -353,7 +354,7 @@ impl<E: Env> Quorum<E> {
 
     /// Returns the local log start offset.
     pub(crate) fn log_start(&self) -> Offset {
-        self.partition.follower_position().map_or(Offset(0), |at| at.log_start)
+        self.partition.as_metadata_log().follower_position().map_or(Offset(0), |at| at.log_start)
     }
 
     /// Returns the local log end offset and the high watermark.

@@ -95,7 +95,7 @@ pub(crate) async fn open_metadata<E: Env>(
     let (env, shared, log) = (env.clone(), flusher.shared.clone(), Ok::<_, Offline>(log));
     let partition = Partition::new(env, shared, topic, METADATA_TOPIC_ID, PartitionIndex(0), log, Offset(0));
     // In a copied directory, the checkpoint may be newer than the log.
-    partition.remember_committed(if checkpoints.is_copy { Offset(0) } else { served });
+    partition.as_metadata_log().remember_committed(if checkpoints.is_copy { Offset(0) } else { served });
     Ok((partition, found))
 }
 

@@ -48,7 +48,7 @@ impl Repair {
 impl<E: Env> Quorum<E> {
     /// Wakes the task that applies metadata if corruption was found.
     pub(crate) fn schedule_repair(&self) {
-        if self.partition.corrupt_offset().is_some()
+        if self.partition.as_metadata_log().corrupt_offset().is_some()
             || self.repair.has_corrupt_snapshot.load(Ordering::SeqCst)
         {
             self.repair.is_requested.store(true, Ordering::SeqCst);
@@ -64,7 +64,7 @@ impl<E: Env> Quorum<E> {
         let is_replaced =
             |corrupt| corrupt < replayed && (self.log_start() <= corrupt || self.ends().0 == replayed);
         tried_at.is_none_or(|at| PAUSE <= self.env.now().since(at))
-            && (self.partition.corrupt_offset().is_some_and(is_replaced)
+            && (self.partition.as_metadata_log().corrupt_offset().is_some_and(is_replaced)
                 || self.repair.has_corrupt_snapshot.load(Ordering::SeqCst))
     }
 
@@ -74,7 +74,7 @@ impl<E: Env> Quorum<E> {
         *self.repair.tried_at.lock() = Some(self.env.now());
         let Some(end) = snapshot else { return false };
         self.repair.has_corrupt_snapshot.store(false, Ordering::SeqCst);
-        self.partition.advance_start(end);
+        self.partition.as_metadata_log().advance_start(end);
         self.env.trace(format_args!("repairs the metadata log up to {end}"));
         tracing::warn!(
             "the metadata up to offset {end} was rewritten from memory to replace unreadable data"

@@ -191,7 +191,7 @@ impl<E: Env> Quorum<E> {
     /// Returns the snapshot that a follower must install before it can fetch from `from`, if any. It needs
     /// one if this log starts later, or if its records before `from` diverge from the committed ones.
     pub(crate) fn snapshot_for(&self, from: Offset, last_epoch: LeaderEpoch) -> Option<LogEnd> {
-        let start = self.partition.follower_position()?.log_start;
+        let start = self.partition.as_metadata_log().follower_position()?.log_start;
         let is_other = || self.snapshots.epoch_before(start).is_some_and(|epoch| epoch != last_epoch);
         let is_needed = from < start || Offset(0) < start && from == start && is_other();
         self.snapshots.newest().filter(|_| is_needed)
@@ -305,12 +305,14 @@ impl<E: Env> Quorum<E> {
             total = total.saturating_sub(old.bytes);
             start = Some(next.id.offset);
         }
-        start.is_some_and(|start| self.partition.advance_start(start))
+        start.is_some_and(|start| self.partition.as_metadata_log().advance_start(start))
     }
 
     /// Deletes the snapshots that end before the log start offset, which must already be durable.
     pub(crate) fn drop_snapshots(&self) {
-        let Some(start) = self.partition.follower_position().map(|at| at.log_start) else { return };
+        let Some(start) = self.partition.as_metadata_log().follower_position().map(|at| at.log_start) else {
+            return;
+        };
         let mut kept = self.snapshots.kept.lock();
         for gone in kept.extract_if(.., |kept| kept.id.offset < start) {
             if let Err(e) = self.disk.remove(&path(gone.id)) {

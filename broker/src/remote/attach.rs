@@ -100,8 +100,10 @@ impl<E: Env> Remote<E> {
         let config = partition.config().ok_or("its log is offline")?;
         let now = self.common.clock.wall(&self.common.env);
         let time = RetentionClock::new(self.common.env.now(), now).time(now);
-        let local =
-            LocalBytes { total: log.local_bytes, not_uploaded: partition.local_bytes_from(manifest.end()) };
+        let local = LocalBytes {
+            total: log.local_bytes,
+            not_uploaded: partition.uploads().local_bytes_from(manifest.end()),
+        };
         let expired = bucket
             .resolve(id, |pages| {
                 manifest.with_log_start(start, now, pages)?.expired(&config, local, Some(time), pages)

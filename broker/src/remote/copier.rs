@@ -156,7 +156,7 @@ impl<E: Env> Copier<E> {
                 None => break Err(CopyError::Obsolete),
                 Some(Ok(batches)) => batches,
                 Some(Err(e)) => {
-                    partition.upload_read_failed(&range, &e);
+                    partition.uploads().read_failed(&range, &e);
                     break Err(CopyError::Disk(e));
                 }
             };
@@ -164,7 +164,7 @@ impl<E: Env> Copier<E> {
                 let mut snapshot = dir.unless_offline(range.producer_snapshot()).await;
                 // The state may be replayed from earlier segments, which retention can delete during the upload.
                 if matches!(&snapshot, Some(Err(e)) if e.kind() == io::ErrorKind::NotFound) {
-                    let Some(current) = partition.producers_at(range.end) else {
+                    let Some(current) = partition.uploads().producers_at(range.end) else {
                         break Err(CopyError::Obsolete);
                     };
                     snapshot = dir.unless_offline(current.snapshot()).await;
@@ -201,7 +201,7 @@ impl<E: Env> Copier<E> {
     }
 
     fn is_obsolete(&self, partition: &Partition<E>, fence: Fence, range: &UploadRange<E::Disk>) -> bool {
-        self.common.stopping.is_cancelled() || !partition.is_upload_current(fence.epoch, range)
+        self.common.stopping.is_cancelled() || !partition.uploads().is_current(fence.epoch, range)
     }
 
     /// Counts bytes against `remote.log.manager.copy.max.bytes.per.second`, unless that rate is exceeded.

@@ -213,7 +213,7 @@ impl<E: Env> History<'_, E> {
         // A log that ends within the compacted part could keep a key whose tombstone is gone.
         let mut must_reset = log.log_end <= start || log.log_end.0 < manifest.annotations.compacted_to;
         let from = if must_reset { start } else { log.log_end };
-        partition.set_behind_manifest(true);
+        partition.manifest_check().set_behind(true);
         for entry in bucket.entries(manifest, from..end).await? {
             let index = bucket.index(partition.id(), &entry).await?;
             for blocks in index.blocks[index.block_at(from).unwrap_or(0)..].chunks(SCANNED_BLOCKS) {
@@ -228,6 +228,7 @@ impl<E: Env> History<'_, E> {
                     common.replicas.truncate(partition, log.epoch, base, true).await.map_err(changed)?;
                 }
                 let reached = partition
+                    .as_follower()
                     .append_fetched(log.epoch, &records.slice(at..), end, common.env.wall())
                     .map_err(changed)?;
                 partition.wait_until_persisted(reached).await.map_err(changed)?;
@@ -239,9 +240,9 @@ impl<E: Env> History<'_, E> {
         if partition.ends().map_err(changed)?.0 < end {
             return Err(changed("a batch was not appended"));
         }
-        partition.follow_log_start(start);
-        partition.note_downloaded();
-        partition.set_behind_manifest(false);
+        partition.as_follower().follow_log_start(start);
+        partition.manifest_check().note_downloaded();
+        partition.manifest_check().set_behind(false);
         Ok(())
     }
 

@@ -146,7 +146,7 @@ impl<E: Env> Remote<E> {
             partitions
                 .into_iter()
                 .filter(|partition| partition.led_epoch().is_some())
-                .map(|partition| (partition.request_upload(), partition)),
+                .map(|partition| (partition.uploads().request(), partition)),
         );
         let deadline = self.common.env.now() + within;
         loop {
@@ -314,8 +314,10 @@ impl<E: Env> Remote<E> {
     async fn arrival(&self, partition: &Partition<E>, offset: Offset) -> Option<Timestamp> {
         partition.load(offset, 0).await;
         let env = &self.common.env;
-        let noted =
-            partition.waiting_since(offset).map(|at| env.wall().0 - env.now().since(at).as_millis() as i64);
+        let noted = partition
+            .uploads()
+            .waiting_since(offset)
+            .map(|at| env.wall().0 - env.now().since(at).as_millis() as i64);
         noted.into_iter().chain(partition.arrival_of(offset.0)).min().map(Timestamp)
     }
 

@@ -87,7 +87,7 @@ impl Replica {
             (work.worker.is_some(), work.retention)
         };
         if is_idle {
-            partition.hold_for_upload(None);
+            partition.uploads().hold(None);
         }
         if let Some(RetentionRun(Some(time))) = run
             && !partition.follows_link()

@@ -379,7 +379,10 @@ impl<E: Env> Fetcher<E> {
             // If every round is this slow, repeated truncations may keep a replica from catching up. That is
             // the safer failure: lag is visible, whereas a lost transaction marker is not.
             if took >= SLOW_FETCH {
-                self.partitions.lock().values().for_each(|partition| partition.resume_after(took));
+                self.partitions
+                    .lock()
+                    .values()
+                    .for_each(|partition| partition.as_follower().resume_after(took));
             }
             let mut request = self.request(all, &mut session);
             order.apply(&mut request);
@@ -469,7 +472,7 @@ impl<E: Env> Fetcher<E> {
         let mut forgotten: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
         for key in dirty {
             let wanted = partitions.get(&key).filter(|_| !paused.contains(&key));
-            let Some(at) = wanted.and_then(|partition| partition.follows(self.leader)) else {
+            let Some(at) = wanted.and_then(|partition| partition.as_follower().position(self.leader)) else {
                 // A throttled partition still counts as followed. Its pauses are short and frequent, and
                 // resuming after each would truncate the log at an open transaction.
                 if !self.throttled.lock().contains(&key) {
@@ -481,7 +484,7 @@ impl<E: Env> Fetcher<E> {
                 continue;
             };
             if session.followed.replace(key).is_none() {
-                partitions[&key].resume_following();
+                partitions[&key].as_follower().resume_following();
             }
             let sent = SentPosition::of(at);
             if session.sent.replace(key, sent) == Some(sent) {
@@ -599,7 +602,9 @@ impl<E: Env> Fetcher<E> {
                 let continues = |at: &FollowerPosition| {
                     session.sent.get(&key).is_some_and(|sent| SentPosition::of(*at).continues(sent))
                 };
-                let Some(at) = partition.follows(self.leader).filter(continues) else { continue };
+                let Some(at) = partition.as_follower().position(self.leader).filter(continues) else {
+                    continue;
+                };
                 let taken = self.process_partition(all, &partition, at, data).await;
                 if partition.checkpoint_state().has_unstored_start() {
                     self.checkpoint_start(all, key);
@@ -714,7 +719,8 @@ impl<E: Env> Fetcher<E> {
         at: FollowerPosition,
         diverging: &EpochEndOffset,
     ) -> Result<(), ErrorCode> {
-        let to = partition.divergence(LeaderEpoch(diverging.epoch), Offset(diverging.end_offset));
+        let to =
+            partition.as_follower().divergence(LeaderEpoch(diverging.epoch), Offset(diverging.end_offset));
         let (topic, index, leader) = (&partition.topic, partition.index, self.leader);
         let high_watermark = partition.state().map_or(Offset(0), |state| state.high_watermark);
         // After an unclean election, no replica other than the leader is in sync or eligible.
@@ -795,13 +801,13 @@ impl<E: Env> Fetcher<E> {
         let records = data.records.clone().unwrap_or_default();
         let high_watermark = Offset(data.high_watermark);
         all.env.race("fetched, and not appended").await;
-        if let Some(base) = partition.begins_within(&records) {
+        if let Some(base) = partition.as_follower().begins_within(&records) {
             // Use the batch at hand, which includes the records before the leader's log start offset. A fetch
             // at its base offset would be rejected.
             tracing::info!("{}-{} restarts at offset {base}", partition.topic, partition.index);
             all.replicas.truncate(partition, at.epoch, base, true).await?;
         }
-        if let Some(open) = partition.misses_markers(&records) {
+        if let Some(open) = partition.as_follower().misses_markers(&records) {
             let (topic, index) = (&partition.topic, partition.index);
             tracing::info!(
                 "truncating {topic}-{index} to offset {open}: its leader may have removed the end of a \
@@ -809,10 +815,11 @@ impl<E: Env> Fetcher<E> {
             );
             return all.replicas.truncate(partition, at.epoch, open, false).await.map(|()| None);
         }
-        let appended = partition.append_fetched(at.epoch, &records, high_watermark, all.env.wall());
+        let appended =
+            partition.as_follower().append_fetched(at.epoch, &records, high_watermark, all.env.wall());
         // Adopt the leader's log start offset even if the disk is full, because that frees space.
         if matches!(appended, Ok(_) | Err(ErrorCode::KafkaStorageError)) {
-            partition.follow_log_start(Offset(data.log_start_offset));
+            partition.as_follower().follow_log_start(Offset(data.log_start_offset));
         }
         let end = appended?;
         Ok((!records.is_empty()).then_some(end))

@@ -77,14 +77,14 @@ impl<E: Env> InSync<E> {
                 is_active && is_present && may_join(node)
             })
         };
-        if partition.propose(self.lag_max(), is_eligible).is_some() {
+        if partition.as_leader().propose(self.lag_max(), is_eligible).is_some() {
             self.enqueue(partition);
         }
     }
 
     /// Queues the partition's pending proposal for the controller, if it has one.
     pub(crate) fn enqueue(&self, partition: &Partition<E>) {
-        if partition.proposal().is_some() {
+        if partition.as_leader().proposal().is_some() {
             self.waiting.lock().insert(partition.id());
             self.wake.notify_one();
         }
@@ -128,7 +128,7 @@ impl<E: Env> InSync<E> {
         waiting.retain(|&id| {
             // Drop proposals that have been decided meanwhile.
             let Some(partition) = self.find(id) else { return false };
-            let Some(proposal) = partition.proposal() else { return false };
+            let Some(proposal) = partition.as_leader().proposal() else { return false };
             let nodes = std::fmt::from_fn(|f| {
                 f.debug_list().entries(proposal.in_sync.iter().map(|(node, _)| node)).finish()
             });
@@ -171,7 +171,7 @@ impl<E: Env> InSync<E> {
                     planted!(
                         "replica/drops-an-overtaken-proposal",
                         if let Some(partition) = self.find(sent.id) {
-                            partition.refused(sent.leader_epoch, sent.partition_epoch);
+                            partition.as_leader().refused(sent.leader_epoch, sent.partition_epoch);
                         }
                     );
                 }
@@ -182,7 +182,7 @@ impl<E: Env> InSync<E> {
                         partition.topic,
                         partition.index
                     );
-                    partition.refused(sent.leader_epoch, sent.partition_epoch);
+                    partition.as_leader().refused(sent.leader_epoch, sent.partition_epoch);
                 }
             }
         }
@@ -197,9 +197,10 @@ impl<E: Env> InSync<E> {
     fn dequeue(&self, SentProposal { id, leader_epoch, partition_epoch }: &SentProposal) -> bool {
         let mut waiting = self.waiting.lock();
         // A proposal with different epochs has not been sent yet.
-        let was_sent = self.find(*id).and_then(|partition| partition.proposal()).is_none_or(|proposal| {
-            (proposal.leader_epoch, proposal.partition_epoch) == (*leader_epoch, *partition_epoch)
-        });
+        let was_sent =
+            self.find(*id).and_then(|partition| partition.as_leader().proposal()).is_none_or(|proposal| {
+                (proposal.leader_epoch, proposal.partition_epoch) == (*leader_epoch, *partition_epoch)
+            });
         if was_sent {
             waiting.remove(id);
         }

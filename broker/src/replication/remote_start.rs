@@ -83,7 +83,7 @@ impl<E: Env> RemoteStarts<E> {
 
     /// Spawns a task to read the manifest if the partition needs it in order to lead, unless one is running.
     pub(super) fn spawn_leader_preparation(self: &Arc<Self>, partition: &Arc<Partition<E>>) {
-        if partition.pending_leadership().is_some()
+        if partition.manifest_check().pending_leadership().is_some()
             && self.leaders.lock().insert(Arc::as_ptr(partition).addr())
         {
             self.env.spawn("restart-from-manifest", self.clone().prepare_leader(partition.clone()));
@@ -96,7 +96,7 @@ impl<E: Env> RemoteStarts<E> {
             attempt = attempt.saturating_add(1);
             match self.adopt_manifest(&partition, epoch).await {
                 Ok(()) => {
-                    partition.begin_pending_leadership(epoch);
+                    partition.manifest_check().begin_pending_leadership(epoch);
                     // The leadership is still pending if a role change is in progress.
                     self.env.sleep(PAUSE.0).await;
                 }
@@ -116,7 +116,7 @@ impl<E: Env> RemoteStarts<E> {
     /// Returns the epoch of the pending leadership. `None` ends the task.
     fn still_pending(&self, partition: &Arc<Partition<E>>) -> Option<LeaderEpoch> {
         let mut leaders = self.leaders.lock();
-        let epoch = partition.pending_leadership().filter(|_| !self.stopping.is_cancelled());
+        let epoch = partition.manifest_check().pending_leadership().filter(|_| !self.stopping.is_cancelled());
         if epoch.is_none() {
             leaders.remove(&Arc::as_ptr(partition).addr());
         }

@@ -298,7 +298,7 @@ impl<E: Env> FetchApi<'_, E> {
     /// A follower has told where it stands: it may be in sync from now on.
     fn heard_of_follower(&self, buffers: &FetchBuffers<E>, replica: Replica) {
         for partition in buffers.answers.iter().flat_map(|answer| &answer.partition) {
-            if partition.is_out_of_sync(NodeId(replica.node)) {
+            if partition.as_leader().is_out_of_sync(NodeId(replica.node)) {
                 self.in_sync.propose(partition);
             }
         }
@@ -441,7 +441,7 @@ impl<E: Env> FetchApi<'_, E> {
     /// Whether a follower's fetch of a partition counts against the throttle. Producers wait for replicas in sync, which are
     /// never held back.
     fn is_throttled(&self, partition: &Partition<E>, follower: Option<Replica>) -> bool {
-        follower.is_some_and(|follower| partition.is_out_of_sync(NodeId(follower.node)))
+        follower.is_some_and(|follower| partition.as_leader().is_out_of_sync(NodeId(follower.node)))
             && self.throttle.applies_to(partition.id())
     }
 

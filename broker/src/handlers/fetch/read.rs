@@ -103,7 +103,7 @@ fn read_as_follower<E: Env>(
         last_epoch: LeaderEpoch(p.last_fetched_epoch),
         log_start: Offset(p.log_start),
     };
-    match partition.follower_fetch(&fetch, max_bytes, first) {
+    match partition.as_leader().serve_fetch(&fetch, max_bytes, first) {
         Ok(Fetched::Records(positions, slice)) => Ok(answered(positions, slice.map(Records::Local), None)),
         Ok(Fetched::Diverges(positions, epoch, end)) => Ok(answered(positions, None, Some((epoch, end)))),
         // Include the log's offsets, which the follower needs to decide where to resume.

@@ -395,7 +395,7 @@ impl<E: Env> QuorumApis<'_, E> {
             log_start: Offset(asked.log_start_offset),
         };
         let limit = asked.partition_max_bytes.min(max_bytes).max(0) as u64;
-        match self.quorum.partition().follower_fetch(&fetch, limit, true)? {
+        match self.quorum.partition().as_leader().serve_fetch(&fetch, limit, true)? {
             Fetched::Diverges(positions, epoch, end) => {
                 (answer.diverging_epoch.epoch, answer.diverging_epoch.end_offset) = (epoch.0, end.0);
                 answer.high_watermark = positions.high_watermark.0;
@@ -408,7 +408,8 @@ impl<E: Env> QuorumApis<'_, E> {
                 answer.high_watermark = positions.high_watermark.0;
                 answer.log_start_offset = positions.log_start.0;
                 if let Some(slice) = slice {
-                    answer.records = Some(self.quorum.partition().read_own(fetch.from, &slice)?);
+                    answer.records =
+                        Some(self.quorum.partition().as_metadata_log().read_own(fetch.from, &slice)?);
                 }
             }
         }

@@ -143,7 +143,8 @@ impl Worker {
         self.loss.take_if(|loss| !log.leads || !is_enabled || loss.end <= log.log_start);
         let working = self.writer.as_ref().filter(|_| self.failures < QUIET_FAILURES);
         partition
-            .hold_for_upload(working.and_then(|writer| uploads::hold(context, partition, &writer.manifest)));
+            .uploads()
+            .hold(working.and_then(|writer| uploads::hold(context, partition, &writer.manifest)));
         self.unused_in.take_if(|_| is_enabled);
         if std::mem::replace(&mut self.epoch, log.epoch) != log.epoch {
             self.retry_at = now;
@@ -326,7 +327,7 @@ impl<E: Env> Round<'_, E> {
         let mut writer = self.worker.writer.take().ok_or(Failure::Postponed)?;
         writer.manifest = Arc::new(self.context.access.bucket.commit(next).await?);
         let now = self.context.common.env.now();
-        self.partition.hold_for_upload(uploads::hold(self.context, self.partition, &writer.manifest));
+        self.partition.uploads().hold(uploads::hold(self.context, self.partition, &writer.manifest));
         self.known.set_committed(writer.manifest.clone(), now);
         self.worker.writer = Some(writer);
         Ok(())

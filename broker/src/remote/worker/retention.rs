@@ -26,7 +26,7 @@ impl<E: Env> Round<'_, E> {
         if manifest.segments() == 0 || !partition.is_tiered() || partition.follows_link() {
             return Ok(());
         }
-        let not_uploaded = partition.local_bytes_from(manifest.end());
+        let not_uploaded = partition.uploads().local_bytes_from(manifest.end());
         planted!("remote/retention-counts-each-epoch": not_uploaded = {
             let has_several = manifest.epoch_at(manifest.log_start()) != manifest.epochs().latest();
             not_uploaded + u64::from(has_several) * manifest.bytes()
@@ -47,7 +47,9 @@ impl<E: Env> Round<'_, E> {
                 context.access.bucket.resolve(partition.id(), lookup).await?
             }
         };
-        let Some(removal) = removal.and_then(|expired| partition.limit_to_finished(expired)) else {
+        let Some(removal) =
+            removal.and_then(|expired| partition.queue_retention().limit_to_finished(expired))
+        else {
             self.writer()?.oldest_pages = held;
             return Ok(());
         };

@@ -59,7 +59,7 @@ impl<E: Env> Round<'_, E> {
             return Ok(());
         }
         // A compaction meanwhile could remove the tombstone of a key that is uploaded already.
-        self.partition.hold_for_upload(Some((log.epoch, log.log_start)));
+        self.partition.uploads().hold(Some((log.epoch, log.log_start)));
         // The active segment may have the marker of a transaction whose records have replaced others.
         self.context.common.replicas.roll_for_upload(self.partition, log.epoch, log.log_end + -1).await;
         let uploaded = self.upload_whole(&old, log.log_start).await;

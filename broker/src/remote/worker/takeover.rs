@@ -130,7 +130,7 @@ impl<'a, E: Env> Round<'a, E> {
         let now = context.common.env.now();
         let sweeps = Sweeps::after_takeover(&manifest, now, context.config.scrub_interval);
         self.known.set_committed(manifest.clone(), now);
-        partition.hold_for_upload(uploads::hold(context, partition, &manifest));
+        partition.uploads().hold(uploads::hold(context, partition, &manifest));
         self.worker.comparison = Comparison::Done;
         self.worker.writer =
             Some(Writer { manifest, is_enabled, oldest_pages: Pages::new(), sweeps, needs_rewrite: false });
@@ -174,7 +174,7 @@ impl<'a, E: Env> Round<'a, E> {
         if may_be_old && history.continuation(&log).await?.is_some() {
             // Only a replica that does not lead can catch up, so it does before its next epoch.
             history.report_outdated(log.log_end);
-            self.partition.set_behind_manifest(true);
+            self.partition.manifest_check().set_behind(true);
             let raised = history.raise_epoch(log.epoch).await;
             return Err(raised.map_or_else(
                 |why| {

@@ -62,7 +62,7 @@ pub(super) fn hold<E: Env>(
     let is_late = |since| {
         context.common.env.now().since(since) > context.config.upload_max_delay.saturating_add(HOLD_GRACE)
     };
-    (may_upload(partition) && !partition.waiting_since(manifest.end()).is_some_and(is_late))
+    (may_upload(partition) && !partition.uploads().waiting_since(manifest.end()).is_some_and(is_late))
         .then(|| (manifest.fence().epoch, manifest.end()))
 }
 
@@ -73,7 +73,7 @@ fn is_overdue<E: Env>(context: &Context<E>, partition: &Partition<E>, log: &Tier
     let has_waited = |since| context.config.upload_max_delay <= context.common.env.now().since(since);
     (log.active_base..log.log_end).contains(&from)
         && may_upload(partition)
-        && (from < log.flush_to || partition.waiting_since(from).is_some_and(has_waited))
+        && (from < log.flush_to || partition.uploads().waiting_since(from).is_some_and(has_waited))
 }
 
 impl<E: Env> Round<'_, E> {

@@ -161,13 +161,16 @@ impl<E: Env> Flusher<E> {
                 }
                 worked += self.env.now().since(began);
             }
-            young.iter().for_each(|partition| partition.end_first_checkpoint());
+            young.iter().for_each(|partition| partition.syncs().end_first_checkpoint());
             // Leave disk bandwidth for other work.
             self.env.sleep(DISK_SHARE * worked).await;
         }
     }
 
     /// Syncs `partitions` and checkpoints their recovery points. Returns whether the checkpoint is durable.
+    ///
+    /// A partition that could not open or write its files keeps its earlier recovery point. A caller that
+    /// depends on an offset must therefore ask [`Partition::checkpoint_state`] whether it is covered.
     pub(crate) async fn checkpoint_some(&self, partitions: &[Arc<Partition<E>>]) -> bool {
         let _turn = self.checkpoint_lock.lock().await;
         self.sync_for_checkpoint(partitions).await && self.write_recovery_points().await.is_ok()
@@ -198,7 +201,8 @@ impl<E: Env> Flusher<E> {
         let _ = original::renew(&self.disk).await;
     }
 
-    /// Syncs all written records and their indexes, and checkpoints the new recovery points.
+    /// Syncs all written records and their indexes, and checkpoints the new recovery points. The result is
+    /// that of [`Flusher::checkpoint_some`].
     pub(crate) async fn checkpoint(&self) -> bool {
         let _turn = self.checkpoint_lock.lock().await;
         let touched = self.take_touched();
@@ -210,7 +214,7 @@ impl<E: Env> Flusher<E> {
         }
         let is_written = is_covered && self.write_all_files().await;
         if is_written {
-            touched.iter().for_each(|p| p.drop_snapshots());
+            touched.iter().for_each(|p| p.syncs().drop_snapshots());
         }
         is_written
     }
@@ -237,7 +241,7 @@ impl<E: Env> Flusher<E> {
         let (mut pace, mut rest) = (Pace::new(touched.len(), within / 4, self.env.now()), touched.iter());
         while is_written && 0 < rest.len() {
             let count = self.next_step(&mut pace).await;
-            rest.by_ref().take(count).for_each(|p| p.drop_snapshots());
+            rest.by_ref().take(count).for_each(|p| p.syncs().drop_snapshots());
         }
     }
 
@@ -277,7 +281,7 @@ impl<E: Env> Flusher<E> {
             let mut left = some.to_vec();
             while !left.is_empty() {
                 let ordering = self.ordering.lock().await;
-                let sets: Vec<_> = left.iter().map(|p| p.checkpoint_set()).collect();
+                let sets: Vec<_> = left.iter().map(|p| p.syncs().checkpoint_set()).collect();
                 let has_more: Vec<bool> =
                     sets.iter().map(|set| set.as_ref().is_some_and(|set| set.is_partial)).collect();
                 let is_synced = self.sync(&left, sets, ordering).await;

@@ -30,10 +30,10 @@ impl<E: Env> Flusher<E> {
         {
             return false;
         }
-        let Some(next) = partition.next_local_start(to, generation) else { return false };
+        let Some(next) = partition.local_start_steps().next(to, generation) else { return false };
         let snapshot = next.producers.snapshot().await;
         let _turn = self.checkpoint_lock.lock().await;
-        if partition.next_local_start(to, generation).is_none() {
+        if partition.local_start_steps().next(to, generation).is_none() {
             return false;
         }
         let snapshot = snapshot.inspect_err(|e| {
@@ -45,7 +45,8 @@ impl<E: Env> Flusher<E> {
         let start =
             snapshot.ok().and_then(|snapshot| LocalStart::new(next.log_start, to, next.epochs, &snapshot));
         let Some(start) = start else { return false };
-        self.write_local_start(partition, &start).await.is_ok() && partition.advance_local_start(&start)
+        self.write_local_start(partition, &start).await.is_ok()
+            && partition.local_start_steps().advance(&start)
     }
 
     /// Lowers the log start to that of `start`, unless the log has changed since `seen`. Returns whether it
@@ -61,9 +62,9 @@ impl<E: Env> Flusher<E> {
         }
         let _turn = self.checkpoint_lock.lock().await;
         partition.checkpoint_state().covers(start.offset)
-            && partition.may_lower_start(start, seen)
+            && partition.local_start_steps().may_lower(start, seen)
             && self.write_local_start(partition, start).await.is_ok()
-            && partition.lower_log_start(start, seen)
+            && partition.local_start_steps().lower_log_start(start, seen)
     }
 
     /// Empties the log of a replica that does not lead in `epoch`, and restarts it at `start`, past its
@@ -78,12 +79,12 @@ impl<E: Env> Flusher<E> {
         start: &LocalStart,
     ) -> Result<(), ErrorCode> {
         let _turn = self.checkpoint_lock.lock().await;
-        if !partition.may_restart_from(start) {
+        if !partition.local_start_steps().may_restart_from(start) {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
-        let must_write = partition.begin_truncation(epoch, start.offset, false)?;
+        let must_write = partition.truncation().begin(epoch, start.offset, false)?;
         let result = self.run_restart(partition, start, must_write).await;
-        partition.end_truncation();
+        partition.truncation().end();
         result
     }
 
@@ -95,12 +96,12 @@ impl<E: Env> Flusher<E> {
     ) -> Result<(), ErrorCode> {
         self.release_journal(&[partition.id()]).await.map_err(|_| ErrorCode::KafkaStorageError)?;
         if must_write {
-            partition.may_truncate(self.write_checkpoints().await)?;
+            partition.truncation().may_truncate(self.write_checkpoints().await)?;
         }
         // From here on, a crash leaves the restarted log.
         self.write_local_start(partition, start).await?;
         self.env.race("the local start is durable, and the log has not restarted").await;
-        let set = partition.restart_from(start)?;
+        let set = partition.local_start_steps().restart_from(start)?;
         let is_synced = self.sync_one(partition, set).await;
         if is_synced { Ok(()) } else { Err(ErrorCode::KafkaStorageError) }
     }
@@ -112,21 +113,21 @@ impl<E: Env> Flusher<E> {
         partition: &Arc<Partition<E>>,
         start: &LocalStart,
     ) -> Result<(), ErrorCode> {
-        let file = partition.open_next_local_start()?;
+        let file = partition.local_start_steps().open_file()?;
         let written = async {
             let under_way = self.pending.begin(0, 0);
             self.disk.submit(&file, 0, &mut vec![Bytes::from(start.to_file())]).await?;
             drop(under_way);
             self.sync_or_fail(std::slice::from_ref(&file), &[]).await
         };
-        let dir = partition.rename_local_start(written.await)?;
+        let dir = partition.local_start_steps().rename_file(written.await)?;
         self.sync_log_dir(partition, &dir).await
     }
 
     /// Removes the local start file of a log that was restarted without one. The restart must already be
     /// durable, or the old segments could reappear without the file that records where they begin.
     pub(super) async fn remove_local_start(&self, partition: &Arc<Partition<E>>) -> Result<(), ErrorCode> {
-        let dir = partition.remove_local_start()?;
+        let dir = partition.local_start_steps().remove_file()?;
         self.sync_log_dir(partition, &dir).await
     }
 

@@ -267,14 +267,14 @@ impl<E: Env> Flusher<E> {
         reset: bool,
     ) -> Result<(), ErrorCode> {
         let _turn = self.checkpoint_lock.lock().await;
-        let to = partition.truncation_target(to);
-        let must_write = partition.begin_truncation(epoch, to, reset)?;
+        let to = partition.truncation().target(to);
+        let must_write = partition.truncation().begin(epoch, to, reset)?;
         self.env.remark(format_args!(
             "{}-{}: truncates its log to offset {to}",
             partition.topic, partition.index
         ));
         let result = self.run_truncation(partition, epoch, to, reset, must_write).await;
-        partition.end_truncation();
+        partition.truncation().end();
         result
     }
 
@@ -306,16 +306,18 @@ impl<E: Env> Flusher<E> {
             );
             return Err(ErrorCode::KafkaStorageError);
         }
-        if partition.uncommit(to, reset) {
-            partition.may_truncate_committed(self.unless_stopped(self.write_high_watermarks().await)?)?;
+        if partition.truncation().uncommit(to, reset) {
+            partition
+                .truncation()
+                .may_truncate_committed(self.unless_stopped(self.write_high_watermarks().await)?)?;
         }
         if must_write {
-            partition.may_truncate(self.unless_stopped(self.write_checkpoints().await)?)?;
+            partition.truncation().may_truncate(self.unless_stopped(self.write_checkpoints().await)?)?;
         }
         self.env.race("a truncation is prepared, and not done").await;
         let start = partition.checkpoint_state().log_start;
         let had_local_start = partition.has_local_start();
-        let set = partition.truncate(epoch, to, reset, self.env.wall())?;
+        let set = partition.truncation().truncate(epoch, to, reset, self.env.wall())?;
         let is_synced = self.sync_one(partition, set).await;
         if is_synced && had_local_start && !partition.has_local_start() {
             self.remove_local_start(partition).await?;
@@ -402,7 +404,7 @@ impl<E: Env> Flusher<E> {
         // Start timing before taking the lock, because a hung checkpoint may be holding it.
         let _under_way = self.pending.begin(0, 0);
         let ordering = self.ordering.lock().await;
-        let sets: Vec<_> = round.iter().map(|p| p.sync_set()).collect();
+        let sets: Vec<_> = round.iter().map(|p| p.syncs().sync_set()).collect();
         let is_synced = self.sync(round, sets, ordering).await;
         if is_synced && round.iter().any(|p| p.awaits_unsynced_listing()) {
             self.note_unsynced().await;
@@ -471,7 +473,7 @@ impl<E: Env> Flusher<E> {
         unwritten.into_iter().for_each(|at| sets[at] = None);
         for (partition, set) in partitions.iter().zip(sets) {
             if let Some(set) = set {
-                partition.synced(&set);
+                partition.syncs().synced(&set);
             }
         }
         true

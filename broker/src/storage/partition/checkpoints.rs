@@ -6,7 +6,17 @@ use ottla_core::{env::Env, log::SyncSet, types::Offset};
 
 use super::{Inner, Partition, is_exhausted};
 
+/// The flusher's steps for one partition: it asks for the files to sync, and reports when they are durable.
+pub(crate) struct SyncSteps<'a, E: Env> {
+    partition: &'a Arc<Partition<E>>,
+}
+
 impl<E: Env> Partition<E> {
+    /// Returns the flusher's steps for this partition.
+    pub(crate) fn syncs(self: &Arc<Self>) -> SyncSteps<'_, E> {
+        SyncSteps { partition: self }
+    }
+
     /// Returns the last known high watermark, even if the log is offline.
     pub(crate) fn last_high_watermark(&self) -> Offset {
         self.lock().high_watermark
@@ -40,58 +50,6 @@ impl<E: Env> Partition<E> {
         inner.ever_committed.unwrap_or(now)
     }
 
-    /// Prevents the durable high watermark from decreasing, starting from its value before the restart.
-    pub(crate) fn remember_committed(&self, before: Offset) {
-        self.lock().ever_committed = Some(before);
-    }
-
-    /// Returns the files to sync in this round of the flusher.
-    pub(crate) fn sync_set(self: &Arc<Self>) -> Option<SyncSet<E::Disk>> {
-        self.marks.sync_began();
-        let mut inner = self.lock();
-        let set = inner.log.as_mut().ok()?.sync_set();
-        if is_exhausted(&set) {
-            // Close this log's files, because the logs waiting for a sync may hold all descriptors while each
-            // needs one more.
-            if self.shared.is_short()
-                && let Ok(log) = &inner.log
-            {
-                log.close_all();
-            }
-            self.marks.retry_sync(self);
-            return None;
-        }
-        inner.disk_result("opening files to sync", set).ok()
-    }
-
-    /// Begins a checkpoint and returns the files that it must sync.
-    pub(crate) fn checkpoint_set(self: &Arc<Self>) -> Option<SyncSet<E::Disk>> {
-        self.marks.checkpoint_began();
-        let mut inner = self.lock();
-        let log = inner.log.as_mut().ok()?;
-        let set = if self.shared.node.descriptors.exceeds_lazy_threshold() {
-            log.light_checkpoint_set()
-        } else {
-            log.checkpoint_set()
-        };
-        if is_exhausted(&set) {
-            self.marks.request_checkpoint(self);
-            return None;
-        }
-        inner.disk_result("writing indexes and snapshots", set).ok()
-    }
-
-    /// Records that `set` has been synced, by a flusher round or a checkpoint.
-    pub(crate) fn synced(self: &Arc<Self>, set: &SyncSet<E::Disk>) {
-        let mut inner = self.lock();
-        let Ok(log) = &mut inner.log else { return };
-        log.synced(set);
-        if self.shared.is_short() {
-            log.close_idle();
-        }
-        self.became_durable(&mut inner);
-    }
-
     /// Acknowledges the records that have become durable, and queues the partition again if it has more.
     pub(super) fn became_durable(self: &Arc<Self>, inner: &mut Inner<E>) {
         let Ok(log) = &inner.log else { return };
@@ -101,10 +59,59 @@ impl<E: Env> Partition<E> {
         self.advance(inner);
         self.written(inner);
     }
+}
+
+impl<E: Env> SyncSteps<'_, E> {
+    /// Returns the files to sync in this round of the flusher.
+    pub(crate) fn sync_set(&self) -> Option<SyncSet<E::Disk>> {
+        self.partition.marks.sync_began();
+        let mut inner = self.partition.lock();
+        let set = inner.log.as_mut().ok()?.sync_set();
+        if is_exhausted(&set) {
+            // Close this log's files, because the logs waiting for a sync may hold all descriptors while each
+            // needs one more.
+            if self.partition.shared.is_short()
+                && let Ok(log) = &inner.log
+            {
+                log.close_all();
+            }
+            self.partition.marks.retry_sync(self.partition);
+            return None;
+        }
+        inner.disk_result("opening files to sync", set).ok()
+    }
+
+    /// Begins a checkpoint and returns the files that it must sync.
+    pub(crate) fn checkpoint_set(&self) -> Option<SyncSet<E::Disk>> {
+        self.partition.marks.checkpoint_began();
+        let mut inner = self.partition.lock();
+        let log = inner.log.as_mut().ok()?;
+        let set = if self.partition.shared.node.descriptors.exceeds_lazy_threshold() {
+            log.light_checkpoint_set()
+        } else {
+            log.checkpoint_set()
+        };
+        if is_exhausted(&set) {
+            self.partition.marks.request_checkpoint(self.partition);
+            return None;
+        }
+        inner.disk_result("writing indexes and snapshots", set).ok()
+    }
+
+    /// Records that `set` has been synced, by a flusher round or a checkpoint.
+    pub(crate) fn synced(&self, set: &SyncSet<E::Disk>) {
+        let mut inner = self.partition.lock();
+        let Ok(log) = &mut inner.log else { return };
+        log.synced(set);
+        if self.partition.shared.is_short() {
+            log.close_idle();
+        }
+        self.partition.became_durable(&mut inner);
+    }
 
     /// Removes the producer snapshots that the checkpoint has made obsolete.
     pub(crate) fn drop_snapshots(&self) {
-        let Inner { log, checkpointed, .. } = &mut *self.lock();
+        let Inner { log, checkpointed, .. } = &mut *self.partition.lock();
         if let Ok(log) = log
             && log.recovery_point() <= checkpointed.recovery_point
         {
@@ -113,8 +120,8 @@ impl<E: Env> Partition<E> {
     }
 
     /// Ends an attempt at the partition's first checkpoint. If it failed, the partition is queued again.
-    pub(crate) fn end_first_checkpoint(self: &Arc<Self>) {
-        self.marks.first_checkpoint_ended();
-        self.written(&self.lock());
+    pub(crate) fn end_first_checkpoint(&self) {
+        self.partition.marks.first_checkpoint_ended();
+        self.partition.written(&self.partition.lock());
     }
 }

@@ -52,40 +52,44 @@ impl<E: Env> Inner<E> {
     }
 }
 
+/// The steps of a compaction, in their order.
+pub(crate) struct CompactionSteps<'a, E: Env> {
+    partition: &'a Partition<E>,
+}
+
 impl<E: Env> Partition<E> {
+    /// Returns the steps of a compaction.
+    pub(crate) fn compaction(&self) -> CompactionSteps<'_, E> {
+        CompactionSteps { partition: self }
+    }
+
     /// Sets whether to rebuild this replica if it finds, while catching up, that it may have missed
     /// tombstones.
     pub(crate) fn watch_for_missed_tombstones(&self, watches: bool) {
         self.lock().may_be_outdated = watches;
     }
+}
 
+impl<E: Env> CompactionSteps<'_, E> {
     /// Returns how much of the log could be compacted, or `None` if nothing can.
     pub(crate) fn dirty_ratio(&self, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
-        let inner = self.lock();
+        let inner = self.partition.lock();
         let log = inner.log.as_ref().ok()?;
-        log.dirty_ratio(inner.compactable_to(log, self.env.now()), now, expiry)
+        log.dirty_ratio(inner.compactable_to(log, self.partition.env.now()), now, expiry)
     }
 
     /// Returns how much of the log could be compacted after a checkpoint.
     pub(crate) fn dirty_ratio_after_checkpoint(&self, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
-        let inner = self.lock();
+        let inner = self.partition.lock();
         let log = inner.log.as_ref().ok()?;
-        log.dirty_ratio_after_checkpoint(inner.settled_end(log, self.env.now()), now, expiry)
-    }
-
-    /// Starts to compact the log, unless a change of settings has made it ineligible since it was selected.
-    pub(crate) fn compact(&self, rules: &CompactionRules) -> Option<Compaction<E::Disk>> {
-        let inner = self.lock();
-        let log = inner.log.as_ref().ok().filter(|_| inner.suspensions.may_compact())?;
-        let limit = inner.compactable_to(log, self.env.now());
-        log.dirty_ratio(limit, rules.now, &rules.expiry).map(|_| log.compact(limit, rules))
+        log.dirty_ratio_after_checkpoint(inner.settled_end(log, self.partition.env.now()), now, expiry)
     }
 
     /// Seals the active segment if it has records below `end`, which is the log end offset by default.
     /// Returns `end`, and the last stable offset. Returns `None` if the log is offline or cannot be rolled.
     #[cfg(feature = "real")]
     pub(crate) fn seal_below(&self, end: Option<Offset>, now: Timestamp) -> Option<(Offset, Offset)> {
-        let mut inner = self.lock();
+        let mut inner = self.partition.lock();
         let high_watermark = inner.high_watermark;
         let may_compact = inner.suspensions.may_compact();
         let log = inner.log.as_mut().ok().filter(|_| may_compact)?;
@@ -95,10 +99,18 @@ impl<E: Env> Partition<E> {
         Some((end, stable))
     }
 
+    /// Starts to compact the log, unless a change of settings has made it ineligible since it was selected.
+    pub(crate) fn begin(&self, rules: &CompactionRules) -> Option<Compaction<E::Disk>> {
+        let inner = self.partition.lock();
+        let log = inner.log.as_ref().ok().filter(|_| inner.suspensions.may_compact())?;
+        let limit = inner.compactable_to(log, self.partition.env.now());
+        log.dirty_ratio(limit, rules.now, &rules.expiry).map(|_| log.compact(limit, rules))
+    }
+
     /// Swaps in a compacted segment. Returns the log's directory, and the segments to retire once that
     /// directory is synced.
     pub(crate) fn replace(&self, new: Replacement<E::Disk>) -> Option<(String, Replaced)> {
-        let mut inner = self.lock();
+        let mut inner = self.partition.lock();
         let may_compact = inner.suspensions.may_compact();
         let log = inner.log.as_mut().ok().filter(|_| may_compact)?;
         let (dir, replaced) = (log.dir().to_owned(), log.replace(new));
@@ -109,7 +121,7 @@ impl<E: Env> Partition<E> {
     /// Renames the files of replaced segments and returns the new names for deletion. Does nothing if the
     /// partition is offline or deleted, because another partition may be using the directory name.
     pub(crate) fn retire(&self, replaced: &Replaced) -> Vec<String> {
-        let mut inner = self.lock();
+        let mut inner = self.partition.lock();
         let Ok(log) = &mut inner.log else { return Vec::new() };
         let retired = log.retire(replaced).inspect(|_| log.retired(replaced));
         inner.disk_result("renaming replaced segments", retired).unwrap_or_default()
@@ -117,7 +129,7 @@ impl<E: Env> Partition<E> {
 
     /// Records the offset up to which the log is compacted, unless it was truncated during the compaction.
     pub(crate) fn compacted(&self, to: Offset, generation: u64) {
-        if let Ok(log) = &mut self.lock().log
+        if let Ok(log) = &mut self.partition.lock().log
             && log.generation() == generation
         {
             log.compacted(to);
@@ -126,14 +138,14 @@ impl<E: Env> Partition<E> {
 
     /// Whether the log has been truncated since `generation`.
     pub(crate) fn was_truncated(&self, generation: u64) -> bool {
-        self.lock().log.as_ref().is_ok_and(|log| log.generation() != generation)
+        self.partition.lock().log.as_ref().is_ok_and(|log| log.generation() != generation)
     }
 
     /// Handles a compaction error. Corruption is treated like a failed read, because it affects consumers
     /// too.
     pub(crate) fn cannot_compact(&self, from: Offset, e: &io::Error) {
         if Trouble::of(e) == Trouble::Damaged {
-            self.lock().cannot_read(from, e);
+            self.partition.lock().cannot_read(from, e);
         }
     }
 }

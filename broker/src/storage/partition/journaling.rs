@@ -39,7 +39,7 @@ impl<E: Env> Inner<E> {
 impl<E: Env> Partition<E> {
     /// Returns the range to add to the journal, and takes the partition off the flusher's queue. Returns
     /// `None` if its segments have to be synced instead. It then counts as queued until
-    /// [`Partition::sync_set`].
+    /// [`sync_set`](super::checkpoints::SyncSteps::sync_set).
     pub(crate) fn journal_range(&self) -> Option<Range<E::Disk>> {
         let inner = self.lock();
         let log = inner.log.as_ref().ok().filter(|_| inner.may_journal())?;

@@ -1,6 +1,6 @@
 //! A partition that follows a link: its leader appends the source's batches instead of producers'.
 
-use std::{io, sync::Arc};
+use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::{
@@ -56,7 +56,17 @@ impl<E: Env> Inner<E> {
     }
 }
 
+/// A partition as the target of a link.
+pub(crate) struct LinkTarget<'a, E: Env> {
+    partition: &'a Arc<Partition<E>>,
+}
+
 impl<E: Env> Partition<E> {
+    /// Returns the operations of a link that copies into this partition.
+    pub(crate) fn link_target(self: &Arc<Self>) -> LinkTarget<'_, E> {
+        LinkTarget { partition: self }
+    }
+
     pub(crate) fn set_writable_from(&self, epoch: LeaderEpoch) {
         if let Ok(log) = &mut self.lock().log {
             log.set_writable_from(epoch);
@@ -86,13 +96,27 @@ impl<E: Env> Partition<E> {
         self.submit(inner);
     }
 
+    /// Whether this replica still has records that an operator has decided to delete.
+    pub(crate) fn awaits_truncation(&self, resync: Resync) -> bool {
+        self.lock().log.as_ref().is_ok_and(|log| {
+            let is_earlier = log
+                .epochs()
+                .latest()
+                .zip(resync.truncates_before)
+                .is_some_and(|(latest, before)| latest < before);
+            is_earlier && resync.offset < log.log_end()
+        })
+    }
+}
+
+impl<E: Env> LinkTarget<'_, E> {
     /// Returns the leader's offsets. After a promotion, they are capped at the end of the records copied from
     /// the source.
     ///
     /// # Errors
     /// The log is offline, or another broker leads.
-    pub(crate) fn linked_offsets(&self) -> Result<LinkedOffsets, ErrorCode> {
-        let inner = self.lock();
+    pub(crate) fn offsets(&self) -> Result<LinkedOffsets, ErrorCode> {
+        let inner = self.partition.lock();
         let positions = inner.leader_positions()?;
         let log = inner.log.as_ref().expect("it has positions");
         let promoted_at = log.epochs().end_of(LeaderEpoch(log.writable_from().0 - 1), log.log_end());
@@ -103,7 +127,7 @@ impl<E: Env> Partition<E> {
 
     /// The first offsets of the open transactions.
     pub(crate) fn open_transactions(&self) -> Vec<Offset> {
-        let inner = self.lock();
+        let inner = self.partition.lock();
         inner
             .log
             .iter()
@@ -117,18 +141,14 @@ impl<E: Env> Partition<E> {
     /// # Errors
     /// The epoch is over, too few replicas are in sync, the disk is full or fails, or a batch is corrupt.
     /// Some of the batches may have been appended.
-    pub(crate) fn append_linked(
-        self: &Arc<Self>,
-        epoch: LeaderEpoch,
-        source: &SourceBatches<'_>,
-    ) -> Result<(), ErrorCode> {
-        self.shared.room.check(source.batches.len() as u64)?;
-        let (mut bytes, now) = (BytesMut::from(source.batches), self.env.wall());
+    pub(crate) fn append(&self, epoch: LeaderEpoch, source: &SourceBatches<'_>) -> Result<(), ErrorCode> {
+        self.partition.shared.room.check(source.batches.len() as u64)?;
+        let (mut bytes, now) = (BytesMut::from(source.batches), self.partition.env.wall());
         for (at, _) in batches(source.batches) {
             bytes[at + 12..at + 16].copy_from_slice(&epoch.0.to_be_bytes());
         }
         let bytes: Bytes = bytes.freeze();
-        let mut inner = self.lock();
+        let mut inner = self.partition.lock();
         inner.may_append(true)?;
         let is_current = inner.epoch == epoch && inner.is_linked();
         let Some(log) = inner.log.as_mut().ok().filter(|log| is_current && log.log_end() == source.after)
@@ -156,8 +176,8 @@ impl<E: Env> Partition<E> {
         };
         let staged = stage();
         let staged = inner.disk_result("making a segment", staged);
-        self.submit(&mut inner);
-        self.count(&inner, bytes.len() as u64);
+        self.partition.submit(&mut inner);
+        self.partition.count(&inner, bytes.len() as u64);
         staged?.map_err(|why| {
             if why == RejectedBatch::Gap { ErrorCode::OffsetOutOfRange } else { ErrorCode::CorruptMessage }
         })
@@ -165,48 +185,10 @@ impl<E: Env> Partition<E> {
 
     /// Adopts the source's log start offset, capped at the high watermark.
     pub(crate) fn follow_source_start(&self, start: Offset) {
-        let mut inner = self.lock();
+        let mut inner = self.partition.lock();
         let (to, follows) = (start.min(inner.high_watermark), inner.leads() && inner.is_linked());
         let log = inner.log.as_ref().ok().filter(|_| follows);
         let removal = log.and_then(|log| log.removal(to, Reason::Leader));
-        self.remove(&mut inner, removal);
-    }
-
-    /// Lowers the high watermark before a truncation to `to` that may remove committed records: after an
-    /// unclean election, or in a partition that is or was linked. Returns whether it has to be checkpointed
-    /// first, because after a crash a log that ends below its high watermark counts as damaged.
-    pub(crate) fn uncommit(&self, to: Offset, reset: bool) -> bool {
-        let mut inner = self.lock();
-        let is_unclean = !reset && to < inner.high_watermark;
-        ottla_core::planted!("replica/keeps-high-watermark-above-cut": is_unclean = false);
-        let is_concerned = inner
-            .log
-            .as_ref()
-            .is_ok_and(|log| (is_unclean || LeaderEpoch(0) < log.writable_from()) && to < log.log_end());
-        if is_concerned {
-            inner.high_watermark = inner.high_watermark.min(to);
-            inner.uncommits = inner.uncommits.wrapping_add(1);
-        }
-        is_concerned
-    }
-
-    /// Handles the result of the high watermark checkpoint that follows `uncommit`.
-    ///
-    /// # Errors
-    /// The checkpoint was not written.
-    pub(crate) fn may_truncate_committed(&self, written: io::Result<()>) -> Result<(), ErrorCode> {
-        self.lock().disk_result("writing the high watermarks before truncation", written)
-    }
-
-    /// Whether this replica still has records that an operator has decided to delete.
-    pub(crate) fn awaits_truncation(&self, resync: Resync) -> bool {
-        self.lock().log.as_ref().is_ok_and(|log| {
-            let is_earlier = log
-                .epochs()
-                .latest()
-                .zip(resync.truncates_before)
-                .is_some_and(|(latest, before)| latest < before);
-            is_earlier && resync.offset < log.log_end()
-        })
+        self.partition.remove(&mut inner, removal);
     }
 }

@@ -2,7 +2,11 @@
 //!
 //! One lock guards this state, and is never held across an await. Appends, reads and write completions run
 //! under the lock. Syncs run in the log directory's flusher, which takes the partition from a queue in
-//! [`shared`]. The leader and follower operations are in [`replication`].
+//! [`shared`]. Role changes are in [`replication`].
+//!
+//! [`Partition`] itself appends and reads. Other tasks borrow it through a type that has only their own
+//! operations, such as [`Partition::as_leader`], [`Partition::as_follower`], [`Partition::truncation`] and
+//! [`Partition::compaction`]. These types hold no lock, so the role may change between two calls.
 //!
 //! A record is *persisted* once this replica may acknowledge it. By default that is when it has been synced.
 //! If the topic does not sync every write, and the directory lists the partition as unsynced, a completed
@@ -14,12 +18,16 @@ mod checkpoint_state;
 mod checkpoints;
 mod cold;
 mod compaction;
+mod completeness;
 mod completion;
 mod deferred;
 mod flush_marks;
+mod follower;
 mod journaling;
+mod leader;
 pub(crate) mod linked;
-mod metadata_errors;
+mod manifest_check;
+mod metadata_log;
 mod moving;
 mod mutants;
 mod queue_hold;
@@ -37,6 +45,7 @@ pub(crate) mod traffic;
 pub(crate) mod transactions;
 mod truncation;
 mod unsynced;
+mod uploads;
 mod validated;
 mod waiters;
 pub(super) mod write_buffer;
@@ -131,6 +140,7 @@ struct Inner<E: Env> {
     verified: VerificationGuards,
     errors: StorageErrors,
     tiering: Tiering,
+    completeness: completeness::Completeness,
 }
 
 /// A producer's batch that is waiting to be appended.
@@ -244,7 +254,6 @@ impl<E: Env> Partition<E> {
             suspensions: Default::default(),
             truncation: Default::default(),
             uncommits: 0,
-
             may_be_outdated: false,
             queue_hold: queue_hold::QueueHold::default(),
             is_listed_unsynced: false,
@@ -252,6 +261,7 @@ impl<E: Env> Partition<E> {
             verified: VerificationGuards::default(),
             errors: StorageErrors::new(shared.node.alerts.clone()),
             tiering: Tiering::default(),
+            completeness: Default::default(),
         };
         if let Ok(log) = &inner.log {
             inner.checkpointed =

@@ -44,12 +44,24 @@ impl<E: Env> Inner<E> {
     }
 }
 
+/// The records that a partition retains for share groups.
+pub(crate) struct QueueRetention<'a, E: Env> {
+    partition: &'a Partition<E>,
+}
+
 impl<E: Env> Partition<E> {
+    /// Returns the retention for share groups.
+    pub(crate) fn queue_retention(&self) -> QueueRetention<'_, E> {
+        QueueRetention { partition: self }
+    }
+}
+
+impl<E: Env> QueueRetention<'_, E> {
     /// Sets the share groups for which records are retained. If the groups have changed, all records are
-    /// retained until [`Partition::release_finished`].
+    /// retained until [`QueueRetention::release_finished`].
     pub(crate) fn hold_for(&self, groups: Option<&Vec<Arc<str>>>) {
         let groups = groups.map_or(&[][..], Vec::as_slice);
-        let hold = &mut self.lock().queue_hold;
+        let hold = &mut self.partition.lock().queue_hold;
         if hold.groups != groups {
             *hold = QueueHold { groups: groups.to_vec(), ..QueueHold::default() };
         }
@@ -57,7 +69,7 @@ impl<E: Env> Partition<E> {
 
     /// Notes that `groups` have finished the records below `end` in the log of `epoch`.
     pub(crate) fn release_finished(&self, groups: &[Arc<str>], epoch: LeaderEpoch, end: Offset) {
-        let hold = &mut self.lock().queue_hold;
+        let hold = &mut self.partition.lock().queue_hold;
         if hold.groups == groups {
             hold.finished = Some((epoch, end));
         }
@@ -65,12 +77,12 @@ impl<E: Env> Partition<E> {
 
     /// Limits the removal of expired records to those that no share group still needs.
     pub(crate) fn limit_to_finished(&self, expired: Removal) -> Option<Removal> {
-        self.lock().limit_to_finished(expired)
+        self.partition.lock().limit_to_finished(expired)
     }
 
     /// The size of the segments that compaction leaves for share groups.
     pub(crate) fn uncompacted_bytes(&self) -> u64 {
-        let inner = self.lock();
+        let inner = self.partition.lock();
         let Some(log) = inner.log.as_ref().ok().filter(|log| log.config().compact) else { return 0 };
         log.size_bytes().saturating_sub(
             log.removal(inner.queued_from(), Reason::Request).map_or(0, |finished| finished.bytes),
@@ -78,7 +90,7 @@ impl<E: Env> Partition<E> {
     }
 
     /// Returns and resets the size of the expired records retained for share groups.
-    pub(crate) fn take_kept_bytes(&self) -> u64 {
-        std::mem::take(&mut self.lock().queue_hold.retained_bytes)
+    pub(crate) fn take_retained_bytes(&self) -> u64 {
+        std::mem::take(&mut self.partition.lock().queue_hold.retained_bytes)
     }
 }

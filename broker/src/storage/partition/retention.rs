@@ -83,15 +83,6 @@ impl<E: Env> Partition<E> {
         log.has_segments_below_start()
     }
 
-    /// Adopts the leader's log start offset, capped at the local high watermark.
-    pub(crate) fn follow_log_start(&self, start: Offset) {
-        let mut inner = self.lock();
-        inner.tiering.leader_start = inner.tiering.settings.is_enabled.then_some(start);
-        let to = start.min(inner.high_watermark);
-        let removal = inner.log.as_ref().ok().and_then(|log| log.removal(to, Reason::Leader));
-        self.remove(&mut inner, removal);
-    }
-
     pub(super) fn remove(&self, inner: &mut Inner<E>, removal: Option<Removal>) {
         if let (Ok(log), Some(removal)) = (&mut inner.log, removal) {
             tracing::info!(target: "ottla::retention", "{}-{}: {removal}", self.topic, self.index);

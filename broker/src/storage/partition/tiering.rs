@@ -1,44 +1,66 @@
-//! The partition's side of tiered storage: which records may be uploaded, and which local retention may
-//! delete. This module does not access the object store. `remote` compares these offsets with its manifests.
+//! A partition's settings and offsets for tiered storage.
 
-use std::{io, sync::Arc};
-
-use ottla_core::log::local_start::LocalStart;
 use ottla_core::{
     config::TopicTiering,
     env::Env,
-    errors::ErrorCode,
-    log::{
-        aborted::Aborted,
-        leader_epochs::LeaderEpochs,
-        retention::Reason,
-        retention_clock::RetentionTime,
-        upload::{ProducersAt, UploadRange},
-    },
+    log::{aborted::Aborted, leader_epochs::LeaderEpochs, retention::Reason},
     types::{LeaderEpoch, Mono, NodeId, Offset},
 };
 
-use super::{Inner, Partition, remote_start::EmptyReplica, replication::Role};
+use super::{Inner, Partition, replication::Role};
 
 /// A partition's state for tiered storage.
 #[derive(Default)]
 pub(super) struct Tiering {
-    pub(super) settings: TopicTiering,
+    settings: TopicTiering,
     /// The offset that awaits upload, and its arrival time. The time is cached because the samples in
     /// `Arrivals` become coarser with age, which would postpone the upload.
     waiting: Option<(Offset, Mono)>,
-    pub(super) empty: EmptyReplica,
     /// The topic has been tiered since the log was opened.
     was_enabled: bool,
     /// The topic is tiered or backed up.
-    pub(super) is_uploaded: bool,
+    is_uploaded: bool,
     /// While this leader epoch lasts, records from this offset on are neither compacted nor removed from the
     /// disk.
     hold: Option<(LeaderEpoch, Offset)>,
     /// Records below this offset are uploaded without the usual delay.
     flush_to: Offset,
     /// The log start offset that this follower last received from a leader.
-    pub(super) leader_start: Option<Offset>,
+    leader_start: Option<Offset>,
+}
+
+impl Tiering {
+    pub(super) fn settings(&self) -> TopicTiering {
+        self.settings
+    }
+
+    pub(super) fn is_enabled(&self) -> bool {
+        self.settings.is_enabled
+    }
+
+    pub(super) fn is_uploaded(&self) -> bool {
+        self.is_uploaded
+    }
+
+    pub(super) fn set_hold(&mut self, hold: Option<(LeaderEpoch, Offset)>) {
+        self.hold = hold;
+    }
+
+    pub(super) fn flush_below(&mut self, end: Offset) {
+        self.flush_to = end;
+    }
+
+    pub(super) fn note_leader_start(&mut self, start: Offset) {
+        self.leader_start = self.settings.is_enabled.then_some(start);
+    }
+
+    /// Returns the first arrival time that was `sampled` for `offset`, or `None` if it has no record now.
+    pub(super) fn waiting_since(&mut self, offset: Offset, sampled: Option<Mono>) -> Option<Mono> {
+        let known = self.waiting.filter(|(known, _)| *known == offset).map(|(_, since)| since);
+        let since = sampled.map(|sampled| known.unwrap_or(sampled));
+        self.waiting = since.map(|since| (offset, since));
+        since
+    }
 }
 
 /// A consistent snapshot of a replica's offsets.
@@ -64,7 +86,7 @@ pub(crate) struct TierState {
 }
 
 impl<E: Env> Inner<E> {
-    fn leads_in(&self, epoch: LeaderEpoch) -> bool {
+    pub(super) fn leads_in(&self, epoch: LeaderEpoch) -> bool {
         self.epoch == epoch && self.leads() && !self.suspensions.is_changing_role()
     }
 
@@ -124,18 +146,6 @@ impl<E: Env> Partition<E> {
         self.lock().tiering.is_uploaded
     }
 
-    /// Limits compaction and segment deletion to the records below an offset, for at most one leader epoch.
-    pub(crate) fn hold_for_upload(&self, hold: Option<(LeaderEpoch, Offset)>) {
-        self.lock().tiering.hold = hold;
-    }
-
-    /// Requests an upload of the committed records without the usual delay, and returns their end offset.
-    pub(crate) fn request_upload(&self) -> Offset {
-        let mut inner = self.lock();
-        inner.tiering.flush_to = inner.high_watermark;
-        inner.high_watermark
-    }
-
     /// The first offset that can be read from this broker's disk, or 0 while the log is offline.
     pub(crate) fn local_start(&self) -> Offset {
         self.lock().log.as_ref().map_or(Offset(0), |log| log.local_start())
@@ -171,135 +181,6 @@ impl<E: Env> Partition<E> {
         self.lock().log.as_ref().map_or(Vec::new(), |log| log.aborted_between(from, to))
     }
 
-    /// Returns the part of `offsets` that lies in the range's first segment, once that segment is closed,
-    /// durable and committed.
-    ///
-    /// # Errors
-    /// This broker does not lead in `epoch`, a disk read fails, or the first record has been deleted
-    /// (`OffsetOutOfRange`) or is only in the object store (`OffsetMovedToTieredStorage`).
-    pub(crate) fn next_upload(
-        self: &Arc<Self>,
-        epoch: LeaderEpoch,
-        offsets: std::ops::Range<Offset>,
-    ) -> Result<Option<UploadRange<E::Disk>>, ErrorCode> {
-        let from = offsets.start;
-        let mut inner = self.lock();
-        let positions = inner.positions()?;
-        if !inner.leads_in(epoch) {
-            return Err(ErrorCode::NotLeaderOrFollower);
-        }
-        let log = inner.log.as_ref().expect("it has positions");
-        if from < log.disk_start() {
-            return Err(if from < positions.log_start {
-                ErrorCode::OffsetOutOfRange
-            } else {
-                ErrorCode::OffsetMovedToTieredStorage
-            });
-        }
-        if log.closed_end(from).is_some_and(|end| log.durable_end() < end || log.has_buffered_below(end)) {
-            // A topic that relies on the page cache would not sync the segment before the next checkpoint.
-            self.marks.request_sync(self);
-        }
-        let range = log.upload_part(offsets, positions.high_watermark);
-        range.map_err(|e| inner.cannot_read(from, &e))
-    }
-
-    /// Returns the files from which the producer state at `offset` can be rebuilt, or `None` while the log is
-    /// offline.
-    pub(crate) fn producers_at(&self, offset: Offset) -> Option<ProducersAt<E::Disk>> {
-        self.lock().log.as_ref().ok().map(|log| log.producers_at(offset))
-    }
-
-    /// Whether this broker still leads in `epoch`, and the records read from `range` still match the log.
-    pub(crate) fn is_upload_current(&self, epoch: LeaderEpoch, range: &UploadRange<E::Disk>) -> bool {
-        let inner = self.lock();
-        inner.leads_in(epoch)
-            && inner
-                .log
-                .as_ref()
-                .is_ok_and(|log| log.generation() == range.generation && log.disk_start() < range.end)
-    }
-
-    /// Handles a failure of [`UploadRange::next_batches`] like that of any other read, unless the records are
-    /// gone anyway.
-    pub(crate) fn upload_read_failed(&self, range: &UploadRange<E::Disk>, e: &io::Error) {
-        if self.local_start() < range.end {
-            self.scrub_failed(range.reader(), e);
-        }
-    }
-
-    /// Returns when the record at `offset` arrived, if there is one. Older records count from the opening of
-    /// the log.
-    pub(crate) fn waiting_since(&self, offset: Offset) -> Option<Mono> {
-        let mut inner = self.lock();
-        let sampled = inner.arrivals.of(offset);
-        let known = inner.tiering.waiting.filter(|(known, _)| *known == offset).map(|(_, since)| since);
-        let since = sampled.map(|sampled| known.unwrap_or(sampled));
-        inner.tiering.waiting = since.map(|since| (offset, since));
-        since
-    }
-
-    /// Whether the log start may be lowered to that of `start`. The log must be as it was in `seen`.
-    pub(crate) fn may_lower_start(&self, start: &LocalStart, seen: &TierState) -> bool {
-        let is_same = |now: TierState| {
-            (now.generation, now.epoch, now.log_start, now.leader_start)
-                == (seen.generation, seen.epoch, seen.log_start, seen.leader_start)
-                && (now.local_start..=now.high_watermark).contains(&start.offset)
-        };
-        self.tier_state().is_some_and(is_same) && {
-            let inner = self.lock();
-            inner.suspensions.may_change_start()
-        }
-    }
-
-    /// Adopts a durable local start, and also its lower log start unless records have been deleted since
-    /// `seen`.
-    pub(crate) fn lower_log_start(&self, start: &LocalStart, seen: &TierState) -> bool {
-        let mut inner = self.lock();
-        let Ok(log) = &mut inner.log else { return false };
-        let is_same = log.log_start() == seen.log_start;
-        if is_same {
-            log.lower_log_start(start)
-        } else {
-            log.advance_local_start(start)
-        }
-        inner.waiters.sessions.changed();
-        self.drop_remote_unless_tiered(&mut inner);
-        is_same
-    }
-
-    /// Closes the active segment if it has the record at `from`, as the leader of `epoch`.
-    pub(crate) fn roll_for_upload(&self, epoch: LeaderEpoch, from: Offset) {
-        let mut inner = self.lock();
-        let may_roll = inner.leads_in(epoch) && inner.suspensions.may_append();
-        let Ok(log) = &mut inner.log else { return };
-        if may_roll && (log.active_base()..log.log_end()).contains(&from) {
-            let rolled = log.roll_now(self.env.wall());
-            log.close_idle();
-            // The error is logged, and the caller tries again unless the log has gone offline.
-            let _ = inner.disk_result("making a segment", rolled);
-        }
-    }
-
-    /// Returns the local start that `local.retention.*` asks for, if it is higher than the current one. It is
-    /// at most `uploaded_end` and the last stable offset.
-    pub(crate) fn local_retention_point(
-        &self,
-        uploaded_end: Offset,
-        time: Option<RetentionTime>,
-    ) -> Option<Offset> {
-        let inner = self.lock();
-        let settings = Some(inner.tiering.settings).filter(|settings| settings.is_enabled)?;
-        let limits = (settings.local_retention_ms, settings.local_retention_bytes);
-        let log = inner.log.as_ref().ok()?;
-        log.expired_locally(limits, uploaded_end.min(log.last_stable(inner.high_watermark)), time)
-    }
-
-    /// Returns the size of the local records from `offset` on.
-    pub(crate) fn local_bytes_from(&self, offset: Offset) -> u64 {
-        self.lock().log.as_ref().map_or(0, |log| log.bytes_from(offset))
-    }
-
     /// Advances the log start offset to a committed offset, as the leader of `epoch`, and returns whether it
     /// has moved. The caller must make it durable.
     pub(crate) fn advance_log_start(&self, epoch: LeaderEpoch, to: Offset, reason: Reason) -> bool {
@@ -308,5 +189,23 @@ impl<E: Env> Partition<E> {
         let removal = inner.log.as_ref().ok().filter(|_| may_remove).and_then(|log| log.removal(to, reason));
         self.remove(&mut inner, removal);
         removal.is_some()
+    }
+
+    /// Advances the log start offset to the local start if the topic is not tiered. This depends only on the
+    /// setting's current value, because this broker may have missed the change.
+    pub(super) fn drop_remote_unless_tiered(&self, inner: &mut Inner<E>) {
+        let Ok(log) = &mut inner.log else { return };
+        let (from, to) = (log.log_start(), log.local_start());
+        if from < to && !inner.tiering.settings.is_enabled {
+            tracing::warn!(
+                target: "ottla::retention",
+                "{}-{}: removing offsets {from} to {}, which are only in the object store: remote.storage.enable is off",
+                self.topic,
+                self.index,
+                to + -1
+            );
+            log.advance_start(to);
+            inner.waiters.sessions.changed();
+        }
     }
 }

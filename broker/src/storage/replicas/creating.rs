@@ -53,7 +53,7 @@ impl<E: Env> ReplicaManager<E> {
                 }
                 let partition = self.partition(dir.map(Arc::as_ref), (topic, index), log, Offset(0));
                 if topic.partition(index).is_some_and(|image| image.leader_epoch == LeaderEpoch(0)) {
-                    partition.set_new();
+                    partition.manifest_check().set_new();
                 }
                 made.push(partition);
             }

@@ -116,7 +116,7 @@ impl<E: Env> ReplicaManager<E> {
                 self.report_sole_suspect(&new, true);
             }
             self.insert(topic, vec![new]);
-            opened.extend(self.take_role(image, topic, old.index, old.proposal()).await);
+            opened.extend(self.take_role(image, topic, old.index, old.as_leader().proposal()).await);
             old.leave("it has been opened");
         }
         if opened.iter().any(|partition| partition.is_damaged()) {

@@ -430,7 +430,7 @@ impl<E: Env> ReplicaManager<E> {
         }
         here.take_role(self.node, partition, image.min_in_sync(topic, settled), unanswered).await;
         for broker in partition.damaged.iter().filter_map(|node| image.broker(NodeId(*node))) {
-            here.note_damage(broker.node, broker.epoch);
+            here.as_leader().note_damage(broker.node, broker.epoch);
         }
         Some(here)
     }
@@ -449,7 +449,7 @@ impl<E: Env> ReplicaManager<E> {
             here.topic,
             here.index
         );
-        let truncated = self.truncate(here, epoch, here.truncation_target(to), false).await;
+        let truncated = self.truncate(here, epoch, here.truncation().target(to), false).await;
         truncated
             .inspect_err(|code| {
                 tracing::error!(

@@ -185,11 +185,12 @@ impl<E: Env> ReplicaManager<E> {
     ) -> io::Result<Moving<'_, E>> {
         let to = self.dir_by_id(to).filter(|to| to.takes_replicas && self.check_target(to).is_ok());
         let to = to.ok_or_else(|| io::Error::other("its target is cordoned, offline or missing"))?;
-        let (from, layout) = self.dir_of(&partition).zip(partition.layout()).ok_or_else(went_offline)?;
+        let (from, layout) =
+            self.dir_of(&partition).zip(partition.move_source().layout()).ok_or_else(went_offline)?;
         let (topic, index) = (partition.topic.as_str(), partition.index);
         let future = leftover_name(topic, index, Uuid::from_random(|| self.env.random_u64()), FUTURE);
         let copy = LogCopy::new(from.clone(), to.clone(), directory(topic, index), future.clone());
-        partition.set_moving(true);
+        partition.move_source().set_moving(true);
         Ok(Moving { replicas: self, partition, copy, generation: layout.generation, leftover: Some(future) })
     }
 }
@@ -238,10 +239,10 @@ impl<E: Env> Moving<'_, E> {
     pub(crate) async fn catch_up(&mut self) -> io::Result<()> {
         let pace = Throttled { replicas: self.replicas, partition: &self.partition, to: self.copy.to.id };
         loop {
-            let layout = self.check(self.partition.layout())?;
+            let layout = self.check(self.partition.move_source().layout())?;
             let copied = self.copy.pass(&layout, false, &pace).await;
             // A truncation or a deletion makes reads fail.
-            self.check(self.partition.layout())?;
+            self.check(self.partition.move_source().layout())?;
             if copied? < LAST_PASS_BYTES {
                 return Ok(());
             }
@@ -264,7 +265,7 @@ impl<E: Env> Moving<'_, E> {
         let (replicas, old) = (self.replicas, self.partition.clone());
         let (from, to, key) =
             (self.copy.from.clone(), self.copy.to.clone(), (old.topic.to_string(), old.index));
-        self.check(old.layout())?;
+        self.check(old.move_source().layout())?;
         let topic = image.topic_by_id(old.topic_id).ok_or_else(|| interrupted("the topic is deleted"))?;
         if !from.responds().await || !to.responds().await {
             return Err(went_offline());
@@ -278,7 +279,7 @@ impl<E: Env> Moving<'_, E> {
         let prepared = to.unless_offline(Box::pin(prepared)).await;
         let log = prepared.unwrap_or_else(|| Err(went_offline())).inspect_err(|_| {
             to.flusher.set_incoming_entries(&key, lines([Offset(0); 4]));
-            old.detach();
+            old.move_source().detach();
             replicas.node_wide().alerts.needs_repair.notify_one();
         })?;
         self.leftover = None;
@@ -299,7 +300,7 @@ impl<E: Env> Moving<'_, E> {
         let new = replicas.partition(Some(&to), (topic, old.index), Ok(log), old.last_high_watermark());
         replicas.insert(topic, vec![new.clone()]);
         to.flusher.set_incoming_entries(&key, lines([Offset(0); 4]));
-        replicas.take_role(image, topic, old.index, old.proposal()).await;
+        replicas.take_role(image, topic, old.index, old.as_leader().proposal()).await;
         replicas.discard(&old, "it has moved to another log directory");
         tracing::info!("{} has moved from {} to {}", self.copy.name, from.name, to.name);
         Ok(new)
@@ -308,14 +309,14 @@ impl<E: Env> Moving<'_, E> {
     /// Completes the copy under its final name, and returns its expected layout.
     async fn prepare(&mut self, topic: &TopicImage) -> io::Result<Layout> {
         let (replicas, old, to) = (self.replicas, self.partition.clone(), self.copy.to.clone());
-        old.stop_appends().await;
+        old.move_source().stop_appends().await;
         let (flusher, partition) = (self.copy.from.flusher.clone(), old.clone());
         let checkpointed = self.copy.from.call(async move {
             let id = partition.id();
             flusher.checkpoint_some(&[partition]).await && flusher.release_journal(&[id]).await.is_ok()
         });
         let is_checkpointed = checkpointed.await == Some(true);
-        let layout = self.check(old.detach())?;
+        let layout = self.check(old.move_source().detach())?;
         if !is_checkpointed || layout.recovery_point != layout.end {
             return Err(interrupted("the log cannot be checkpointed"));
         }
@@ -366,7 +367,7 @@ impl<E: Env> Moving<'_, E> {
 impl<E: Env> Drop for Moving<'_, E> {
     fn drop(&mut self) {
         let Moving { replicas, partition, copy, leftover, .. } = self;
-        partition.set_moving(false);
+        partition.move_source().set_moving(false);
         *replicas.moves.progress.lock() = None;
         let leftover = match leftover.take() {
             // Rename the copy first, because a new replica could take this name before the removal. If

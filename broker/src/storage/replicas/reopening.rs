@@ -141,7 +141,7 @@ impl<E: Env> ReplicaManager<E> {
             topic,
             vec![self.partition(Some(dir), (topic, index), log, waiting.last_high_watermark())],
         );
-        self.take_role(image, topic, index, waiting.proposal())
+        self.take_role(image, topic, index, waiting.as_leader().proposal())
             .await
             .map_or(Attempt::Failed, Attempt::Replaced)
     }

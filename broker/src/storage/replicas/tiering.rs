@@ -24,7 +24,7 @@ impl<E: Env> ReplicaManager<E> {
     ) {
         if let Some(dir) = self.dir_of(partition) {
             let partition = partition.clone();
-            dir.call(async move { partition.roll_for_upload(epoch, from) }).await;
+            dir.call(async move { partition.uploads().roll(epoch, from) }).await;
         }
     }
 
@@ -37,7 +37,7 @@ impl<E: Env> ReplicaManager<E> {
         time: Option<RetentionTime>,
     ) -> Option<Offset> {
         let (dir, partition) = (self.dir_of(partition)?, partition.clone());
-        dir.call(async move { partition.local_retention_point(uploaded_end, time) }).await?
+        dir.call(async move { partition.uploads().local_retention_point(uploaded_end, time) }).await?
     }
 
     /// Applies a topic's tiering settings to its partitions, and reports those that this broker cannot
