@@ -22,4 +22,6 @@ pub mod throttle;
 pub mod transaction;
 
 pub use ottla_base::planted;
+#[doc(hidden)]
+pub use ottla_base::relay;
 pub use ottla_base::{env, errors, jaas, limits, record, secret, types};

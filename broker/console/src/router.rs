@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use ottla_base::relay;
 use ottla_client::Env;
 use ottla_http::{Method, Parts, Peer, Request, Response, StatusCode, header, server::Service, text};
 use ottla_security::sasl::Mechanism;
@@ -120,7 +121,7 @@ impl<E: Env> Console<E> {
                 let cookie = sign_in::cookie(request, self.config.has_tls, None);
                 return with_header(redirect("sign-in"), "set-cookie", &cookie);
             }
-            Users::SignIn(_, sessions) => match sessions.find(request).await {
+            Users::SignIn(_, sessions) => match sessions.find(request, relay::address(&peer.host)).await {
                 Some(session) => session,
                 None if !guard::header(request, "hx-request").is_empty() => {
                     return with_header(text(StatusCode::FORBIDDEN, "sign in again\n"), "hx-refresh", "true");
@@ -160,7 +161,7 @@ impl<E: Env> Console<E> {
     ) -> Response {
         let mut failure: Option<Failure> = None;
         if request.method() == Method::POST {
-            match sessions.sign_in(mechanisms, &params).await {
+            match sessions.sign_in(mechanisms, &params, relay::address(&peer.host)).await {
                 Ok((token, session)) => {
                     // Only a page of this console may follow.
                     let is_page = |next: &&str| {

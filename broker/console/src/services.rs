@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use ottla_base::relay;
 use ottla_client::{
     Client, Env,
     acl::Operation,
@@ -57,6 +58,8 @@ pub(crate) struct Service {
     pub(crate) url: String,
     endpoint: Option<Endpoint>,
     authorization: Option<HeaderValue>,
+    /// The visitor's address.
+    relayed_for: Option<HeaderValue>,
     /// False for a guessed address, until it has reported this cluster's id.
     is_ours: AtomicBool,
     has_signed_in: bool,
@@ -97,6 +100,7 @@ impl Service {
             url: url.into(),
             endpoint: url.split(',').next().filter(|first| !first.is_empty()).map(open).transpose()?,
             authorization,
+            relayed_for: identity.address.and_then(|address| address.to_string().parse().ok()),
             is_ours: is_given.into(),
             has_signed_in: identity.user.is_some(),
         })
@@ -118,6 +122,9 @@ impl Service {
         *request.uri_mut() = uri.map_err(|_| Failure::invalid("the name is too long"))?;
         request.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         request.headers_mut().extend(authorization.map(|value| (header::AUTHORIZATION, value)));
+        if let Some(address) = &self.relayed_for {
+            request.headers_mut().insert(relay::HEADER, address.clone());
+        }
         let response = endpoint.send(env, request).await.map_err(|why| {
             let why = format!("{} at {} does not respond: {why}", self.kind.name, endpoint.url());
             Failure::new(StatusCode::BAD_GATEWAY, why)

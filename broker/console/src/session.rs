@@ -1,6 +1,6 @@
 //! What the console holds for one principal. Nothing is shared between sessions, so the cluster's ACLs decide what each sees.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{collections::VecDeque, net::IpAddr, sync::Arc, time::Duration};
 
 use ottla_admin::nodes::Nodes;
 use ottla_base::{secret::Secret, types::Mono};
@@ -51,7 +51,8 @@ impl<E: Env> Session<E> {
         let services = Arc::new(Services::new(env, config, &identity)?);
         let named = ClientConfig { client_id: "ottla-console".into(), ..config.client.clone() };
         let impatient = ClientConfig { request_timeout: READ_TIMEOUT, ..named.clone() };
-        let reader = Client::secured(env.clone(), impatient, identity.security.clone());
+        let reader =
+            Client::secured(env.clone(), impatient, identity.security.clone().relaying_for(identity.address));
         let nodes = Arc::new(Nodes::new(&reader));
         Ok(Session {
             user: identity.user.clone(),
@@ -67,15 +68,32 @@ impl<E: Env> Session<E> {
         })
     }
 
+    pub(crate) fn address(&self) -> Option<IpAddr> {
+        self.identity.address
+    }
+
     /// A session of the same user with the current stores, and without this one's connections or anything read through them.
     pub(crate) fn reopened(&self, config: &ConsoleConfig) -> Result<Session<E>, String> {
+        self.reopened_for(config, self.address())
+    }
+
+    /// The same for a user who is now at `address`.
+    pub(crate) fn reopened_for(
+        &self,
+        config: &ConsoleConfig,
+        address: Option<IpAddr>,
+    ) -> Result<Session<E>, String> {
         let mut config = config.clone();
         // The configured brokers may be down.
         let mut responding = self.monitor.addresses();
         responding.retain(|address| !config.client.bootstrap.contains(address));
         config.client.bootstrap.extend(responding);
-        let identity =
-            Identity { user: self.user.clone(), principal: self.principal.clone(), ..self.identity.clone() };
+        let identity = Identity {
+            user: self.user.clone(),
+            principal: self.principal.clone(),
+            address,
+            ..self.identity.clone()
+        };
         let session = Session::new(self.nodes.client.env(), &config, identity)?;
         session.notices.lock().clone_from(&self.notices.lock());
         Ok(session)

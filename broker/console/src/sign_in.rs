@@ -1,6 +1,6 @@
 //! Signs users in by logging in to the cluster with their credentials, and finds their sessions by a cookie.
 
-use std::{collections::BTreeMap, future::ready, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, future::ready, net::IpAddr, sync::Arc, time::Duration};
 
 use ottla_access::TokenHolders;
 use ottla_base::{acl::ANONYMOUS, secret::Secret, types::Mono};
@@ -63,6 +63,7 @@ pub(crate) fn shared_identity(env: &impl Env, config: &ConsoleConfig) -> Result<
     let unnamed = if is_anonymous { ANONYMOUS } else { "(the console's own)" };
     Ok(Identity {
         user: None,
+        address: None,
         principal: user.map_or(unnamed.into(), |user| format!("User:{user}")),
         security,
         credentials: user
@@ -78,6 +79,7 @@ fn claimed(
     config: &ConsoleConfig,
     mechanism: Mechanism,
     form: &Params,
+    address: Option<IpAddr>,
 ) -> Result<Option<Identity>, ClientError> {
     let (user, password, token) = (form.get("user").trim(), form.get("password"), form.get("token").trim());
     let (is_token, mut properties) = (mechanism == Mechanism::OAuthBearer, config.without_credentials());
@@ -102,6 +104,7 @@ fn claimed(
             // The cluster names the holder after the login.
             principal: String::new(),
             user: None,
+            address,
             security: load(env, &with_login)?.with_token_provider(move || ready(Ok(copy.clone()))),
             credentials: Some(Credentials::Bearer(secret)),
             properties,
@@ -111,6 +114,7 @@ fn claimed(
     with_login.extend(login.map(|(key, value)| (key.into(), value.into())));
     Ok(Some(Identity {
         user: Some(user.into()),
+        address,
         principal: format!("User:{user}"),
         security: load(env, &with_login)?,
         credentials: Some(Credentials::Basic(user.into(), password.into())),
@@ -171,6 +175,7 @@ impl<E: Env> Sessions<E> {
         self: &Arc<Self>,
         mechanisms: &[Mechanism],
         form: &Params,
+        address: Option<IpAddr>,
     ) -> Result<(u128, Arc<Session<E>>), Failure> {
         let (_turn, config) = (self.logins.acquire().await, &*self.config);
         // Each mechanism that is tried in vain causes a failed login in the broker's audit log.
@@ -179,7 +184,7 @@ impl<E: Env> Sessions<E> {
         let mut mechanisms = mechanisms.to_vec();
         mechanisms.sort_by_key(|mechanism| (*mechanism == Mechanism::Plain) != is_plain_user);
         for mechanism in mechanisms {
-            let Some(identity) = claimed(&self.env, config, mechanism, form)? else { continue };
+            let Some(identity) = claimed(&self.env, config, mechanism, form, address)? else { continue };
             let credentials = identity.credentials.clone();
             let mut session = Session::new(&self.env, config, identity).map_err(Failure::invalid)?;
             if !is_accepted(&session.nodes.client).await? {
@@ -222,7 +227,12 @@ impl<E: Env> Sessions<E> {
         }
     }
 
-    pub(crate) async fn find(self: &Arc<Self>, request: &Request) -> Option<Arc<Session<E>>> {
+    /// Returns the session of a request that has come from `address`.
+    pub(crate) async fn find(
+        self: &Arc<Self>,
+        request: &Request,
+        address: Option<IpAddr>,
+    ) -> Option<Arc<Session<E>>> {
         let (token, now) = (token_of(request)?, self.env.now());
         let (session, is_due) = {
             let mut all = self.by_token.lock();
@@ -247,7 +257,14 @@ impl<E: Env> Sessions<E> {
             });
             let _ = finished.await;
         }
-        self.by_token.lock().get(&token).map(|entry| entry.session.clone())
+        let session = self.by_token.lock().get(&token)?.session.clone();
+        if session.address() == address {
+            return Some(session);
+        }
+        // ACLs may deny the new address what the session has read from the old one.
+        let moved = session.reopened_for(&self.config, address).ok().map(Arc::new);
+        self.replace(token, moved.clone());
+        moved
     }
 
     /// Logs in again. A session that cannot do so must not go on with the connections of an earlier login.

@@ -131,7 +131,7 @@ impl<E: Env> Broker<E> {
         let reads = Reads::new(&common, remote.clone());
         let links = Links::new(&common, groups.clone(), reads.clone());
         let queues = Queues::new(&common, share_states.clone(), reads.clone(), security.policy.clone());
-        let health = Reporter::new(&common);
+        let health = Reporter::new(&common, &security);
         let lifecycle = lifecycle::Lifecycle::new(&common, disk.clone(), node);
         let schema_ids = SchemaIds::new(&common);
         let backup = Backup::new(Member {

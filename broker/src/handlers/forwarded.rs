@@ -57,7 +57,7 @@ impl<E: Env> Forwarder<'_, E> {
         origin: &Origin,
         reply: &mut Reply<E>,
     ) -> Result<(), Close> {
-        let envelope = envelope::seal(frame, origin);
+        let envelope = envelope::seal(frame, origin, self.quorum.image().access().acls());
         let patience = if request.key == ApiId::DescribeQuorum { DESCRIBE_MAX } else { FORWARD_MAX };
         let deadline = self.env.now() + patience;
         let mut has_asked = false;

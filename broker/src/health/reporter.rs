@@ -17,7 +17,10 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::shortage::Shortage;
-use crate::controller::Common;
+use crate::{
+    controller::Common,
+    security::{listener::GROUPS_CLAIM, setup::NodeSecurity},
+};
 
 const BACKOFF: Duration = Duration::from_millis(100);
 
@@ -38,17 +41,24 @@ pub(crate) struct Reporter<E: Env> {
     pub(crate) shortage: Shortage,
     /// Notified when brokers or their health have changed in the metadata.
     pub(crate) metadata_changed: Notify,
+    /// A listener on which ACLs for groups match no token.
+    listener_without_groups: Option<Arc<str>>,
     latencies: Mutex<Latencies>,
     is_due: Notify,
     sent: tokio::sync::Mutex<Sent>,
 }
 
 impl<E: Env> Reporter<E> {
-    pub(crate) fn new(common: &Common<E>) -> Arc<Reporter<E>> {
+    pub(crate) fn new(common: &Common<E>, security: &NodeSecurity) -> Arc<Reporter<E>> {
+        let without_groups = security
+            .listeners
+            .iter()
+            .find(|listener| listener.ignores_groups && security.policy.is_enforced());
         Arc::new(Reporter {
             common: common.clone(),
             shortage: Shortage::default(),
             metadata_changed: Notify::new(),
+            listener_without_groups: without_groups.map(|listener| listener.name.clone()),
             latencies: Mutex::default(),
             is_due: Notify::new(),
             sent: tokio::sync::Mutex::default(),
@@ -60,11 +70,29 @@ impl<E: Env> Reporter<E> {
         self.shortage.condition(channel.node, metrics.connections.get(), env.now())
     }
 
+    fn ignored_denials(&self) -> Option<Condition> {
+        let listener = self.listener_without_groups.as_ref()?;
+        let channel = &self.common.channel;
+        channel.quorum.image().access().acls().denies_groups().then(|| {
+            let subject = format!("broker {}", channel.node);
+            let cause = format!(
+                "ACLs deny groups, but {subject} reads no groups from tokens on its listener {listener}"
+            );
+            let remedy = format!("set {GROUPS_CLAIM} and restart the broker, or delete those ACLs");
+            Condition::new("group-denials-ignored", subject, cause, remedy)
+        })
+    }
+
     pub(crate) fn state(&self) -> BrokerState {
         let Common { channel, replicas, .. } = &self.common;
         let holds = replicas.node_wide().alerts.queue_holds.lock().clone();
-        let conditions =
-            self.shortage().into_iter().chain(replicas.stray_conditions()).chain(holds).collect();
+        let conditions = self
+            .shortage()
+            .into_iter()
+            .chain(self.ignored_denials())
+            .chain(replicas.stray_conditions())
+            .chain(holds)
+            .collect();
         let directories = replicas.directories();
         planted!("health/reports-no-directories": directories = Vec::new());
         BrokerState { epoch: channel.epoch().0, directories, conditions }
@@ -135,6 +163,7 @@ impl<E: Env> Reporter<E> {
             && (sent.is_well
                 && replicas.are_dirs_healthy()
                 && self.shortage().is_none()
+                && self.ignored_denials().is_none()
                 && replicas.node_wide().alerts.queue_holds.lock().is_empty()
                 || self.state() == sent.state);
         if is_same {

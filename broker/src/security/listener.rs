@@ -16,6 +16,7 @@ use ottla_security::{
     tls::{MappingRules, Role, Tls},
 };
 
+pub(crate) const GROUPS_CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
 const JAAS: &str = "sasl.jaas.config";
 
 pub(crate) struct ListenerSecurity {
@@ -27,6 +28,8 @@ pub(crate) struct ListenerSecurity {
     rules: MappingRules,
     /// Has no mechanisms unless the protocol has SASL.
     pub(crate) sasl: Server,
+    /// It accepts tokens, but does not read their groups.
+    pub(crate) ignores_groups: bool,
     pub(crate) kerberos: Option<Arc<Acceptor>>,
     /// Where the keys of `sasl.tokens` are, unless that is a file.
     pub(super) jwks: Option<Endpoint>,
@@ -88,6 +91,7 @@ impl ListenerSecurity {
                 || protocol.has_tls() && own.get("ssl.client.auth") == Some("required")),
             rules: own.parse("ssl.principal.mapping.rules").map_err(located)?.unwrap_or_default(),
             sasl: Server::default(),
+            ignores_groups: false,
             kerberos: None,
             jwks: None,
             session_max: BTreeMap::new(),
@@ -107,6 +111,8 @@ impl ListenerSecurity {
                     .map_err(|why| locate(config, name, Some(mechanism), &why))?;
             }
         }
+        listener.ignores_groups = listener.sasl.tokens.is_some()
+            && properties(config, name, Some(Mechanism::OAuthBearer)).get(GROUPS_CLAIM).is_none();
         Ok(listener)
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hashlink::LruCache;
-use ottla_core::{acl::ANONYMOUS, env::Env, secret::Secret, types::Mono};
+use ottla_core::{acl::ANONYMOUS, env::Env, relay, secret::Secret, types::Mono};
 use ottla_http::{Credentials, Parts, Peer};
 use parking_lot::Mutex;
 
@@ -32,6 +32,20 @@ impl HttpUsers {
 
     /// Who has sent a request; `None` if credentials are missing or wrong.
     pub(super) async fn authenticate<E: Env>(
+        &self,
+        broker: &Broker<E>,
+        listener: &ListenerSecurity,
+        head: &Parts,
+        peer: &Peer,
+    ) -> Option<Origin> {
+        let mut origin = self.identify(broker, listener, head, peer).await?;
+        let relayed_for =
+            head.headers.get(relay::HEADER).and_then(|value| relay::address(value.to_str().ok()?));
+        origin.requester.relay_for(relayed_for);
+        Some(origin)
+    }
+
+    async fn identify<E: Env>(
         &self,
         broker: &Broker<E>,
         listener: &ListenerSecurity,

@@ -1,12 +1,13 @@
 //! The SASL requests of one authentication, whether it is a connection's first or a later one (KIP-368).
 
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
 use bytes::{BufMut, Bytes};
 use ottla_core::acl::Requester;
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
+    relay,
     secret::Secret,
     types::{Mono, Timestamp},
 };
@@ -87,6 +88,8 @@ pub(super) struct Dialog {
     mechanism: Option<Mechanism>,
     /// After version 0 of the handshake, messages come without a request around them.
     is_bare: bool,
+    /// The addresses of the user for whom a service logs in.
+    relayed_for: Vec<IpAddr>,
     pending: Option<Pending>,
     kerberos: Option<kerberos::ServerExchange>,
     /// The client has been sent the challenge that reports an invalid token, and has to acknowledge it.
@@ -168,6 +171,8 @@ impl Dialog {
             wanted == mechanism.name() && self.renewed.is_none_or(|session| session.mechanism == *mechanism)
         });
         self.is_bare = request.version == 0;
+        self.relayed_for =
+            relay::addresses(request.header.client_id.as_deref().unwrap_or_default()).collect();
         let (code, progress) = if self.mechanism.is_some() {
             (ErrorCode::None, Progress::Continues)
         } else {
@@ -270,7 +275,8 @@ impl Dialog {
             return failure("Authentication failed: a connection cannot change its principal");
         }
         users.broker.authenticated(origin, mechanism.name(), &principal);
-        let requester = users.broker.security.policy.member(&principal, &groups, &origin.host);
+        let mut requester = users.broker.security.policy.member(&principal, &groups, &origin.host);
+        requester.relay_for(self.relayed_for.iter().copied());
         let lifetime = valid_for
             .iter()
             .chain(users.listener.session_max.get(&mechanism))

@@ -13,6 +13,8 @@ pub mod properties;
 pub mod providers;
 pub mod quota;
 pub mod record;
+#[doc(hidden)]
+pub mod relay;
 pub mod secret;
 pub mod topic_settings;
 pub mod types;

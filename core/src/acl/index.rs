@@ -19,6 +19,8 @@ pub struct Requester {
     /// The principals of the user's groups, such as `Group:admins`.
     pub(super) groups: Vec<String>,
     ip: Option<IpAddr>,
+    /// The addresses of the user, if the peer is a service that [relays](ottla_base::relay) its requests.
+    relayed_for: Vec<IpAddr>,
 }
 
 impl Requester {
@@ -31,7 +33,19 @@ impl Requester {
             is_allowed_without_acl: false,
             groups: Vec::new(),
             ip: host.parse().ok(),
+            relayed_for: Vec::new(),
         }
+    }
+
+    /// Subjects the requester to the denials of these addresses too.
+    #[doc(hidden)]
+    pub fn relay_for(&mut self, addresses: impl IntoIterator<Item = IpAddr>) {
+        self.relayed_for.extend(addresses);
+    }
+
+    #[doc(hidden)]
+    pub fn relayed_for(&self) -> &[IpAddr] {
+        &self.relayed_for
     }
 
     /// The names of the user's groups.
@@ -83,7 +97,13 @@ impl Entry {
         (*own == operation || *own == All || is_implied)
             && (host == WILDCARD
                 || *host == requester.host
-                || self.hosts.zip(requester.ip).is_some_and(|(hosts, ip)| hosts.contains(ip)))
+                || self.hosts.zip(requester.ip).is_some_and(|(hosts, ip)| hosts.contains(ip))
+                || self.denies_any(&requester.relayed_for))
+    }
+
+    fn denies_any(&self, addresses: &[IpAddr]) -> bool {
+        self.acl.permission == Permission::Deny
+            && self.hosts.is_some_and(|hosts| addresses.iter().any(|address| hosts.contains(*address)))
     }
 }
 
@@ -99,12 +119,26 @@ pub struct Acls {
     /// How many prefixed ACLs have a name of each length. A search skips all other lengths.
     prefix_lengths: BTreeMap<usize, usize>,
     count: usize,
+    group_denials: usize,
+    address_denials: usize,
 }
 
 impl Acls {
     /// The number of ACLs.
     pub fn count(&self) -> usize {
         self.count
+    }
+
+    /// Whether any ACL denies a group.
+    #[doc(hidden)]
+    pub fn denies_groups(&self) -> bool {
+        self.group_denials > 0
+    }
+
+    /// Whether any ACL denies only some addresses.
+    #[doc(hidden)]
+    pub fn denies_addresses(&self) -> bool {
+        self.address_denials > 0
     }
 
     /// All ACLs, grouped by resource pattern.
@@ -139,6 +173,12 @@ impl Acls {
             Ok(_) | Err(_) => {}
         }
         self.count = self.count + entries.len() - before;
+        if acl.permission == Permission::Deny && acl.principal.starts_with("Group:") {
+            self.group_denials = self.group_denials + entries.len() - before;
+        }
+        if acl.permission == Permission::Deny && acl.host != WILDCARD {
+            self.address_denials = self.address_denials + entries.len() - before;
+        }
         let is_counted = acl.pattern_type == PatternType::Prefixed;
         crate::planted!("acl/removal-hides-other-prefixes": is_counted = if is_counted && entries.len() < before {
             self.prefix_lengths.remove(&acl.name.len());

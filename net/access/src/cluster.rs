@@ -2,13 +2,14 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
     sync::Arc,
     time::Duration,
 };
 
 use futures_util::future::BoxFuture;
 use hashlink::LruCache;
-use ottla_base::types::Mono;
+use ottla_base::{relay, types::Mono};
 use ottla_client::{
     Client, ClientError, Env, ErrorCode,
     acl::ResourceType,
@@ -39,11 +40,14 @@ const TOPICS_PER_REQUEST: usize = 500;
 /// Logs in to the cluster with the password or token of each HTTP user, and asks it for that user's authorized operations.
 pub struct ClusterUsers<E: Env> {
     client: Client<E>,
-    sessions: Mutex<LruCache<HeaderValue, Arc<Session<E>>>>,
+    sessions: Mutex<LruCache<SessionKey, Arc<Session<E>>>>,
     logins: Semaphore,
     holders: TokenHolders,
     action: &'static str,
 }
+
+/// The credentials, and the addresses from which they came. ACLs may deny some addresses.
+type SessionKey = (HeaderValue, Vec<IpAddr>);
 
 /// A topic, or the cluster for `None`.
 type Resource = Option<String>;
@@ -82,15 +86,18 @@ impl<E: Env> ClusterUsers<E> {
         ClusterUsers { action, ..self }
     }
 
-    async fn session(&self, head: &Parts) -> Result<Option<Arc<Session<E>>>, ClientError> {
+    async fn session(&self, head: &Parts, peer: &Peer) -> Result<Option<Arc<Session<E>>>, ClientError> {
         let (env, Some(header)) = (self.client.env(), head.headers.get(AUTHORIZATION)) else {
             return Ok(None);
         };
-        if let Some(session) = self.sessions.lock().get(header).filter(|session| env.now() < session.end) {
+        let relayed_for = head.headers.get(relay::HEADER).and_then(|value| value.to_str().ok());
+        let addresses = [peer.host.as_str()].into_iter().chain(relayed_for).filter_map(relay::address);
+        let key: SessionKey = (header.clone(), addresses.collect());
+        if let Some(session) = self.sessions.lock().get(&key).filter(|session| env.now() < session.end) {
             return Ok(Some(session.clone()));
         }
         let Some(credentials) = Credentials::of(&head.headers) else { return Ok(None) };
-        let own = self.client.security().clone();
+        let own = self.client.security().clone().relaying_for(key.1.iter().copied());
         let security = match credentials.clone() {
             // PLAIN separates its fields by NUL.
             Credentials::Basic(user, password) if user.contains('\0') || password.expose().contains('\0') => {
@@ -124,7 +131,7 @@ impl<E: Env> ClusterUsers<E> {
         });
         let mut sessions = self.sessions.lock();
         sessions.retain(|_, session| env.now() < session.end);
-        sessions.insert(header.clone(), session.clone());
+        sessions.insert(key, session.clone());
         Ok(Some(session))
     }
 }
@@ -140,7 +147,7 @@ impl<E: Env> Users for ClusterUsers<E> {
                 to_ask: Mutex::default(),
             }) as _
         };
-        Box::pin(async move { Ok(self.session(head).await?.map(user)) })
+        Box::pin(async move { Ok(self.session(head, peer).await?.map(user)) })
     }
 }
 

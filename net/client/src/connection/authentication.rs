@@ -10,6 +10,7 @@ use ottla_base::types::Mono;
 use ottla_base::{
     env::{Chunk, Env, OutQueue, Stream, until},
     errors::ErrorCode,
+    relay,
 };
 use ottla_net::{
     messages::{
@@ -151,7 +152,8 @@ impl<E: Env> Line<E> {
         {
             let mut state = self.state();
             let id = state.next_id()?;
-            encode(&mut frame, key, version, id, &self.config.client_id, request)?;
+            let client_id = relay::client_id(&self.config.client_id, &self.security.relayed_for);
+            encode(&mut frame, key, version, id, &client_id, request)?;
             state.waiting.insert(id, sender);
         }
         let mut queue = OutQueue::default();

@@ -42,6 +42,7 @@ use crate::ClientError;
 pub struct Security {
     tls: Option<Arc<Tls>>,
     pub(crate) login: Option<Arc<Login>>,
+    pub(crate) relayed_for: Vec<std::net::IpAddr>,
 }
 
 /// The credentials of a SASL mechanism.
@@ -109,7 +110,7 @@ impl Security {
             let tls = protocol.has_tls().then(|| Tls::load(Role::Client, properties, files)).transpose()?;
             let login =
                 protocol.has_sasl().then(|| Login::read(properties, files, is_confined)).transpose()?;
-            Ok(Security { tls: tls.map(Arc::new), login: login.map(Arc::new) })
+            Ok(Security { tls: tls.map(Arc::new), login: login.map(Arc::new), relayed_for: Vec::new() })
         };
         load().map_err(ClientError::Misuse)
     }
@@ -143,6 +144,13 @@ impl Security {
             _ => Login::Plain(sasl::client::plain(user, &password)),
         };
         Security { login: Some(Arc::new(login)), ..self }
+    }
+
+    /// Names the addresses of the user for whom a service logs in, so that ACLs which deny them apply.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn relaying_for(self, addresses: impl IntoIterator<Item = std::net::IpAddr>) -> Security {
+        Security { relayed_for: addresses.into_iter().collect(), ..self }
     }
 
     /// Whether the client authenticates with SASL.

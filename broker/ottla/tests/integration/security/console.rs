@@ -1,6 +1,6 @@
 //! The console's sign-in on a secured node.
 
-use std::{fs, process::Stdio};
+use std::{fs, net::TcpListener, process::Stdio, thread};
 
 use ottla_client::TokioEnv;
 use ottla_harness::{
@@ -173,4 +173,53 @@ fn the_audit_log_names_the_principal_of_a_token_and_no_failure_of_a_successful_s
     .unwrap();
     assert_eq!(registered["id"], 1);
     logs("registry.log", ["Subject:t-value", "User:ann"]);
+}
+
+/// Passes one connection on to the console's port, from the address `from`.
+fn relay(listener: &TcpListener, from: [u8; 4], console: u16) {
+    let (visitor, _) = listener.accept().unwrap();
+    visitor.set_nonblocking(true).unwrap();
+    TokioEnv::run(1, async |_| {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind((from, 0).into()).unwrap();
+        let mut console = socket.connect(([127, 0, 0, 1], console).into()).await.unwrap();
+        let mut visitor = tokio::net::TcpStream::from_std(visitor).unwrap();
+        // The visitor may reset the connection once it has its response.
+        let _ = tokio::io::copy_bidirectional(&mut visitor, &mut console).await;
+    });
+}
+
+#[test]
+fn a_denial_of_the_visitors_address_applies() {
+    const DENIED: [u8; 4] = [127, 0, 2, 5];
+    const OTHER: [u8; 4] = [127, 0, 3, 5];
+    let at = port();
+    let secured = with_console(at, &[]);
+    fs::write(secured.path("rows"), "salary\n").unwrap();
+    secured.run("user create ann --password-file password");
+    secured.run("produce wages rows");
+    secured.run("produce bonuses rows");
+    secured.run("acl allow ann --operation read --topic wages");
+    secured.run("acl deny * --operation all --topic wages --host 127.0.2.0/24");
+    secured.run("acl allow ann --operation read --topic bonuses --host 127.0.3.0/24");
+    let relayed = port();
+    let listener = TcpListener::bind(("127.0.0.1", relayed)).unwrap();
+    let cookie =
+        sign_in(&secured, at, "user=ann&password=secret").replacen(&at.to_string(), &relayed.to_string(), 1);
+    let reads = |topic: &str, from: [u8; 4]| {
+        thread::scope(|scope| {
+            scope.spawn(|| relay(&listener, from, at));
+            let page =
+                send(&secured, &format!("https://localhost:{relayed}/records?topic={topic}"), &cookie, "");
+            (page.status().as_u16(), String::from_utf8_lossy(page.body()).contains("salary"))
+        })
+    };
+    assert_eq!(reads("wages", OTHER), (200, true));
+    assert_eq!(reads("wages", DENIED), (403, false));
+    assert_eq!(reads("wages", OTHER), (200, true));
+    assert_eq!(
+        reads("bonuses", OTHER),
+        (403, false),
+        "an address that the console only names grants nothing"
+    );
 }

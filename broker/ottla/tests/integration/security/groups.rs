@@ -12,11 +12,13 @@ use ottla_client::{
 use ottla_harness::tokens::{AUDIENCE, ISSUER, Issuer};
 use serde_json::json;
 
-use super::node::Secured;
+use super::{links::says, node::Secured};
 
 const AS_ANN: &str = "--command-config ann.properties";
 
-fn start() -> Secured {
+const CLAIM: &str = "listener.name.clients.oauthbearer.sasl.oauthbearer.groups.claim.name";
+
+fn start(claim: &str) -> Secured {
     let mut secured = Secured::configured();
     fs::write(secured.path("keys"), Issuer::new(1).jwks()).unwrap();
     secured.restart(&[
@@ -24,7 +26,7 @@ fn start() -> Secured {
         &format!("sasl.oauthbearer.jwks.endpoint.url=file:{}", secured.path("keys").display()),
         &format!("sasl.oauthbearer.expected.issuer={ISSUER}"),
         &format!("sasl.oauthbearer.expected.audience={AUDIENCE}"),
-        "listener.name.clients.oauthbearer.sasl.oauthbearer.groups.claim.name=access.roles",
+        &format!("{CLAIM}={claim}"),
         "listener.name.clients.oauthbearer.connections.max.reauth.ms=4000",
         "super.users=User:admin;Group:root",
     ]);
@@ -44,11 +46,12 @@ fn give_groups(secured: &Secured, groups: &[&str]) {
 
 #[test]
 fn groups_allow_and_deny_until_the_next_login() {
-    let secured = start();
+    let secured = start("access.roles");
     assert!(!secured.read("log").contains("no effect"));
     secured.run("acl allow Group:staff --operation all --topic team- --prefixed");
     secured.run("acl deny Group:interns --operation all --topic team- --prefixed --host 127.0.0.0/8");
     secured.run("acl deny Group:staff --operation all --topic team- --prefixed --host 10.0.0.0/8");
+    secured.run("health");
     for groups in [&[][..], &["Staff", "admin"], &["staff", "interns"]] {
         give_groups(&secured, groups);
         assert!(
@@ -76,4 +79,15 @@ fn groups_allow_and_deny_until_the_next_login() {
             env.sleep(Duration::from_millis(100)).await;
         }
     });
+}
+
+#[test]
+fn a_denied_group_fails_health_if_a_listener_reads_no_groups() {
+    let secured = start("");
+    secured.run("acl allow Group:staff --operation read --topic t");
+    secured.run("health");
+    secured.run("acl deny Group:interns --operation read --topic t");
+    says(&secured, "health", "group-denials-ignored: broker 1");
+    secured.run("acl delete Group:interns --yes");
+    says(&secured, "health", "all is well");
 }
