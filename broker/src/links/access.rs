@@ -8,12 +8,12 @@ use std::{
 
 use bytes::Bytes;
 use ottla_client::{ClientError, link::Operation};
-use ottla_core::acl::{Acl, Permission};
+use ottla_core::acl::{Acl, Permission, ResourceType};
 use ottla_core::{
     acl::{ANONYMOUS, EVERYONE},
     config::BrokerConfig,
     controller::{
-        link_access::{SourceAccess, changes, differences, is_copied},
+        link_access::{SourceAccess, changes, differences, is_copied, unprotected},
         records::Feature,
     },
     env::Env,
@@ -24,6 +24,7 @@ use ottla_core::{
 use ottla_net::messages::generated::alter_link::{AlterLinkRequest, request::LinkSetting};
 
 use super::{commands::submit, link::Link, source::Source};
+use crate::security::listener::GROUPS_CLAIM;
 
 const COPY_EVERY: Duration = Duration::from_secs(10);
 const CHANGES_AT_ONCE: usize = 200;
@@ -74,14 +75,47 @@ pub(super) async fn copy<E: Env>(link: &Link<E>) -> bool {
 }
 
 async fn copy_from<E: Env>(link: &Link<E>, source: &Source<E>) -> Result<(), String> {
-    check_authorizer(&link.common.settings.latest().config, source)?;
-    let access = source.access().await?;
-    check_same_cluster(link, source).await?;
+    let before = link.common.replicas.image();
+    let access = read_source(link, source).await?;
     let (image, selections) = (link.common.replicas.image(), [&source.topics, &source.groups]);
-    let changes = changes(&image, &link.name, selections, &access);
+    let mut due = changes(&image, &link.name, selections, &access);
+    if due.iter().any(|(_, value)| value.is_none()) {
+        // An entry that was added meanwhile may be newer than the source's response.
+        let due_before = BTreeSet::from_iter(changes(&before, &link.name, selections, &access));
+        due.retain(|change| change.1.is_some() || due_before.contains(change));
+    }
     let remaining = differences(&image, &link.name, selections, &access);
     *link.access_differences.lock() =
         remaining.into_iter().take(DIFFERENCES_MAX).map(|one| format!("{one:.500}")).collect();
+    store(link, &due).await?;
+    let users = users(link, source, &access)
+        .await
+        .map_err(|e| format!("users cannot be listed: {}", source.explain(&e)))?;
+    *link.source_users.lock() = Some(users);
+    let copied = access.acls.iter().flatten().filter(|acl| is_copied(&image, &link.name, selections, acl));
+    let config = &link.common.settings.latest().config;
+    check_denials(config, copied)?;
+    check_protection(config, || unprotected(&image, &link.name, selections, &access))
+}
+
+/// Copies the entries that this cluster lacks, and removes none. Any broker may do so.
+pub(super) async fn copy_additions<E: Env>(link: &Link<E>) -> Result<(), String> {
+    let source = link.source.as_ref()?;
+    let access = read_source(link, source).await?;
+    let image = link.common.replicas.image();
+    let mut changes = changes(&image, &link.name, [&source.topics, &source.groups], &access);
+    changes.retain(|(_, value)| value.is_some());
+    store(link, &changes).await
+}
+
+async fn read_source<E: Env>(link: &Link<E>, source: &Source<E>) -> Result<SourceAccess, String> {
+    check_authorizer(&link.common.settings.latest().config, source)?;
+    let access = source.access().await?;
+    check_same_cluster(link, source).await?;
+    Ok(access)
+}
+
+async fn store<E: Env>(link: &Link<E>, changes: &[(String, Option<String>)]) -> Result<(), String> {
     for some in changes.chunks(CHANGES_AT_ONCE) {
         let setting = |(key, value): &(String, Option<String>)| LinkSetting {
             name: key.as_str().into(),
@@ -95,23 +129,36 @@ async fn copy_from<E: Env>(link: &Link<E>, source: &Source<E>) -> Result<(), Str
             .await
             .map_err(|why| format!("ACLs or quotas cannot be stored here: {why}"))?;
     }
-    let users = users(link, source, &access)
-        .await
-        .map_err(|e| format!("users cannot be listed: {}", source.explain(&e)))?;
-    *link.source_users.lock() = Some(users);
-    let copied = access.acls.iter().flatten().filter(|acl| is_copied(&image, &link.name, selections, acl));
-    check_denials(&link.common.settings.latest().config, copied)
+    Ok(())
+}
+
+/// Reports a resource that is open to everyone here, because only ACLs that are not copied close it in the source.
+fn check_protection(
+    config: &BrokerConfig,
+    unprotected: impl FnOnce() -> Option<(ResourceType, &'static str)>,
+) -> Result<(), String> {
+    const OPEN: &str = "allow.everyone.if.no.acl.found";
+    let is_open = config.get(OPEN).is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    let (resource, option) = match is_open.then(unprotected).flatten() {
+        None => return Ok(()),
+        Some((ResourceType::Cluster, _)) => ("the cluster", "--cluster".to_owned()),
+        Some((_, topic)) => (topic, format!("--topic {topic}")),
+    };
+    Err(format!(
+        "{resource} has ACLs in the source but none here, so {OPEN} opens it to every client: close it with `ottla acl allow \
+         ADMINISTRATOR {option} --operation all`"
+    ))
 }
 
 /// Reports a denial that a custom authorizer may enforce in the source, but that matches no client here.
 fn check_denials<'a>(config: &BrokerConfig, mut acls: impl Iterator<Item = &'a Acl>) -> Result<(), String> {
-    const CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
-    let has_groups = config.all_given().any(|(name, value)| name.ends_with(CLAIM) && !value.is_empty());
+    let has_groups =
+        config.all_given().any(|(name, value)| name.ends_with(GROUPS_CLAIM) && !value.is_empty());
     let can_match =
         |principal: &str| principal.starts_with("User:") || has_groups && principal.starts_with("Group:");
     match acls.find(|acl| acl.permission == Permission::Deny && !can_match(&acl.principal)) {
         Some(acl) => Err(format!(
-            "the ACL '{acl}' matches no client here: replace it in the source with denials of users, or set {CLAIM}"
+            "the ACL '{acl}' matches no client here: replace it in the source with denials of users, or set {GROUPS_CLAIM}"
         )),
         None => Ok(()),
     }

@@ -19,6 +19,7 @@ use ottla_core::{
 };
 
 use super::{
+    acl_gate::AclGate,
     link::Link,
     lookups::Lookups,
     partition_copy::{PartitionCopy, Problem, stalled},
@@ -35,7 +36,7 @@ const LOG_EVERY: Duration = Duration::from_secs(30);
 const TURN: Duration = Duration::from_millis(2);
 
 struct Copier<'a, E: Env> {
-    link: &'a Link<E>,
+    link: &'a Arc<Link<E>>,
     source: &'a Source<E>,
     lookups: &'a Lookups<'a, E>,
     reader: BatchReader<E>,
@@ -44,6 +45,7 @@ struct Copier<'a, E: Env> {
     waiting: BTreeSet<(Mono, Place)>,
     /// The partitions with uncommitted records, and whether each has paused for that.
     uncommitted: BTreeMap<Place, bool>,
+    acl_gate: AclGate,
     turn_began: Mono,
     next_log_at: Mono,
 }
@@ -61,6 +63,7 @@ pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
             copies: BTreeMap::new(),
             waiting: BTreeSet::new(),
             uncommitted: BTreeMap::new(),
+            acl_gate: AclGate::default(),
             turn_began: Mono(0),
             next_log_at: Mono(0),
         };
@@ -122,6 +125,9 @@ impl<E: Env> Copier<'_, E> {
                 let is_same = |copy: &PartitionCopy<E>| copy.is_of(&partition, listed.leader_epoch);
                 let copy = before.remove(&place).filter(is_same).unwrap_or_else(|| {
                     new.push(place.clone());
+                    if self.source.copies_acls && partition.size_bytes() == 0 {
+                        self.acl_gate.hold(topic_name.clone());
+                    }
                     PartitionCopy::new(name.clone(), partition.clone(), listed.leader_epoch, entry, now)
                 });
                 self.copies.insert(place, copy);
@@ -138,6 +144,21 @@ impl<E: Env> Copier<'_, E> {
 
     async fn begin(&mut self, place: &Place) {
         let Some(copy) = self.copies.get_mut(place) else { return };
+        let pause = match self.acl_gate.is_open(self.link, &place.0) {
+            Ok(true) => None,
+            Ok(false) => Some(PAUSES[0]),
+            Err(why) => {
+                // A state that waits for an operator stays visible.
+                if copy.problem.as_ref().is_none_or(|known| known.state <= State::Stalled) {
+                    copy.problem = Some(stalled(format!("it waits for its ACLs: {why}")));
+                }
+                Some(PAUSES[1])
+            }
+        };
+        if let Some(pause) = pause {
+            self.waiting.insert((self.link.common.env.now() + pause, place.clone()));
+            return;
+        }
         match copy.begin(&self.link.reads, self.link.common.env.now()).await {
             Ok(offset) => self.reader.assign(place, offset.0),
             Err(problem) => self.pause(place, problem),

@@ -6,6 +6,7 @@
 //! So a link needs no election or state of its own: a partition continues wherever its log ends.
 
 pub(crate) mod access;
+mod acl_gate;
 pub(crate) mod commands;
 pub(crate) mod comparison;
 mod copier;

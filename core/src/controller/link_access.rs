@@ -14,10 +14,11 @@ use super::{
     refuse,
 };
 use crate::{
-    acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD},
+    acl::{Acl, CLUSTER, EVERYONE, Operation, PatternType, Permission, ResourceType, WILDCARD},
     errors::ErrorCode,
     link::Selection,
     quota::{Entity, QuotaKind},
+    types::{INTERNAL_TOPICS, is_internal},
 };
 
 /// What applications do on the cluster itself.
@@ -88,6 +89,92 @@ pub fn is_copied(image: &Image, link: &str, [topics, groups]: [&Selection; 2], a
     }
 }
 
+/// The copied grants on prefixes and on `*`. They also cover names that the link does not select, so the source's denials of
+/// those names matter here too.
+struct BroadGrants<'a> {
+    /// The principals by resource type and prefix. That of `*` is empty.
+    principals: BTreeMap<(ResourceType, &'a str), BTreeSet<&'a str>>,
+}
+
+impl<'a> BroadGrants<'a> {
+    fn of(
+        image: &Image,
+        link: &str,
+        selections: [&Selection; 2],
+        source: &'a SourceAccess,
+    ) -> BroadGrants<'a> {
+        let mut principals = BTreeMap::<_, BTreeSet<_>>::new();
+        for acl in source.acls.iter().flatten().filter(|acl| acl.permission == Permission::Allow) {
+            if let Some(prefix) = prefix_of(acl).filter(|_| is_copied(image, link, selections, acl)) {
+                principals.entry((acl.resource_type, prefix)).or_default().insert(acl.principal.as_str());
+            }
+        }
+        BroadGrants { principals }
+    }
+
+    /// Whether `acl` is a denial that overlaps a grant whose principals satisfy `matches`.
+    fn overlap(&self, acl: &Acl, matches: impl Fn(&BTreeSet<&str>) -> bool) -> bool {
+        let kind = acl.resource_type;
+        let name = prefix_of(acl).unwrap_or(&acl.name);
+        let wider = (0..=name.len()).filter_map(|length| self.principals.get(&(kind, name.get(..length)?)));
+        let narrower = self.principals.range((kind, name)..).take_while(|((other, prefix), _)| {
+            prefix_of(acl).is_some() && *other == kind && prefix.starts_with(name)
+        });
+        acl.permission == Permission::Deny
+            && wider.chain(narrower.map(|(_, principals)| principals)).any(matches)
+    }
+
+    /// Whether `acl` may deny a client something that these grants allow it.
+    fn are_limited_by(&self, acl: &Acl) -> bool {
+        let is_one_user = |principal: &str| principal.starts_with("User:") && principal != EVERYONE;
+        self.overlap(acl, |principals| {
+            !is_one_user(&acl.principal)
+                || principals.contains(acl.principal.as_str())
+                || principals.iter().any(|principal| !is_one_user(principal))
+        })
+    }
+
+    /// Whether such a denial is copied with the grants. Others are only listed, because they may be meant to lock clients out of
+    /// the source, or may hit an unrelated topic of this cluster.
+    fn bring(&self, image: &Image, acl: &Acl) -> bool {
+        let covers = |name: &str| acl.resource_type == ResourceType::Topic && acl.covers(name);
+        // The internal topics have the copied offsets.
+        if INTERNAL_TOPICS.into_iter().any(covers) {
+            return self.are_limited_by(acl);
+        }
+        self.overlap(acl, |principals| principals.contains(acl.principal.as_str()))
+            && !image.topics().any(|own| !is_internal(own.name.as_str()) && covers(own.name.as_str()))
+    }
+}
+
+/// The prefix of the names that an ACL covers, unless it covers only one.
+fn prefix_of(acl: &Acl) -> Option<&str> {
+    match acl.pattern_type {
+        PatternType::Prefixed => Some(&acl.name),
+        _ => (acl.name == WILDCARD).then_some(""),
+    }
+}
+
+/// Returns one of the cluster's own resources that has ACLs in the source, but none here even after the copy. With
+/// `allow.everyone.if.no.acl.found`, it is open to every client.
+#[doc(hidden)]
+pub fn unprotected(
+    image: &Image,
+    link: &str,
+    selections: [&Selection; 2],
+    source: &SourceAccess,
+) -> Option<(ResourceType, &'static str)> {
+    let grants = BroadGrants::of(image, link, selections, source);
+    let topics = INTERNAL_TOPICS.map(|name| (ResourceType::Topic, name));
+    [(ResourceType::Cluster, CLUSTER)].into_iter().chain(topics).find(|(kind, name)| {
+        let covers = |acl: &&Acl| acl.resource_type == *kind && acl.covers(name);
+        let theirs = Vec::from_iter(source.acls.iter().flatten().filter(covers).flat_map(split_denial));
+        !theirs.is_empty()
+            && !theirs.iter().any(|acl| is_copied(image, link, selections, acl) || grants.bring(image, acl))
+            && !image.access().acls().iter().any(|acl| covers(&acl))
+    })
+}
+
 /// An ACL that denies everything on the cluster must hold for the operations whose permissions are copied.
 fn split_denial(acl: &Acl) -> Vec<Acl> {
     match (acl.resource_type, acl.operation, acl.permission) {
@@ -126,9 +213,11 @@ pub fn changes(
         .collect();
     let (denials, grants): (Vec<_>, Vec<_>) =
         acls.into_iter().partition(|(_, acl)| acl.permission == Permission::Deny);
+    let broad_grants = BroadGrants::of(image, link, selections, source);
     for (key, acl) in denials.into_iter().chain(grants) {
         let is_current = copied.remove(&*key) && (only_adds || access.acls().contains(&acl));
-        if !is_current && is_copied(image, link, selections, &acl) && !may_lock_out(&acl) {
+        let is_due = || is_copied(image, link, selections, &acl) || broad_grants.bring(image, &acl);
+        if !is_current && is_due() && !may_lock_out(&acl) {
             changes.push((key, Some(String::new())));
         }
     }
@@ -167,11 +256,14 @@ pub fn differences(
         let by_key = |acl: Acl| (Entry::Acl(acl.clone()).key(), acl);
         let theirs: BTreeMap<String, Acl> = acls.iter().flat_map(split_denial).map(by_key).collect();
         let ours: BTreeMap<String, Acl> = access.acls().iter().flat_map(split_denial).map(by_key).collect();
-        for (one, other, side) in [(&ours, &theirs, "only here"), (&theirs, &ours, "only in the source")] {
+        let broad_grants = BroadGrants::of(image, link, selections, source);
+        for (one, other, is_source) in [(&ours, &theirs, false), (&theirs, &ours, true)] {
+            let side = if is_source { "only in the source" } else { "only here" };
             let differs = |(key, acl): &(&String, &Acl)| {
                 !other.contains_key(*key)
                     && !changed.contains(*key)
-                    && is_copied(image, link, selections, acl)
+                    && (is_copied(image, link, selections, acl)
+                        || is_source && broad_grants.are_limited_by(acl))
             };
             found.extend(one.iter().filter(differs).map(|(_, acl)| format!("{side}: {acl}")));
         }

@@ -71,3 +71,65 @@ fn a_source_that_has_lost_its_topics_takes_no_acl_away() {
     says(&target, "link status", "ACLs and quotas are left as they are");
     assert!(target.run("acl list").contains("alice"));
 }
+
+#[test]
+fn denials_that_limit_a_copied_wildcard_are_copied_or_listed() {
+    let source = source();
+    let target = Secured::start(&["offsets.topic.num.partitions=1"]);
+    source.run("acl allow copier --operation describe --cluster");
+    source.run("acl allow reports --operation read --topic * --group *");
+    source.run("acl deny reports --operation read --group secret --topic own");
+    source.run("acl deny * --operation read --topic __consumer_offsets --group moved");
+    source.run("acl deny stranger --operation read --group unrelated");
+    target.run("topic create own");
+    let credentials = source.path("copier.properties");
+    target.run(&format!("link create old --topics t --acls --source-config {}", credentials.display()));
+    let acls = says(&target, "acl list", "reports");
+    let status = says(&target, "link status", "only in the source");
+    let has = |text: &str, name: &str| text.split_whitespace().any(|word| word == name);
+    for (name, is_copied, is_listed) in [
+        ("secret", true, false),
+        ("__consumer_offsets", true, false),
+        ("own", false, true),
+        ("moved", false, true),
+        ("unrelated", false, false),
+    ] {
+        assert_eq!((has(&acls, name), has(&status, name)), (is_copied, is_listed), "{name}: {acls}{status}");
+    }
+}
+
+#[test]
+fn a_cluster_that_only_the_source_has_closed_fails_health() {
+    let source = source();
+    source.run("acl allow copier --operation all --cluster");
+    let target = Secured::start(&["offsets.topic.num.partitions=1", "allow.everyone.if.no.acl.found=true"]);
+    let credentials = source.path("copier.properties");
+    target.run(&format!("link create old --topics t --source-config {}", credentials.display()));
+    says(&target, "link alter old --acls", "");
+    says(&target, "health", "the cluster has ACLs in the source but none here");
+    target.run("acl allow admin --operation all --cluster");
+    says(&target, "link status -o json", r#""healthy":true"#);
+}
+
+#[test]
+fn a_new_topic_gets_no_records_before_its_acls() {
+    let source = source();
+    let target = Secured::start(&["offsets.topic.num.partitions=1"]);
+    source.run("acl allow copier --operation describe --cluster");
+    source.run("acl allow copier --operation read,describe-configs --topic *");
+    let credentials = source.path("copier.properties");
+    target.run(&format!("link create old --topics t.* --acls --source-config {}", credentials.display()));
+    says(&target, "consume t", "a\n");
+
+    source.run("acl deny copier --operation describe --cluster");
+    source.run("acl deny intern --operation all --topic t2");
+    source.run("topic create t2");
+    source.run("produce t2 input");
+    says(&target, "link status", "it waits for its ACLs");
+    assert_eq!(target.run("consume t2"), "");
+
+    source.run("acl delete copier --cluster --yes");
+    source.run("acl allow copier --operation describe --cluster");
+    says(&target, "consume t2", "a\n");
+    assert!(target.run("acl list").contains("intern"));
+}
