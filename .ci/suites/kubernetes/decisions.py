@@ -12,7 +12,7 @@ VALUES: Object = {
     "minInsyncReplicas": 1,
     "safeStopSeconds": 0,
     "users": [{"name": "billing"}],
-    "topics": [{"name": "orders"}, {"name": "obsolete"}],
+    "topics": [{"name": "orders", "partitions": 2}, {"name": "obsolete"}],
 }
 DELETING = {"apply": {"delete": ["topics"]}, "topics": [{"name": "orders"}]}
 # Each with the words that the error must have.
@@ -40,6 +40,12 @@ def check_upgrades(release: Release) -> None:
     assert "migrated" in topics and "obsolete" not in topics, topics
     changed = {(name, key) for name, data in release.secrets().items() for key in data if data[key] != secrets[name][key]}
     assert changed == {(f"{NAME}-clients-tls", key) for key in ("tls.crt", "tls.key", "tls-combined.pem")}, changed
+
+    # An upgrade that lists the migrated topic fails in its last hook. The way back must not delete the topic.
+    failing = [{"name": "orders", "partitions": 1}, {"name": "migrated"}]
+    expect(release.helm_refusal("upgrade", {**VALUES, **DELETING, "topics": failing}), "post-upgrade")
+    release.helm("upgrade", {**VALUES, **DELETING}, "--wait")
+    assert "migrated" in {topic["name"] for topic in release.ask(admin, "topic", "list")}
     release.processes.output(*release.tool("helm"), "rollback", NAME, 1, "--wait")
     assert release.uids() == pods, "the broker has restarted"
 

@@ -80,3 +80,17 @@ spec:
             defaultMode: 288 # 0440
             sources: {{- toYaml . | nindent 14 }}
         {{- end }}
+---
+# Written only after that job has succeeded. A failed upgrade may list topics that were never the chart's to delete.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "ottla.metadata" (list . "applied" "config") | nindent 2 }}
+  annotations:
+    helm.sh/hook: post-install,post-upgrade,post-rollback
+    helm.sh/hook-weight: "3"
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  {{- $topics := list }}
+  {{- range .Values.topics }}{{ $topics = append $topics (toString .name) }}{{ end }}
+  topics: {{ join "," $topics | quote }}

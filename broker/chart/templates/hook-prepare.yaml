@@ -83,7 +83,7 @@ rules:
   {{- if or $creates $renewed }}
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
   {{- end }}
-  - {apiGroups: [""], resources: [configmaps], verbs: [get], resourceNames: [{{ $name }}-apply, {{ $name }}-formed, {{ $name }}-size]}
+  - {apiGroups: [""], resources: [configmaps], verbs: [get], resourceNames: [{{ $name }}-apply, {{ $name }}-applied, {{ $name }}-formed, {{ $name }}-size]}
   - {apiGroups: [""], resources: [configmaps], verbs: [get], resourceNames: [{{ .Release.Name }}-formed]}
   - {apiGroups: [""], resources: [configmaps], verbs: [patch], resourceNames: [{{ $name }}-deletable]}
   - {apiGroups: [""], resources: [pods], verbs: [list]}

@@ -2,6 +2,7 @@
 //! rollback.
 
 use std::{
+    collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -133,14 +134,18 @@ impl Hook<'_> {
     }
 
     /// Lets `apply.delete` remove only the topics that this change takes out of the values. Others may have
-    /// been migrated here.
+    /// been migrated here, also those that only a failed upgrade has listed.
     async fn approve_deletions(&self) -> Result<(), Failure> {
-        let applied = self.api.get(&self.release.object("configmaps", "apply")).await?.unwrap_or_default();
-        let applied: Value =
-            serde_json::from_str(applied["data"]["cluster.json"].as_str().unwrap_or("null"))?;
+        let installed = self.api.get(&self.release.object("configmaps", "apply")).await?.unwrap_or_default();
+        let installed: Value =
+            serde_json::from_str(installed["data"]["cluster.json"].as_str().unwrap_or("null"))?;
+        let applied = self.api.get(&self.release.object("configmaps", "applied")).await?.unwrap_or_default();
+        let applied: BTreeSet<&str> =
+            applied["data"]["topics"].as_str().unwrap_or_default().split(',').collect();
         let names =
-            applied["topics"].as_array().into_iter().flatten().filter_map(|topic| topic["name"].as_str());
-        let removed: Vec<&str> = names.filter(|name| !self.release.topics.contains(*name)).collect();
+            installed["topics"].as_array().into_iter().flatten().filter_map(|topic| topic["name"].as_str());
+        let removed: Vec<&str> =
+            names.filter(|name| applied.contains(name) && !self.release.topics.contains(*name)).collect();
         let patch = json!({ "data": { "topics": removed.join(",") } });
         self.api.send(Method::PATCH, &self.release.object("configmaps", "deletable"), Some(&patch)).await?;
         Ok(())
