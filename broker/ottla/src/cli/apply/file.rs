@@ -280,7 +280,14 @@ fn acls(node: &Node) -> Result<Vec<Acl>, String> {
         consumer,
         host: node.get("host").filter(|host| host.text() != Ok("*")).map(address::<Hosts>).transpose()?,
     };
-    grant.acls("prefixed: true", "list each topic by itself").map_err(|why| node.error(why))
+    let mut acls =
+        grant.acls("prefixed: true", "list each topic by itself").map_err(|why| node.error(why))?;
+    // Kafka compares addresses as text, and spells those of IPv6 out.
+    if let Some(host) = node.get("host") {
+        let host = host.text()?;
+        acls.iter_mut().for_each(|acl| acl.host = host.to_owned());
+    }
+    Ok(acls)
 }
 
 fn address<T: std::str::FromStr>(node: &Node) -> Result<T, String> {
@@ -348,5 +355,11 @@ pub(super) fn can_express(acl: &Acl) -> bool {
     };
     let has_key = RESOURCE_KEYS.iter().any(|(kind, _)| *kind == acl.resource_type);
     (has_key || acl.resource_type == ResourceType::Cluster)
-        && grant.acls("", "").is_ok_and(|acls| acls.first() == Some(acl))
+        && grant.acls("", "").is_ok_and(|acls| acls.first() == Some(&normalized(acl)))
+}
+
+/// The ACL with the usual spelling of its address.
+pub(super) fn normalized(acl: &Acl) -> Acl {
+    let host = acl.host.parse::<Hosts>().map_or_else(|_| acl.host.clone(), |hosts| hosts.to_string());
+    Acl { host, ..acl.clone() }
 }

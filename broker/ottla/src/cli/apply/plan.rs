@@ -6,6 +6,7 @@ use clap::ValueEnum;
 use ottla_client::security::Scram;
 use ottla_security::sasl::ITERATIONS;
 
+use super::file::normalized;
 use super::{
     change::{Change, Edits, Reason},
     file::{self, File},
@@ -251,8 +252,12 @@ impl Planner<'_> {
 
     fn acls(&mut self) {
         let (file, state) = (self.file, self.state);
-        self.plan.changes.extend(file.acls.difference(&state.acls).cloned().map(Change::AddAcl));
-        for acl in state.acls.difference(&file.acls) {
+        // An IPv6 address has several spellings.
+        let [wanted, found] =
+            [&file.acls, &state.acls].map(|acls| BTreeSet::from_iter(acls.iter().map(normalized)));
+        let missing = file.acls.iter().filter(|acl| !found.contains(&normalized(acl)));
+        self.plan.changes.extend(missing.cloned().map(Change::AddAcl));
+        for acl in state.acls.iter().filter(|acl| !wanted.contains(&normalized(acl))) {
             if !self.protection.covers_acl(acl) && self.deletes(Kind::Acls) {
                 let is_of_cluster = acl.resource_type == ottla_client::acl::ResourceType::Cluster;
                 if is_of_cluster && acl.principal.starts_with("Group:") && self.options.caller.is_none() {

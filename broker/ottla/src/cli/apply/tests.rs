@@ -123,6 +123,20 @@ fn batches_are_bounded_by_topics_and_by_partitions() {
     assert_eq!(sizes(2, 5_000), [1, 1]);
 }
 
+#[test]
+fn an_acl_is_exported_and_matched_in_any_spelling_of_its_address() {
+    let file = |host: &str| {
+        parse(&format!(
+            "acls:\n- {{principal: a, permission: deny, producer: true, topics: [t], host: '{host}'}}"
+        ))
+        .unwrap()
+    };
+    let state = State { acls: file("0:0:0:0:0:0:0:1").acls, ..State::default() };
+    assert_eq!(Vec::from_iter(file_of(&state).acls.iter().map(|acl| acl.host.as_str())), ["0:0:0:0:0:0:0:1"]);
+    assert!(planned(&file("::1"), &state, &KINDS, false).unwrap().changes.is_empty());
+    assert_eq!(planned(&file("::2"), &state, &KINDS, false).unwrap().changes.len(), 2);
+}
+
 fn names(all: &[&str]) -> impl Strategy<Value = String> + use<> {
     select(all.iter().map(|name| name.to_string()).collect::<Vec<_>>())
 }
