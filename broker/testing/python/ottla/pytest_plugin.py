@@ -77,6 +77,12 @@ def ottla_session(pytestconfig: pytest.Config) -> Iterator[Cluster]:
         yield cluster
 
 
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    fixtures = getattr(item, "fixturenames", ())
+    if "ottla_session" in fixtures and "ottla" not in fixtures and item.get_closest_marker("ottla"):
+        item.warn(pytest.PytestWarning("the marker `ottla` does not apply to `ottla_session`: set ottla_nodes or ottla_settings"))
+
+
 def _options(item: pytest.Item) -> dict[str, Any]:
     """Merges the markers of a test's module, class and function. The closest one wins."""
     options: dict[str, Any] = {"settings": {}}

@@ -58,8 +58,11 @@ impl Port {
         if to.is_none() && platform::can_reserve_ports() {
             // This fails only if the socket has stopped listening before.
             let _ = rustix::net::shutdown(&self.socket, Shutdown::Read);
-            return Ok(());
+            // Otherwise another program could take a port that is only bound.
+            return self.socket.set_reuseaddr(false);
         }
+        // Connections of the last period may still use the port.
+        self.socket.set_reuseaddr(true)?;
         rustix::net::listen(&self.socket, BACKLOG)?;
         // Each period has its own descriptor, because tokio remembers that one was shut down.
         let _entered = self.runtime.enter();
@@ -99,6 +102,25 @@ async fn accept(listener: TcpListener, to: Option<SocketAddr>, forward: Forward)
             {
                 forward(opener, target).await;
             }
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_net::env::TokioEnv;
+
+    use super::*;
+
+    #[test]
+    fn a_port_cannot_be_taken_while_its_node_is_down() {
+        TokioEnv::run(1, async |_| {
+            let forward: Forward = Arc::new(|_, _| Box::pin(async {}));
+            let mut port = Port::open(0, forward.clone()).unwrap();
+            let connection = TcpStream::connect(port.address()).await.unwrap();
+            port.route(None).unwrap();
+            assert!(Port::open(port.address().port(), forward).is_err());
+            port.route(connection.local_addr().ok()).unwrap();
         });
     }
 }
