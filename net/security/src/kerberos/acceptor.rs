@@ -61,7 +61,11 @@ impl Acceptor {
     }
 
     fn accept(&self, token: &[u8]) -> Result<Progress, Error> {
-        let mut context = Context::new(Role::Acceptor, Some(&self.principal), &[(c"keytab", &self.keytab)])?;
+        let context = Context::new(Role::Acceptor, Some(&self.principal), &[(c"keytab", &self.keytab)]);
+        let mut context = context.map_err(|error| {
+            let reason = "the broker's keytab is missing, unreadable or without its principal";
+            Error::with_detail(reason, format!("{}: {error}", self.keytab))
+        })?;
         let (principal, reply) = context.accept(token)?;
         let Some(user) = self.rules.user(&principal) else {
             let reason = "no rule in sasl.kerberos.principal.to.local.rules gives the principal a user name";

@@ -35,7 +35,7 @@ impl Error {
             24 | 31 | 44 | 45 | 181 => {
                 "the keytab's key is not the KDC's: export the keytab again, or run kinit if the ticket is older than the key"
             }
-            32 => "the ticket has expired: run kinit, or use a keytab",
+            32 => "the ticket has expired: run kinit or use a keytab, and check this host's clock",
             33 | 37 | 148 => {
                 "the clocks of the client, the broker and the KDC differ too much: synchronize them"
             }

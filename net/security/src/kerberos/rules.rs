@@ -145,6 +145,7 @@ mod tests {
             ("RULE:[1:$1@$0](.*@HOME),DEFAULT", "billing@HOME", None),
             ("RULE:[1:$1],RULE:[2:$2-$1]/U", "a/b@OTHER", Some("B-A")),
             (r"RULE:[1:$1](svc.*)s/svc_(\w+)/$1_app/", "svc_pay@HOME", Some("pay_app")),
+            ("RULE:[1:$1]([[:alpha:]]+)s/.+/posix/,DEFAULT", "Alice@HOME", Some("Alice")),
             ("RULE:[1:$1]s/a/o/", "banana@HOME", Some("bonana")),
             ("RULE:[1:$1]s/a/o/g", "banana@HOME", Some("bonono")),
         ] {

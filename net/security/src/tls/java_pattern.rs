@@ -86,6 +86,8 @@ fn translate(pattern: &str) -> String {
                 depth = depth.saturating_sub(1);
                 translated.push(c);
             }
+            // Java has no classes such as `[[:alpha:]]`, and reads their characters one by one.
+            ':' if depth > 0 => translated += &literal(c),
             _ => translated.push(c),
         }
     }
