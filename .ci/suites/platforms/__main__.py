@@ -54,7 +54,7 @@ def portable(processes: Processes) -> None:
 
 
 def portable_tests(_: Processes) -> None:
-    command = ["cargo", "test", "--workspace", "--tests", "--no-fail-fast"]
+    command = ["cargo", "test", "--workspace", "--no-fail-fast"]
     install.run(ROOT, *command, variables={PORTABLE: "1", "RUST_TEST_THREADS": "4"})
 
 

@@ -32,6 +32,10 @@ fn real_files_survive_the_end_of_a_process() {
 
 #[test]
 fn real_sockets_wake_who_waits_for_many_bytes() {
+    if ottla_net::platform::is_portable() {
+        println!("the portable variant sets no low-water mark");
+        return;
+    }
     TokioEnv::run(1, async |env| check_stream(&env, "127.0.0.1").await);
 }
 
