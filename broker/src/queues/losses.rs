@@ -53,15 +53,15 @@ fn condition<E: Env>(queue: &Queue<E>, totals: &Totals, skipped: i64) -> Conditi
     );
     let subject = format!("share group {:.255}", queue.key.group);
     let cause = format!(
-        "{subject} has dropped records of {}-{}: so far {}",
+        "{subject} has dropped records, most recently of {}-{}: in that partition so far {}",
         queue.log.topic,
         queue.log.index,
         causes.join(", ")
     );
     let mut loss = Condition::loss("queue-dropped", subject, cause);
-    loss.remedy = "see `ottla group describe`, and resend the jobs if you need them. `ottla queue \
-         create` gives a group settings that keep them. Then run `ottla health --acknowledge \
-         queue-dropped`"
+    loss.remedy = "see `ottla group describe` for all partitions, and resend the jobs if you need them. \
+         `ottla queue create` gives a group settings that keep them. Then run `ottla health \
+         --acknowledge queue-dropped`"
         .into();
     loss
 }

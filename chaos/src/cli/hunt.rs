@@ -85,7 +85,7 @@ struct Total {
     /// Seeds whose plans a `--set` does not fit.
     skipped: u64,
     progress: Progress,
-    /// The first seed that failed in this sweep.
+    /// The lowest seed that failed in this sweep.
     first: Option<u64>,
     /// A signal has ended the sweep.
     was_stopped: bool,
@@ -243,7 +243,7 @@ impl Hunt {
         if let Some(violation) = &verdict.violation {
             total.progress.fail(plan, violation, &again);
             total.failures += 1;
-            total.first = total.first.or(Some(seed));
+            total.first = Some(total.first.map_or(seed, |first| first.min(seed)));
             let kept = keep_failure(&file, plan, violation).inspect_err(|e| eprintln!("chaos: {e}"));
             if !self.json {
                 println!(

@@ -162,8 +162,17 @@ impl Connect {
                     }
                     false => "one with `ottla`",
                 };
-                Err(format!("{e}. Specify a running broker with -b or OTTLA_BOOTSTRAP, or start {start}")
-                    .into())
+                let is_default = !self.has_given_address && !self.has_given_properties;
+                let profile = profiles::current().filter(|name| {
+                    is_default && profiles::read(name).is_ok_and(|own| own == self.properties)
+                });
+                let profile = profile.map_or(String::new(), |name| {
+                    format!(". The default profile {name} is in use: see `ottla profile`")
+                });
+                Err(format!(
+                    "{e}. Specify a running broker with -b or OTTLA_BOOTSTRAP, or start {start}{profile}"
+                )
+                .into())
             }
             Some(Err(ClientError::Unsupported(ApiKey::Metadata))) if !asks_controllers => Err(format!(
                 "{}: this is a controller port: use the client port, 9092 by default",

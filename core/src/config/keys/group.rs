@@ -28,7 +28,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
             such as `by_duration:PT12H`."),
     topic("share.delivery.count.limit", Int, "5", AtLeast(1), &["group.share.delivery.count.limit"])
         .effect(Queues, "The maximum number of deliveries of a record. After the last one, the record is archived, with a dead \
-            letter if the group has a topic for them."),
+            letter if the group has a topic for them. The brokers allow 2 to 10, unless `group.share.min.delivery.count.limit` \
+            and `group.share.max.delivery.count.limit` say otherwise."),
     topic("share.heartbeat.interval.ms", Int, "5000", AtLeast(1), &["group.share.heartbeat.interval.ms"])
         .effect(Queues, "How often the members of a share group send a heartbeat."),
     topic("share.isolation.level", String, "read_uncommitted", OneOf(&["read_committed", "read_uncommitted"]), &[])

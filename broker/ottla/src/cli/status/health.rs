@@ -137,7 +137,7 @@ async fn check_subsystems(
             0 => String::new(),
             more => format!(" (and {})", counted(more, "other group")),
         };
-        let cause = format!("share group {group}{others}: {why}");
+        let cause = format!("share group {group}{others}: {}", why.trim_end_matches('.'));
         return Ok(Some(Condition::new(
             "queue-stuck",
             format!("share group {group}"),
