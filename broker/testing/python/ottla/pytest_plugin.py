@@ -80,7 +80,8 @@ def ottla_session(pytestconfig: pytest.Config) -> Iterator[Cluster]:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     fixtures = getattr(item, "fixturenames", ())
     if "ottla_session" in fixtures and "ottla" not in fixtures and item.get_closest_marker("ottla"):
-        item.warn(pytest.PytestWarning("the marker `ottla` does not apply to `ottla_session`: set ottla_nodes or ottla_settings"))
+        why = "the marker `ottla` does not apply to `ottla_session`: set ottla_nodes or ottla_settings"
+        item.warn(pytest.PytestWarning(why))
 
 
 def _options(item: pytest.Item) -> dict[str, Any]:
