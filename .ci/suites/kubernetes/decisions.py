@@ -40,14 +40,16 @@ def check_upgrades(release: Release) -> None:
     assert "migrated" in topics and "obsolete" not in topics, topics
     changed = {(name, key) for name, data in release.secrets().items() for key in data if data[key] != secrets[name][key]}
     assert changed == {(f"{NAME}-clients-tls", key) for key in ("tls.crt", "tls.key", "tls-combined.pem")}, changed
+    release.processes.output(*release.tool("helm"), "rollback", NAME, 1, "--wait")
+    assert release.uids() == pods, "the broker has restarted"
 
-    # An upgrade that lists the migrated topic fails in its last hook. The way back must not delete the topic.
+
+def check_failed_upgrade(release: Release) -> None:
+    """An upgrade that lists the migrated topic fails in its last hook. The way back must not delete that topic."""
     failing = [{"name": "orders", "partitions": 1}, {"name": "migrated"}]
     expect(release.helm_refusal("upgrade", {**VALUES, **DELETING, "topics": failing}), "post-upgrade")
     release.helm("upgrade", {**VALUES, **DELETING}, "--wait")
-    assert "migrated" in {topic["name"] for topic in release.ask(admin, "topic", "list")}
-    release.processes.output(*release.tool("helm"), "rollback", NAME, 1, "--wait")
-    assert release.uids() == pods, "the broker has restarted"
+    assert "migrated" in {topic["name"] for topic in release.ask(release.login(), "topic", "list")}
 
 
 def check_reinstallation(release: Release) -> None:
@@ -65,6 +67,7 @@ def check_reinstallation(release: Release) -> None:
 def check(release: Release) -> str:
     release.helm("install", VALUES, "--wait")
     check_upgrades(release)
+    check_failed_upgrade(release)
     check_reinstallation(release)
     for lost in ("nodes-ca", "user-billing"):
         release.kubectl("delete", "secret", f"{NAME}-{lost}")

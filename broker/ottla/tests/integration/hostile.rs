@@ -152,7 +152,13 @@ fn beat(group: &str, member: &str, topics: usize) -> ConsumerGroupHeartbeatReque
 /// within the bounds, and other groups as before.
 #[test]
 fn ten_thousand_joins() {
-    let settings = [("group.initial.rebalance.delay.ms", "0"), ("log.flush.interval.messages", "1000000")];
+    let settings = [
+        ("group.initial.rebalance.delay.ms", "0"),
+        ("log.flush.interval.messages", "1000000"),
+        // On a busy machine, the first members would expire before the last have tried to join.
+        ("group.consumer.max.session.timeout.ms", "600000"),
+        ("group.consumer.session.timeout.ms", "600000"),
+    ];
     let server = Server::broker(directory(), &settings, 1);
     let mut flood = connect(&server);
     let find = FindCoordinatorRequest { key: Str::from("flooded"), ..Default::default() };

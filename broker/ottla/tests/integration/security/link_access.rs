@@ -83,7 +83,8 @@ fn denials_that_limit_a_copied_wildcard_are_copied_or_listed() {
     source.run("acl deny stranger --operation read --group unrelated");
     target.run("topic create own");
     let credentials = source.path("copier.properties");
-    target.run(&format!("link create old --topics t --acls --source-config {}", credentials.display()));
+    let create = "link create old --topics t --groups billing --acls --source-config";
+    target.run(&format!("{create} {}", credentials.display()));
     let acls = says(&target, "acl list", "reports");
     let status = says(&target, "link status", "only in the source");
     let has = |text: &str, name: &str| text.split_whitespace().any(|word| word == name);
