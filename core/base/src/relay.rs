@@ -4,7 +4,7 @@
 //! ACLs of that address besides those of the connection's own. It grants nothing by it, so a false claim gains
 //! nothing. Apache Kafka ignores it.
 
-use std::net::IpAddr;
+use core::net::IpAddr;
 
 /// The HTTP header with the address.
 pub const HEADER: &str = "ottla-relayed-for";

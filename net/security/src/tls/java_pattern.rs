@@ -86,8 +86,8 @@ fn translate(pattern: &str) -> String {
                 depth = depth.saturating_sub(1);
                 translated.push(c);
             }
-            // Java has no classes such as `[[:alpha:]]`, and reads their characters one by one.
-            ':' if depth > 0 => translated += &literal(c),
+            // Java reads the characters of `[[:alpha:]]` one by one. A second colon has the same effect here.
+            ':' if depth > 1 && translated.ends_with('[') => translated += "::",
             _ => translated.push(c),
         }
     }
