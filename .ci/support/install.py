@@ -209,13 +209,14 @@ def kubernetes() -> Path:
 
 
 def cargo_program(name: str, version: str) -> Path:
-    """Returns a debug build of a program from crates.io. Its own profile may still optimise its dependencies."""
+    """Returns an unoptimised build of a program from crates.io."""
+    # A program's own profile may optimise its dependencies, which takes far longer than it saves in one run.
+    options = ["--quiet", "--debug", "--locked", '--config=profile.dev.package."*".opt-level=0']
 
     def fill(folder: Path) -> None:
-        command = ["cargo", "install", "--quiet", "--debug", "--locked", "--root", str(folder), f"{name}@{version}"]
-        run(folder, *command, variables=CHEAP_BUILD)
+        run(folder, "cargo", "install", *options, "--root", folder, f"{name}@{version}", variables=CHEAP_BUILD)
 
-    return cache.entry(name, [version, CHEAP_BUILD], fill) / "bin" / name
+    return cache.entry(name, [version, options, CHEAP_BUILD], fill) / "bin" / name
 
 
 def earlier_ottla(revision: str) -> Path:
