@@ -45,6 +45,9 @@ MOVED = {
     ("e9691c2c", "ottla-chaos-plan"): {"MemberPlan", "Timestamps"},
     ("e9691c2c", "ottla-core"): {"is_local"},
 }
+# Variants that were inserted before older ones, by library and enum. The tool reports that the older ones have other numbers.
+# No program can see that: an enum with fields cannot be cast, and these have neither a `repr` nor an order.
+INSERTED = {"ottla-base": {"StoreLocation": {"Google", "Azure"}}}
 # The flags with which the tool itself calls rustdoc.
 RUSTDOC_FLAGS = [
     "-Zunstable-options",
@@ -118,6 +121,15 @@ def without_items(file: Path, names: set[str], copy: Path) -> Path:
     return copy
 
 
+def move_variants_last(file: Path, enum: str, names: set[str]) -> None:
+    """Changes a crate's description as if these variants had been added at the end of their enum."""
+    crate = json.loads(file.read_text())
+    items = crate["index"]
+    (variants,) = [item["inner"]["enum"]["variants"] for item in items.values() if item["name"] == enum]
+    variants.sort(key=lambda variant: items[str(variant)]["name"] in names)
+    file.write_text(json.dumps(crate))
+
+
 def compare(program: Path, old: Path, new: Path, moved: set[str]) -> None:
     assert new.exists(), "the library is gone"
     if moved:
@@ -154,6 +166,9 @@ def main() -> bool:
     selected = checks.select(pairs, given.only)
     with tempfile.TemporaryDirectory() as current:
         describe(None, Path(current))
+        for library, enums in INSERTED.items():
+            for enum, names in enums.items():
+                move_variants_last(description(Path(current), library), enum, names)
         results = []
         for name in selected:
             revision, library = pairs[name]
