@@ -176,7 +176,7 @@ with supervised(work, Programs(OTTLA), Ports.of("interop")) as processes, contex
     assert codes[0] == 0, f"records were not delivered in time (seed {seed})"
     told = [line.split() for line in (work / "told.txt").read_text().splitlines()]
     java_told = 0
-    acknowledged = {(int(p), int(o)): v for p, o, v, _ in told}
+    acknowledged = {(int(p), int(o)): v for p, o, v, _ in told if o != "None"}
     for line in (work / "java.txt").read_text().splitlines() if jars else []:
         if '"producer_send_success"' in line:
             said = json.loads(line)
@@ -204,6 +204,12 @@ with supervised(work, Programs(OTTLA), Ports.of("interop")) as processes, contex
             assert read.setdefault((int(p), int(o)), v) == v, f"{p}-{o} changed"
     missing = [at for at, v in acknowledged.items() if read.get(at) != v]
     assert not missing, f"{len(missing)} acknowledged records are lost or were not delivered: {missing[:5]} (seed {seed})"
+    # If a later batch succeeds while an earlier one waits for its retry, librdkafka acknowledges that one too, without offsets.
+    offsets_read = {(p, v): o for (p, o), v in read.items()}
+    last_acknowledged = {int(p): int(o) for p, o, _, _ in told if o != "None"}
+    for p, v in ((int(p), v) for p, o, v, _ in told if o == "None"):
+        assert (p, v) in offsets_read, f"{v} was acknowledged, but is lost or was not delivered (seed {seed})"
+        assert offsets_read[p, v] < last_acknowledged[p], f"{v} has no offset, though no later batch has one (seed {seed})"
     values = [v for v in read.values() if v.startswith("python-")]
     assert len(values) == len(set(values)), f"{len(values) - len(set(values))} records are there twice (seed {seed})"
     for partition in range(PARTITIONS):
