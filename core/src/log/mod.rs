@@ -189,6 +189,8 @@ pub struct Log<D: Disk> {
     epochs_dirty: bool,
     /// Whether the epoch file or an index may exist. Recovery trusts them, so every checkpoint must then update them.
     has_derived_files: bool,
+    /// No producer snapshot is known to be synced, whatever the recovery point says.
+    lacks_snapshot: bool,
     /// Batches of earlier leader epochs were copied by a link; see [`linked`].
     writable_from: LeaderEpoch,
     producers: ProducerState,
@@ -261,6 +263,7 @@ impl<D: Disk> Log<D> {
             epochs: LeaderEpochs::default(),
             epochs_dirty: false,
             has_derived_files: false,
+            lacks_snapshot: true,
             writable_from: LeaderEpoch(0),
             producers: ProducerState::default(),
             idle_producers: IdleProducers::default(),

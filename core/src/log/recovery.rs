@@ -272,6 +272,7 @@ impl<D: Disk> Log<D> {
         }
         log.drop_later_snapshots()?;
         let summary = log.load_producers()?;
+        log.lacks_snapshot = log.snapshots.is_empty();
         if log.snapshots.last().is_some_and(|at| log.aborted.differs_from(&summary, *at, &log.segments)) {
             let (first, producers) = log.first_producers()?;
             log.replay_transactions(first, producers)?;

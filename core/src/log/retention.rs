@@ -236,7 +236,8 @@ impl<D: Disk> Log<D> {
     pub fn delete_below_start(&mut self, durable_start: Offset, now: Timestamp) -> io::Result<Vec<String>> {
         let idle = self.staged.is_empty() && self.writes.is_empty();
         // Keep segments above the recovery point, because recovery needs their batches to rebuild the producer state.
-        let below = durable_start.min(self.log_start);
+        // So does a log without a snapshot, unless the stored local start has that state.
+        let below = if self.needs_snapshot() { Offset(0) } else { durable_start.min(self.log_start) };
         let below = self
             .stored_local_start
             .map_or(below, |stored| stored.max(below))

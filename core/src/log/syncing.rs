@@ -146,7 +146,15 @@ impl<D: Disk> Log<D> {
     /// files.
     pub fn is_bare(&self) -> bool {
         let has_files = self.has_derived_files || !self.snapshots.is_empty();
-        !has_files && matches!(&self.segments[..], [only] if only.size <= SMALL_BYTES)
+        let is_small = matches!(&self.segments[..], [only] if only.size <= SMALL_BYTES);
+        is_small && !has_files && !self.needs_snapshot()
+    }
+
+    /// Whether a segment below the log start must stay until the next checkpoint, because recovery would need
+    /// its batches to rebuild the producer state.
+    #[doc(hidden)]
+    pub fn needs_snapshot(&self) -> bool {
+        self.lacks_snapshot && !self.producers.is_empty() && self.has_segments_below_start()
     }
 
     /// Like [`Log::checkpoint_set`], but a [bare](Log::is_bare) log stays bare and frees the unused memory of
@@ -176,6 +184,8 @@ impl<D: Disk> Log<D> {
             self.close_sealed();
             return self.check();
         }
+        // The checkpoint of a bare log has no snapshot.
+        self.lacks_snapshot = !self.has_derived_files;
         // A partition that is rarely written should hold no file descriptor between writes.
         self.close_idle();
         for segment in &mut self.segments {

@@ -11,6 +11,7 @@ mod raft;
 mod remote;
 mod replica;
 mod share;
+mod small_logs;
 mod streams;
 mod transaction;
 mod transitions;

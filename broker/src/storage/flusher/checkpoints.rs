@@ -317,11 +317,15 @@ impl<E: Env> Flusher<E> {
     /// Checkpoints the log start offsets and returns whether they are durable.
     ///
     /// If a log starts past its checkpointed recovery point, the recovery point is advanced first. A log that
-    /// could not be synced keeps its old checkpointed start offset.
+    /// could not be synced keeps its old checkpointed start offset. A small log that is about to lose its
+    /// segment gets its first producer snapshot.
     pub(crate) async fn checkpoint_starts(&self) -> bool {
         let _turn = self.checkpoint_lock.lock().await;
         let mut beyond = self.all().unwrap_or_default();
-        beyond.retain(|partition| partition.checkpoint_state().starts_beyond_checkpoint());
+        beyond.retain(|partition| {
+            let state = partition.checkpoint_state();
+            state.starts_beyond_checkpoint() || state.needs_snapshot
+        });
         let are_covered = beyond.is_empty()
             || self.sync_for_checkpoint(&beyond).await && self.write_recovery_points().await.is_ok();
         are_covered && self.write_starts().await.is_ok()

@@ -12,6 +12,8 @@ pub(crate) struct CheckpointState {
     pub(crate) log_start: Offset,
     /// The offset up to which the log is compacted.
     pub(crate) compacted_to: Offset,
+    /// Whether segments cannot be deleted until a checkpoint has stored the producer state.
+    pub(crate) needs_snapshot: bool,
     /// The offsets in the files.
     stored: Checkpointed,
     /// The present start and end of the log, unless it is offline.
@@ -37,6 +39,7 @@ impl<E: Env> Partition<E> {
             recovery_point,
             log_start,
             compacted_to,
+            needs_snapshot: inner.log.as_ref().is_ok_and(|log| log.needs_snapshot()),
             stored: inner.checkpointed,
             online: inner.log.as_ref().ok().map(|log| (log.log_start(), log.log_end())),
             is_restarting: inner.truncation.restart_at().is_some(),
