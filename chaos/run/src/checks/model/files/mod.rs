@@ -26,6 +26,8 @@ use crate::{
 
 /// A node's files are read at most this often. The next check covers all that was skipped.
 const PAUSE: Duration = Duration::from_secs(1);
+/// A broker with many partitions checkpoints a log of up to this size without derived files.
+const SMALL_LOG_BYTES: usize = 4096;
 
 /// The part of a segment below the recovery point.
 struct Segment<'a> {
@@ -186,7 +188,13 @@ impl Log {
             transactions::check_aborts(&segment, !self.is_compacted || next.is_none())
                 .map_err(|what| ("FILE-3", what))?;
             let snapshot = snapshots.iter().rfind(|at| base.max(self.from) < **at && **at <= segment.end());
-            if let Some(at) = snapshot {
+            // The checkpoint of a small log has no snapshot. A roll after it may still be writing one, which
+            // recovery does not depend on.
+            let is_being_written = |at: &Offset| {
+                let follows_small_log = bases == [base, *at] && bytes.len() <= SMALL_LOG_BYTES;
+                follows_small_log && *at == self.to && segment.read(*at, "snapshot").is_empty()
+            };
+            if let Some(at) = snapshot.filter(|at| !is_being_written(at)) {
                 transactions::check_snapshot(&segment, *at, self.keeps_idle_producers)
                     .map_err(|what| ("FILE-4", what))?;
             }
