@@ -73,21 +73,22 @@ fn fields(bug: &str) -> (usize, Vec<(&'static str, &'static str)>) {
                 RESTART,
             ],
         ),
-        // The leader uploads records that its follower lacks, and that follower takes over.
+        // The leader uploads records that its follower lacks, and that follower takes over. Its log must stay shorter than the
+        // manifest, or the checksum of the last uploaded batch would show the difference.
         "ignores-epochs" => (
             3,
             vec![
                 ("replicas", "2"),
                 ("min_in_sync", "1"),
                 ("unclean", "true"),
-                ("seconds", "12"),
+                ("seconds", "20"),
                 ("tiering.local_ms", "0"),
-                ("tiering.outage_at_ms", "5500"),
-                ("tiering.outage_ms", "7000"),
+                ("tiering.outage_at_ms", "13500"),
+                ("tiering.outage_ms", "3500"),
                 (
                     "events",
-                    "[(at_ms: 2000, fault: At(who: Follower(0, 0), harm: Process, for_ms: 3500)), \
-                     (at_ms: 5450, fault: At(who: Leader(0), harm: Process, for_ms: 6000))]",
+                    "[(at_ms: 2000, fault: At(who: Follower(0, 0), harm: Process, for_ms: 11500)), \
+                     (at_ms: 13450, fault: At(who: Leader(0), harm: Process, for_ms: 6000))]",
                 ),
             ],
         ),

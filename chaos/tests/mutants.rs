@@ -131,6 +131,7 @@ fn each_bug_has_a_saved_plan() {
     let all = Command::new(env!("CARGO_BIN_EXE_chaos")).args(["mutants", "--list"]).output().unwrap();
     let all: BTreeSet<_> = str::from_utf8(&all.stdout).unwrap().lines().collect();
     assert_eq!(&planned - &all, BTreeSet::new(), "plans name unknown bugs");
-    // The broker awaits each write of the state machine, which hides this bug. The model checker's tests find it.
-    assert_eq!(&all - &planned, ["raft/votes-before-disk"].into());
+    // A second safeguard hides each of these: the broker awaits each write of the state machine, and a worker confirms each
+    // redelivery. The model checker's tests find them.
+    assert_eq!(&all - &planned, ["raft/votes-before-disk", "share/acquires-while-storing"].into());
 }

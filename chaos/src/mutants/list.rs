@@ -462,10 +462,17 @@ pub const ALL: &[Mutant] = &[
         ),
         "chaos/tests/interleavings/consumer-behind-retention.ron",
     ),
-    queue(
-        "share/acquires-while-storing",
-        "KAFKA-18084: a record is acquired while its release is being stored",
-        &["WRONG COUNT", "TWO HOLDERS"],
+    // The simulated workers confirm each redelivery, and drop one that has no lock.
+    scheduled(
+        Mutant {
+            within: None,
+            ..queue(
+                "share/acquires-while-storing",
+                "KAFKA-18084: a record is acquired while its release is being stored",
+                &["WRONG COUNT", "TWO HOLDERS"],
+            )
+        },
+        "core/tests/injected/share/mod.rs",
     ),
     queue(
         "share/lock-lost-during-write",
