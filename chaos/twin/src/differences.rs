@@ -386,6 +386,18 @@ pub const MEANT: &[Meant] = &[
         },
     },
     Meant {
+        id: "static-streams-members",
+        kafka: "accepts static members in a streams group",
+        ottla: "returns INVALID_REQUEST (42) for a heartbeat with an instance id, as Kafka 4.3 does",
+        why: "they are not supported, and the application should not run as if they were",
+        matches: |d| {
+            asks(d, "StreamsGroupHeartbeat")
+                && d.request.get("instance_id").and_then(Value::text).is_some()
+                && d.path == "error_code"
+                && d.other == "42"
+        },
+    },
+    Meant {
         id: "internal-partitions",
         kafka: "describes the internal topics of some streams groups without their partition counts",
         ottla: "gives the counts whenever it can derive them",
