@@ -99,6 +99,9 @@ pub struct Annotations {
     /// A link has copied transactions. Restore points cannot hold their commits back.
     #[prost(bool, tag = "5")]
     pub has_linked_transactions: bool,
+    /// The topic has been compacted since the last rewrite, so the entries may have records that the replicas have erased.
+    #[prost(bool, tag = "6")]
+    pub may_have_erased: bool,
 }
 
 /// The uploaded segments of one partition.

@@ -1,6 +1,7 @@
 //! A replica's work in the bucket. It runs in rounds, one at a time for each partition, so the leader never has two commits under
 //! way, and uploads nothing while it looks for garbage.
 
+mod erased;
 mod garbage;
 mod retention;
 mod rewrite;
@@ -154,6 +155,7 @@ impl Worker {
                 writer.manifest.log_start() != uploads::log_start(partition, &log, &writer.manifest)
                     && is_enabled
                     || writer.needs_rewrite
+                    || erased::next_step(partition, &log, &writer.manifest).is_some()
                     || 0 < writer.manifest.segments() && !is_enabled
                     || writer.sweeps.is_due(now)
                     || uploads::is_due(context, partition, &log, &writer.manifest)
@@ -272,6 +274,7 @@ impl<E: Env> Round<'_, E> {
             self.worker.retention = None;
             return Ok(());
         }
+        self.track_erased().await?;
         // A segment that cannot be uploaded must not stop retention, and an object that cannot be deleted must not stop uploads.
         let uploaded = self.upload().await;
         let cleaned = self.clean_up().await;

@@ -7,7 +7,7 @@ use ottla_core::{
     types::Offset,
 };
 
-use super::{Failure, RetentionRun, Round, acquire, uploads::may_upload};
+use super::{Failure, RetentionRun, Round, acquire, erased, uploads::may_upload};
 use crate::remote::manifests::{self, replica_log};
 
 impl<E: Env> Round<'_, E> {
@@ -93,14 +93,7 @@ impl<E: Env> Round<'_, E> {
                         .await;
                 }
             }
-            // The backup of a topic that used to be compacted would serve its erased values again.
-            let log = self.log()?;
-            if self.has_shrunk(own)
-                && own.segments() > 0
-                && log.local_start <= log.log_start
-                && may_upload(partition)
-            {
-                self.writer()?.needs_rewrite = true;
+            if erased::are_uploaded(partition, &self.log()?, own) {
                 return Ok(());
             }
             let uploaded_end = own.end();
@@ -123,6 +116,9 @@ impl<E: Env> Round<'_, E> {
         let agreed_end = loaded.as_ref().and_then(|manifest| manifest.agreed_end(&replica_log(&log)));
         planted!("remote/deletes-before-upload": agreed_end = Some(log.active_base));
         let Some((manifest, end)) = loaded.zip(agreed_end) else { return Ok(()) };
+        if manifest.annotations.may_have_erased {
+            return Ok(());
+        }
         let Some(to) = point_below(end).await else { return Ok(()) };
         let verified =
             context.access.bucket.verify(&manifest, log.local_start.max(manifest.log_start())..to).await;

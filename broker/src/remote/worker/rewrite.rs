@@ -8,24 +8,23 @@ use ottla_core::{
     types::{Offset, Timestamp},
 };
 
-use super::{Failure, Round, uploads::may_upload};
-use crate::remote::Problem;
+use super::{
+    Failure, Round,
+    uploads::{is_compacted, may_upload},
+};
+use crate::{remote::Problem, storage::partition::Partition};
 
 /// The most rewrites for size within `ottla.remote.backup.retention.ms`. Each keeps a further copy of the log for that long.
 const REWRITES_PER_RETENTION: u32 = 4;
 /// Each uploaded segment counts as this much more than its size, because a restore spends two requests on it.
 const SEGMENT_OVERHEAD_BYTES: u64 = 32 << 10;
 
+/// Whether compaction has passed the end of the last rewrite. It may have removed records below that end without doing so.
+pub(super) fn has_shrunk<E: Env>(partition: &Partition<E>, manifest: &Manifest) -> bool {
+    partition.checkpoint_state().compacted_to.0 > manifest.annotations.compacted_to
+}
+
 impl<E: Env> Round<'_, E> {
-    pub(super) fn is_compacted(&self) -> bool {
-        self.partition.config().is_some_and(|config| config.compact)
-    }
-
-    /// Whether the uploads may have records that compaction has removed here.
-    pub(super) fn has_shrunk(&self, manifest: &Manifest) -> bool {
-        self.partition.checkpoint_state().compacted_to.0 > manifest.annotations.compacted_to
-    }
-
     /// Asks for a rewrite once the bucket has over twice as much of a compacted log as the disk.
     pub(super) fn rewrite_if_bloated(&mut self) -> Result<(), Failure> {
         let (log, manifest) = self.leading()?;
@@ -35,8 +34,9 @@ impl<E: Env> Round<'_, E> {
             manifest.superseded_after(Timestamp(context.common.env.wall().0 - pause_ms)).next().is_some();
         let cost = manifest.bytes() + manifest.segments() * SEGMENT_OVERHEAD_BYTES;
         let is_bloated = cost > 2 * log.local_bytes;
-        let has_shrunk = self.has_shrunk(&manifest);
-        self.writer()?.needs_rewrite |= self.is_compacted() && is_bloated && has_shrunk && !is_recent;
+        let has_shrunk = has_shrunk(self.partition, &manifest) || log.local_bytes < manifest.bytes();
+        self.writer()?.needs_rewrite |=
+            is_compacted(self.partition) && is_bloated && has_shrunk && !is_recent;
         Ok(())
     }
 
@@ -74,6 +74,7 @@ impl<E: Env> Round<'_, E> {
     }
 
     async fn upload_whole(&mut self, old: &Manifest, start: Offset) -> Result<Manifest, Failure> {
+        let was_compacted = is_compacted(self.partition);
         let empty = self
             .context
             .access
@@ -96,7 +97,8 @@ impl<E: Env> Round<'_, E> {
         if next.end() < old.end() {
             return Err(incomplete());
         }
-        if self.is_compacted() || self.has_shrunk(&next) {
+        next.annotations.may_have_erased = was_compacted || is_compacted(self.partition);
+        if is_compacted(self.partition) || has_shrunk(self.partition, &next) {
             // An earlier leader may have compacted further than this replica.
             next.annotations.compacted_to = self.log()?.log_end.0;
         }

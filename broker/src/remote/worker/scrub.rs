@@ -9,7 +9,10 @@ use ottla_core::{
     types::Offset,
 };
 
-use super::{Failure, Round, uploads::may_upload};
+use super::{
+    Failure, Round,
+    uploads::{is_compacted, may_upload},
+};
 use crate::remote::{
     Problem,
     bucket::{BucketError, Listing},
@@ -61,7 +64,7 @@ impl<E: Env> Round<'_, E> {
                 self.partition.index,
                 error.cause()
             );
-            if self.is_compacted() {
+            if is_compacted(self.partition) {
                 self.writer()?.needs_rewrite = true;
                 return Ok(());
             }

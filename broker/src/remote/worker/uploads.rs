@@ -46,6 +46,10 @@ pub(super) fn may_upload<E: Env>(partition: &Partition<E>) -> bool {
     partition.is_uploaded() && !partition.tiering().is_copy_disabled
 }
 
+pub(super) fn is_compacted<E: Env>(partition: &Partition<E>) -> bool {
+    partition.config().is_some_and(|config| config.compact)
+}
+
 /// The log start that the manifest should have. It does not pass deleted records that can still be uploaded, because a restore to
 /// an earlier time needs them.
 pub(super) fn log_start<E: Env>(partition: &Partition<E>, log: &TierState, manifest: &Manifest) -> Offset {
@@ -87,9 +91,10 @@ impl<E: Env> Round<'_, E> {
             return Ok(());
         }
         let mut next = Manifest::clone(&committed);
+        next.annotations.may_have_erased |= is_compacted(self.partition);
         let start = log_start(self.partition, &log, &committed);
         if next.log_start() < start {
-            next = self.with_log_start(&committed, start).await?;
+            next = self.with_log_start(&next, start).await?;
         }
         let (began, mut count, mut result) = (context.common.env.now(), 0, Ok(()));
         let mut is_full = false;
@@ -97,7 +102,7 @@ impl<E: Env> Round<'_, E> {
             match self.upload_from(next.end()..Offset(i64::MAX), count == 0).await {
                 Ok(None) => break,
                 // Compaction may have removed the tombstone of a key that the bucket has.
-                Ok(Some(copied)) if copied.is_sparse && self.is_compacted() => {
+                Ok(Some(copied)) if copied.is_sparse && is_compacted(self.partition) => {
                     self.writer()?.needs_rewrite = true;
                     break;
                 }

@@ -2,6 +2,7 @@
 
 mod coordinators;
 mod elections;
+mod erased;
 mod frozen;
 mod library;
 mod mishaps;

@@ -1,6 +1,12 @@
 //! What the leader of a tiered partition does to its bucket: uploads, retention and garbage.
 
-use std::{collections::BTreeSet, ops::Range, pin::pin, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    pin::pin,
+    sync::Arc,
+    time::Duration,
+};
 
 use ottla_client::{
     Client, ClientConfig,
@@ -27,24 +33,28 @@ use crate::simulate;
 const URL: &str = "file:///bucket";
 const BACKUP_RETENTION: Duration = Duration::from_secs(30);
 const TIMEOUT: Duration = Duration::from_secs(300);
-const ALL_REMOTE: (&str, &str) = ("local.retention.bytes", "0");
+pub(super) const ALL_REMOTE: (&str, &str) = ("local.retention.bytes", "0");
 
 fn value(offset: i64) -> String {
     format!("{offset:01000}")
 }
 
 /// A cluster of three with a tiered topic `t` of one partition.
-struct Tiered {
-    world: World,
-    client: Client<SimEnv>,
-    producer: Producer<SimEnv>,
-    bucket: SimBucket,
+pub(super) struct Tiered {
+    pub(super) world: World,
+    pub(super) client: Client<SimEnv>,
+    pub(super) producer: Producer<SimEnv>,
+    pub(super) bucket: SimBucket,
     settings: Vec<(&'static str, &'static str)>,
     partition: PartitionId,
 }
 
 impl Tiered {
-    async fn start(world: &World, broker: &[(&'static str, &'static str)], topic: &[(&str, &str)]) -> Tiered {
+    pub(super) async fn start(
+        world: &World,
+        broker: &[(&'static str, &'static str)],
+        topic: &[(&str, &str)],
+    ) -> Tiered {
         let mut settings = vec![
             ("remote.log.storage.system.enable", "true"),
             ("ottla.remote.storage.url", URL),
@@ -58,7 +68,9 @@ impl Tiered {
         let client = Client::new(world.boot("client"), ClientConfig::new(ALL));
         all_are_in(&client).await;
         let configs = [("remote.storage.enable", "true")].iter().chain(topic);
-        let configs: Vec<_> = configs.map(|(name, value)| (name.to_string(), value.to_string())).collect();
+        let configs: BTreeMap<_, _> =
+            configs.map(|(name, value)| (name.to_string(), value.to_string())).collect();
+        let configs = Vec::from_iter(configs);
         client.retry_for(TIMEOUT, || client.create_topic("t", 1, 3, &configs)).await.unwrap();
         all_are_in_sync(&client).await;
         let id: Uuid = client.describe_topics(Some(&["t"])).await.unwrap().topics[0].topic_id;
@@ -67,11 +79,11 @@ impl Tiered {
         Tiered { world: world.clone(), client, producer, bucket: world.bucket(URL), settings, partition }
     }
 
-    async fn until(&self, what: &str, is_so: impl Fn() -> bool) {
+    pub(super) async fn until(&self, what: &str, is_so: impl Fn() -> bool) {
         until_so(self.client.env(), TIMEOUT, what, || std::future::ready(is_so())).await;
     }
 
-    async fn sleep(&self, seconds: u64) {
+    pub(super) async fn sleep(&self, seconds: u64) {
         self.client.env().sleep(Duration::from_secs(seconds)).await;
     }
 
@@ -89,7 +101,7 @@ impl Tiered {
         }
     }
 
-    async fn until_uploaded(&self, end: i64) {
+    pub(super) async fn until_uploaded(&self, end: i64) {
         let is_uploaded =
             || self.manifest().is_some_and(|manifest| manifest.uploaded_end() == Some(Offset(end)));
         self.until(&format!("an upload up to {end}"), is_uploaded).await;
@@ -101,17 +113,17 @@ impl Tiered {
         assert_eq!(numbers, offsets.collect::<Vec<_>>());
     }
 
-    async fn alter(&self, changes: &[(&str, &str)]) {
+    pub(super) async fn alter(&self, changes: &[(&str, &str)]) {
         let changes: Vec<_> = changes.iter().map(|(name, value)| (*name, Some(*value))).collect();
         self.client.retry_for(TIMEOUT, || self.client.alter_topic_configs("t", &changes)).await.unwrap();
     }
 
-    async fn leader(&self) -> usize {
+    pub(super) async fn leader(&self) -> usize {
         all_are_in_sync(&self.client).await;
         leaders(&self.client, "t").await[0].0 as usize
     }
 
-    async fn restart(&self, nodes: &[usize]) {
+    pub(super) async fn restart(&self, nodes: &[usize]) {
         for node in nodes {
             self.world.crash(NODES[node - 1], Crash::Power).await;
         }
@@ -131,7 +143,7 @@ impl Tiered {
         until_so(self.client.env(), TIMEOUT, text, has_it).await;
     }
 
-    fn manifest(&self) -> Option<Manifest> {
+    pub(super) fn manifest(&self) -> Option<Manifest> {
         let (_, object) = self.bucket.objects(&keys::manifest_folder(self.partition)).pop()?;
         Some(Manifest::decode(self.partition, &object).unwrap())
     }
@@ -152,7 +164,7 @@ impl Tiered {
         self.bucket.objects(folder).into_iter().map(|(key, _)| key).collect()
     }
 
-    fn data(&self) -> BTreeSet<String> {
+    pub(super) fn data(&self) -> BTreeSet<String> {
         self.keys(&keys::data_folder(self.partition))
     }
 
@@ -164,12 +176,12 @@ impl Tiered {
     }
 
     /// The base offset of each node's first segment.
-    fn first_segments(&self) -> [Option<i64>; 3] {
+    pub(super) fn first_segments(&self) -> [Option<i64>; 3] {
         let base = |(path, _): (String, u64)| path.split_once("t-0/")?.1.strip_suffix(".log")?.parse().ok();
         NODES.map(|node| self.world.files(node).into_iter().filter_map(base).min())
     }
 
-    async fn until_local_start(&self, start: i64) {
+    pub(super) async fn until_local_start(&self, start: i64) {
         self.until(&format!("local logs that start at {start}"), || {
             self.first_segments() == [Some(start); 3]
         })

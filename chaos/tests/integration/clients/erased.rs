@@ -1,0 +1,132 @@
+//! The backup of a compacted topic has values that compaction has erased. They must not come back if the topic is tiered.
+
+use ottla_client::producer::ProducerRecord;
+use ottla_sim::{Crash, World, objects::Outage};
+
+use super::{
+    nodes::{NODES, read, write},
+    uploads::{ALL_REMOTE, Tiered},
+};
+use crate::simulate;
+
+const SECRET: &str = "the secret";
+const LATEST: [&str; 2] = ["erased", "other"];
+const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
+const TIER: [(&str, &str); 3] = [("cleanup.policy", "delete"), ("remote.storage.enable", "true"), ALL_REMOTE];
+/// After one rewrite, this allows no other for the backup's size.
+const LONG_RETENTION: &str = "86400000";
+
+fn has_secret(bytes: &[u8]) -> bool {
+    bytes.windows(SECRET.len()).any(|part| part == SECRET.as_bytes())
+}
+
+/// Backs up a topic with the secret, the value that replaces it, and a record that closes the followers' segment.
+async fn backed_up(world: &World, policy: &str, backup_retention_ms: &'static str) -> Tiered {
+    let broker = [
+        ("ottla.remote.backup.all.topics", "true"),
+        ("ottla.remote.backup.retention.ms", backup_retention_ms),
+        ("ottla.remote.scrub.interval.ms", "5000"),
+        ("log.cleaner.backoff.ms", "1000"),
+    ];
+    let topic = [
+        ("remote.storage.enable", "false"),
+        ("cleanup.policy", policy),
+        ("min.cleanable.dirty.ratio", "1"),
+        ("segment.ms", "1000"),
+    ];
+    let t = Tiered::start(world, &broker, &topic).await;
+    for (key, value) in [("a", SECRET), ("a", LATEST[0]), ("b", LATEST[1])] {
+        let record = ProducerRecord { key: Some(key.into()), ..ProducerRecord::new("t", value) };
+        let producer = t.producer.clone();
+        world.spawn("client", async move { _ = producer.deliver(record).await.unwrap() });
+        t.sleep(3).await;
+    }
+    t.until_uploaded(3).await;
+    t
+}
+
+/// Removes an object, so that the leader uploads its whole log again.
+async fn rewrite(t: &Tiered) {
+    t.bucket.remove(t.data().iter().find(|key| key.ends_with(".log")).unwrap());
+    t.until("a rewrite", || t.manifest().unwrap().superseded().next().is_some()).await;
+}
+
+async fn compact(t: &Tiered) {
+    t.alter(&[COMPACT, ("min.cleanable.dirty.ratio", "0")]).await;
+    let is_erased_on = |node: &&str| {
+        let mut files = t.world.files(node).into_iter().filter(|(path, _)| path.contains("t-0/"));
+        !files.any(|(path, _)| t.world.read_file(node, &path).is_some_and(|bytes| has_secret(&bytes)))
+    };
+    t.until("compaction on every replica", || NODES.iter().all(is_erased_on)).await;
+    assert_eq!(read(&t.client, "t", 0).await, LATEST);
+}
+
+/// Tiers the topic while its leader cannot reach the store.
+async fn tier_during_outage(t: &Tiered, leader: usize) {
+    t.bucket.set_outage_of(NODES[leader - 1], Some(Outage::Refused));
+    t.alter(&TIER).await;
+    t.sleep(20).await;
+}
+
+#[test]
+fn a_value_that_was_erased_after_a_rewrite_stays_erased() {
+    simulate(1, 0, |world| async move {
+        let t = backed_up(&world, "compact", LONG_RETENTION).await;
+        rewrite(&t).await;
+        compact(&t).await;
+        t.alter(&TIER).await;
+        t.until_local_start(3).await;
+        assert_eq!(read(&t.client, "t", 0).await, LATEST);
+    });
+}
+
+#[test]
+fn a_value_that_was_erased_after_a_rewrite_leaves_the_bucket() {
+    simulate(2, 0, |world| async move {
+        let t = backed_up(&world, "compact", "30000").await;
+        rewrite(&t).await;
+        compact(&t).await;
+        let is_gone = || !t.bucket.objects("topics/").iter().any(|(_, object)| has_secret(object));
+        assert!(!is_gone());
+        t.until("a bucket without the secret", is_gone).await;
+    });
+}
+
+#[test]
+fn followers_keep_their_segments_until_a_leader_has_rewritten_the_backup() {
+    simulate(3, 0, |world| async move {
+        // These records are uploaded before the topic is compacted.
+        let t = backed_up(&world, "delete", LONG_RETENTION).await;
+        t.alter(&[COMPACT]).await;
+        rewrite(&t).await;
+        compact(&t).await;
+        let leader = t.leader().await;
+        tier_during_outage(&t, leader).await;
+        assert_eq!(t.first_segments(), [Some(0); 3]);
+        t.restart(&[leader]).await;
+        t.bucket.heal();
+        assert_ne!(t.leader().await, leader);
+        t.until_local_start(3).await;
+        assert_eq!(read(&t.client, "t", 0).await, LATEST);
+    });
+}
+
+#[test]
+fn a_leader_that_cannot_rewrite_the_backup_does_not_hold_up_local_retention() {
+    simulate(4, 0, |world| async move {
+        let t = backed_up(&world, "compact", LONG_RETENTION).await;
+        let sole = t.leader().await;
+        t.client.reassign(&[(("t".to_owned(), 0), Some(vec![sole as i32]))]).await.unwrap();
+        t.until("one replica", || t.first_segments().iter().flatten().count() == 1).await;
+        tier_during_outage(&t, sole).await;
+        world.crash(NODES[sole - 1], Crash::Power).await;
+        world.lose_disks(NODES[sole - 1]);
+        t.bucket.heal();
+        t.restart(&[sole]).await;
+        t.until("a log that starts at the backup's end", || t.first_segments()[sole - 1] == Some(3)).await;
+        t.client.elect(None, true).await.unwrap();
+        write(&world, &t.producer, "t", 0, "next").await;
+        t.until("local retention", || t.first_segments()[sole - 1] == Some(4)).await;
+        assert_eq!(read(&t.client, "t", 0).await, [SECRET, LATEST[0], LATEST[1], "next"]);
+    });
+}
