@@ -21,6 +21,7 @@ mod settings;
 mod share_consumer;
 mod share_groups;
 mod slow;
+mod small_logs;
 mod surveys;
 mod suspects;
 mod topic_reader;
