@@ -28,6 +28,8 @@ use crate::{
 const PAUSE: Duration = Duration::from_secs(1);
 /// A broker with many partitions checkpoints a log of up to this size without derived files.
 const SMALL_LOG_BYTES: usize = 4096;
+/// The default of `ottla.lazy.partitions`.
+const LAZY_PARTITIONS: u64 = 1024;
 
 /// The part of a segment below the recovery point.
 struct Segment<'a> {
@@ -87,6 +89,8 @@ struct Log {
     to: Offset,
     is_compacted: bool,
     keeps_idle_producers: bool,
+    /// The broker has more than `ottla.lazy.partitions`.
+    is_lazy: bool,
 }
 
 impl Files {
@@ -114,6 +118,9 @@ impl Files {
             let before = std::mem::replace(&mut checked.points, recovery_points(world, disk));
             checked.at = now;
             let files = world.files(disk);
+            let partitions = context.replicas().filter(|(of, _)| *of == node).count() as u64;
+            let is_lazy =
+                context.plan.setting("ottla.lazy.partitions").unwrap_or(LAZY_PARTITIONS) < partitions;
             for (_, state) in context.replicas().filter(|(of, _)| *of == node) {
                 let key = (state.topic.to_string(), state.index);
                 let [from, to] =
@@ -143,6 +150,7 @@ impl Files {
                     is_compacted: is_compacted(topic),
                     keeps_idle_producers: remembers_producers(context.plan)
                         && !excuses.clocks.was_wrong(node),
+                    is_lazy,
                 };
                 log.check(world, disk, &files).map_err(|(id, what)| {
                     format!("{id}: node {node} has covered {} up to {to}, and {what}", log.dir)
@@ -191,7 +199,8 @@ impl Log {
             // The checkpoint of a small log has no snapshot. A roll after it may still be writing one, which
             // recovery does not depend on.
             let is_being_written = |at: &Offset| {
-                let follows_small_log = bases == [base, *at] && bytes.len() <= SMALL_LOG_BYTES;
+                let follows_small_log =
+                    self.is_lazy && bases == [base, *at] && bytes.len() <= SMALL_LOG_BYTES;
                 follows_small_log && *at == self.to && segment.read(*at, "snapshot").is_empty()
             };
             if let Some(at) = snapshot.filter(|at| !is_being_written(at)) {
