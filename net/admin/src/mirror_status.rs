@@ -197,7 +197,7 @@ pub async fn read<E: Env>(target: &Client<E>, source: &str) -> Result<FlowStatus
     let silence_ms = now_ms.saturating_sub(status.at_ms);
     let remedy = remedy(&name);
     match oldest_ms {
-        None => status.problems.push(format!("it has not reported yet: {remedy}")),
+        None => status.problems.push(format!("it has not reported yet, which takes a few seconds after its start. If it is not running, {remedy}")),
         Some(at_ms) if (FRESH_FOR.as_millis() as i64) < silence_ms => {
             status.problems.push(format!("it has not reported since {}: {remedy}", Timestamp(at_ms)));
             status.lag_seconds = silence_ms as f64 / 1e3;
