@@ -293,21 +293,40 @@ impl<E: Env> Remote<E> {
             remote_segments: view.as_ref().map_or(0, |view| view.manifest.segments()),
             uploaded_end,
             oldest_pending,
-            problem: self.problem(partition).or_else(|| self.recent_loss(&view?.manifest)),
+            problem: self.problem(partition).or_else(|| {
+                let manifest = view?.manifest;
+                self.recent_loss(&manifest).or_else(|| self.erased_records(&manifest, log.log_start))
+            }),
         })
     }
 
     /// Reports a gap for as long as a restore can go back to before it.
     fn recent_loss(&self, manifest: &Manifest) -> Option<Problem> {
         let (lost, at) = manifest.last_gap()?;
-        let retention_ms = self.common.settings.latest().remote.as_ref()?.backup_retention.as_millis() as i64;
         let fix = "`ottla restore --until` may still find them; this is reported for ottla.remote.backup.retention.ms";
         let cause = format!(
             "unclean elections have lost offsets {} to {}, which consumers skip",
             lost.start,
             lost.end + -1
         );
-        (!self.common.clock.expiry().is_over(at, retention_ms)).then(|| Problem::new(cause, fix))
+        self.is_within_backup_retention(at).then(|| Problem::new(cause, fix))
+    }
+
+    /// Reports erased records that are served again. The report ends by itself, because an operator may choose to keep them.
+    fn erased_records(&self, manifest: &Manifest, log_start: Offset) -> Option<Problem> {
+        let below = manifest.annotations.serves_erased_below;
+        let since = Timestamp(manifest.annotations.serves_erased_since);
+        (log_start.0 < below && self.is_within_backup_retention(since)).then(|| {
+            Problem::new(
+                format!("consumers may get records that compaction had erased, below offset {below}"),
+                "`ottla topic trim` removes all records below it; this is reported for ottla.remote.backup.retention.ms",
+            )
+        })
+    }
+
+    fn is_within_backup_retention(&self, at: Timestamp) -> bool {
+        let retention = self.common.settings.latest().remote.as_ref().map(|remote| remote.backup_retention);
+        retention.is_some_and(|span| !self.common.clock.expiry().is_over(at, span.as_millis() as i64))
     }
 
     /// When a record arrived. For one from before this process, the time of its file is the closer bound.

@@ -102,6 +102,12 @@ pub struct Annotations {
     /// The topic has been compacted since the last rewrite, so the entries may have records that the replicas have erased.
     #[prost(bool, tag = "6")]
     pub may_have_erased: bool,
+    /// No rewrite was possible, so consumers may get erased records below this offset.
+    #[prost(int64, tag = "7")]
+    pub serves_erased_below: i64,
+    /// When a leader found that out.
+    #[prost(int64, tag = "8")]
+    pub serves_erased_since: i64,
 }
 
 /// The uploaded segments of one partition.
@@ -395,6 +401,7 @@ impl Manifest {
         let uploaded_end = next.uploaded_end();
         next.annotations.last_batch_crc.take_if(|_| uploaded_end != self.uploaded_end());
         next.annotations.compacted_to = next.annotations.compacted_to.min(end.0);
+        next.annotations.serves_erased_below = next.annotations.serves_erased_below.min(end.0);
         next.epochs.retain(|epoch| uploaded_end.is_some_and(|end| epoch.start < end.0));
         next.recount(pages)
     }

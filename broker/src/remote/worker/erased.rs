@@ -17,7 +17,7 @@ use crate::storage::partition::{Partition, tiering::TierState};
 pub(super) enum Step {
     Mark,
     Rewrite,
-    /// The leader has only a part of the log, as after a lost disk, and cannot rewrite it.
+    /// The leader has only a part of the log, as after a lost disk, and cannot rewrite it. Its status reports that.
     Unmark,
 }
 
@@ -66,6 +66,8 @@ impl<E: Env> Round<'_, E> {
                     manifest.end()
                 );
                 next.annotations.may_have_erased = false;
+                next.annotations.serves_erased_below = manifest.end().0;
+                next.annotations.serves_erased_since = self.context.common.env.wall().0;
             }
         }
         self.commit(next).await

@@ -98,6 +98,8 @@ impl<E: Env> Round<'_, E> {
             return Err(incomplete());
         }
         next.annotations.may_have_erased = was_compacted || is_compacted(self.partition);
+        // The local log may have got those records from the bucket.
+        next.annotations.serves_erased_below = old.annotations.serves_erased_below;
         if is_compacted(self.partition) || has_shrunk(self.partition, &next) {
             // An earlier leader may have compacted further than this replica.
             next.annotations.compacted_to = self.log()?.log_end.0;

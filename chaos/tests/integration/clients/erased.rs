@@ -77,6 +77,7 @@ fn a_value_that_was_erased_after_a_rewrite_stays_erased() {
         t.alter(&TIER).await;
         t.until_local_start(3).await;
         assert_eq!(read(&t.client, "t", 0).await, LATEST);
+        assert_eq!(t.status().await.unwrap().problem, None);
     });
 }
 
@@ -112,7 +113,7 @@ fn followers_keep_their_segments_until_a_leader_has_rewritten_the_backup() {
 }
 
 #[test]
-fn a_leader_that_cannot_rewrite_the_backup_does_not_hold_up_local_retention() {
+fn a_leader_that_cannot_rewrite_the_backup_reports_it_and_goes_on_with_local_retention() {
     simulate(4, 0, |world| async move {
         let t = backed_up(&world, "compact", LONG_RETENTION).await;
         let sole = t.leader().await;
@@ -128,5 +129,10 @@ fn a_leader_that_cannot_rewrite_the_backup_does_not_hold_up_local_retention() {
         write(&world, &t.producer, "t", 0, "next").await;
         t.until("local retention", || t.first_segments()[sole - 1] == Some(4)).await;
         assert_eq!(read(&t.client, "t", 0).await, [SECRET, LATEST[0], LATEST[1], "next"]);
+        t.until_problem("compaction had erased, below offset 3").await;
+        t.restart(&[sole]).await;
+        t.until_problem("compaction had erased, below offset 3").await;
+        t.client.delete_records("t", 0, 3).await.unwrap();
+        assert_eq!(t.status().await.unwrap().problem, None);
     });
 }

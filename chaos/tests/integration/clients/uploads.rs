@@ -132,11 +132,11 @@ impl Tiered {
         all_are_in(&self.client).await;
     }
 
-    async fn status(&self) -> Option<TierStatus> {
+    pub(super) async fn status(&self) -> Option<TierStatus> {
         self.client.describe_tiers(Some(&["t"])).await.ok()?.partitions.pop_first()?.1.ok()
     }
 
-    async fn until_problem(&self, text: &str) {
+    pub(super) async fn until_problem(&self, text: &str) {
         let has_it = || async {
             self.status().await.and_then(|status| status.problem).is_some_and(|p| p.contains(text))
         };
