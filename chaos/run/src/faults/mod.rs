@@ -86,6 +86,9 @@ impl Nemesis<'_, '_> {
         let (Some(store), Some(bucket)) = (&mut self.faults.store, &mut self.checker.tiering) else { return };
         let now = self.world.elapsed();
         store.advance(self.world);
+        if let Some(key) = store.damaged_key() {
+            bucket.note_damage(key);
+        }
         if let Some(node) = store.faulty_node() {
             self.checker.watch.lock().excuses.store.note(node, now);
         }

@@ -48,6 +48,11 @@ impl Store {
         is_for_all.then_some(0).or(self.is_out.then_some(self.plan.outage_node)).filter(|_| !self.is_healed)
     }
 
+    /// The key of the object that is damaged now.
+    pub(crate) fn damaged_key(&self) -> Option<&str> {
+        self.damaged.as_ref().map(|(key, _)| key.as_str())
+    }
+
     /// When the store's outage ends.
     pub(crate) fn outage_end(&self) -> Duration {
         let TieringPlan { outage_at_ms, outage_ms, .. } = self.plan;

@@ -44,6 +44,8 @@ pub(super) struct Folder {
     listed: BTreeSet<Name>,
     /// When the last manifest was written in which clients could read a segment.
     readable_at: BTreeMap<ObjectId, i64>,
+    /// The segment that a fault has damaged. The leader uploads its records again, and no restore needs the old objects.
+    damaged: Option<ObjectId>,
     /// The local starts that replicas have had, each with the epoch of the record before it.
     local_starts: BTreeSet<(Offset, LeaderEpoch)>,
     /// The highest local start at which a new leader began its log, because the manifest no longer had its earlier records.
@@ -94,6 +96,13 @@ impl Contents {
         self.gaps.extend(folder.entries.iter().any(|entry| entry.is_gap).then(|| folder.name()));
         // The objects of a deleted topic go in any order, also while a leader that has not heard of the deletion writes.
         if folder.is_of_side_topic() { Ok(()) } else { applied }
+    }
+
+    pub(super) fn note_damage(&mut self, key: &str) {
+        let Some(partition) = partition_of(key) else { return };
+        if let Some((DataKind::Log | DataKind::Index, id)) = keys::parse_data(partition, key) {
+            self.folders.entry(partition).or_default().damaged = Some(id);
+        }
     }
 
     /// Notes that a replica has deleted its records below `start`.
@@ -201,7 +210,8 @@ impl Folder {
                 self.name()
             ));
         }
-        let readable_at = self.readable_at.get(&name.1).filter(|_| name.0 == DataKind::Log);
+        let is_intact_log = name.0 == DataKind::Log && self.damaged != Some(name.1);
+        let readable_at = self.readable_at.get(&name.1).filter(|_| is_intact_log);
         match readable_at.map(|readable_at| at_ms - readable_at) {
             Some(kept_ms) if kept_ms + CLOCK_ERROR_MS < retention_ms => Err(format!(
                 "TIER-5: {node} has deleted {key} of {} at most {kept_ms} ms after it could be read, and a restore may need it for \

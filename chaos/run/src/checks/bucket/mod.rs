@@ -66,6 +66,11 @@ impl BucketChecks {
         }
     }
 
+    /// Notes that a fault has damaged the object with this key.
+    pub(crate) fn note_damage(&mut self, key: &str) {
+        self.contents.note_damage(key);
+    }
+
     /// Whether a partition may lack records between its start and its end.
     pub(crate) fn has_gap(&self, partition: &str) -> bool {
         self.contents.gaps.contains(partition)
