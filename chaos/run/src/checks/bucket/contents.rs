@@ -44,7 +44,7 @@ pub(super) struct Folder {
     listed: BTreeSet<Name>,
     /// When the last manifest was written in which clients could read a segment.
     readable_at: BTreeMap<ObjectId, i64>,
-    /// The segment that a fault has damaged. The leader uploads its records again, and no restore needs the old objects.
+    /// The `.log` or `.index` that a fault has damaged.
     damaged: Option<ObjectId>,
     /// The local starts that replicas have had, each with the epoch of the record before it.
     local_starts: BTreeSet<(Offset, LeaderEpoch)>,
@@ -68,6 +68,11 @@ fn partition_of(key: &str) -> Option<PartitionId> {
         topic: parts.next()?.parse().ok()?,
         index: PartitionIndex(parts.next()?.parse().ok()?),
     })
+}
+
+/// Whether `new` is a second upload of records of `old`. Such an entry keeps the time of the first upload.
+fn replaces(new: &Entry, old: &Entry) -> bool {
+    new.log != old.log && new.uploaded_at == old.uploaded_at && new.start < old.end && old.start < new.end
 }
 
 impl Contents {
@@ -210,8 +215,7 @@ impl Folder {
                 self.name()
             ));
         }
-        let is_intact_log = name.0 == DataKind::Log && self.damaged != Some(name.1);
-        let readable_at = self.readable_at.get(&name.1).filter(|_| is_intact_log);
+        let readable_at = self.readable_at.get(&name.1).filter(|_| name.0 == DataKind::Log);
         match readable_at.map(|readable_at| at_ms - readable_at) {
             Some(kept_ms) if kept_ms + CLOCK_ERROR_MS < retention_ms => Err(format!(
                 "TIER-5: {node} has deleted {key} of {} at most {kept_ms} ms after it could be read, and a restore may need it for \
@@ -264,6 +268,8 @@ impl Folder {
     fn list(&mut self, manifest: &Manifest, at_ms: i64) -> Result<(), String> {
         let missing =
             |(kind, id): Name| format!("whose {} is missing", keys::data(manifest.partition(), kind, id));
+        let is_damaged = |entry: &&Entry| self.damaged.is_some_and(|id| id == entry.log || id == entry.index);
+        let damaged = self.entries.iter().find(is_damaged).copied();
         let mut pages = Pages::new();
         let entries =
             |pages: &Pages| -> Lookup<Vec<Entry>> { manifest.entries(Offset(0)..manifest.end(), pages) };
@@ -276,6 +282,10 @@ impl Folder {
             let decoded = self.objects.get(&name).and_then(|object| Page::decode(&page, object).ok());
             pages.insert(page.id, Arc::new(decoded.ok_or_else(|| missing(name))?));
         };
+        // No restore needs a damaged segment once its records have been uploaded again.
+        if let Some(old) = damaged.filter(|old| self.entries.iter().any(|new| replaces(new, old))) {
+            self.readable_at.remove(&old.log);
+        }
         let segments = self
             .entries
             .iter()
