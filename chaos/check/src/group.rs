@@ -26,6 +26,11 @@ pub enum Told {
 /// The group's generations by the offsets where they were written: one partition has them all.
 pub type Generations = BTreeMap<i64, i32>;
 
+/// Stands in [`Generations`] for a tombstone of the group before its first committed offset. Coordinators remove an empty
+/// group without offsets, and the next member starts the generations again.
+#[doc(hidden)]
+pub const REMOVED: i32 = -1;
+
 /// Counts from the members' history, for the sweep's totals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
@@ -59,14 +64,15 @@ enum Fence {
 ///
 /// A group that stands empty, and whose next member speaks the other protocol, is replaced: generations begin anew, and
 /// who is of the old group is known by ids that the new one does not have. In a run where that happens, generations do
-/// not tell who came first. Where all members speak one protocol they never fall.
+/// not tell who came first. Where all members speak one protocol they fall only when an empty group is removed before its
+/// first commit.
 ///
 /// # Errors
 /// The violation, as a sentence that begins with its name.
 pub fn check(history: &[(usize, Told)], kept: &Kept, members: &[MemberPlan]) -> Result<Seen, String> {
     let has = |protocol: Protocol| members.iter().any(|member| member.protocol == protocol);
     let generations: Vec<i32> = kept.generations.values().copied().collect();
-    let fallen = generations.windows(2).find(|two| two[1] < two[0]);
+    let fallen = generations.windows(2).find(|two| two[1] < two[0] && two[1] != REMOVED);
     let fence = match (fallen, has(Protocol::Consumer)) {
         (Some(_), true) if has(Protocol::Classic) => Fence::None,
         (Some(two), _) => {
@@ -76,7 +82,7 @@ pub fn check(history: &[(usize, Told)], kept: &Kept, members: &[MemberPlan]) -> 
         (None, false) => Fence::Group,
     };
     if fence != Fence::None {
-        one_owner_in_each_generation(history)?;
+        one_owner_in_each_generation(history, &reused(&generations))?;
     }
     nothing_skipped(history)?;
     let acknowledged = commits_go_forward(history, &kept.committed, fence)?;
@@ -87,11 +93,24 @@ pub fn check(history: &[(usize, Told)], kept: &Kept, members: &[MemberPlan]) -> 
     Ok(Seen { generations: generations.len() as u64, commits: acknowledged })
 }
 
+/// The generations that were written both before and after a removal of the group.
+fn reused(generations: &[i32]) -> BTreeSet<i32> {
+    let (mut earlier, mut reused) = (BTreeSet::new(), BTreeSet::new());
+    for between_removals in generations.split(|generation| *generation == REMOVED) {
+        reused.extend(between_removals.iter().filter(|generation| earlier.contains(*generation)));
+        earlier.extend(between_removals.iter().copied());
+    }
+    reused
+}
+
 /// Of each generation, or member epoch, a partition has one owner; a static member that came back is the same one.
-fn one_owner_in_each_generation(history: &[(usize, Told)]) -> Result<(), String> {
+fn one_owner_in_each_generation(history: &[(usize, Told)], reused: &BTreeSet<i32>) -> Result<(), String> {
     let mut owners: BTreeMap<(i32, String, i32), usize> = BTreeMap::new();
     for (member, told) in history {
         let Told::Owns(generation, partitions) = told else { continue };
+        if reused.contains(generation) {
+            continue;
+        }
         for (topic, indexes) in partitions {
             for index in indexes {
                 let owner = *owners.entry((*generation, topic.clone(), *index)).or_insert(*member);
@@ -415,6 +434,18 @@ mod tests {
         let mut lost = anew.to_vec();
         lost.push((1, Told::Committed(1)));
         assert_eq!(verdict_of(&lost, 0, &both, &[1, 2, 3, 1, 2]), "COMMIT LOST");
+    }
+
+    #[test]
+    fn a_removal_excuses_only_the_restart_and_the_generations_that_it_repeats() {
+        let two_owners = |generation| [(0, owns(generation, &[0])), (1, owns(generation, &[0]))];
+        for protocol in [Protocol::Classic, Protocol::Consumer] {
+            let verdict = |history: &[(usize, Told)], written| verdict_of(history, 0, &[protocol], written);
+            assert_eq!(verdict(&two_owners(2), &[2, 3, REMOVED, 2, 3, 4]), "holds");
+            assert_eq!(verdict(&two_owners(4), &[2, 3, REMOVED, 2, 3, 4]), "TWO OWNERS");
+            assert_eq!(verdict(&two_owners(3), &[2, 3, REMOVED, 2]), "TWO OWNERS");
+            assert_eq!(verdict(&[], &[2, 3, REMOVED, 2, 3, 2]), "GENERATION FELL");
+        }
     }
 }
 

@@ -22,7 +22,7 @@ use crate::{
     cluster::look::{Look, Replica},
     excuses::Elections,
     workloads::{
-        group::generations::{Generations, generations_of},
+        group::generations::{GroupLog, written_in_batch},
         target::OFFSETS_TOPIC,
     },
 };
@@ -78,8 +78,8 @@ struct Seen {
     appended: BTreeMap<LeaderEpoch, BTreeMap<Offset, Unit>>,
     /// Where each key of a compacted log was written last, by its hash.
     last_written: BTreeMap<u64, Offset>,
-    /// The generations of the members' group, by who appended them.
-    generations: BTreeMap<LeaderEpoch, Generations>,
+    /// The records of the members' group, by who appended them.
+    group_logs: BTreeMap<LeaderEpoch, GroupLog>,
 }
 
 /// The memory of a run.
@@ -131,16 +131,16 @@ impl Invariants {
         running.replicas().into_iter().filter_map(kept).collect()
     }
 
-    /// Returns the generations of the members' group that were committed, also those that compaction has removed since.
-    pub(crate) fn generations(&self) -> Generations {
-        let mut committed = Generations::new();
-        for Seen { committed: known, generations, .. } in &self.partitions {
-            for (epoch, generations) in generations {
+    /// Returns the records of the members' group that were committed, also those that compaction has removed since.
+    pub(crate) fn group_log(&self) -> GroupLog {
+        let mut committed = GroupLog::new();
+        for Seen { committed: known, group_logs, .. } in &self.partitions {
+            for (epoch, log) in group_logs {
                 let is_committed = |at: i64| {
                     let found = known.units.binary_search_by_key(&Offset(at), |unit| unit.base);
                     found.is_ok_and(|found| known.units[found].epoch == *epoch)
                 };
-                committed.extend(generations.iter().filter(|(at, _)| is_committed(**at)));
+                committed.extend(log.iter().filter(|(at, _)| is_committed(**at)));
             }
         }
         committed
@@ -286,12 +286,12 @@ impl Invariants {
         let local_start = is_tiered(&topic.configs).then(|| running.local_start(place.0, place.1)).flatten();
         let from = local_start.map_or(from, |start| start.max(from));
         let mut wrong = None;
-        let Seen { appended, last_written, generations, .. } = &mut self.partitions[log.partition];
+        let Seen { appended, last_written, group_logs, .. } = &mut self.partitions[log.partition];
         let (is_of_groups, mut gone) = (topic.name.as_str() == OFFSETS_TOPIC, Vec::new());
         let read = running.read_replica(place.0, place.1, from, state.readable_end, |bytes| {
             if is_of_groups {
                 let epoch = BatchView::new(bytes).expect("it is whole").leader_epoch();
-                generations.entry(epoch).or_default().extend(generations_of(bytes));
+                group_logs.entry(epoch).or_default().extend(written_in_batch(bytes));
             }
             // A compacted batch may begin earlier than what it took the place of.
             for unit in units(bytes, is_compacted).into_iter().filter(|unit| from < unit.end) {

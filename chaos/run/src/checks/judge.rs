@@ -11,7 +11,11 @@ use crate::{
     history::{ClientHistory, Contents, Outcome},
     plan::{Oracle, Plan},
     workloads::{
-        group::{self, GroupHistory, check::Seen},
+        group::{
+            self, GroupHistory,
+            check::{Kept, Seen},
+            generations::generations,
+        },
         producers::Histories,
         read_back::ReadBack,
         readers::{self, Allowed, Readings, Saw},
@@ -123,7 +127,8 @@ fn check_around_expiry(
 pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn Leaderships) -> Judgement {
     let mut judgement = Judgement::default();
     let is_promise = plan.oracle == Oracle::Promise;
-    match group::check::check(&told.group.lock(), &read.kept, &plan.members) {
+    let kept = Kept { committed: read.committed.clone(), generations: generations(&read.group_log) };
+    match group::check::check(&told.group.lock(), &kept, &plan.members) {
         Ok(seen) => judgement.seen = seen,
         Err(_) if is_promise && leaders.affects_group() => {}
         Err(violation) => judgement.violations.push(violation),

@@ -333,7 +333,7 @@ impl<'a> Run<'a> {
             self.violations.extend(lost.into_iter().next());
         }
         let mut read = read?;
-        read.kept.generations.extend(self.checker.invariants.generations());
+        read.group_log.extend(self.checker.invariants.group_log());
         self.violations.extend(read.unreadable.clone());
         self.finish_scenario().await?;
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ottla_client::{
     Client, ClientConfig, ClientError,
     consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
+    group_admin::Offsets,
 };
 use ottla_core::env::Env;
 use ottla_sim::World;
@@ -12,8 +13,7 @@ use ottla_sim::World;
 use super::{
     group::{
         self,
-        check::Kept,
-        generations::{Generations, generation_of},
+        generations::{GroupLog, written},
     },
     target::{OFFSETS_TOPIC, TOPIC, Target},
 };
@@ -22,7 +22,9 @@ use crate::{common::slot::slot, history::Contents};
 /// The records and the group's state at the end, as they were read back.
 pub(crate) struct ReadBack {
     pub(crate) contents: Contents,
-    pub(crate) kept: Kept,
+    /// The offsets that the members' group has committed.
+    pub(crate) committed: Offsets,
+    pub(crate) group_log: GroupLog,
     /// Why a partition could not be read.
     pub(crate) unreadable: Option<String>,
 }
@@ -55,14 +57,14 @@ pub(crate) async fn read_all<E: Env>(env: E, from: &Target, has_group: bool) -> 
             Err(why) => unreadable = unreadable.or(Some(why)),
         }
     }
-    let mut kept = Kept::default();
+    let (mut committed, mut group_log) = (Offsets::new(), GroupLog::new());
     if has_group {
         let deadline = env.now() + Duration::from_secs(30);
         let asked = client.retry(deadline, || client.committed(group::GROUP)).await;
-        kept.committed = asked.map_err(|e| format!("UNREADABLE: what is committed: {e}"))?;
-        kept.generations = read_generations(&env, &client).await?;
+        committed = asked.map_err(|e| format!("UNREADABLE: what is committed: {e}"))?;
+        group_log = read_group_log(&env, &client).await?;
     }
-    Ok(ReadBack { contents, kept, unreadable })
+    Ok(ReadBack { contents, committed, group_log, unreadable })
 }
 
 /// The records of a partition from its start to its end.
@@ -95,17 +97,17 @@ pub(crate) async fn read_partition<E: Env>(
     Ok(records)
 }
 
-/// The generations of the group that its coordinators wrote, as far as compaction has left them.
-async fn read_generations<E: Env>(env: &E, client: &Client<E>) -> Result<Generations, String> {
+/// The records of the group that its coordinators wrote, as far as compaction has left them.
+async fn read_group_log<E: Env>(env: &E, client: &Client<E>) -> Result<GroupLog, String> {
     let deadline = env.now() + Duration::from_secs(30);
     let described = client.retry(deadline, || client.describe_topics(Some(&[OFFSETS_TOPIC]))).await;
     let described = described.map_err(|e| format!("UNREADABLE: {OFFSETS_TOPIC}: {e}"))?;
-    let mut generations = Generations::new();
+    let mut log = GroupLog::new();
     for partition in 0..described.topics.first().map_or(0, |topic| topic.partitions.len() as i32) {
         for record in read_partition(env, client, OFFSETS_TOPIC, partition).await? {
-            let generation = generation_of(&record.key.unwrap_or_default(), record.value.as_deref())?;
-            generations.extend(generation.map(|generation| (record.offset, generation)));
+            let written = written(&record.key.unwrap_or_default(), record.value.as_deref())?;
+            log.extend(written.map(|written| (record.offset, written)));
         }
     }
-    Ok(generations)
+    Ok(log)
 }
