@@ -2,7 +2,7 @@
 
 Each takes the arguments BOOTSTRAP TOPIC NAME JOURNAL STOP, and ends cleanly when the file STOP exists. NAME is a consumer's
 group, or the start of a producer's values. The journal gets a line with partition, offset, timestamp and value for each
-record that was acknowledged and committed, or consumed."""
+record that was acknowledged and committed, or consumed. The offset is -1 if the acknowledgement had none."""
 
 from support import records
 from support.processes import Processes
@@ -56,14 +56,27 @@ def stop(*clients: Client) -> None:
         assert client.process.join() == 0, f"{client.label} has failed"
 
 
+def _with_offsets(journalled: list[Record], stored: list[Record]) -> list[Record]:
+    """Finds the missing offsets by value.
+
+    If a later batch succeeds while an earlier one waits for its retry, librdkafka acknowledges that one too, without offsets."""
+    offsets = {record.value: record.offset for record in stored}
+    last = {record.partition: record.offset for record in sorted(journalled)}
+    found = {record: offsets.get(record.value, -1) for record in journalled if record.offset == -1}
+    for record, offset in found.items():
+        assert offset < last[record.partition], f"{record} has no offset, though no later batch has one"
+    return [record._replace(offset=found.get(record, record.offset)) for record in journalled]
+
+
 def assert_stored(server: Server, topic: str, producers: list[Client]) -> list[Record]:
     """Returns a topic's records. In the producers' partitions, they must be exactly those that were acknowledged."""
-    acknowledged = sorted(record for producer in producers for record in producer.records())
-    records.assert_in_order_of_writing(f"{topic} on {server.name}", acknowledged)
+    journalled = [record for producer in producers for record in producer.records()]
 
     def check() -> None:
         stored = [record for record in server.admin.read(topic) if record.partition < PARTITIONS]
+        acknowledged = sorted(_with_offsets(journalled, stored))
         records.assert_same(f"{topic} on {server.name}", records.journalled(stored), acknowledged)
+        records.assert_in_order_of_writing(f"{topic} on {server.name}", acknowledged)
 
     # The markers of the last transaction are written after its commit has returned.
     server.processes.eventually(check)

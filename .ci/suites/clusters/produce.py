@@ -18,7 +18,8 @@ with open(journal_path, "a", buffering=1) as journal:
     # The response to a retried batch has the batch's last timestamp, which would replace the record's in `message`.
     def acknowledged(timestamp: int, error: Any, message: Any) -> None:
         assert not error, error
-        journal.write(f"{message.partition()} {message.offset()} {timestamp} {message.value().decode()}\n")
+        offset = -1 if message.offset() is None else message.offset()
+        journal.write(f"{message.partition()} {offset} {timestamp} {message.value().decode()}\n")
 
     n = 0
     while not os.path.exists(stop_path):

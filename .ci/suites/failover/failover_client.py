@@ -55,7 +55,8 @@ def generate(numbers: range, deletable: collections.deque[str]) -> list[tuple[st
 
 
 def produce() -> None:
-    producer = Producer({**job["settings"], "enable.idempotence": True})
+    # With several batches in flight, librdkafka may acknowledge a retried one without offsets, and the checks need those.
+    producer = Producer({**job["settings"], "enable.idempotence": True, "max.in.flight.requests.per.connection": 1})
     is_transactional = "transactional.id" in job["settings"]
     deletable = collections.deque(job["deletable"])
     delivered: list[list[object]] = []
