@@ -32,10 +32,13 @@ def bundle(processes: Processes) -> None:
         assert f"{ending}: OK" in verified, verified
 
 
-def crates(_: Processes) -> None:
+def crates(processes: Processes) -> None:
     packages = json.loads(install.output("cargo", "metadata", "--no-deps", "--format-version=1"))["packages"]
     names = [f"--package={package['name']}" for package in packages if package["publish"] != []]
-    install.run(ROOT, "cargo", "package", "--locked", *names, variables=install.CHEAP_BUILD)
+    # Cargo serves the crates to each other from a registry in the target folder, and never unpacks a version of it twice.
+    # With a kept folder, it would build against the crates of an earlier commit.
+    target = processes.folder / "target"
+    install.run(ROOT, "cargo", "package", "--locked", "--target-dir", target, *names, variables=install.CHEAP_BUILD)
 
 
 def git(processes: Processes) -> None:
