@@ -11,7 +11,7 @@ RELEASE = ("build-release",)
 BOTH = ("build-release", "build")
 SEEDED = '--seed "$SEED"'
 # The commits whose clusters must upgrade to this one: the first format, release 0.2.0, and the last one before 0.3.0-dev.
-EARLIER = ("d5b09e2", "e9691c2c", "74cf791d")
+EARLIER = ("d5b09e2", "e9691c2c", "74cf791d", "b52775ce")
 # The upgrades run side by side, so each has its own part of the suite's ports.
 UPGRADE_PORTS = {commit: BLOCKS["upgrade"] + 10 * index for index, commit in enumerate(EARLIER)}
 

@@ -190,7 +190,8 @@ users: []
 acls: []
 quotas: []
 apply:
-  # What is deleted if the values do not have it: any of topics, configs, users, acls and quotas.
+  # What is deleted if the values do not have it: any of topics, configs, users, acls and quotas. Users and grants that an
+  # upgrade removes from the values are always revoked.
   delete: []
   # Lets an empty section delete everything of its kind.
   allowEmpty: false

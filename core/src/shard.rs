@@ -117,6 +117,11 @@ pub trait Shard {
         let _ = offset;
     }
 
+    /// Announces the timestamp of the records that are replayed next.
+    fn replays_at(&mut self, time: Timestamp) {
+        let _ = time;
+    }
+
     /// Applies a log record. This is the only way in which durable state changes. It must be idempotent,
     /// because a step may already have applied its own records before they were appended.
     fn replay(&mut self, record: &Self::Record);

@@ -290,8 +290,7 @@ impl File for SimFile {
                 return Err(failing("reading"));
             }
             let inode = &disk.inodes[self.inode];
-            let sectors = at as usize / SECTOR..(at as usize + buf.len()).div_ceil(SECTOR);
-            if !buf.is_empty() && inode.unreadable.range(sectors).next().is_some() {
+            if !inode.is_readable(at, buf.len()) {
                 return Err(failing("reading a bad sector"));
             }
             let from = inode.cached.get(at as usize..).unwrap_or_default();
@@ -349,7 +348,9 @@ impl File for SimFile {
     }
 
     fn read_cached(&self, at: u64, buf: &mut [u8]) -> bool {
-        self.try_read_at(at, buf).is_ok_and(|read| read == buf.len())
+        // What cannot be read from the medium is not in the cache either.
+        let is_readable = self.disk.with(|disk, _, _| Ok(disk.inodes[self.inode].is_readable(at, buf.len())));
+        is_readable.unwrap_or(false) && self.try_read_at(at, buf).is_ok_and(|read| read == buf.len())
     }
 
     // These three promise nothing, and the disk takes the worst case.

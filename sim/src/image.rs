@@ -216,6 +216,12 @@ pub(crate) fn change_dir(change: &NameChange) -> &str {
 }
 
 impl Inode {
+    /// Whether no sector of the range is bad.
+    pub(crate) fn is_readable(&self, at: u64, len: usize) -> bool {
+        let sectors = at as usize / SECTOR..(at as usize + len).div_ceil(SECTOR);
+        len == 0 || self.unreadable.range(sectors).next().is_none()
+    }
+
     pub(crate) fn write(&mut self, at: usize, bytes: &[u8]) {
         let end = at + bytes.len();
         self.len_dirty |= self.cached.len() < end;

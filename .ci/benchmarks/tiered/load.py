@@ -62,6 +62,8 @@ class TieredOttla(Ottla):
     def __init__(self, processes: Processes, name: str, size: int = 1, settings: Settings | None = None) -> None:
         self.http = processes.free_address()
         store = {"ottla.remote.storage.url": f"file://{bucket_of(processes, name)}"}
+        # As in Kafka, only tiered topics are uploaded.
+        store["ottla.remote.backup.all.topics"] = "false"
         # Like Kafka, it acknowledges from the page cache. Writing is not measured.
         own = {"ottla.cores": os.cpu_count(), "log.flush.interval.messages": 2**63 - 1}
         super().__init__(processes, name, size, {**SETTINGS, **own, **store, **(settings or {})})

@@ -146,7 +146,7 @@ def see_why_a_link_and_a_mirror_stall(browser: Browser, servers: Servers) -> Non
     browser.shows(re.compile(r"east->west\s+Stalled\s+\w"), 60)
     browser.inspect("mirrors")
     mirror.wait()
-    servers.shell("ottla link remove old && ottla topic delete mm2-ottla-status.east.internal")
+    servers.shell("ottla link remove old --force && ottla topic delete mm2-ottla-status.east.internal")
 
 
 def notice_brokers_that_hang_or_are_killed(browser: Browser, servers: Servers) -> None:

@@ -76,6 +76,7 @@ class Cluster(Ottla):
             "listeners": f"SSL://{self.brokers[n]},CONTROLLER://{self.controllers[n]}",
             "listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL",
             "inter.broker.listener.name": "SSL",
+            "ottla.link.secret": f"the secret of the links of {self.name}".ljust(40, "."),
             "ssl.client.auth": "required",
             "ssl.keystore.type": "PEM",
             "ssl.keystore.location": self.processes.folder / "node.pem",

@@ -45,7 +45,7 @@ def check(realm: Realm) -> None:
         realm.add(principal)
     ((kafka, file),) = realm.brokers("kafka", 1, {"super.users": "User:kafka;User:admin;User:link"}).items()
     source = servers.start_kafka(processes, "kafka", file, java_options=realm.java_options())
-    ottla, admin = realm.start_ottla(3, {}), realm.client("admin")
+    ottla, admin = realm.start_ottla(3, {"ottla.link.secret": "the secret of the links of this cluster"}), realm.client("admin")
     processes.wait_for_listeners(kafka)
     processes.eventually(lambda: run(*realm.ottla(kafka, admin, "topic", "create", "orders", "--if-not-exists")))
     allowed = ["--allow-principal=User:billing", "--allow-principal=User:remote", "--producer", "--consumer", "--group=*"]

@@ -52,6 +52,26 @@ def check_failed_upgrade(release: Release) -> None:
     assert "migrated" in {topic["name"] for topic in release.ask(release.login(), "topic", "list")}
 
 
+def check_access(release: Release) -> None:
+    """A rollback brings no password back, and what leaves the values is revoked. What was made by hand stays."""
+    admin = release.login()
+    grant = {"principal": "leaver", "producer": True, "topics": ["orders"]}
+    granted: Object = {**VALUES, "users": [*VALUES["users"], {"name": "leaver"}], "acls": [grant]}
+    release.helm("upgrade", granted, "--wait")
+    release.ottla(admin, "acl", "allow", "by-hand", "--producer", "--topic", "orders")
+    old = release.login("leaver")
+    release.create_secret("rotated", {"password": "a-rotated-password"})
+    release.helm("upgrade", {**granted, "users": [*VALUES["users"], {"name": "leaver", "existingSecret": "rotated"}]}, "--wait")
+    release.processes.output(*release.tool("helm"), "rollback", NAME, "--wait")
+    release.ottla(release.login("leaver", "a-rotated-password"), "topic", "list")
+    assert release.attempt_ottla(old, "topic", "list").returncode != 0, "the rollback has brought the old password back"
+
+    release.helm("upgrade", VALUES, "--wait")
+    assert "leaver" not in release.ottla(admin, "user", "list")
+    acls = release.ottla(admin, "acl", "list")
+    assert "by-hand" in acls and "leaver" not in acls, acls
+
+
 def check_reinstallation(release: Release) -> None:
     """An installation over the volumes of an earlier one keeps its secrets, and needs all its brokers."""
     secrets = release.secrets()
@@ -68,8 +88,9 @@ def check(release: Release) -> str:
     release.helm("install", VALUES, "--wait")
     check_upgrades(release)
     check_failed_upgrade(release)
+    check_access(release)
     check_reinstallation(release)
-    for lost in ("nodes-ca", "user-billing"):
+    for lost in ("nodes-ca", "links", "user-billing"):
         release.kubectl("delete", "secret", f"{NAME}-{lost}")
         expect(release.helm_refusal("upgrade", VALUES), f"{NAME}-{lost} was not found")
     return f"{len(BAD_CHANGES)} bad changes are refused"

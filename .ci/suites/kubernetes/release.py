@@ -123,7 +123,7 @@ class Release:
 
     def authority(self) -> Path:
         """The certificate that clients trust."""
-        return self.file("ca.crt", self.secrets()[f"{NAME}-clients-tls"]["ca.crt"])
+        return self.file("ca.crt", self.kubectl("get", "configmap", f"{NAME}-ca", r"--output=jsonpath={.data.ca\.crt}"))
 
     def login(self, user: str = "admin", password: str | None = None) -> Path:
         """Writes the settings of a client. The default password is the one that the chart has generated."""

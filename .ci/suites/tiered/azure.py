@@ -60,7 +60,7 @@ def check(processes: Processes, inputs: Inputs) -> str:
     assert processes.log("azurite").count("comp=blocklist"), "no upload had parts"
     folder = processes.folder / "node-1"
     shutil.rmtree(folder)
-    server.ottla("restore", "--from", URL, "--dir", folder, "--config", processes.folder / "node-1.properties")
+    server.ottla("restore", "--from", URL, "--take-over", "--dir", folder, "--config", processes.folder / "node-1.properties")
     server.node(1).start()
     server.wait_until_whole()
     del server.admin

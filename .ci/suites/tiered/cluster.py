@@ -14,6 +14,7 @@ from support.servers import DEFAULT_SETTINGS, Ottla, Server
 SETTINGS = {
     **DEFAULT_SETTINGS,
     "remote.log.storage.system.enable": "true",
+    "ottla.remote.backup.all.topics": "false",
     "ottla.remote.upload.max.delay.ms": 1000,
     "ottla.remote.backup.interval.ms": 1000,
     "log.retention.check.interval.ms": 500,

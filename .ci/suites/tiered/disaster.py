@@ -122,7 +122,7 @@ class Run:
         for folder in folders:
             shutil.rmtree(folder)
         command = ["restore", "--from", self.server.shared_settings["ottla.remote.storage.url"], "--dir", *folders]
-        command += ["--config", self.processes.folder / "node-1.properties", "--output", "json"]
+        command += ["--take-over", "--config", self.processes.folder / "node-1.properties", "--output", "json"]
         assert self.server.try_ottla(*command) is None, "a restore with losses needs no --accept-loss"
         plan = json.loads(self.server.ottla(*command, "--accept-loss"))
         assert plan["controllers"] == list(CONTROLLERS) and "flights-" in str(plan["losses"]), plan

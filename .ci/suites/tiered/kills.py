@@ -150,7 +150,7 @@ class Run:
             shutil.rmtree(folder)
         command = ["restore", "--from", self.server.shared_settings["ottla.remote.storage.url"], "--dir", *folders]
         config = self.processes.folder / f"{self.server.node(1).name}.properties"
-        self.server.ottla(*command, "--accept-loss", "--config", config)
+        self.server.ottla(*command, "--take-over", "--accept-loss", "--config", config)
         self.server.start_restored()
 
     def verify_restored(self) -> None:

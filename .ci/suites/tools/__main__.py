@@ -177,7 +177,7 @@ def check_features():
     create("levels")
     features = f"features {BROKERS}"
     level_is = "^Feature: transaction.version SupportedMinVersion: 0 SupportedMaxVersion: 2 FinalizedVersionLevel:"
-    see(f"{features} describe", f"{level_is} 2", "^Feature: ottla.version .* FinalizedVersionLevel: 6")
+    see(f"{features} describe", f"{level_is} 2", "^Feature: ottla.version .* FinalizedVersionLevel: 7")
     for verb, level in (("downgrade", 1), ("upgrade", 2)):
         run(f"{features} {verb} --feature transaction.version={level}", f"transaction.version was {verb}d to {level}")
         see(f"{features} describe", f"{level_is} {level}")

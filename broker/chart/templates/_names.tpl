@@ -156,6 +156,7 @@ labels:
 {{- $secrets := list }}
 {{- range include "ottla.logins" . | fromJson }}{{ $secrets = append $secrets .secret }}{{ end }}
 {{- range list "clients" "nodes" }}{{ $secrets = append $secrets (include "ottla.tlsSecret" (list $ .)) }}{{ end }}
+{{- with include "ottla.linkSecret" . }}{{ $secrets = append $secrets . }}{{ end }}
 {{- dict "brokers" .Values.brokers.count "voters" $controllers.count "separate" $controllers.separate
     "brokerStorage" .Values.brokers.storage "controllerStorage" $controllers.storage
     "nodesSecret" (include "ottla.tlsSecret" (list . "nodes")) "secrets" $secrets | toJson }}

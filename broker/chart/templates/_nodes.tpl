@@ -95,7 +95,7 @@ spec:
         {{- range $disks }}
         - {name: disk-{{ . }}, mountPath: /var/lib/ottla/disk-{{ . }}}
         {{- end }}
-        {{- list "node" "config" "admin" "tls-nodes" "tls-clients" (and $objectStore "object-store") (and $root.Values.secretConfig "settings")
+        {{- list "node" "config" "admin" "tls-nodes" "tls-clients" (and $objectStore "object-store") (and (include "ottla.secretConfig" $root | fromJson) "settings")
             | compact | include "ottla.mounts" | trim | nindent 8 }}
         {{- with $root.Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
   volumes:
@@ -112,7 +112,7 @@ spec:
     {{- else if $objectStore }}
     {{- include "ottla.secretVolume" (list "object-store" $objectStore "accessKeyId" "secretAccessKey") | nindent 4 }}
     {{- end }}
-    {{- with $root.Values.secretConfig }}
+    {{- with include "ottla.secretConfig" $root | fromJson }}
     - name: settings
       projected:
         defaultMode: 288 # 0440

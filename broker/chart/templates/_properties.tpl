@@ -162,13 +162,27 @@ advertised.listeners: CONTROLLER://{{ $host }}:9093
 {{- end }}
 {{- end }}
 
+{{/* The name of the generated secret that encrypts the credentials of links. Empty if the values supply one. */}}
+{{- define "ottla.linkSecret" -}}
+{{- if not (or (hasKey .Values.secretConfig "ottla.link.secret") (hasKey .Values.config "ottla.link.secret")) }}
+  {{- include "ottla.name" . }}-links
+{{- end }}
+{{- end }}
+
+{{/* `secretConfig` with that secret, as JSON. */}}
+{{- define "ottla.secretConfig" -}}
+{{- $all := deepCopy .Values.secretConfig }}
+{{- with include "ottla.linkSecret" . }}{{ $_ := set $all "ottla.link.secret" (dict "secret" . "key" "secret") }}{{ end }}
+{{- toJson $all }}
+{{- end }}
+
 {{/* Takes (list ROOT ROLE): the file of a broker or a controller. */}}
 {{- define "ottla.nodeProperties" -}}
 {{- $values := (first .).Values }}
 {{- include "ottla.checkOwned" (first .) }}
 {{- $given := dict "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256" "connections.max.reauth.ms" 3600000 }}
 {{- $all := deepCopy $values.config }}
-{{- range $key, $_ := $values.secretConfig }}{{ $_ := set $all $key (printf "${secret:/etc/ottla/settings:%s}" $key) }}{{ end }}
+{{- range $key, $_ := include "ottla.secretConfig" (first .) | fromJson }}{{ $_ := set $all $key (printf "${secret:/etc/ottla/settings:%s}" $key) }}{{ end }}
 {{- range $key, $value := $all }}
   {{- /* A controller refuses security settings for listeners that it does not have. */}}
   {{- if or (eq (last $) "broker") (not (regexMatch "^(listener\\.name\\.(external|nodes)\\.|schema\\.registry\\.|ottla\\.console\\.)" $key)) }}

@@ -25,13 +25,14 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "ottla.metadata" (list . "apply" "config") | nindent 2 }}
 data: {{- toYaml $files | nindent 2 }}
+{{- range $job, $hooks := dict "apply" "post-install,post-upgrade" "apply-rollback" "post-rollback" }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "ottla.metadata" (list . "apply" "hook") | nindent 2 }}
+  {{- include "ottla.metadata" (list $ $job "hook") | nindent 2 }}
   annotations:
-    helm.sh/hook: post-install,post-upgrade,post-rollback
+    helm.sh/hook: {{ $hooks }}
     helm.sh/hook-weight: "2"
     # It stays until the next upgrade, since its log says what was changed.
     helm.sh/hook-delete-policy: before-hook-creation
@@ -39,19 +40,23 @@ metadata:
 spec:
   backoffLimit: 1
   template:
-    metadata: {{- include "ottla.podMetadata" (list . "hook" .Values.hooks dict) | nindent 6 }}
+    metadata: {{- include "ottla.podMetadata" (list $ "hook" $.Values.hooks dict) | nindent 6 }}
     spec:
-      {{- include "ottla.podSpec" (list . "hook" .Values.hooks) | nindent 6 }}
+      {{- include "ottla.podSpec" (list $ "hook" $.Values.hooks) | nindent 6 }}
       restartPolicy: Never
-      initContainers: {{- include "ottla.setUser" . | nindent 8 }}
+      initContainers: {{- include "ottla.setUser" $ | nindent 8 }}
       containers:
         - name: apply
-          {{- include "ottla.container" (list . .Values.hooks) | nindent 10 }}
+          {{- include "ottla.container" (list $ $.Values.hooks) | nindent 10 }}
           args:
             - apply
             - /etc/ottla/config/cluster.json
             - --execute
             - --wait=2m
+            - --previous=/etc/ottla/deletable/previous.json
+            {{- if eq $hooks "post-rollback" }}
+            - --rollback
+            {{- end }}
             {{- with $apply.delete }}
             - --delete={{ join "," . }}
             {{- range list "connect" "mirror" "metrics" }}
@@ -68,18 +73,21 @@ spec:
           env:
             - name: DELETABLE_TOPICS
               valueFrom:
-                configMapKeyRef: {name: {{ include "ottla.name" . }}-deletable, key: topics, optional: true}
-          volumeMounts: {{- list "config" "login" "tls-clients" (and $passwords "passwords") | compact | include "ottla.mounts" | trim | nindent 12 }}
+                configMapKeyRef: {name: {{ include "ottla.name" $ }}-deletable, key: topics, optional: true}
+          volumeMounts: {{- list "config" "deletable" "login" "tls-clients" (and $passwords "passwords") | compact | include "ottla.mounts" | trim | nindent 12 }}
       volumes:
         - name: config
-          configMap: {name: {{ include "ottla.name" . }}-apply}
-        {{- include "ottla.loginVolumes" (list . "admin") | nindent 8 }}
+          configMap: {name: {{ include "ottla.name" $ }}-apply}
+        - name: deletable
+          configMap: {name: {{ include "ottla.name" $ }}-deletable}
+        {{- include "ottla.loginVolumes" (list $ "admin") | nindent 8 }}
         {{- with $passwords }}
         - name: passwords
           projected:
             defaultMode: 288 # 0440
             sources: {{- toYaml . | nindent 14 }}
         {{- end }}
+{{- end }}
 ---
 # Written only after that job has succeeded. A failed upgrade may list topics that were never the chart's to delete.
 apiVersion: v1
@@ -94,3 +102,7 @@ data:
   {{- $topics := list }}
   {{- range .Values.topics }}{{ $topics = append $topics (toString .name) }}{{ end }}
   topics: {{ join "," $topics | quote }}
+  access.json: {{ pick $file "users" "acls" | toJson | quote }}
+  {{- $secrets := dict }}
+  {{- range $name, $login := include "ottla.logins" . | fromJson }}{{ $_ := set $secrets $name $login.secret }}{{ end }}
+  logins.json: {{ toJson $secrets | quote }}

@@ -21,7 +21,7 @@ spec:
       scheme: https
       tlsConfig:
         ca:
-          secret: {name: {{ include "ottla.tlsSecret" (list $ "clients") | quote }}, key: ca.crt}
+          configMap: {name: {{ include "ottla.name" $ }}-ca, key: ca.crt}
         serverName: {{ include "ottla.host" (list $ (ternary "connect" "" (eq $component "connect"))) }}
       basicAuth:
         username: {name: {{ quote $login }}, key: username}

@@ -126,7 +126,7 @@ pub(super) fn build(image: &Image, schemas: &Schemas, config: &BrokerConfig, vot
             Record::Config(config)
                 if is_about_links(config)
                     || is_about_health(config)
-                    || config.resource_type == store::RESOURCE => {}
+                    || config.resource_type == store::RESOURCE && !store::is_backed_up(config) => {}
             Record::Config(config) if is_password(&config.name) => {
                 catalog.passwords.push(config.name.clone())
             }

@@ -15,8 +15,10 @@ pub(super) async fn delete_old<E: Env>(
     uploaded: Name,
     newest: Name,
     has_expired: impl Fn(i64) -> bool + Send + Sync,
+    keeps_catalogs: bool,
 ) -> Result<(), BucketError> {
-    let (points, catalogs) = (names(bucket, POINTS).await?, names(bucket, CATALOGS).await?);
+    let points = names(bucket, POINTS).await?;
+    let catalogs = if keeps_catalogs { Vec::new() } else { names(bucket, CATALOGS).await? };
     let (points, catalogs) = select(points, catalogs, uploaded, newest, &has_expired);
     for (folder, names) in [(POINTS, points), (CATALOGS, catalogs)] {
         for name in names {

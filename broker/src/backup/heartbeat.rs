@@ -91,14 +91,11 @@ async fn beat<E: Env>(
     {
         let cause = format!(
             "broker {} had later metadata at {} than the cluster has now, as after a start from an old copy of a disk. Later \
-             topics, partitions and settings are gone, so an old retention may be deleting records",
+             topics, partitions and settings are gone",
             next.node,
             Timestamp(later.time_ms)
         );
-        let mut condition = Condition::loss("metadata-outdated", "cluster", cause);
-        condition.remedy = "set the settings and partition counts again, and get topics and records back with `ottla topic attach`, \
-             within ottla.remote.backup.retention.ms. Then run `ottla health --acknowledge metadata-outdated`".to_owned();
-        common.replicas.node_wide().alerts.raise(condition);
+        common.replicas.node_wide().alerts.raise(Condition::metadata_outdated(cause));
     }
     bucket.create(&next.key(), Vec::new()).await?;
     for beat in old {
@@ -107,12 +104,8 @@ async fn beat<E: Env>(
     Ok(next)
 }
 
-/// Waits until a running cluster would have written again, and returns whether one has. `on_wait` gets the longest wait.
-pub(crate) async fn is_running<E: Env>(
-    env: &E,
-    bucket: &Bucket<E>,
-    on_wait: &mut (dyn FnMut(Duration) + Send),
-) -> Result<bool, BucketError> {
+/// Waits until a running cluster would have written again, and returns whether one has.
+pub(crate) async fn is_running<E: Env>(env: &E, bucket: &Bucket<E>) -> Result<bool, BucketError> {
     let beats = list(bucket).await?;
     let point = point::names(bucket, POINTS).await?.pop();
     let mut schedules = Vec::from_iter(beats.iter().map(|beat| (beat.time_ms, beat.interval_ms)));
@@ -130,7 +123,6 @@ pub(crate) async fn is_running<E: Env>(
         return Ok(false);
     };
     let wait = Duration::from_millis(interval_ms.saturating_add(DELAY_MS) as u64);
-    on_wait(wait);
     let deadline = env.now() + wait;
     while env.now() < deadline {
         env.sleep(POLL_INTERVAL).await;

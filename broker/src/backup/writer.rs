@@ -8,6 +8,7 @@ use ottla_core::types::Uuid;
 use ottla_core::{
     config::RemoteConfig,
     controller::Image,
+    controller::health_view::HealthView,
     env::Env,
     remote::envelope::{Kind, seal},
     types::{PartitionId, Timestamp},
@@ -110,9 +111,21 @@ impl Writer {
         if let Some(uploaded) = self.unpaused.uploaded().filter(|_| POINTS_PER_CLEANUP <= self.since_cleanup)
         {
             self.since_cleanup = 0;
-            let (expiry, retention_ms) = (common.clock.expiry(), config.backup_retention.as_millis() as i64);
+            let (expiry, retention_ms) =
+                (common.clock.expiry(), common.backup_retention().as_millis() as i64);
             let has_expired = |time_ms| expiry.is_over(Timestamp(time_ms), retention_ms);
-            if let Err(error) = cleanup::delete_old(bucket, uploaded, name, has_expired).await {
+            // `ottla topic attach` needs a catalog that has the topic.
+            let keeps_catalogs = HealthView::of(&common.replicas.image()).pauses_deletion()
+                || !common
+                    .replicas
+                    .node_wide()
+                    .alerts
+                    .unknown_topics
+                    .lock()
+                    .as_ref()
+                    .is_some_and(Vec::is_empty);
+            if let Err(error) = cleanup::delete_old(bucket, uploaded, name, has_expired, keeps_catalogs).await
+            {
                 tracing::warn!("old restore points are not deleted: {error}");
             }
         }

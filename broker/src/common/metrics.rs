@@ -88,7 +88,7 @@ impl Refusal {
             }
             Refusal::Unauthenticated => ": this listener requires SASL; set security.protocol on the client",
             Refusal::SessionExpired => {
-                ": the client did not authenticate again before its token or connections.max.reauth.ms ran out"
+                ": its user was deleted, or the client did not authenticate again before its password, token or connections.max.reauth.ms ran out"
             }
             Refusal::AclsNotLoaded => {
                 ": until this node has the metadata it serves only super.users, which must include the controllers"

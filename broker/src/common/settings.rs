@@ -43,6 +43,8 @@ pub(crate) struct Settings {
     pub(crate) given: Arc<BrokerConfig>,
     /// The settings that were given at run time: to all brokers, and to this one.
     pub(crate) changes: [BTreeMap<String, String>; 2],
+    /// The values that the metadata has decided for all brokers, where they override all of those.
+    pub(crate) of_cluster: BTreeMap<String, String>,
     pub(crate) connections: ConnectionSettings,
     pub(crate) replication: ReplicationSettings,
     pub(crate) groups: GroupSettings,
@@ -275,6 +277,17 @@ impl Settings {
         Settings::of(self.given.clone(), Arc::new(config), changes)
     }
 
+    /// Returns them with the values that the metadata has decided.
+    pub(crate) fn with_cluster(self, of_cluster: BTreeMap<String, String>) -> Settings {
+        let mut config = BrokerConfig::clone(&self.config);
+        for (name, value) in &of_cluster {
+            if let Err(mistake) = config.set(name, value) {
+                tracing::warn!("ignoring a setting of the cluster: {mistake}");
+            }
+        }
+        Settings { of_cluster, ..Settings::of(self.given, Arc::new(config), self.changes) }
+    }
+
     /// Each was checked when it was given.
     fn of(
         given: Arc<BrokerConfig>,
@@ -333,7 +346,7 @@ impl Settings {
             fetch_sessions_max: count("max.incremental.fetch.session.cache.slots"),
             topic_defaults: TopicDefaults {
                 partitions: config.number("num.partitions") as i32,
-                replication_factor: config.number("default.replication.factor") as i16,
+                replication_factor: config.given("default.replication.factor").and_then(|n| n.parse().ok()),
             },
             creates_topics_by_use: config.boolean("auto.create.topics.enable"),
             deletes_topics: config.boolean("delete.topic.enable"),
@@ -344,6 +357,7 @@ impl Settings {
             config: in_force,
             given,
             changes,
+            of_cluster: BTreeMap::new(),
         }
     }
 }

@@ -20,6 +20,7 @@ use ottla_core::{
         elections::Proposal,
         partitions::Outage,
         records::{self, Endpoint},
+        retention_defaults::RetentionValues,
     },
     env::{Env, until},
     errors::ErrorCode,
@@ -293,8 +294,9 @@ impl<E: Env> Channel<E> {
     /// # Errors
     /// The controller does not know this registration, or is unreachable.
     pub(crate) async fn heartbeat(&self, beat: &Heartbeat) -> Result<HeartbeatReply, ErrorCode> {
+        let retention = RetentionValues::stated_in(&self.local.given_config());
         if let Some(local) = self.active_here() {
-            return local.heartbeat(beat).await;
+            return local.heartbeat(beat, Some(&retention)).await;
         }
         let request = BrokerHeartbeatRequest {
             broker_id: beat.node.0,
@@ -307,6 +309,7 @@ impl<E: Env> Channel<E> {
             doubted_ms: beat.doubted_ms,
             round_trip_ms: beat.round_trip.map_or(-1, |took| took.as_millis() as i32),
             newest_kind: beat.newest_kind,
+            retention: Some(Str::from(retention.to_string())),
             ..Default::default()
         };
         let response: BrokerHeartbeatResponse = self.ask_as_broker(ApiKey::BrokerHeartbeat, &request).await?;

@@ -35,3 +35,11 @@ impl<E: Env> Clone for Common<E> {
         }
     }
 }
+
+impl<E: Env> Common<E> {
+    /// The cluster's `ottla.remote.backup.retention.ms`.
+    pub(crate) fn backup_retention(&self) -> std::time::Duration {
+        let ms = self.settings.latest().config.number("ottla.remote.backup.retention.ms");
+        std::time::Duration::from_millis(ms as u64)
+    }
+}

@@ -17,6 +17,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use ottla_core::{
@@ -26,12 +27,13 @@ use ottla_core::{
         elections::{self, Proposal},
         partitions::{Outage, allows_unclean, withdraw},
         records::Record,
+        retention_defaults::{self, RetentionValues},
         update_features,
     },
     env::Env,
     errors::ErrorCode,
     limits::PRODUCER_ID_BLOCK,
-    types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionId, Uuid},
+    types::{BrokerEpoch, LeaderEpoch, Mono, NodeId, PartitionId, Uuid},
 };
 
 pub(crate) use self::{
@@ -43,6 +45,9 @@ use crate::{
     quorum::Quorum,
 };
 
+/// For how long after its start a controller expects the other voters to register as brokers.
+const STARTUP_GRACE: Duration = Duration::from_secs(10);
+
 /// The local controller. Its commands fail unless this node is the active controller.
 pub(crate) struct Controller<E: Env> {
     env: E,
@@ -50,13 +55,14 @@ pub(crate) struct Controller<E: Env> {
     settings: Arc<Published<Settings>>,
     /// This process has skipped the producer ids that may have been allocated without its knowledge.
     has_skipped: AtomicBool,
+    started_at: Mono,
     pub(crate) supervisor: supervisor::Supervisor<E>,
 }
 
 impl<E: Env> Controller<E> {
     pub(crate) fn new(env: E, quorum: Arc<Quorum<E>>, settings: Arc<Published<Settings>>) -> Controller<E> {
         let supervisor = supervisor::Supervisor::new(env.clone(), quorum.clone(), settings.latest());
-        Controller { env, quorum, settings, supervisor, has_skipped: false.into() }
+        Controller { started_at: env.now(), env, quorum, settings, supervisor, has_skipped: false.into() }
     }
 
     /// The settings that this node was started with.
@@ -132,15 +138,26 @@ impl<E: Env> Controller<E> {
         })
     }
 
-    /// Handles a broker's heartbeat.
+    /// Handles a broker's heartbeat, with the retention settings of its file unless its release does not send them.
     ///
     /// # Errors
     /// The broker is not registered in this epoch, or this node is not the controller.
-    pub(crate) async fn heartbeat(&self, beat: &Heartbeat) -> Result<HeartbeatReply, ErrorCode> {
+    pub(crate) async fn heartbeat(
+        &self,
+        beat: &Heartbeat,
+        retention: Option<&RetentionValues>,
+    ) -> Result<HeartbeatReply, ErrorCode> {
         let (now, unclean) = (self.env.now(), self.quorum.unclean());
         let decided = self.quorum.command(|image, sessions, end| {
             match brokers::heartbeat(image, sessions, now, beat, end, unclean) {
-                Ok((records, reply)) => (records, Ok(reply)),
+                Ok((mut records, reply)) => {
+                    records.extend(
+                        retention
+                            .iter()
+                            .flat_map(|stated| retention_defaults::update(image, beat.node, stated)),
+                    );
+                    (records, Ok(reply))
+                }
                 Err(code) => (Vec::new(), Err(code)),
             }
         });
@@ -170,7 +187,13 @@ impl<E: Env> Controller<E> {
         only_validates: bool,
     ) -> Result<(), Refusal> {
         let oldest = self.quorum.oldest_voter();
-        let decide = |image: &Image| readable(oldest, update_features(image, changes)?);
+        let decide = |image: &Image| {
+            let mut records = readable(oldest, update_features(image, changes)?)?;
+            if self.settings.latest().quorum.min_in_sync.is_none() {
+                records.extend(brokers::unset_min_in_sync(image, &records)?);
+            }
+            Ok(records)
+        };
         let decided = self.quorum.command(|image, _, _| match decide(image) {
             Ok(_) if only_validates => (Vec::new(), Ok(())),
             Ok(records) => (records, Ok(())),
@@ -272,6 +295,22 @@ impl<E: Env> Controller<E> {
         Ok(())
     }
 
+    /// Waits for the nodes that start together with this one. A topic that is created a moment too early would have fewer
+    /// replicas for its whole life.
+    async fn await_starting_brokers(&self) {
+        let settings = self.settings.latest();
+        let is_broker = settings.config.list("process.roles") != ["controller"];
+        if !is_broker || settings.topic_defaults.replication_factor.is_some() {
+            return;
+        }
+        let expected = self.quorum.members().voters.len().min(controller::REPLICAS_DEFAULT);
+        while self.quorum.image().brokers().count() < expected
+            && self.env.now().since(self.started_at) < STARTUP_GRACE
+        {
+            self.env.sleep(Duration::from_millis(20)).await;
+        }
+    }
+
     /// Creates topics and returns their images. With `validate_only`, returns the same images but writes
     /// nothing.
     pub(crate) async fn create_topics(
@@ -281,6 +320,9 @@ impl<E: Env> Controller<E> {
     ) -> Vec<Result<TopicImage, Refusal>> {
         if new.is_empty() {
             return Vec::new();
+        }
+        if new.iter().any(|(new, _)| new.replication_factor == -1 && new.assignments.is_empty()) {
+            self.await_starting_brokers().await;
         }
         let decide = |image: &Image| {
             let (records, outcomes) =
@@ -309,7 +351,13 @@ impl<E: Env> Controller<E> {
     ) -> Result<Option<TopicImage>, ErrorCode> {
         let decide = |image: &Image| {
             let found = find(image).cloned();
-            (found.iter().flat_map(controller::delete_topic).collect(), found)
+            let mut records = Vec::from_iter(found.iter().flat_map(controller::delete_topic));
+            records.extend(
+                found
+                    .iter()
+                    .flat_map(|topic| controller::store::record_deletion(image, topic, self.env.wall())),
+            );
+            (records, found)
         };
         self.quorum.command(|image, _, _| decide(image)).await
     }

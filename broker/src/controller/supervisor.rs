@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_core::{
     controller::{
-        Image,
+        Image, Sessions,
         demotion::{Demotions, Outcome},
         health_changes,
         health_view::HealthView,
@@ -102,7 +102,7 @@ impl<E: Env> Supervisor<E> {
         let settings = self.settings().demotion;
         let unclean = self.quorum.unclean();
         let heard = self.fetch_ages();
-        let decide = |image: &Image, end: i64| {
+        let decide = |image: &Image, sessions: &Sessions, end: i64| {
             let State { term, reviews_until, usage, .. } = &mut *self.state.lock();
             term.take_if(|term| term.epoch != epoch);
             let term = term.get_or_insert_with(|| EpochState {
@@ -123,8 +123,11 @@ impl<E: Env> Supervisor<E> {
                 records = health_changes::store(image, node, report);
             }
             let is_due = report.is_none_or(|(_, report)| report.latencies.urgent().next().is_some());
-            let mut outcome =
-                if is_due { term.demotions.step(now, image, settings, &heard) } else { Outcome::default() };
+            let mut outcome = if is_due {
+                term.demotions.step(now, image, settings, &heard, &sessions.unconfirmed())
+            } else {
+                Outcome::default()
+            };
             outcome.records.append(&mut records);
             // New partitions begin with all their replicas in sync.
             if !outcome.records.is_empty() || report.is_none() && term.rerouted_at != end {
@@ -138,8 +141,8 @@ impl<E: Env> Supervisor<E> {
             outcome.log.iter().for_each(|line| tracing::warn!("{line}"));
             Ok::<_, ErrorCode>(outcome)
         };
-        let decided = self.quorum.command(|image, _, end| {
-            let mut outcome = decide(image, end);
+        let decided = self.quorum.command(|image, sessions, end| {
+            let mut outcome = decide(image, sessions, end);
             (
                 outcome.as_mut().map(|outcome| std::mem::take(&mut outcome.records)).unwrap_or_default(),
                 outcome,

@@ -187,6 +187,11 @@ impl<E: Env> Groups<E> {
         }
     }
 
+    /// Applies changed settings to all coordinators. Offsets also expire in one that gets no request.
+    pub(crate) fn apply_settings(&self) {
+        self.coordinators.running().iter().for_each(|driver| self.prepare(driver));
+    }
+
     /// Applies the dynamic settings to a coordinator, and logs a warning if it has reached its group limit.
     fn prepare(&self, driver: &GroupDriver<E>) {
         let (settings, mut is_full) = (self.common.settings.latest(), false);
@@ -194,6 +199,7 @@ impl<E: Env> Groups<E> {
             let coordinator = coordinator.base_mut();
             coordinator.set_assignment_interval(settings.groups.config.consumer.assignment_interval_ms);
             coordinator.set_streams_config(settings.groups.streams);
+            coordinator.set_offsets_retention(settings.groups.config.retention_ms);
             is_full = coordinator.is_full();
         });
         if is_full {

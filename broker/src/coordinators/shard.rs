@@ -30,7 +30,7 @@ use ottla_core::{
         marker::Marker,
     },
     shard::{Decided, Decision, LogRecord, Now, Shard, Ticket, Within},
-    types::{LeaderEpoch, Mono, Offset},
+    types::{LeaderEpoch, Mono, Offset, Timestamp},
 };
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
@@ -378,6 +378,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         };
         if !decision.records.is_empty() {
             active.shard.replays_from(after.base);
+            active.shard.replays_at(self.now().wall);
         }
         for record in &decision.records {
             record.remark(|words| self.env.remark(words));
@@ -544,6 +545,7 @@ where
 {
     let view = BatchView::new(batch).ok_or("a batch is truncated")?;
     shard.replays_from(view.base_offset());
+    shard.replays_at(Timestamp(view.max_timestamp()));
     if view.is_control() {
         if let Some((producer, marker)) = view.producer_id().zip(Marker::of(&view)) {
             shard.transaction_ended(producer, marker.is_committed);

@@ -28,7 +28,7 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         let is_alone = expected == 1 && voters.has(quorum.replica());
         // Unless this is a single node, a higher default replication factor means that more brokers are
         // expected.
-        let copies = if is_alone { 1 } else { defaults.replication_factor };
+        let copies = if is_alone { 1 } else { defaults.replication_factor.unwrap_or(1) };
         let count = wanted.min(expected.max(copies));
         if count < wanted && !is_alone {
             let why = format!(

@@ -66,6 +66,10 @@ impl<'a> Caller<'a> {
 
     /// Whether an operation is allowed. Use this to filter a listing or to try an alternative: it records no denial.
     pub(crate) fn may(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
+        // A fetch may have been waiting since before its user was deleted.
+        if self.origin.lease.as_ref().is_some_and(|lease| lease.is_revoked()) {
+            return false;
+        }
         let requester = &self.origin.requester;
         requester.is_unrestricted
             || self.image().access().acls().decide(requester, operation, kind, name).is_allowed()

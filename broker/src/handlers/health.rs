@@ -7,7 +7,7 @@ use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
     health::report::{Message, Report},
-    types::NodeId,
+    types::{NodeId, is_internal},
 };
 use ottla_net::messages::generated::{
     abandon_partitions::{AbandonPartitionsRequest, AbandonPartitionsResponse, response::AbandonedPartition},
@@ -46,6 +46,16 @@ pub(super) async fn describe<E: Env>(
         description.degraded += u64::from(partition.leader.is_none() || lacks_replicas);
     }
     description.restorable_ms = broker.backup.status().and_then(|status| status.restorable_ms);
+    if description.restorable_ms.is_some() {
+        // Restore points themselves have the groups' offsets and the schemas.
+        let (image, settings) = (broker.quorum.image(), broker.settings.latest());
+        let is_in_points =
+            |name: &str| is_internal(name) || settings.config.get("schema.registry.topic") == Some(name);
+        let lacking = image
+            .topics()
+            .filter(|topic| !broker.remote.uploads(topic) && !is_in_points(topic.name.as_str()));
+        description.topics_without_backup = lacking.map(|topic| topic.name.to_string()).collect();
+    }
     if request.include_replicas {
         description.usage = broker.replicas.usage().await;
     }

@@ -46,6 +46,8 @@ pub(crate) struct Origin {
     pub(crate) meters: Meters,
     /// When the SASL session expires.
     pub(crate) session_end: Mono,
+    /// The session's lease, if its user is in the metadata.
+    pub(crate) lease: Option<Arc<crate::security::leases::Lease>>,
     /// The name of the listener.
     pub(crate) listener: Arc<str>,
     /// For whom the listener is.
@@ -77,6 +79,7 @@ impl Origin {
             is_unmigrated: false,
             meters: Meters::default(),
             session_end: Mono::NEVER,
+            lease: None,
             listener,
             listener_type,
             is_forwarded: false,

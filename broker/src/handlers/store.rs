@@ -53,7 +53,7 @@ pub(super) async fn change<E: Env>(broker: &Broker<E>, request: &ChangeStoreRequ
 pub(super) async fn adopt<E: Env>(broker: &Broker<E>, request: &AdoptStoreRequest) -> AdoptStoreResponse {
     let adopted = async {
         let bucket = broker.remote.bucket()?;
-        let is_running = Box::pin(async { heartbeat::is_running(&broker.env, bucket, &mut |_| ()).await });
+        let is_running = Box::pin(async { heartbeat::is_running(&broker.env, bucket).await });
         broker.remote.adopt(request.take_over, is_running).await
     };
     match adopted.await {

@@ -204,8 +204,7 @@ impl<E: Env> TopicApis<'_, E> {
             num_partitions: topic.partitions.len() as i32,
             replication_factor: topic.partitions.first().map_or(-1, |p| p.replicas.len() as i16),
             configs: (5 <= version).then(|| {
-                let min_in_sync = self.quorum.image().default_min_in_sync();
-                topic_configs(&self.settings.latest(), min_in_sync, &topic.configs)
+                topic_configs(&self.settings.latest(), &self.quorum.image(), &topic)
                     .iter()
                     .map(config)
                     .collect()

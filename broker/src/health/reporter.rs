@@ -92,6 +92,7 @@ impl<E: Env> Reporter<E> {
             .chain(self.ignored_denials())
             .chain(replicas.stray_conditions())
             .chain(holds)
+            .chain(replicas.node_wide().alerts.unknown_topics.lock().iter().flatten().cloned())
             .collect();
         let directories = replicas.directories();
         planted!("health/reports-no-directories": directories = Vec::new());
@@ -165,6 +166,7 @@ impl<E: Env> Reporter<E> {
                 && self.shortage().is_none()
                 && self.ignored_denials().is_none()
                 && replicas.node_wide().alerts.queue_holds.lock().is_empty()
+                && replicas.node_wide().alerts.unknown_topics.lock().as_ref().is_none_or(Vec::is_empty)
                 || self.state() == sent.state);
         if is_same {
             return Ok(());

@@ -4,7 +4,7 @@ use ottla_client::{
     check,
     link::{
         Operation,
-        settings::{PARTIAL, check_change},
+        settings::{PARTIAL, SECURITY, check_change},
     },
 };
 use ottla_core::{
@@ -127,8 +127,11 @@ pub(crate) async fn decide<E: Env>(
             return update_link(image, link, &update, env.wall());
         }
         let mut change = change(request)?;
-        if let (LinkChange::Alter(given), Some(stored)) = (&change, image.links().all().get(link)) {
+        if let (LinkChange::Alter(given), Some(stored)) = (&mut change, image.links().all().get(link)) {
             check_change(stored, given).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
+            if credentials::can_seal_stored(image, &config, stored) {
+                given.entry(SECURITY.to_owned()).or_insert_with(|| stored[SECURITY].clone());
+            }
         }
         if let LinkChange::Create(given, _) | LinkChange::Alter(given) = &mut change {
             credentials::seal(image, &config, link, given, || env.random_u64())?;

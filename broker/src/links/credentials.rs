@@ -1,6 +1,6 @@
 //! Encrypts the credentials of links in the metadata, if the nodes have `ottla.link.secret`.
 
-use ottla_client::link::settings::SECURITY;
+use ottla_client::link::settings::{SECURITY, has_credentials};
 use ottla_core::{
     config::BrokerConfig,
     controller::{Image, Refusal, links::LinkSettings, records::Feature, refuse},
@@ -30,13 +30,21 @@ pub(crate) fn check_secrets(config: &BrokerConfig) -> Result<(), String> {
 
 /// Whether the credentials in these settings are encrypted, if there are any.
 pub(super) fn is_encrypted(settings: &LinkSettings) -> Option<bool> {
-    settings.get(SECURITY).map(is_sealed)
+    settings.get(SECURITY).filter(|value| has_credentials(value)).map(is_sealed)
 }
 
-/// Encrypts the credentials that a user has given, if this node has a secret.
+/// Whether this node can encrypt credentials that an earlier release has stored in the clear. That waits for the finalized
+/// upgrade, because a rollback may lack the secret.
+pub(super) fn can_seal_stored(image: &Image, config: &BrokerConfig, stored: &LinkSettings) -> bool {
+    is_encrypted(stored) == Some(false)
+        && secret(config, SECRETS[0]).is_some()
+        && image.feature(Feature::VERSION) >= Feature::VERSION_SAFE_DEFAULTS
+}
+
+/// Encrypts the credentials that a user has given.
 ///
 /// # Errors
-/// They are encrypted already, so they may be taken from a backup. Or older nodes could not read them.
+/// This node has no secret. They are encrypted already, so they may be taken from a backup. Or older nodes could not read them.
 pub(super) fn seal(
     image: &Image,
     config: &BrokerConfig,
@@ -50,7 +58,13 @@ pub(super) fn seal(
     if is_sealed(value) {
         return refuse(ErrorCode::InvalidConfig, "Give the credentials themselves, with --source-config.");
     }
-    let Some(secret) = secret(config, SECRETS[0]) else { return Ok(()) };
+    let Some(secret) = secret(config, SECRETS[0]) else {
+        let why = format!(
+            "Credentials are stored only encrypted: give all nodes the same secret as {}, from `openssl rand -base64 32`.",
+            SECRETS[0]
+        );
+        return if has_credentials(value) { refuse(ErrorCode::InvalidConfig, why) } else { Ok(()) };
+    };
     if image.feature(Feature::VERSION) < Feature::VERSION_LINK_SECRET {
         let why = format!("{} needs format version 3: run `ottla cluster finalize`.", SECRETS[0]);
         return refuse(ErrorCode::UnsupportedVersion, why);

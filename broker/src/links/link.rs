@@ -65,6 +65,8 @@ pub(super) struct Link<E: Env> {
     pub(super) source_users: Mutex<Option<BTreeSet<String>>>,
     /// How the ACLs and quotas here differ from the source's, after they were copied.
     pub(super) access_differences: Mutex<Vec<String>>,
+    /// The access that a promotion would bring back, as of the last refresh.
+    pub(super) revived: Mutex<Vec<String>>,
     pub(super) comparisons: KeyComparisons,
     /// The current problems of each task.
     problems: Mutex<BTreeMap<&'static str, Vec<String>>>,
@@ -99,6 +101,7 @@ impl<E: Env> Link<E> {
             offsets_current_at: Mutex::default(),
             source_users: Mutex::default(),
             access_differences: Mutex::default(),
+            revived: Mutex::default(),
             comparisons: KeyComparisons::default(),
             problems: Mutex::default(),
         });
@@ -169,6 +172,7 @@ impl<E: Env> Link<E> {
         let age = self.common.env.now().since(current_at.unwrap_or(self.began));
         details.may_be_older = current_at.is_none();
         details.offsets_age = self.following(&image).next().map(|_| age);
+        details.revived.clone_from(&self.revived.lock());
         details.is_encrypted = credentials::is_encrypted(&self.settings);
         let is_missing = |user: &&String| !image.access().users().contains_key(*user);
         let users = self.source_users.lock();

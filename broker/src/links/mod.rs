@@ -18,6 +18,7 @@ mod keys;
 mod link;
 mod lookups;
 mod partition_copy;
+mod revived;
 pub(crate) mod source;
 mod topics;
 
@@ -95,6 +96,8 @@ impl<E: Env> Links<E> {
     async fn copy_now(&self, link: &Link<E>) -> (i32, i32) {
         Box::pin(topics::round(link, true, &mut Vec::new())).await;
         let has_access = Box::pin(access::copy(link)).await;
+        let revived = Box::pin(revived::find(link)).await;
+        *link.revived.lock() = revived;
         let (selected, copied) = Box::pin(groups::copy(link, &self.groups)).await;
         (if has_access { selected } else { i32::MAX }, copied)
     }

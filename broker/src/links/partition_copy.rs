@@ -24,7 +24,7 @@ use ottla_core::{
         batch::batches,
         retain::{hides_marker, is_filler},
     },
-    types::{LeaderEpoch, Mono, Offset, Uuid},
+    types::{LeaderEpoch, Mono, Offset, Timestamp, Uuid},
 };
 use ottla_net::messages::generated::describe_links::response::DescribedLinkPartition;
 
@@ -537,6 +537,7 @@ impl<E: Env> PartitionCopy<E> {
             self.append(&SourceBatches {
                 after: end,
                 batches: new,
+                arrived_at: fetched.arrived_ms.map(Timestamp),
                 end: next,
                 follow_loss: self.has_skipped,
             })?;

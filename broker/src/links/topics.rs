@@ -33,6 +33,11 @@ pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
 /// Looks at the source's topics, if this broker is in charge.
 pub(super) async fn round<E: Env>(link: &Link<E>, with_configs: bool, config_problems: &mut Vec<String>) {
     let image = link.common.replicas.image();
+    let config = link.common.settings.latest().config.clone();
+    if link.is_in_charge(&image) && super::credentials::can_seal_stored(&image, &config, &link.settings) {
+        // The controller encrypts them with any change. A failure is tried again in the next round.
+        let _ = submit(&link.common, &Operation::Alter.request(&link.name)).await;
+    }
     let is_due = link.is_in_charge(&image) && !image.links().is_done(&link.name);
     let (Ok(source), true) = (&link.source, is_due) else { return link.report("topics", Vec::new()) };
     match look(link, source, with_configs, config_problems).await {

@@ -10,6 +10,7 @@ use ottla_core::types::NodeId;
 use ottla_core::{
     controller::{Image, PartitionImage},
     env::until,
+    log::unsynced::cache_id,
     remote::Manifest,
     types::Mono,
 };
@@ -21,7 +22,9 @@ use crate::health::Reporter;
 use crate::quorum::Quorum;
 use crate::remote::Remote;
 use crate::storage::replicas::ReplicaManager;
-use crate::storage::{partition::tiering::TierState, replicas::Checkpoints};
+use crate::storage::{
+    last_mount::LastMount, log_dir::LogDir, partition::tiering::TierState, replicas::Checkpoints,
+};
 use crate::{broker::Broker, storage::partition::Partition};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
@@ -88,15 +91,47 @@ impl<E: Env> StoreCatchUp<E> {
         false
     }
 
-    /// Does the same for as long as the store responds quickly, since an old image of a volume looks like the original. The
-    /// partitions that are left out are compared once they lead.
+    /// Does the same for as long as the store responds quickly, since an old image of a volume looks like the original. If it
+    /// does not, the partitions of a directory that may be such an image lead only after their comparison.
     pub(super) async fn compare_with_store(&self, checkpoints: &[Checkpoints]) {
         for (dir, found) in self.replicas.dirs.iter().zip(checkpoints).filter(|(dir, _)| dir.is_online()) {
             let candidates = if found.clean { self.replicas.all_in(dir) } else { Vec::new() };
             empty_replicas::load(&dir.disk, &candidates);
         }
-        if let Err(why) = self.try_to_catch_up(Some(self.env.now() + COMPARISON_MAX)).await {
-            tracing::info!("the logs will be compared with the object store later: {why}");
+        let compared = self.try_to_catch_up(Some(self.env.now() + COMPARISON_MAX)).await;
+        let image = self.quorum.image();
+        for (dir, found) in self.replicas.dirs.iter().zip(checkpoints).filter(|(dir, _)| dir.is_online()) {
+            // A store that is another cluster's has nothing to compare with.
+            let may_be_snapshot = found.last_mount == LastMount::Other && !self.remote.needs_adoption();
+            // A follower is done once it has caught up. But its leader may be gone, if all volumes were put back.
+            let is_pending =
+                |p: &Arc<Partition<E>>| p.is_uploaded() && (compared.is_err() || !is_candidate(&image, p));
+            if may_be_snapshot {
+                self.replicas
+                    .all_in(dir)
+                    .into_iter()
+                    .filter(is_pending)
+                    .for_each(|p| p.manifest_check().set_behind(true));
+            }
+            match &compared {
+                Err(why) if may_be_snapshot => tracing::warn!(
+                    "a log directory has been mounted again and may be an old snapshot, so its partitions lead only once they \
+                     have been compared with the object store: {why}"
+                ),
+                Err(why) => tracing::info!("the logs will be compared with the object store later: {why}"),
+                Ok(()) => {}
+            }
+            if found.last_mount == LastMount::None || found.last_mount == LastMount::Other && compared.is_ok()
+            {
+                self.note_compared(dir).await;
+            }
+        }
+    }
+
+    async fn note_compared(&self, dir: &LogDir<E>) {
+        let (disk, cache) = (dir.disk.clone(), cache_id(&self.env, &dir.disk));
+        if let Some(Err(e)) = dir.call(async move { LastMount::write(&disk, cache).await }).await {
+            tracing::warn!("the comparison with the object store cannot be recorded: {e}");
         }
     }
 
@@ -126,15 +161,9 @@ impl<E: Env> StoreCatchUp<E> {
 
     async fn try_to_catch_up(&self, deadline: Option<Mono>) -> Result<(), String> {
         let image = self.quorum.image();
-        // A replica with a leader gets its records from there.
-        let is_candidate = |partition: &Arc<Partition<E>>| {
-            let listed = image.partition(partition.topic_id, partition.index);
-            partition.is_uploaded()
-                && listed.is_some_and(|p| p.replicas.len() == 1 || p.leader.is_none() || has_keys(partition))
-        };
         for some in self
             .replicas
-            .filter_map(|partition| is_candidate(partition).then(|| partition.clone()))
+            .filter_map(|partition| is_candidate(&image, partition).then(|| partition.clone()))
             .chunks(MANIFESTS_AT_ONCE)
         {
             let loads =
@@ -210,8 +239,7 @@ impl<E: Env> StoreCatchUp<E> {
             if image.topic_by_id(id).is_none_or(|topic| !self.remote.uploads(topic)) {
                 tracing::warn!(
                     "{}/{} belongs to no tiered topic of this copy. If the topic was created or tiered after the backup, get its \
-                     records back with `ottla topic attach` or `ottla restore --until --to`: they will be deleted after \
-                     ottla.remote.backup.retention.ms",
+                     records back with `ottla topic attach` or `ottla restore --until --to`",
                     bucket.url(),
                     keys::topic_folder(id)
                 );
@@ -219,4 +247,11 @@ impl<E: Env> StoreCatchUp<E> {
         }
         Ok(())
     }
+}
+
+/// Whether a replica is compared with the store at a start. One with a leader gets its records from there.
+fn is_candidate<E: Env>(image: &Image, partition: &Arc<Partition<E>>) -> bool {
+    let listed = image.partition(partition.topic_id, partition.index);
+    partition.is_uploaded()
+        && listed.is_some_and(|p| p.replicas.len() == 1 || p.leader.is_none() || has_keys(partition))
 }

@@ -6,10 +6,11 @@ use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
 use ottla_core::share::config::retaining_groups;
 use ottla_core::{
+    controller::health_view::HealthView,
     env::{Disk, Env, disk::Trouble, until},
     limits::INTERNAL_SEGMENT_MAX_BYTES,
     log::compaction::{Compaction, CompactionRules, DirtyRatio, Step},
-    types::{Mono, PartitionId},
+    types::{Mono, PartitionId, is_internal},
 };
 use tokio::sync::mpsc;
 
@@ -149,6 +150,9 @@ impl<E: Env> Cleaner<E> {
         let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
         resting.retain(|id, _| self.replicas.find_by_id(id.topic, id.index).is_some());
         let ratio = |partition: Arc<Partition<E>>| {
+            if partition.compaction().is_roll_due(now) && self.may_compact(&partition, resting) {
+                partition.compaction().seal_below(None, now);
+            }
             let dirty_ratio = partition
                 .compaction()
                 .dirty_ratio_after_checkpoint(now, &expiry)
@@ -231,7 +235,8 @@ impl<E: Env> Cleaner<E> {
             && self.dir.is_online()
             && !self.dir.room().is_full()
             && self.quorum.is_recent();
-        may_any && !is_moving && self.is_rested(partition, resting)
+        let is_paused = HealthView::of(&image).pauses_deletion() && !is_internal(partition.topic.as_str());
+        may_any && !is_moving && !is_paused && self.is_rested(partition, resting)
     }
 
     async fn compact_or_rest(&self, partition: &Partition<E>, resting: &mut Rests) {
@@ -328,14 +333,6 @@ impl<E: Env> Cleaner<E> {
             }
         };
         partition.compaction().compacted(to, run.generation());
-        if 0 < run.keyless() {
-            tracing::warn!(
-                "{}-{}: {} records without a key were removed: a compacted topic keeps the last record of each key",
-                partition.topic,
-                partition.index,
-                run.keyless()
-            );
-        }
         let after = partition.size_and_lag().map_or(0, |(bytes, _)| bytes);
         tracing::info!(
             target: "ottla::compaction",

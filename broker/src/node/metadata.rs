@@ -6,8 +6,10 @@ use std::{
 };
 
 use ottla_core::{
-    config,
-    controller::{Image, PartitionImage, health::is_about_brokers, records::Record},
+    config::{self, ALL_TOPICS},
+    controller::{
+        Image, PartitionImage, health::is_about_brokers, records::Record, retention_defaults, store,
+    },
     env::Env,
     log::recovery::Report,
     planted,
@@ -40,6 +42,7 @@ impl<E: Env> Broker<E> {
             match committed {
                 Ok((committed, end)) => {
                     let image = self.quorum.image();
+                    self.security.leases.update(self.quorum.published(), self.env.now());
                     self.usage.update(image.access().quotas());
                     self.note_fenced(&committed);
                     if self.stop_if_displaced(&image) {
@@ -182,14 +185,26 @@ impl<E: Env> Broker<E> {
     fn take_in_settings(&self, image: &Image) {
         let settings = self.settings.latest();
         let [all, own] = [None, Some(self.node)].map(|node| image.broker_configs(node));
-        if settings.changes.each_ref() == [all, own] {
+        let mut of_cluster = retention_defaults::overrides(image, self.node, &settings.given);
+        let is_set = settings.given.given(ALL_TOPICS).is_some()
+            || [all, own].iter().any(|set| set.contains_key(ALL_TOPICS));
+        if store::backs_up_all(image) && settings.remote.is_some() && !is_set {
+            of_cluster.insert(ALL_TOPICS.to_owned(), "true".to_owned());
+        }
+        if settings.changes.each_ref() == [all, own] && settings.of_cluster == of_cluster {
             return;
         }
         let is_first = settings.changes.iter().all(std::collections::BTreeMap::is_empty);
-        let next = settings.changed([all.clone(), own.clone()]);
+        let next = settings.changed([all.clone(), own.clone()]).with_cluster(of_cluster);
         for (name, value) in
             next.config.all_given().filter(|(name, value)| settings.config.get(name) != Some(value))
         {
+            if next.of_cluster.contains_key(name) {
+                tracing::info!(
+                    "{name} is '{value}' from now on: the cluster's value overrides this broker's"
+                );
+                continue;
+            }
             let value = config::printable(name, value);
             let effect = if config::has_effect(name) { "" } else { ", which has no effect in this release" };
             let node = if own.contains_key(name) { format!("--node {} ", self.node) } else { String::new() };
@@ -220,6 +235,7 @@ impl<E: Env> Broker<E> {
         }
         self.security.use_stores(&next.config);
         self.settings.publish(Arc::new(next));
+        self.groups.apply_settings();
     }
 
     /// Says which partitions this broker leads from now on, and in which of its own others are in sync: one of each kind, and

@@ -13,6 +13,8 @@ mod empty_replicas;
 pub mod inspect;
 mod metadata;
 mod missing;
+#[cfg(feature = "real")]
+mod mounts;
 mod moves;
 mod probing;
 #[cfg(feature = "real")]

@@ -4,7 +4,7 @@
 use std::{future::Future, path::Path, pin::Pin};
 
 use ottla_core::{config::BrokerConfig, env::Env, types::ClusterId};
-use ottla_net::env::{TokioEnv, read_config_file};
+use ottla_net::env::{TokioEnv, close_to_others, read_config_file};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -13,6 +13,7 @@ use crate::{
     node::{
         Running, checks,
         directory::find_directory,
+        mounts::MountRecord,
         restore::{Restored, from_bucket, replay, restore_all},
         survey::survey,
     },
@@ -40,7 +41,48 @@ pub fn start_unless(
     config: BrokerConfig,
     told: CancellationToken,
 ) -> Coming<Result<Option<Running<TokioEnv>>, StartError>> {
-    Box::pin(async move { Broker::start_unless(env, config, &told).await })
+    Box::pin(async move {
+        let (mut config, dirs) = (config.clone(), config.log_dirs());
+        if has_lost_a_mount(&config)? {
+            // The node may still join a cluster that exists, as after the replacement of its disk.
+            config.set("ottla.form.cluster", "false").expect("the value is legal");
+        }
+        if let Some(dir) = config.get("ottla.remote.storage.url").and_then(|url| url.strip_prefix("file://"))
+        {
+            close_to_others(Path::new(dir));
+        }
+        let running = Broker::start_unless(env, config, &told).await?;
+        for record in dirs.iter().filter(|_| running.is_some()).filter_map(|dir| MountRecord::of(dir)) {
+            if let Err(e) = record.write() {
+                tracing::warn!(
+                    "{}: {e}: a later start will not notice if the disk is not mounted",
+                    record.file.display()
+                );
+            }
+        }
+        Ok(running)
+    })
+}
+
+/// Whether a log directory was on a disk that is not mounted now.
+///
+/// # Errors
+/// That is so, and a standalone node would start a new cluster in its place.
+fn has_lost_a_mount(config: &BrokerConfig) -> Result<bool, StartError> {
+    let dirs = config.log_dirs();
+    let mut records = dirs.iter().filter_map(|dir| MountRecord::of(dir));
+    let Some((mount, file)) = records.find_map(|record| Some((record.lost()?, record.file))) else {
+        return Ok(false);
+    };
+    let has_data = dirs.iter().any(|dir| Path::new(dir).join(META_FILE).is_file());
+    if !has_data && checks::check(config, &|_| false)?.0.is_standalone {
+        return Err(StartError::Refused(format!(
+            "log.dirs: the data was on a disk at {}, which is not mounted there: mount it, or remove {} to start an empty cluster",
+            mount.display(),
+            file.display()
+        )));
+    }
+    Ok(true)
 }
 
 /// Checks a broker's settings, without changing anything.
@@ -71,6 +113,7 @@ pub fn security_warnings(env: &TokioEnv, config: &BrokerConfig) -> Result<Vec<St
 /// # Errors
 /// A directory belongs to another program, node or cluster, or cannot be read.
 pub fn check_directory(env: &TokioEnv, config: &BrokerConfig) -> Result<(), StartError> {
+    has_lost_a_mount(config)?;
     let (topology, dirs) = checks::check(config, &|_| false)?;
     let dir = survey(env, config, &topology, dirs, &[])?.primary.name;
     let disk = env.open_disk(&dir).map_err(|e| StartError::disk(&format!("opening log.dirs {dir}"), e))?;

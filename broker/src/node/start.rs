@@ -9,8 +9,10 @@ use std::{
 
 use ottla_core::{
     config::BrokerConfig,
+    controller::health_view::HealthView,
     controller::restore::PRODUCER_IDS_BETWEEN,
     env::{Disk, Env, OpenMode, disk::replace_file, until},
+    health::Condition,
     log::unsynced::cache_id,
     types::{BrokerEpoch, ProducerId, Uuid},
 };
@@ -113,8 +115,10 @@ struct Entrance<'a, E: Env> {
 async fn open<E: Env>(env: &E, config: BrokerConfig) -> Result<Opened<E>, StartError> {
     let config = Arc::new(config);
     // Whether the directory is new shows once it is open.
-    let (topology, dirs) = check(&config, &|_| false)?;
-    let security = Arc::new(NodeSecurity::load(&config, &topology, &|path| env.read_config_file(path))?);
+    let (mut topology, dirs) = check(&config, &|_| false)?;
+    let mut security = NodeSecurity::load(&config, &topology, &|path| env.read_config_file(path))?;
+    security.confine_controller_listener(&config, &mut topology);
+    let security = Arc::new(security);
     security.exposures.iter().for_each(|exposure| tracing::warn!("{exposure}"));
     security.fetch_keys(env).await?;
     let hung = probing::find_hung(env, dirs.iter().map(|dir| dir.name.clone()).collect()).await;
@@ -567,10 +571,15 @@ impl<E: Env> Broker<E> {
         let next_producer = ProducerId(self.quorum.image().next_producer_id());
         // Metadata that was restored from a backup is older than the logs, too.
         let is_copy = checkpoints.iter().any(|found| found.is_copy);
+        let has_others = 1 < self.quorum.image().brokers().count();
+        if is_copy && !has_others && HealthView::of(&self.quorum.image()).is_tracked() {
+            let cause = "the node was started from a backup, whose settings may be out of date";
+            self.replicas.node_wide().alerts.raise(Condition::metadata_outdated(cause));
+            self.health.flush().await;
+        }
         if is_copy || Some(next_producer) <= report.last_producer {
             self.settle_copy(report.last_producer).await?;
         }
-        let has_others = 1 < self.quorum.image().brokers().count();
         if is_copy && !has_others {
             self.groups.set_restoring(true);
             self.env.spawn("correct-offsets", self.groups.clone().correct_offsets());

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_core::{
-    controller::PartitionImage,
+    controller::{PartitionImage, REPLICAS_DEFAULT},
     env::Env,
     types::{PartitionIndex, Uuid},
 };
@@ -14,7 +14,8 @@ use crate::broker::Broker;
 pub(super) fn ignored_min_in_sync<E: Env>(broker: &Broker<E>) {
     const SETTING: &str = "min.insync.replicas";
     let settings = broker.settings.latest();
-    let (counts, own) = (broker.quorum.image().default_min_in_sync(), settings.quorum.min_in_sync);
+    let (counts, own) =
+        (broker.quorum.image().default_min_in_sync(REPLICAS_DEFAULT), settings.quorum.min_in_sync);
     if let Some(own) = own.filter(|own| i64::from(*own) != counts as i64) {
         tracing::warn!(
             "{SETTING}: the effective value is {counts}, not this broker's {own}: set it on the \

@@ -203,7 +203,7 @@ impl<'a, E: Env> Reader<'a, E> {
         let request =
             ReadRequest { from, max_bytes: bytes_max, at_least_one: true, mode, allows_follower: false };
         let Queue { context, log, has_loaded, .. } = self.queue;
-        let TieredRead { positions, records, aborted, is_pending } =
+        let TieredRead { positions, records, aborted, is_pending, .. } =
             context.reads.read(log, request, Some(has_loaded)).map_err(Obstacle::Failed)?;
         if positions.epoch != self.bounds.epoch {
             return Err(Obstacle::Failed(ErrorCode::NotLeaderOrFollower));

@@ -124,7 +124,10 @@ impl<E: Env> ActiveController<E> {
         }
         // If this controller does not configure `min.insync.replicas`, keep the previous controller's value
         // so that durability is not weakened.
-        let min_in_sync = self.settings.min_in_sync.unwrap_or(image.controllers_min_in_sync().max(1));
+        let may_be_unset =
+            image.cluster_id().is_none() || image.feature(Feature::VERSION) >= Feature::VERSION_SAFE_DEFAULTS;
+        let previous = image.controllers_min_in_sync().max(i32::from(!may_be_unset));
+        let min_in_sync = self.settings.min_in_sync.unwrap_or(previous);
         records.extend(brokers::defaults(image, min_in_sync));
         records
     }

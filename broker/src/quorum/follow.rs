@@ -168,7 +168,7 @@ impl<E: Env> Follower<E> {
             .quorum
             .partition
             .as_follower()
-            .append_fetched(self.epoch, records, high_watermark, now)
+            .append_fetched(self.epoch, records, None, high_watermark, now)
             .ok()?;
         let noted = voters.apply(records, from, end);
         drop(voters);

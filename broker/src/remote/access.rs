@@ -234,7 +234,9 @@ impl<E: Env> Access<E> {
 
     /// Stores the store's id in the metadata. Fails if a broker with another store was first.
     pub(super) async fn bind(&self, generation: u32) -> Result<(), BucketError> {
-        let bind = Bind { store: self.bucket.ensure_id().await?.0.to_vec(), generation };
+        let is_unused = self.bucket.list_folders(keys::TOPICS).await?.is_empty()
+            && self.bucket.list_folders(keys::BACKUP).await?.is_empty();
+        let bind = Bind { store: self.bucket.ensure_id().await?.0.to_vec(), generation, is_unused };
         let unbound = |why: &str| BucketError::unbound(self.bucket.url(), why);
         self.channel
             .change_store(&Change { bind: Some(bind), ..Change::default() })

@@ -190,7 +190,11 @@ impl<E: Env> Copier<E> {
         };
         match producers {
             Ok(producers) => {
-                let segment = upload.finish(range.aborted, producers).await.map_err(CopyError::Bucket)?;
+                let segment = upload
+                    .finish(range.aborted, producers)
+                    .await
+                    .map_err(CopyError::Bucket)?
+                    .with_arrival(range.arrived_at);
                 Ok(Copied { segment, is_sparse, has_transactions, last_batch_crc })
             }
             Err(error) => {

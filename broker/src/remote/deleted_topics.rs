@@ -1,8 +1,8 @@
 //! Deletes the objects of deleted topics, `ottla.remote.backup.retention.ms` after their deletion was noticed.
 //!
-//! A topic is created before its first object is written. If metadata from after a listing lacks a listed topic, that topic has
-//! therefore been deleted. An empty marker, `deleted/TOPIC-ID.GENERATION.TIME`, keeps the time across restarts. It counts only in
-//! its generation, since a restore may bring the topic back.
+//! Only a deletion that the metadata records counts. A topic that is merely unknown may be newer than restored metadata, so its
+//! objects stay, and health names it. An empty marker, `deleted/TOPIC-ID.GENERATION.TIME`, keeps the time of a deletion across
+//! restarts. It counts only in its generation, since a restore may bring the topic back.
 //!
 //! Any broker may do this. Each waits for those with lower ids, so normally the first does, and the others find nothing left.
 
@@ -12,11 +12,12 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::types::PartitionId;
 use ottla_core::{
+    controller::{health_view::HealthView, store},
     env::{Env, until},
+    health::{Condition, Severity},
     remote::keys,
-    types::{Timestamp, Uuid},
+    types::{PartitionId, Timestamp, Uuid},
 };
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -29,6 +30,8 @@ const MARKERS: &str = "deleted/";
 const TURN: Duration = Duration::from_secs(30);
 /// The pause after a failure, and while the metadata is not recent.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
+/// How many unknown topics health names.
+const NAMED_MAX: usize = 10;
 
 /// The record of a topic's deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,22 +58,18 @@ impl Marker {
 pub(super) struct DeletedTopics<E: Env> {
     common: Common<E>,
     access: Arc<Access<E>>,
-    retention_ms: i64,
     /// The time of the oldest marker whose topic is still stored.
     oldest: Mutex<Option<Timestamp>>,
     wanted: Notify,
 }
 
 impl<E: Env> DeletedTopics<E> {
-    pub(super) fn new(common: &Common<E>, access: Arc<Access<E>>, retention: Duration) -> DeletedTopics<E> {
-        let retention_ms = retention.as_millis() as i64;
-        DeletedTopics {
-            common: common.clone(),
-            access,
-            retention_ms,
-            oldest: Mutex::default(),
-            wanted: Notify::new(),
-        }
+    pub(super) fn new(common: &Common<E>, access: Arc<Access<E>>) -> DeletedTopics<E> {
+        DeletedTopics { common: common.clone(), access, oldest: Mutex::default(), wanted: Notify::new() }
+    }
+
+    fn retention_ms(&self) -> i64 {
+        self.common.backup_retention().as_millis() as i64
     }
 
     /// Asks for a scan, because a topic that may have objects is gone.
@@ -86,7 +85,7 @@ impl<E: Env> DeletedTopics<E> {
     }
 
     fn is_due(&self, at: Timestamp) -> bool {
-        self.common.clock.expiry().is_over(at, self.retention_ms)
+        self.common.clock.expiry().is_over(at, self.retention_ms())
     }
 
     /// Scans the bucket at the start and when asked to, and passes the topics that it has to `found`. Never returns.
@@ -136,6 +135,7 @@ impl<E: Env> DeletedTopics<E> {
         let is_unknown = |topic: &Uuid| channel.quorum.image().topic_by_id(*topic).is_none();
         topics.retain(|topic| is_unknown(topic) && !emptied.contains(topic));
         if topics.is_empty() && self.markers().await?.is_empty() {
+            self.report_unknown(&[]).await?;
             return Ok(false);
         }
         env.sleep(channel.quorum.staleness_max()).await;
@@ -154,13 +154,19 @@ impl<E: Env> DeletedTopics<E> {
                 .filter(|(topic, own)| is_unknown(topic) && is_marked(own))
                 .map(|(topic, _)| *topic),
         );
-        let (mut oldest, mut has_deleted) = (None::<Timestamp>, false);
+        let image = channel.quorum.image();
+        let is_paused = HealthView::of(&image).pauses_deletion();
+        // Format version 5 records no deletions.
+        let is_recorded = |topic: Uuid| store::is_deleted(&image, topic) || !store::is_tracked(&image);
+        // Release 0.3.0 marked every unknown topic, also under outdated metadata.
+        let is_void = |marker: &Marker| is_paused && !is_recorded(marker.topic);
+        let (mut oldest, mut has_deleted, mut unknown) = (None::<Timestamp>, false, Vec::new());
         for topic in topics {
             let mut own = markers.get(&topic).cloned().unwrap_or_default();
-            own.retain(|marker| marker.generation == generation);
+            own.retain(|marker| marker.generation == generation && !is_void(marker));
             let marked = own.iter().map(|marker| marker.at).min();
             let at = match marked {
-                Some(at) if self.is_due(at) => {
+                Some(at) if self.is_due(at) && !is_paused => {
                     self.delete_topic(topic).await?;
                     let keys: Vec<String> = own.iter().map(Marker::key).collect();
                     delete_all(&self.access, &keys).await?;
@@ -172,13 +178,17 @@ impl<E: Env> DeletedTopics<E> {
                     emptied.insert(topic);
                     continue;
                 }
+                None if !is_recorded(topic) => {
+                    unknown.push(topic);
+                    continue;
+                }
                 None => {
                     let marker = Marker { topic, generation, at: clock.wall(env) };
                     bucket.create(&marker.key(), Vec::new()).await?;
                     let (url, folder) = (bucket.url(), keys::topic_folder(topic));
-                    let due = Timestamp(marker.at.0.saturating_add(self.retention_ms));
+                    let due = Timestamp(marker.at.0.saturating_add(self.retention_ms()));
                     tracing::info!(
-                        "{url}/{folder} belongs to no topic any more, and will be deleted after {due}"
+                        "{url}/{folder} belongs to a deleted topic, and will be deleted after {due}"
                     );
                     marker.at
                 }
@@ -189,11 +199,36 @@ impl<E: Env> DeletedTopics<E> {
         let void: Vec<String> = markers
             .values()
             .flatten()
-            .filter(|marker| marker.generation < generation || !is_unknown(&marker.topic))
+            .filter(|marker| marker.generation < generation || !is_unknown(&marker.topic) || is_void(marker))
             .map(Marker::key)
             .collect();
         delete_all(&self.access, &void).await?;
+        self.report_unknown(&unknown).await?;
         Ok(has_deleted)
+    }
+
+    /// Names the topics that have objects, and that the metadata neither has nor records as deleted.
+    async fn report_unknown(&self, topics: &[Uuid]) -> Result<(), Problem> {
+        let (bucket, mut names) = (&self.access.bucket, Vec::new());
+        for &topic in topics.iter().take(NAMED_MAX) {
+            let manifest = match bucket.partitions(topic).await?.first() {
+                Some(partition) => bucket.manifest(*partition).await?,
+                None => None,
+            };
+            names.push(manifest.map_or_else(|| topic.to_string(), |manifest| manifest.topic().to_string()));
+        }
+        let (url, count, names) = (bucket.url(), topics.len(), names.join(", "));
+        let condition = Condition::new(
+            "unknown-topics",
+            "cluster",
+            format!(
+                "{url} has topics that this cluster does not know and has not deleted, {count} in all: {names}"
+            ),
+            "get each back with `ottla topic attach NAME`. To discard it, then run `ottla topic delete NAME`",
+        );
+        let conditions = Vec::from_iter((count > 0).then(|| condition.with_severity(Severity::Warning)));
+        *self.common.replicas.node_wide().alerts.unknown_topics.lock() = Some(conditions);
+        Ok(())
     }
 
     async fn markers(&self) -> Result<BTreeMap<Uuid, Vec<Marker>>, Problem> {
@@ -207,7 +242,7 @@ impl<E: Env> DeletedTopics<E> {
 
     /// Fails if the deletion of a topic's objects may begin before the topic is back.
     pub(super) async fn check_retained(&self, topic: Uuid, generation: u32) -> Result<(), Problem> {
-        let margin_ms = (self.retention_ms / 2).min(2 * TURN.as_millis() as i64);
+        let margin_ms = (self.retention_ms() / 2).min(2 * TURN.as_millis() as i64);
         let markers = self.markers().await?.remove(&topic).unwrap_or_default();
         if markers
             .iter()

@@ -146,6 +146,11 @@ impl<E: Env> History<'_, E> {
         Ok(())
     }
 
+    pub(crate) fn is_sole_replica(&self) -> bool {
+        let image = self.common.replicas.image();
+        image.partition(self.partition.topic_id, self.partition.index).is_some_and(|p| p.replicas.len() == 1)
+    }
+
     /// Reports that the replica has been put back to an earlier state, in which it ends at `log_end`.
     pub(crate) fn report_outdated(&self, log_end: Offset) {
         let Partition { topic, index, .. } = &**self.partition;
@@ -229,7 +234,7 @@ impl<E: Env> History<'_, E> {
                 }
                 let reached = partition
                     .as_follower()
-                    .append_fetched(log.epoch, &records.slice(at..), end, common.env.wall())
+                    .append_fetched(log.epoch, &records.slice(at..), entry.arrived_at, end, common.env.wall())
                     .map_err(changed)?;
                 partition.wait_until_persisted(reached).await.map_err(changed)?;
             }

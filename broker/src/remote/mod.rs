@@ -75,8 +75,7 @@ impl<E: Env> Remote<E> {
         };
         let store = config.ok_or_else(unconfigured).and_then(|config| {
             let access = Arc::new(Access::open(&common.env, common.channel.clone(), &config.store)?);
-            let deleted_topics =
-                Arc::new(DeletedTopics::new(common, access.clone(), config.backup_retention));
+            let deleted_topics = Arc::new(DeletedTopics::new(common, access.clone()));
             let scheduler = Scheduler::new(Context::new(common, access.clone(), config));
             Ok(Store { access, scheduler, deleted_topics })
         });

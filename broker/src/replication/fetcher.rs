@@ -24,7 +24,7 @@ use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
     planted,
-    types::{LeaderEpoch, Mono, NodeId, Offset, PartitionId, PartitionIndex, Uuid},
+    types::{LeaderEpoch, Mono, NodeId, Offset, PartitionId, PartitionIndex, Timestamp, Uuid},
 };
 use ottla_net::messages::{
     ApiKey,
@@ -815,8 +815,14 @@ impl<E: Env> Fetcher<E> {
             );
             return all.replicas.truncate(partition, at.epoch, open, false).await.map(|()| None);
         }
-        let appended =
-            partition.as_follower().append_fetched(at.epoch, &records, high_watermark, all.env.wall());
+        let arrived_at = (data.arrived_ms >= 0).then_some(Timestamp(data.arrived_ms));
+        let appended = partition.as_follower().append_fetched(
+            at.epoch,
+            &records,
+            arrived_at,
+            high_watermark,
+            all.env.wall(),
+        );
         // Adopt the leader's log start offset even if the disk is full, because that frees space.
         if matches!(appended, Ok(_) | Err(ErrorCode::KafkaStorageError)) {
             partition.as_follower().follow_log_start(Offset(data.log_start_offset));

@@ -143,6 +143,10 @@ impl<E: Env> RemoteStarts<E> {
                 "the manifest is from after leader epoch {epoch}: this broker's metadata is out of date"
             ));
         }
+        // No other replica can have uploaded what a sole one lacks.
+        if history.is_sole_replica() {
+            history.report_outdated(log.log_end);
+        }
         Ok(history.catch_up(&log, end).await?)
     }
 

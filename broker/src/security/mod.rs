@@ -4,6 +4,7 @@
 //! principal, which is `User:ANONYMOUS` if nobody has authenticated.
 
 pub(crate) mod audit;
+pub(crate) mod leases;
 pub(crate) mod listener;
 pub(crate) mod meters;
 pub(crate) mod refresh;

@@ -21,13 +21,14 @@ use super::listener::{ListenerSecurity, client_of};
 use crate::common::{
     StartError,
     error::Mistakes,
-    topology::{ListenerType, Topology, address, protocol_of},
+    topology::{ListenerSpec, ListenerType, Topology, address, protocol_of},
 };
 
 const MIGRATION: &str = "ottla.security.migration";
 const INITIAL_USERS: &str = "ottla.scram.initial.users";
 const HTTP: &str = "ottla.http.security.listener";
 const REAUTHENTICATION: &str = "connections.max.reauth.ms";
+const OPEN_CONTROLLERS: &str = "ottla.controller.allow.anonymous";
 const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
 pub(crate) const DAY_MS: i64 = 86_400_000;
 /// A certificate that expires within this many days gets a warning.
@@ -37,6 +38,9 @@ pub(crate) struct NodeSecurity {
     pub(crate) listeners: Vec<Arc<ListenerSecurity>>,
     /// The listener whose TLS and users the HTTP server shares.
     pub(crate) http: Option<Arc<ListenerSecurity>>,
+    /// Without that, the listener whose users may log in on the HTTP port to see the names in the metrics.
+    pub(crate) http_login: Option<Arc<ListenerSecurity>>,
+    pub(crate) leases: super::leases::Leases,
     pub(crate) to_controllers: Security,
     pub(crate) to_brokers: Security,
     /// The listeners whose settings these two have.
@@ -54,6 +58,13 @@ pub(crate) struct NodeSecurity {
 
 fn refused<T>(result: Result<T, String>) -> Result<T, StartError> {
     result.map_err(StartError::Refused)
+}
+
+/// The host of the only voter, if that is a loopback address.
+fn lone_voter_host(config: &BrokerConfig) -> Option<String> {
+    let [voter] = &config.list("controller.quorum.voters")[..] else { return None };
+    let host = voter.split_once('@')?.1.rsplit_once(':')?.0.trim_matches(['[', ']']);
+    is_loopback(host).then(|| host.to_owned())
 }
 
 impl NodeSecurity {
@@ -83,6 +94,8 @@ impl NodeSecurity {
             listeners,
             policy,
             http: None,
+            http_login: None,
+            leases: Default::default(),
             to_controllers: Security::default(),
             to_brokers: Security::default(),
             controller_listener: controller.clone(),
@@ -99,7 +112,13 @@ impl NodeSecurity {
                 found.ok_or_else(|| format!("{HTTP}: this node has no listener {name} with TLS or SASL")),
             )?);
         }
+        let for_clients = node
+            .listeners
+            .iter()
+            .filter(|own| own.protocol.has_sasl() && !own.name.eq_ignore_ascii_case(&controller));
+        node.http_login = for_clients.min_by_key(|own| own.sasl.mechanisms == [Mechanism::Gssapi]).cloned();
         if !topology.is_standalone {
+            refused(node.check_controllers(config, topology))?;
             if is_secured {
                 refused(node.check_quorum(config, topology, &controller))?;
             }
@@ -116,6 +135,47 @@ impl NodeSecurity {
 
     pub(crate) fn listener(&self, name: &str) -> Option<&Arc<ListenerSecurity>> {
         self.listeners.iter().find(|listener| listener.name.eq_ignore_ascii_case(name))
+    }
+
+    fn admits_anyone(&self, listener: &ListenerSecurity) -> bool {
+        let anonymous = self.policy.requester(ANONYMOUS, "");
+        listener.is_open && (anonymous.is_unrestricted || anonymous.is_allowed_without_acl)
+    }
+
+    /// Returns the index of a controller listener through which other hosts could bypass this node's security.
+    fn open_controller_listener(&self, config: &BrokerConfig, topology: &Topology) -> Option<usize> {
+        let all = || topology.listeners.iter().zip(&self.listeners);
+        let mut others = all().filter(|(spec, _)| spec.listener_type != ListenerType::Controllers).peekable();
+        let is_secured = match others.peek() {
+            Some(_) => others.any(|(_, listener)| !self.admits_anyone(listener)),
+            None => self.policy.is_enforced(),
+        };
+        let is_open = |(spec, listener): (&ListenerSpec, &Arc<ListenerSecurity>)| {
+            spec.listener_type == ListenerType::Controllers
+                && !is_loopback(&spec.host)
+                && self.admits_anyone(listener)
+        };
+        all().position(is_open).filter(|_| is_secured && !config.boolean(OPEN_CONTROLLERS))
+    }
+
+    fn check_controllers(&self, config: &BrokerConfig, topology: &Topology) -> Result<(), String> {
+        match self.open_controller_listener(config, topology) {
+            Some(at) if lone_voter_host(config).is_none() => Err(format!(
+                "listeners: anyone who reaches {} could take over the cluster: require certificates or SASL on it, or on a \
+                 private network set {OPEN_CONTROLLERS}=true",
+                topology.listeners[at].name
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Binds an open controller listener to the loopback address at which the only voter expects it.
+    pub(crate) fn confine_controller_listener(&mut self, config: &BrokerConfig, topology: &mut Topology) {
+        if let Some((at, host)) = self.open_controller_listener(config, topology).zip(lone_voter_host(config))
+        {
+            topology.listeners[at].host = host;
+            self.exposures = self.find_exposures(config, topology);
+        }
     }
 
     /// Voters elect a leader before they know the cluster's users and ACLs, so they must accept each other without them.
@@ -175,8 +235,7 @@ impl NodeSecurity {
             topology.listeners.iter().zip(&self.listeners).filter(|(spec, _)| !is_loopback(&spec.host))
         {
             let name = format!("the listener {} on {}", spec.name, address(&spec.host, spec.port));
-            let anonymous = self.policy.requester(ANONYMOUS, "");
-            if listener.is_open && (anonymous.is_unrestricted || anonymous.is_allowed_without_acl) {
+            if self.admits_anyone(listener) {
                 let harm = if spec.listener_type == ListenerType::Controllers {
                     "take over the cluster"
                 } else {
@@ -204,13 +263,6 @@ impl NodeSecurity {
             {
                 found.push(format!("ssl.client.auth does not apply to the SASL listener {}: set listener.name.{}.ssl.client.auth", listener.name, listener.name.to_lowercase()));
             }
-        }
-        let http = config.get("ottla.http.listener").and_then(|address| address.rsplit_once(':'));
-        if self.policy.is_enforced()
-            && self.http.is_none()
-            && http.is_some_and(|(host, _)| !is_loopback(host.trim_matches(['[', ']'])))
-        {
-            found.push(format!("the HTTP port is open, and its metrics name topics and groups: set {HTTP}"));
         }
         found.extend(self.is_migrating.then(|| format!("plaintext connections may do everything while {MIGRATION} is set: remove it once all clients use TLS")));
         found

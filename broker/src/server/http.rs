@@ -6,7 +6,8 @@
 use std::{sync::Arc, time::Duration};
 
 use ottla_core::{
-    acl::Operation,
+    acl::{ANONYMOUS, CLUSTER, Operation, ResourceType},
+    env::net::is_loopback,
     env::{Env, Listener},
 };
 use ottla_http::{
@@ -16,7 +17,11 @@ use ottla_http::{
 };
 use ottla_net::messages::ApiId;
 
-use super::{http_users::HttpUsers, readiness::Readiness, scrape::Scraper};
+use super::{
+    http_users::HttpUsers,
+    readiness::Readiness,
+    scrape::{Scraper, names::without_names},
+};
 use crate::{
     broker::{Broker, pages::HttpPages},
     handlers::caller::Caller,
@@ -76,10 +81,39 @@ impl<E: Env> Service for Endpoints<E> {
 }
 
 impl<E: Env> Endpoints<E> {
+    /// Whether a client without credentials could describe the cluster through a Kafka listener.
+    fn may_anyone_describe(&self) -> bool {
+        let (security, image) = (&self.broker.security, self.broker.quorum.image());
+        let anonymous = security.policy.requester(ANONYMOUS, "");
+        let is_allowed = || {
+            self.broker.quorum.has_caught_up()
+                && image
+                    .access()
+                    .acls()
+                    .decide(&anonymous, Operation::Describe, ResourceType::Cluster, CLUSTER)
+                    .is_allowed()
+        };
+        !security.policy.is_enforced()
+            || security.listeners.iter().any(|listener| listener.is_open)
+                && (anonymous.is_unrestricted || is_allowed())
+    }
+
     async fn may_describe(&self, head: &Parts, peer: &Peer) -> Result<bool, Response> {
         let broker = &*self.broker;
-        let Some(listener) = &broker.security.http else { return Ok(true) };
         let is_probe = matches!(head.uri.path(), "/healthz" | "/readyz");
+        let has_login = head.headers.contains_key(header::AUTHORIZATION);
+        let listener = match (&broker.security.http, &broker.security.http_login) {
+            (Some(listener), _) => listener,
+            _ if self.may_anyone_describe() => return Ok(true),
+            (None, Some(listener))
+                if has_login && listener.protocol.has_tls() && !is_loopback(&peer.host) =>
+            {
+                let why = "this port takes passwords from other hosts only with TLS: set ottla.http.security.listener\n";
+                return if is_probe { Ok(false) } else { Err(text(StatusCode::UNAUTHORIZED, why)) };
+            }
+            (None, Some(listener)) if has_login => listener,
+            (None, _) => return Ok(false),
+        };
         let origin = self.users.authenticate(broker, listener, head, peer).await;
         let is_allowed = origin.map(|origin| {
             let caller = Caller { action: "HTTP", ..Caller::new(broker, &origin, ApiId::DescribeCluster) };
@@ -124,13 +158,14 @@ impl<E: Env> Endpoints<E> {
                 (None, true) => text(StatusCode::OK, format!("ready\n{}", self.readiness.warnings())),
                 (None, false) => text(StatusCode::OK, "ready\n"),
             },
-            "/metrics" => response(
-                StatusCode::OK,
-                "text/plain; version=0.0.4; charset=utf-8",
-                Scraper::of(&self.broker).scrape().await,
-            ),
+            "/metrics" => {
+                let all = Scraper::of(&self.broker).scrape().await;
+                let shown = if may_describe { all } else { without_names(&all).into() };
+                response(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", shown)
+            }
             "/" if let Some(why) = self.readiness.why_not_ready() => {
-                text(StatusCode::SERVICE_UNAVAILABLE, format!("this node is not ready: {why}\n"))
+                let why = if may_describe { format!(": {why}") } else { String::new() };
+                text(StatusCode::SERVICE_UNAVAILABLE, format!("this node is not ready{why}\n"))
             }
             _ => text(StatusCode::NOT_FOUND, "try /metrics, /healthz or /readyz\n"),
         }

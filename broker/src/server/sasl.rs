@@ -1,6 +1,6 @@
 //! The SASL requests of one authentication, whether it is a connection's first or a later one (KIP-368).
 
-use std::{net::IpAddr, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::{BufMut, Bytes};
 use ottla_core::acl::Requester;
@@ -31,7 +31,7 @@ use crate::{
         Decoded, decode, refuse,
         request::{Close, Origin, Reply, Request},
     },
-    security::listener::ListenerSecurity,
+    security::{leases::Lease, listener::ListenerSecurity},
 };
 
 /// Longer sessions would overflow the clocks of clients.
@@ -44,6 +44,14 @@ pub(super) struct Users<'a, E: Env> {
     pub(super) listener_type: ListenerType,
 }
 
+impl<E: Env> Users<'_, E> {
+    /// The credential with which voters log in to each other before they have the metadata.
+    fn own_credential(&self, user: &str, scram: Scram) -> Option<&Credential> {
+        let (own, credential) = self.listener.own_user.get(&scram)?;
+        (own == user && self.listener_type == ListenerType::Controllers).then_some(credential)
+    }
+}
+
 impl<E: Env> Context for Users<'_, E> {
     fn now(&self) -> Timestamp {
         self.broker.env.wall()
@@ -54,13 +62,11 @@ impl<E: Env> Context for Users<'_, E> {
     }
 
     fn credential(&self, user: &str, scram: Scram) -> Option<Credential> {
-        match self.listener.own_user.get(&scram) {
-            Some((own, credential)) if own == user && self.listener_type == ListenerType::Controllers => {
-                Some(credential.clone())
-            }
+        match self.own_credential(user, scram) {
+            Some(credential) => Some(credential.clone()),
             // An old snapshot may have users that were deleted since.
-            _ if !self.broker.quorum.has_caught_up() => None,
-            _ => {
+            None if !self.broker.quorum.has_caught_up() => None,
+            None => {
                 Credential::decode(self.broker.quorum.image().access().users().get(user)?.get(scram.name())?)
             }
         }
@@ -73,10 +79,12 @@ impl<E: Env> Context for Users<'_, E> {
 }
 
 /// What a successful authentication establishes.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(super) struct Session {
     mechanism: Mechanism,
     pub(super) expires: Option<Mono>,
+    /// Only users in the metadata have one.
+    pub(super) lease: Option<Arc<Lease>>,
 }
 
 /// An authentication in progress.
@@ -168,7 +176,8 @@ impl Dialog {
         let (enabled, wanted) =
             (&users.listener.sasl.mechanisms, request.unguarded::<SaslHandshakeRequest>()?.mechanism);
         self.mechanism = enabled.iter().copied().find(|mechanism| {
-            wanted == mechanism.name() && self.renewed.is_none_or(|session| session.mechanism == *mechanism)
+            wanted == mechanism.name()
+                && self.renewed.as_ref().is_none_or(|session| session.mechanism == *mechanism)
         });
         self.is_bare = request.version == 0;
         self.relayed_for =
@@ -284,9 +293,16 @@ impl Dialog {
             .map(|time| SESSION_MAX.min(*time));
         let expires = lifetime.map(|time| users.broker.env.now() + time);
         ottla_core::planted!("sasl/session-never-expires": expires = None);
+        let lease = match mechanism {
+            Mechanism::Scram(scram) if users.own_credential(&user, scram).is_none() => {
+                let Broker { security, quorum, env, .. } = users.broker;
+                Some(security.leases.grant(quorum.published(), &user, scram.name(), env.now()))
+            }
+            _ => None,
+        };
         let session_lifetime_ms = lifetime.map_or(0, |time| time.as_millis() as i64);
         (
-            Progress::Done(requester, Session { mechanism, expires }),
+            Progress::Done(requester, Session { mechanism, expires, lease }),
             SaslAuthenticateResponse { session_lifetime_ms, auth_bytes: text.into(), ..Default::default() },
         )
     }

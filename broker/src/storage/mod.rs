@@ -5,6 +5,7 @@ mod backlog;
 mod buffer_space;
 mod descriptors;
 pub(crate) mod flusher;
+pub(crate) mod last_mount;
 pub(crate) mod log_dir;
 pub(crate) mod original;
 pub(crate) mod partition;

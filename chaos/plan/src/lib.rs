@@ -1,6 +1,7 @@
 //! A plan: all that a run does. It is drawn from a seed, or read from a text that was edited by hand.
 
 mod aim;
+mod defaults;
 mod draw;
 mod erratic;
 mod faults;
@@ -31,6 +32,7 @@ use serde::{Deserialize, Serialize};
 use self::section::Section;
 pub use self::{
     aim::{Api, Damage, Fate, File, Operations, Point, Step, Topic},
+    defaults::{DefaultsPlan, OddFile},
     erratic::ErraticPlan,
     hold::{HoldPlan, LongOperation, Meanwhile},
     machine::MachinePlan,
@@ -113,7 +115,8 @@ pub struct Plan {
     pub quorum: QuorumPlan,
     /// Settings of all brokers, which replace the simulator's own. Those that begin with `queue.` or `tiering.` describe
     /// the [queue](Plan::queue) and [tiered storage](Plan::tiering), and those with `scenario` a [scenario](Plan::scenario).
-    /// `machine.` and `hold.` describe the [machines](Plan::machine) and a [held operation](Plan::hold).
+    /// `machine.` and `hold.` describe the [machines](Plan::machine) and a [held operation](Plan::hold), and `defaults.`
+    /// a plan at [default settings](Plan::defaults).
     #[serde(default)]
     pub settings: Vec<(String, String)>,
     /// The clients' `request.timeout.ms`.
@@ -469,6 +472,7 @@ impl Plan {
                 MachinePlan::PREFIX,
                 HoldPlan::PREFIX,
                 ErraticPlan::PREFIX,
+                DefaultsPlan::PREFIX,
             ]
             .iter()
             .any(|prefix| name.starts_with(prefix))

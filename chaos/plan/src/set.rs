@@ -1,6 +1,6 @@
 //! Changes fields of a plan by their names, in the plan's text.
 
-use super::{ErraticPlan, HoldPlan, MachinePlan, Plan, QueuePlan, TieringPlan};
+use super::{DefaultsPlan, ErraticPlan, HoldPlan, MachinePlan, Plan, QueuePlan, TieringPlan};
 
 impl Plan {
     /// Returns the plan with other values in some fields, written as in the plan's text. A field is one of the plan (`flush`,
@@ -16,6 +16,7 @@ impl Plan {
             let of_section = plan
                 .with_section_field::<QueuePlan>(field, value, Plan::with_queue)
                 .or_else(|| plan.with_section_field::<TieringPlan>(field, value, Plan::with_tiering))
+                .or_else(|| plan.with_section_field::<DefaultsPlan>(field, value, Plan::with_defaults))
                 .or_else(|| plan.with_section_field::<MachinePlan>(field, value, Plan::with_machine))
                 .or_else(|| plan.with_section_field::<HoldPlan>(field, value, Plan::with_hold))
                 .or_else(|| plan.with_section_field::<ErraticPlan>(field, value, Plan::with_erratic))

@@ -245,7 +245,7 @@ impl Plan {
 
     /// A leader uploads records that its only follower lacks, and that follower takes over. The old leader may then lead again.
     fn add_unclean_election(&mut self, draw: &mut Stream) {
-        if self.nodes == 1 || !self.members.is_empty() || draw.below(4) != 0 {
+        if self.nodes == 1 || !self.members.is_empty() || draw.below(4) != 0 || self.defaults().is_some() {
             return;
         }
         (self.unclean, self.replicas, self.min_in_sync, self.transactional) = (true, 2, 1, 0);

@@ -152,6 +152,7 @@ impl Plan {
         ])?;
         self.validate_scenario()?;
         self.section::<ErraticPlan>()?;
+        self.validate_defaults()?;
         self.section::<MachinePlan>()?.map_or(Ok(()), MachinePlan::validate)?;
         if let Some(hold) = self.section::<HoldPlan>()? {
             within(&[("hold.for_ms", hold.for_ms, 1..=5_000), ("hold.times", hold.times, 1..=100)])?;

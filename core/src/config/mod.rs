@@ -29,7 +29,7 @@ pub use ottla_base::providers::resolve_providers;
 pub use properties::{decode_text, parse_properties, print_property};
 pub use running::{changes_at_run_time, check_running};
 pub use sources::{Read, VARIABLE_PREFIX};
-pub use tiering::{RemoteConfig, TopicTiering, check_tiering_change, is_tiered};
+pub use tiering::{ALL_TOPICS, RemoteConfig, TopicTiering, check_tiering_change, is_tiered};
 
 use self::{keys::Scope, unknown::unknown};
 use crate::{

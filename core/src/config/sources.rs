@@ -10,7 +10,7 @@ use ottla_base::{
 use super::{
     BrokerConfig, OTTLA_BROKER, ZOOKEEPER, decode_text, has_effect, kafka, parse_properties,
     slips::slip,
-    unknown::{NO_SUCH, is_meant_to_protect, unknown},
+    unknown::{NO_SUCH, is_meant_to_protect, is_near_miss, unknown},
 };
 use crate::env::ReadFile;
 
@@ -183,7 +183,7 @@ impl BrokerConfig {
                 }
             };
             match unknown(name) {
-                Some(mistake) if is_meant_to_protect(name) => {
+                Some(mistake) if is_meant_to_protect(name) || is_near_miss(name) => {
                     mistakes.push(format!("--config {file}: {mistake}"));
                 }
                 Some(mistake) if mistake.why == NO_SUCH => strange.push(name.as_str()),
@@ -319,13 +319,13 @@ mod tests {
 
     #[test]
     fn a_name_that_nobody_knows_is_a_warning_in_a_file_and_a_mistake_elsewhere() {
-        let file = "listners=a\nconfluent.license=b\nzookeeper.connect=c\nmine=d";
+        let file = "confluent.license=b\nzookeeper.connect=c\nmine=d";
         let (_, warnings) = read(file, &[], &[]).expect("it starts");
         let warnings: Vec<&str> = warnings.lines().collect();
-        assert_eq!(warnings.len(), 3, "{warnings:?}");
-        assert!(warnings[0].ends_with("did you mean 'listeners'?"), "{warnings:?}");
-        assert!(warnings[1].contains("there is no ZooKeeper"), "{warnings:?}");
-        assert!(warnings[2].ends_with("no such settings: confluent.license, mine"), "{warnings:?}");
+        assert_eq!(warnings.len(), 2, "{warnings:?}");
+        assert!(read("listners=a", &[], &[]).unwrap_err().ends_with("did you mean 'listeners'?"));
+        assert!(warnings[0].contains("there is no ZooKeeper"), "{warnings:?}");
+        assert!(warnings[1].ends_with("no such settings: confluent.license, mine"), "{warnings:?}");
 
         let environment = [("OTTLA_LOG_RETENTION_MSX", "1"), ("OTTLA_PORT", "9092")];
         let mistakes = read("autorizer.class.name=a", &environment, &["mine=d", "mine"]).unwrap_err();

@@ -13,7 +13,8 @@ const KEY_ID: &str = "ottla.remote.storage.access.key.id";
 const SECRET_KEY: &str = "ottla.remote.storage.secret.access.key";
 
 const CREDENTIALS_FILE: &str = "ottla.remote.storage.credentials.file";
-const ALL_TOPICS: &str = "ottla.remote.backup.all.topics";
+/// The setting that backs up untiered topics too.
+pub const ALL_TOPICS: &str = "ottla.remote.backup.all.topics";
 const ENABLE: &str = "remote.storage.enable";
 const COPY_DISABLE: &str = "remote.log.copy.disable";
 const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";

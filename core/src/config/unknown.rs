@@ -1,7 +1,8 @@
 //! Names that are no settings: misspelt ones, and those that Kafka had once.
 
 use super::{
-    ConfigError, OTTLA_BROKER, Scope, broker_setting, kafka, protection::is_protective, topic_setting,
+    ConfigError, OTTLA_BROKER, Scope, broker_setting, has_effect, kafka, protection::is_protective,
+    topic_setting,
 };
 
 /// All that can be said of a name that resembles no other.
@@ -23,25 +24,30 @@ pub(super) fn unknown(name: &str) -> Option<ConfigError> {
         let why = format!("{NO_SUCH} for a broker, only for a topic; did you mean '{default}'?");
         return Some(ConfigError { name: name.into(), why });
     }
-    let why = match (gone(name), nearest(name).or_else(|| protection_like(name))) {
-        (Some(instead), _) => format!("Kafka no longer has this setting: {instead}"),
-        // Such a character may be invisible, so that both names look the same.
-        (None, Some(near)) if !name.is_ascii() => {
-            let sign = name.chars().find(|sign| !sign.is_ascii()).unwrap_or_default();
-            format!(
-                "{NO_SUCH}, as the name has the character U+{:04X}; did you mean '{near}'?",
-                u32::from(sign)
-            )
-        }
-        (None, Some(near)) if unit(name).is_some_and(|own| unit(near).is_some_and(|other| own != other)) => {
-            format!("{NO_SUCH}; did you mean '{near}'? Then convert the value, because the unit differs")
-        }
-        (None, Some(near)) => format!("{NO_SUCH}; did you mean '{near}'?"),
-        (None, None) if is_for_a_listener(name) => {
-            format!("{NO_SUCH}; a listener's setting begins with 'listener.name.' and the listener's name")
-        }
-        (None, None) => NO_SUCH.into(),
-    };
+    let why =
+        match (gone(name), nearest(name).or_else(|| protection_like(name)).or_else(|| removal_like(name))) {
+            (Some(instead), _) => format!("Kafka no longer has this setting: {instead}"),
+            // Such a character may be invisible, so that both names look the same.
+            (None, Some(near)) if !name.is_ascii() => {
+                let sign = name.chars().find(|sign| !sign.is_ascii()).unwrap_or_default();
+                format!(
+                    "{NO_SUCH}, as the name has the character U+{:04X}; did you mean '{near}'?",
+                    u32::from(sign)
+                )
+            }
+            (None, Some(near))
+                if unit(name).is_some_and(|own| unit(near).is_some_and(|other| own != other)) =>
+            {
+                format!("{NO_SUCH}; did you mean '{near}'? Then convert the value, because the unit differs")
+            }
+            (None, Some(near)) => format!("{NO_SUCH}; did you mean '{near}'?"),
+            (None, None) if is_for_a_listener(name) => {
+                format!(
+                    "{NO_SUCH}; a listener's setting begins with 'listener.name.' and the listener's name"
+                )
+            }
+            (None, None) => NO_SUCH.into(),
+        };
     Some(ConfigError { name: name.into(), why })
 }
 
@@ -56,6 +62,14 @@ pub(super) fn is_meant_to_protect(name: &str) -> bool {
         || is_for_a_listener(name)
 }
 
+/// Whether a name that is no setting is a slip for one: a topic's setting, or a broker's with other separators or a few wrong
+/// letters. Starting without it would apply a default that the file was written to change.
+pub(super) fn is_near_miss(name: &str) -> bool {
+    let is_of_topics = topic_setting(name).is_some_and(|setting| !setting.synonyms.is_empty());
+    gone(name).is_none()
+        && (is_of_topics || nearest(name).or_else(|| removal_like(name)).is_some_and(has_effect))
+}
+
 /// The words of a name, whatever separates them, without the prefix that Kafka's settings have in other programs.
 fn words(name: &str) -> Vec<String> {
     let all = name.split(['.', '_', '-']).map(str::to_lowercase);
@@ -64,6 +78,21 @@ fn words(name: &str) -> Vec<String> {
 
 /// The protective setting from which a name differs only in its separators, or by one word that is missing or added.
 fn protection_like(name: &str) -> Option<&'static str> {
+    similar(name, is_protective)
+}
+
+/// The same among the settings that remove data, and there also for another unit.
+fn removal_like(name: &str) -> Option<&'static str> {
+    let removes =
+        |own: &str| ["retention", "cleanup.policy", "compaction.lag"].iter().any(|word| own.contains(word));
+    let stem = words(name).split_last().map(|(_, stem)| stem.join("."));
+    let with_unit = |unit| broker_setting(&format!("{}.{unit}", stem.as_ref()?)).map(|setting| setting.name);
+    let is_size = name.to_lowercase().ends_with('b') || name.ends_with("size");
+    let units = if is_size { ["bytes", "bytes"] } else { ["ms", "minutes"] };
+    similar(name, removes).or_else(|| units.into_iter().filter_map(with_unit).find(|own| removes(own)))
+}
+
+fn similar(name: &str, is_candidate: fn(&str) -> bool) -> Option<&'static str> {
     let lacks_one = |short: &[String], long: &[String]| {
         1 < short.len() && (0..long.len()).any(|at| [&long[..at], &long[at + 1..]].concat() == short)
     };
@@ -73,7 +102,7 @@ fn protection_like(name: &str) -> Option<&'static str> {
         own == given || lacks_one(&given, own) || lacks_one(own, &given) && own.first() == given.first()
     };
     let all = Scope::Broker.keys().map(|key| key.setting.name);
-    all.filter(|own| is_protective(own)).find(|own| is_like(&words(own)))
+    all.filter(|own| is_candidate(own)).find(|own| is_like(&words(own)))
 }
 
 /// Whether a name is a listener's `ssl.*` or `sasl.*` setting with a misspelt `listener.name.`.
@@ -200,6 +229,23 @@ mod tests {
             "confluent.metrics.reporter.ssl.truststore.location",
         ] {
             assert!(!is_meant_to_protect(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_near_miss_is_told_from_a_setting_of_another_program() {
+        for name in "log.retention.hour retention.ms log.retention.days log.retention.seconds log.retention.gb log.retention \
+            LOG_RETENTION_HOURS kafka.log.retention.hours log-retention-ms cleanup.policy offsets.retention.hours listners \
+            min.insync.replica default.replication.facter"
+            .split_whitespace()
+        {
+            assert!(unknown(name).is_some() && is_near_miss(name), "{name}");
+        }
+        for name in "confluent.license confluent.tier.local.hotset.ms confluent.metrics.reporter.topic.retention.ms port \
+            zookeeper.connect cruise.control.metrics.topic.retention.ms kafka.metrics.reporters advertised.port"
+            .split_whitespace()
+        {
+            assert!(!is_near_miss(name), "{name}");
         }
     }
 

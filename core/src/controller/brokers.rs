@@ -21,7 +21,9 @@ use super::{
     partitions::{
         Doubt, doubt, follow_room, join, leads_any, leave, leave_without_directory, recount_eligible,
     },
-    records::{AbsentDirectory, BrokerChange, Defaults, Endpoint, Record, RegisterBroker, UnregisterBroker},
+    records::{
+        AbsentDirectory, BrokerChange, Defaults, Endpoint, Feature, Record, RegisterBroker, UnregisterBroker,
+    },
     refuse,
     sessions::{PreviousProcess, Sessions},
 };
@@ -306,4 +308,35 @@ pub fn defaults(image: &Image, min_in_sync: i32) -> Vec<Record> {
     then.replay(&records[0]);
     records.extend(then.topics().flat_map(|topic| recount_eligible(&then, topic)));
     records
+}
+
+/// Returns the records that unset `min.insync.replicas` when `raised` finalizes format version 7. Earlier controllers stored 1
+/// where nobody had set it. Call this only if this controller does not set it.
+///
+/// # Errors
+/// A partition takes writes now, and would refuse them afterwards.
+pub fn unset_min_in_sync(image: &Image, raised: &[Record]) -> Result<Vec<Record>, Refusal> {
+    let is_finalized = super::version::exceeds(raised, Feature::VERSION_SAFE_DEFAULTS - 1);
+    if !is_finalized || image.controllers_min_in_sync() != 1 {
+        return Ok(Vec::new());
+    }
+    let mut then = image.clone();
+    raised.iter().for_each(|record| then.replay(record));
+    let records = defaults(&then, 0);
+    records.iter().for_each(|record| then.replay(record));
+    for topic in image.topics() {
+        for (index, partition) in topic.indexed() {
+            let replicas = partition.replicas.len() - partition.adding.len();
+            let too_few = image.min_in_sync(topic, replicas)..then.min_in_sync(topic, replicas);
+            if too_few.contains(&partition.in_sync.len()) {
+                let why = format!(
+                    "{}-{index} has one replica in sync, and would refuse writes under the new default of \
+                     min.insync.replicas: wait until another is in sync.",
+                    topic.name
+                );
+                return refuse(ErrorCode::InvalidUpdateVersion, why);
+            }
+        }
+    }
+    Ok(records)
 }

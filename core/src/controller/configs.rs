@@ -342,7 +342,7 @@ fn record_broker(image: &Image, node: Option<NodeId>, values: Values) -> Result<
     let mut records = finalized(image, "Settings of running brokers", records)?;
     let mut then = image.clone();
     records.iter().for_each(|record| then.replay(record));
-    if then.default_min_in_sync() != image.default_min_in_sync() {
+    if then.broker_configs(None).get(MIN_IN_SYNC) != image.broker_configs(None).get(MIN_IN_SYNC) {
         let recounted: Vec<Record> = then.topics().flat_map(|topic| recount_eligible(&then, topic)).collect();
         recounted.iter().for_each(|record| then.replay(record));
         records.extend(recounted);
@@ -534,7 +534,7 @@ mod tests {
         let change = set("min.insync.replicas", "2");
         let records = alter_configs(&image, all, &change).unwrap();
         records.iter().for_each(|record| image.replay(record));
-        assert_eq!((image.default_min_in_sync(), records.len()), (2, 2));
+        assert_eq!((image.default_min_in_sync(3), records.len()), (2, 2));
         assert_eq!(alter_configs(&image, all, &change), Ok(Vec::new()));
         let mut restored = Image::default();
         image.snapshot().iter().for_each(|record| restored.replay(record));

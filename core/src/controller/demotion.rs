@@ -111,13 +111,15 @@ impl Demotions {
     }
 
     /// Brings the verdicts up to date. `heard` has the time since each node's last fetch from this
-    /// controller.
+    /// controller. The fetches of an `unconfirmed` broker may come from a new process, and say nothing about the
+    /// registered one.
     pub fn step(
         &mut self,
         now: Mono,
         image: &Image,
         settings: DemotionSettings,
         heard: &BTreeMap<NodeId, Duration>,
+        unconfirmed: &BTreeSet<NodeId>,
     ) -> Outcome {
         let health = HealthView::of(image);
         let quiet = Latencies::default();
@@ -127,7 +129,10 @@ impl Demotions {
             let evidence = Evidence {
                 latencies: report.map_or(&quiet, |report| &report.latencies),
                 is_recent: report.is_some_and(|report| now.since(report.at) < REPORT_LIFETIME),
-                is_heard: is_heard.or((now.since(self.began_at) >= UNHEARD_AFTER / 3).then_some(false)),
+                // Otherwise a dead process would count as alive, and its silence be blamed on the link to a survivor.
+                is_heard: is_heard
+                    .or((now.since(self.began_at) >= UNHEARD_AFTER / 3).then_some(false))
+                    .filter(|is_heard| !is_heard || !unconfirmed.contains(&broker.node)),
             };
             (broker.node.0, evidence)
         });

@@ -85,6 +85,11 @@ impl<'a> HealthView<'a> {
         self.0.health.conditions.values()
     }
 
+    /// Whether the metadata may be older than the data, so that its settings must delete nothing.
+    pub fn pauses_deletion(self) -> bool {
+        self.stored().any(|condition| condition.id == crate::health::METADATA_OUTDATED)
+    }
+
     /// Describes the cluster. `own` replaces the stored state of one broker with a more recent one.
     pub fn describe(self, own: Option<(NodeId, BrokerState)>) -> Description {
         let mut description = Description::default();
@@ -114,6 +119,7 @@ impl<'a> HealthView<'a> {
             }
         }
         description.conditions.extend(self.stored().cloned());
+        description.conditions.extend(super::retention_defaults::disagreements(self.0));
         description
     }
 }

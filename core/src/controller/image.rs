@@ -223,6 +223,11 @@ impl Image {
         self.configs.get(&(STORE_RESOURCE, String::new())).unwrap_or(&NO_CONFIGS)
     }
 
+    /// The stored retention defaults: the cluster's, and those that each broker has stated.
+    pub(super) fn retention_fields(&self) -> &BTreeMap<String, String> {
+        self.configs.get(&(super::retention_defaults::RESOURCE, String::new())).unwrap_or(&NO_CONFIGS)
+    }
+
     /// The settings that a group has of its own.
     pub fn group_configs(&self, group: &str) -> &BTreeMap<String, String> {
         self.configs.get(&(GROUP, group.to_owned())).unwrap_or(&NO_CONFIGS)
@@ -319,13 +324,19 @@ impl Image {
         self.partition_count
     }
 
-    /// `min.insync.replicas` where a topic does not say; 0 if no controller has said yet.
-    pub fn default_min_in_sync(&self) -> i32 {
-        let given = self.broker_configs(None).get(MIN_IN_SYNC);
-        given.and_then(|value| value.parse().ok()).unwrap_or(self.min_in_sync)
+    /// `min.insync.replicas` for a partition of `replicas` whose topic does not set it. If the cluster does not set it either,
+    /// a partition of three or more replicas needs two, so that it survives the loss of a disk and still tolerates a restart.
+    pub fn default_min_in_sync(&self, replicas: usize) -> i32 {
+        let given = self.broker_configs(None).get(MIN_IN_SYNC).and_then(|value| value.parse().ok());
+        let is_current =
+            || self.feature(records::Feature::VERSION) >= records::Feature::VERSION_SAFE_DEFAULTS;
+        match given.unwrap_or(self.min_in_sync) {
+            0 if replicas >= 3 && is_current() => 2,
+            count => count.max(1),
+        }
     }
 
-    /// `min.insync.replicas` of the controller's own settings.
+    /// `min.insync.replicas` of the controllers' own settings, or 0 if they do not set it.
     pub fn controllers_min_in_sync(&self) -> i32 {
         self.min_in_sync
     }
@@ -344,7 +355,7 @@ impl Image {
     /// [`Self::min_in_sync`] of a topic with settings `configs`, which need not exist yet.
     pub(super) fn min_in_sync_with(&self, configs: &BTreeMap<String, String>, replicas: usize) -> usize {
         let given = configs.get(MIN_IN_SYNC).and_then(|value| value.trim().parse().ok());
-        let wanted: i32 = given.unwrap_or_else(|| self.default_min_in_sync());
+        let wanted: i32 = given.unwrap_or_else(|| self.default_min_in_sync(replicas));
         (wanted.max(1) as usize).min(replicas.max(1))
     }
 

@@ -203,6 +203,11 @@ impl LinkedTopic {
         self.0.get(OF_LINK).map(String::as_str)
     }
 
+    /// Whether the topic existed here before it began to follow, as when a cluster fails back.
+    pub fn is_adopted(&self) -> bool {
+        !self.0.contains_key(CREATED)
+    }
+
     /// Whether it still follows its source, and so is read-only.
     pub fn is_following(&self) -> bool {
         self.0.contains_key(FOLLOWING)

@@ -35,6 +35,7 @@ pub mod planner;
 pub mod reassign;
 pub mod records;
 pub mod restore;
+pub mod retention_defaults;
 #[doc(hidden)]
 pub mod routing;
 pub mod sessions;
@@ -53,8 +54,8 @@ pub use image::{BrokerImage, FEATURES, Image, PartitionImage, TopicImage, suppor
 pub use sessions::Sessions;
 pub use tiering::{check_tiering, raise_leader_epoch};
 pub use topics::{
-    METADATA_TOPIC, NewTopic, TopicDefaults, allocate_producer_ids, create_partitions, create_topics,
-    create_topics_with, delete_topic,
+    METADATA_TOPIC, NewTopic, REPLICAS_DEFAULT, TopicDefaults, allocate_producer_ids, create_partitions,
+    create_topics, create_topics_with, delete_topic,
 };
 
 use crate::errors::ErrorCode;

@@ -253,7 +253,7 @@ pub struct UnregisterBroker {
 /// The controller's own settings, as defaults for topics that do not set them.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Defaults {
-    /// `min.insync.replicas`.
+    /// `min.insync.replicas`, or 0 if no controller sets it.
     #[prost(int32, tag = "1")]
     pub min_in_sync: i32,
 }
@@ -321,7 +321,7 @@ impl Feature {
     /// The feature that gates formats on disk and between nodes.
     pub const VERSION: &str = "ottla.version";
     /// The highest level of it that this release reads.
-    pub const VERSION_MAX: i16 = 6;
+    pub const VERSION_MAX: i16 = 7;
     /// The level that compaction, transactions and dynamic settings need. The first change that needs it raises the level.
     pub const VERSION_TRANSACTIONS: i16 = 2;
     /// The level at which brokers may acknowledge records from a journal. Only an operator raises a cluster to it.
@@ -342,6 +342,8 @@ impl Feature {
     pub(super) const VERSION_HEALTH: i16 = 6;
     /// The level at which every node applies an ACL whose host is an address range.
     pub(super) const VERSION_ACL_RANGES: i16 = 6;
+    /// The level at which `min.insync.replicas` may be left unset in the metadata, and the bucket is rewritten after erasures.
+    pub const VERSION_SAFE_DEFAULTS: i16 = 7;
     /// Kafka's feature for share groups. It is at level 0 below [`VERSION_SHARE_GROUPS`](Self::VERSION_SHARE_GROUPS).
     pub const SHARE: &str = "share.version";
 
@@ -375,8 +377,8 @@ pub struct Config {
 }
 
 /// The newest kind of record that this release reads. Brokers register with it, so it also tells which format versions they
-/// read: 14 means version 2, and 15 to 18, which no record has, mean versions 3 to 6.
-pub const NEWEST_KIND: i32 = 18;
+/// read: 14 means version 2, and 15 to 19, which no record has, mean versions 3 to 7.
+pub const NEWEST_KIND: i32 = 19;
 
 /// A record of the metadata log.
 #[derive(Clone, PartialEq, Debug)]

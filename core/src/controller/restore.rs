@@ -203,7 +203,7 @@ mod tests {
         let (restored, missing) = restore(&image, &cluster, &[1, 2].into(), &copies);
 
         assert_eq!(restored.cluster_id(), Some(Uuid([2; 16]).into()));
-        assert_eq!((restored.brokers().count(), restored.default_min_in_sync()), (0, 2));
+        assert_eq!((restored.brokers().count(), restored.default_min_in_sync(3)), (0, 2));
         assert!(image.next_producer_id() < restored.next_producer_id());
         let topic = restored.topic("t").expect("it stays");
         assert_eq!((topic.id, topic.configs.get(&name).map(String::as_str)), (TOPIC, Some("5")));

@@ -2,7 +2,8 @@
 //! links.
 //!
 //! These rules only choose among replicas that have all committed records, and never leave fewer than
-//! `min.insync.replicas`. Wrong or stale health data can therefore cause delays, but not data loss.
+//! `min.insync.replicas`. A demotion also leaves the leader a follower. Wrong or stale health data can therefore
+//! cause delays, but not data loss.
 
 use super::{
     health_view::HealthView,
@@ -16,6 +17,9 @@ use crate::{
     planted,
     types::{NodeId, PartitionId, PartitionIndex, is_internal},
 };
+
+/// A demotion leaves this many replicas in sync, whatever `min.insync.replicas` allows.
+const DISKS_MIN: usize = 2;
 
 /// How severely a replica delays writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,22 +62,32 @@ impl<'a> Routing<'a> {
         levels.max().unwrap_or(Impairment::None)
     }
 
-    fn of_replica(self, node: i32) -> Impairment {
-        let health = HealthView::of(self.image);
+    fn directory(self, node: i32) -> Option<&'a Directory> {
         let id = PartitionId { topic: self.topic.id, index: PartitionIndex(self.index as i32) };
-        let directory = health.directory_of(NodeId(node), id);
+        let directory = HealthView::of(self.image).directory_of(NodeId(node), id);
         planted!("dirs/keeps-leading": directory = directory.filter(|_| false));
-        let of_disk = match directory.map_or(DirState::Online, Directory::state) {
+        directory
+    }
+
+    /// What the replica's broker reports about its own disk.
+    fn of_disk(self, node: i32) -> Impairment {
+        match self.directory(node).map_or(DirState::Online, Directory::state) {
             DirState::Failed | DirState::Absent => Impairment::Offline,
             DirState::Hung => Impairment::Blocked,
             state if state != DirState::Full && self.image.has_room(node) => Impairment::None,
             // A full disk has some space left for the logs of coordinators.
-            _ if is_internal(self.topic.name.as_str()) && health.is_tracked() => Impairment::Slow,
+            _ if is_internal(self.topic.name.as_str()) && HealthView::of(self.image).is_tracked() => {
+                Impairment::Slow
+            }
             _ => Impairment::Full,
-        };
-        of_disk.max(self.by_verdicts(|suspect| {
+        }
+    }
+
+    fn of_replica(self, node: i32) -> Impairment {
+        self.of_disk(node).max(self.by_verdicts(|suspect| {
             suspect.node == node
-                && (suspect.is_broker() || directory.is_some_and(|dir| dir.id == suspect.directory()))
+                && (suspect.is_broker()
+                    || self.directory(node).is_some_and(|dir| dir.id == suspect.directory()))
         }))
     }
 
@@ -124,11 +138,15 @@ impl<'a> Routing<'a> {
     }
 
     /// Removes the replicas that are more impaired than the leader, the worst first, as long as enough stay.
+    /// The last follower leaves only if its disk takes no writes.
     pub(super) fn shrink(self, leader: i32, in_sync: &mut Vec<i32>, min_in_sync: usize) {
+        let disks_min = DISKS_MIN;
         planted!("health/shrinks-below-the-minimum": min_in_sync = 1);
+        planted!("health/shrinks-below-the-minimum": disks_min = 1);
         while in_sync.len() > min_in_sync
             && let Some((worst, at)) = in_sync.iter().map(|node| self.under(leader, *node)).zip(0..).max()
             && worst > self.of_replica(leader)
+            && (in_sync.len() > disks_min || self.of_disk(in_sync[at]) >= Impairment::Full)
         {
             in_sync.remove(at);
         }
@@ -145,11 +163,12 @@ impl<'a> Routing<'a> {
             level => {
                 let as_sound =
                     partition.in_sync.iter().filter(|other| self.under(leader, **other) <= level).count();
+                let min_in_sync =
+                    self.image.min_in_sync(self.topic, partition.replicas.len() - partition.adding.len());
+                let is_writable = self.of_disk(node) < Impairment::Full;
                 level <= self.of_replica(leader)
-                    || as_sound
-                        < self
-                            .image
-                            .min_in_sync(self.topic, partition.replicas.len() - partition.adding.len())
+                    || as_sound < min_in_sync
+                    || is_writable && as_sound < DISKS_MIN
             }
         }
     }

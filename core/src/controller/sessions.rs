@@ -1,7 +1,10 @@
 //! Broker sessions: the time and connection of each broker's last heartbeat. This state is not stored in the
 //! metadata log.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use super::{BrokerImage, Image, clocks::ahead_of_median};
 use crate::types::{BrokerEpoch, Mono, NodeId, Timestamp, Uuid};
@@ -153,6 +156,11 @@ impl Sessions {
         let is_overtaken = connection < session.connection;
         session.connection = session.connection.max(connection);
         is_overtaken
+    }
+
+    /// The brokers whose registered process has sent nothing to this controller yet, and may have ended.
+    pub fn unconfirmed(&self) -> BTreeSet<NodeId> {
+        self.brokers.iter().filter(|(_, session)| session.heard_at.is_none()).map(|(node, _)| *node).collect()
     }
 
     /// Records a heartbeat and returns the renewed session.

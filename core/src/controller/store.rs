@@ -4,22 +4,28 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Image, NewTopic, Refusal, TopicDefaults, create_topics_with, raise_leader_epoch,
+    Image, NewTopic, Refusal, TopicDefaults, TopicImage, create_topics_with, raise_leader_epoch,
     records::uuid,
     records::{Config, Feature, Record},
     refuse,
     restore::skip_producer_ids,
 };
 use crate::{
-    config::BrokerConfig,
+    config::{BrokerConfig, is_tiered},
     errors::ErrorCode,
-    types::{LeaderEpoch, PartitionId, PartitionIndex, Uuid},
+    types::{LeaderEpoch, PartitionId, PartitionIndex, Timestamp, Uuid},
 };
 
 /// The resource type of the configuration record that holds the [`Binding`].
 pub const RESOURCE: i32 = super::records::STORE_RESOURCE;
 const BINDING: &str = "binding";
 const STALE_PRODUCERS: &str = "stale.producers.below";
+/// The field that a cluster gets when it begins to use an empty store.
+pub const BACKS_UP_ALL: &str = "backs.up.all";
+/// The start of the fields that record deleted topics, by id, with the time of each deletion.
+const DELETED: &str = "deleted.";
+/// How long a deletion stays recorded. By then it has a marker in the store, which carries on.
+const DELETION_KEPT_MS: i64 = 30 * 86_400_000;
 
 /// The store that a cluster uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,13 +58,39 @@ impl Binding {
     }
 }
 
-fn field(name: &str, value: String) -> Record {
+fn field(name: &str, value: impl Into<Option<String>>) -> Record {
     Record::Config(Config {
         resource_type: RESOURCE,
         resource: String::new(),
         name: name.into(),
-        value: Some(value),
+        value: value.into(),
     })
+}
+
+/// Whether a field holds for a restored cluster too, and so belongs in a backup.
+pub fn is_backed_up(field: &Config) -> bool {
+    field.name == BACKS_UP_ALL || field.name.starts_with(DELETED)
+}
+
+/// Whether `ottla.remote.backup.all.topics` is on where no setting decides it.
+pub fn backs_up_all(image: &Image) -> bool {
+    image.store_fields().contains_key(BACKS_UP_ALL)
+}
+
+/// Whether the deletion of this topic is recorded. A topic that is merely unknown may be newer than this metadata.
+pub fn is_deleted(image: &Image, topic: Uuid) -> bool {
+    image.store_fields().contains_key(&format!("{DELETED}{topic}"))
+}
+
+/// Returns the records that permit the removal of a deleted topic's objects, and forget old deletions.
+pub fn record_deletion(image: &Image, topic: &TopicImage, now: Timestamp) -> Vec<Record> {
+    if !is_tracked(image) || Binding::of(image).is_none() && !is_tiered(&topic.configs) {
+        return Vec::new();
+    }
+    let is_old = |at: &String| at.parse().is_ok_and(|at: i64| at < now.0 - DELETION_KEPT_MS);
+    let old = image.store_fields().iter().filter(|(name, at)| name.starts_with(DELETED) && is_old(at));
+    let own = field(&format!("{DELETED}{}", topic.id), now.0.to_string());
+    old.map(|(name, _)| field(name, None)).chain([own]).collect()
 }
 
 /// Returns the bound below which producer ids were assigned before a log last resumed from the store.
@@ -92,6 +124,9 @@ pub struct Bind {
     pub store: Vec<u8>,
     #[prost(uint32, tag = "2")]
     pub generation: u32,
+    /// The store has no topics and no backups yet.
+    #[prost(bool, tag = "3")]
+    pub is_unused: bool,
 }
 
 /// Raises a leader epoch above the one that a manifest has `used`, provided that it is still `current`.
@@ -142,7 +177,13 @@ impl Change {
                     founder: image.founder().unwrap_or_default(),
                 };
                 let is_later = Binding::own(image).is_none_or(|own| own.generation < bind.generation);
-                Ok(Vec::from_iter(is_later.then(|| binding.record())))
+                let mut records = Vec::from_iter(is_later.then(|| binding.record()));
+                // An upgrade uploads nothing new, so only a new store gets this default.
+                let is_current = image.feature(Feature::VERSION) >= Feature::VERSION_SAFE_DEFAULTS;
+                if bind.is_unused && is_current && Binding::of(image).is_none() {
+                    records.push(field(BACKS_UP_ALL, "true".to_owned()));
+                }
+                Ok(records)
             }
             Change { raise_epoch: Some(raise), .. } if raise.topic_id.len() == 16 => {
                 let id = PartitionId { topic: uuid(&raise.topic_id), index: PartitionIndex(raise.index) };
@@ -159,7 +200,10 @@ impl Change {
                 Ok(records)
             }
             Change { undelete: Some(topic), .. } if topic.topic_id.len() == 16 => {
-                topic.decide(image, defaults, node)
+                let mut records = topic.decide(image, defaults, node)?;
+                let id = uuid(&topic.topic_id);
+                records.extend(is_deleted(image, id).then(|| field(&format!("{DELETED}{id}"), None)));
+                Ok(records)
             }
             _ => refuse(ErrorCode::InvalidRequest, "The controller does not know this change."),
         }

@@ -38,9 +38,12 @@ pub struct NewTopic {
 pub struct TopicDefaults {
     /// `num.partitions`.
     pub partitions: i32,
-    /// `default.replication.factor`.
-    pub replication_factor: i16,
+    /// `default.replication.factor`, if it is set.
+    pub replication_factor: Option<i16>,
 }
+
+/// The replication factor where nothing sets one, if so many brokers are registered.
+pub const REPLICAS_DEFAULT: usize = 3;
 
 /// Validates new topics with their ids. Returns the records that create them, and a result for each topic.
 ///
@@ -197,8 +200,12 @@ fn computed_assignment(
     id: Uuid,
 ) -> Result<Vec<Vec<i32>>, Refusal> {
     let count = if new.partitions == -1 { defaults.partitions } else { new.partitions };
-    let factor =
-        if new.replication_factor == -1 { defaults.replication_factor } else { new.replication_factor };
+    // Fenced brokers count, so that a restart does not lower the factor.
+    let automatic = image.brokers().count().clamp(1, REPLICAS_DEFAULT) as i16;
+    let factor = match new.replication_factor {
+        -1 => defaults.replication_factor.unwrap_or(automatic),
+        given => given,
+    };
     if factor <= 0 {
         return refuse(
             ErrorCode::InvalidReplicationFactor,
@@ -397,7 +404,7 @@ pub fn allocate_producer_ids(image: &Image) -> (ProducerId, Record) {
 mod tests {
     use super::*;
 
-    const DEFAULTS: TopicDefaults = TopicDefaults { partitions: 2, replication_factor: 1 };
+    const DEFAULTS: TopicDefaults = TopicDefaults { partitions: 2, replication_factor: Some(1) };
 
     fn image() -> Image {
         let mut image = Image::default();

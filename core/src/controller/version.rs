@@ -9,6 +9,7 @@
 //! | 4 | share groups, their settings and their state |
 //! | 5 | tiered topics, whose logs lack the segments below their local start |
 //! | 6 | parity blocks in the journal, and its marker file; the health of brokers in the metadata |
+//! | 7 | an unset `min.insync.replicas`, which is 2 from three replicas on |
 //!
 //! A node stops when it replays a level that its release does not support, before it serves any data in that
 //! format.
@@ -83,14 +84,15 @@ pub(super) fn check_share_format(image: &Image, code: ErrorCode) -> Result<(), R
 }
 
 /// The highest level that a broker supports; see [`NEWEST_KIND`](super::records::NEWEST_KIND).
-fn highest_level(broker: &BrokerImage) -> i16 {
+pub(super) fn highest_level(broker: &BrokerImage) -> i16 {
     match broker.newest_kind {
         ..14 => 1,
         14 => Feature::VERSION_TRANSACTIONS,
         15 => Feature::VERSION_JOURNAL,
         16 => Feature::VERSION_SHARE_GROUPS,
         17 => Feature::VERSION_TIERING,
-        18.. => Feature::VERSION_JOURNAL_PARITY,
+        18 => Feature::VERSION_JOURNAL_PARITY,
+        19.. => Feature::VERSION_SAFE_DEFAULTS,
     }
 }
 
@@ -196,8 +198,41 @@ mod tests {
     }
 
     #[test]
+    fn level_7_raises_the_default_minimum_unless_that_stops_a_partition() {
+        use crate::controller::{
+            brokers::unset_min_in_sync,
+            records::{Defaults, Partition},
+        };
+        let finalized = |in_sync: &[i32], min_in_sync| {
+            let mut image = Image::default();
+            let (replicas, in_sync) = (vec![1, 2, 3], in_sync.to_vec());
+            for record in [
+                raise(&image, 6, "").unwrap().unwrap(),
+                Record::Defaults(Defaults { min_in_sync }),
+                Record::Topic(Topic { id: vec![1; 16], name: "t".into() }),
+                Record::Partition(Partition {
+                    topic_id: vec![1; 16],
+                    replicas,
+                    in_sync,
+                    leader: 1,
+                    ..Default::default()
+                }),
+            ] {
+                image.replay(&record);
+            }
+            let mut records = Vec::from_iter(finalize(&image, "").unwrap());
+            records.extend(unset_min_in_sync(&image, &records).map_err(|refusal| refusal.code)?);
+            records.iter().for_each(|record| image.replay(record));
+            Ok([2, 3].map(|replicas| image.default_min_in_sync(replicas)))
+        };
+        assert_eq!(finalized(&[1, 2], 1), Ok([1, 2]));
+        assert_eq!(finalized(&[1, 2, 3], 3), Ok([3, 3]));
+        assert_eq!(finalized(&[1], 1), Err(ErrorCode::InvalidUpdateVersion));
+    }
+
+    #[test]
     fn a_later_level_is_not_replayed() {
-        let later = Record::Feature(Feature { name: Feature::VERSION.into(), level: 7, epoch: 9 });
-        assert!(Record::decode(&later.encode()).unwrap_err().contains("ottla.version 7"));
+        let later = Record::Feature(Feature { name: Feature::VERSION.into(), level: 8, epoch: 9 });
+        assert!(Record::decode(&later.encode()).unwrap_err().contains("ottla.version 8"));
     }
 }

@@ -145,6 +145,11 @@ impl GroupCoordinator {
         Answer::DeleteOffsets(ErrorCode::None, codes)
     }
 
+    /// Sets `offsets.retention.minutes`, in milliseconds.
+    pub fn set_offsets_retention(&mut self, ms: i64) {
+        self.config.retention_ms = ms;
+    }
+
     /// Runs the expiry check on the next group: deletes its expired offsets, and the group itself if nothing
     /// is left. Each step checks only one group, to keep steps short.
     pub(super) fn expire_next_group(&mut self, now: Now, out: &mut Out<'_>) {
@@ -162,7 +167,8 @@ impl GroupCoordinator {
     /// Deletes a group's expired offsets (KIP-211). The retention period applies to the offsets of an empty
     /// group, and to those of topics that an active group no longer subscribes to.
     pub(super) fn expire(&mut self, name: &str, now: Now, out: &mut Out<'_>) {
-        let (mut base, mut read) = (None, BTreeSet::new());
+        // A member that has just left may come back, so offsets age from the last change of membership.
+        let (mut base, mut read) = (self.last_changes.of(name), BTreeSet::new());
         match self.groups.get(name) {
             Some(Live::Classic(group)) if group.protocol_type().is_some() => {
                 match (group.state(), group.subscribed_topics()) {
@@ -173,7 +179,7 @@ impl GroupCoordinator {
                     (State::Stable | State::PreparingRebalance | State::CompletingRebalance, _) => return,
                 }
             }
-            Some(Live::Classic(_)) => {}
+            Some(Live::Classic(_)) => base = None,
             Some(Live::Consumers(_)) => read = self.consumers(name).map(Stored::topics).unwrap_or_default(),
             Some(Live::Streams(_)) => {
                 read = self.streams(name).map(|stored| stored.topics()).unwrap_or_default()

@@ -15,6 +15,7 @@ impl Hash for GroupCoordinator {
             streams_config: _,
             stored,
             offsets,
+            last_changes: _,
             open,
             groups,
             share_groups,

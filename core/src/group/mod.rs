@@ -13,6 +13,7 @@ pub mod classic;
 mod committing;
 pub mod consumer;
 mod fingerprint;
+mod last_changes;
 pub mod member;
 mod membership;
 pub mod messages;
@@ -41,7 +42,7 @@ use crate::{
     controller::Image,
     planted,
     shard::{Decided, Decision, Now, Shard, Ticket},
-    types::{Mono, PartitionIndex, ProducerId, Uuid},
+    types::{Mono, PartitionIndex, ProducerId, Timestamp, Uuid},
 };
 
 /// Returns the partition of `__consumer_offsets` that stores a group. Uses Java's string hash of the name, as
@@ -146,6 +147,7 @@ pub struct GroupCoordinator {
     stored: BTreeMap<String, Stored>,
     /// Durable: offsets.
     offsets: Offsets,
+    last_changes: last_changes::LastChanges,
     /// Durable: offsets of open transactions.
     open: OpenOffsets,
     groups: BTreeMap<String, Live>,
@@ -169,6 +171,7 @@ impl GroupCoordinator {
             loading_image: None,
             stored: BTreeMap::new(),
             offsets: Offsets::default(),
+            last_changes: Default::default(),
             open: OpenOffsets::default(),
             groups: BTreeMap::new(),
             share_groups: 0,
@@ -444,6 +447,10 @@ impl Shard for GroupCoordinator {
         }
     }
 
+    fn replays_at(&mut self, time: Timestamp) {
+        self.last_changes.replays_at(time);
+    }
+
     fn replay(&mut self, record: &Record) {
         match record {
             Record::Group(name, Some(group)) => {
@@ -461,6 +468,9 @@ impl Shard for GroupCoordinator {
                 self.open.is_followed(key);
                 self.offsets.replay(key, value.as_ref());
             }
+        }
+        if let Record::Group(name, _) | Record::Consumers(name, _) | Record::Streams(name, _) = record {
+            self.last_changes.note(name, self.stored.contains_key(name));
         }
     }
 

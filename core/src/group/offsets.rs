@@ -99,8 +99,8 @@ impl Offsets {
 
     /// Returns tombstones for the group's expired offsets (KIP-211), except in partitions that match `keeps`.
     ///
-    /// An expiry time that the client set takes precedence. Otherwise the retention period runs from `base`,
-    /// the time when the group became empty, or from the commit if `base` is `None`.
+    /// An expiry time that the client set takes precedence. Otherwise the retention period runs from the commit
+    /// or from `base`, the time when the group's members last changed, whichever is later.
     pub fn expired(
         &self,
         group: &str,
@@ -114,7 +114,7 @@ impl Offsets {
                 Some(expires) => {
                     expiry.is_over(offset.committed, expires.0.saturating_sub(offset.committed.0))
                 }
-                None => expiry.is_over(base.unwrap_or(offset.committed), retention_ms),
+                None => expiry.is_over(offset.committed.max(base.unwrap_or(offset.committed)), retention_ms),
             };
             is_over && !keeps(topic, index)
         })

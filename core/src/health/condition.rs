@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+/// The id of the loss that pauses retention and compaction until it is acknowledged.
+pub const METADATA_OUTDATED: &str = "metadata-outdated";
+
 /// How much a condition matters. The gravest is the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, prost::Enumeration)]
 #[non_exhaustive]
@@ -68,6 +71,15 @@ impl Condition {
              --acknowledge {id}`"
         );
         Condition::new(id, subject, cause, remedy).with_severity(Severity::Loss)
+    }
+
+    /// The loss of the latest metadata. An older, shorter retention must not delete records before an operator has looked.
+    pub fn metadata_outdated(cause: impl Into<String>) -> Condition {
+        let remedy = format!(
+            "retention and compaction are paused: check the topics' settings and partition counts, and get missing topics back \
+             with `ottla topic attach`. Then run `ottla health --acknowledge {METADATA_OUTDATED}`"
+        );
+        Condition::new(METADATA_OUTDATED, "cluster", cause, remedy).with_severity(Severity::Loss)
     }
 
     /// The same condition with another severity.

@@ -10,4 +10,4 @@ pub mod report;
 #[doc(hidden)]
 pub mod verdict;
 
-pub use condition::{Condition, Severity};
+pub use condition::{Condition, METADATA_OUTDATED, Severity};

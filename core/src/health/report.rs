@@ -173,6 +173,9 @@ pub struct Description {
     /// The time of the newest restore point whose records are all uploaded, if the node writes the points.
     #[prost(int64, optional, tag = "10")]
     pub restorable_ms: Option<i64>,
+    /// The topics whose records that restore point lacks, because they are not uploaded.
+    #[prost(string, repeated, tag = "11")]
+    pub topics_without_backup: Vec<String>,
 }
 
 impl Description {

@@ -1,4 +1,4 @@
-//! Checks that the batches in a range of a segment are contiguous.
+//! Checks that the batches in a range of a segment are contiguous, and verifies their checksums.
 //!
 //! A batch's checksum does not cover its length, or the base offset and leader epoch that the leader sets. A
 //! corrupt length or offset would make a consumer skip records silently. A leader epoch above the log's
@@ -9,7 +9,13 @@
 
 use std::{io, ops::Range};
 
-use super::{Log, buffer::SegmentReader, contents::BatchSummary, lookup::Slice, segment};
+use super::{
+    Log,
+    buffer::SegmentReader,
+    contents::BatchSummary,
+    lookup::{Slice, wrong_checksum},
+    segment,
+};
 use crate::{
     env::{Disk, File},
     limits::ANSWER_SIZE_MAX_BYTES,
@@ -20,6 +26,8 @@ use crate::{
 /// The read size while batches are small. With 16 KiB batches the check takes a quarter as long as sending
 /// the range over loopback, and with 1 KiB batches half as long.
 const WINDOW_BYTES: usize = 16 * 1024;
+/// The read size while every byte is read for its checksum. It still fits the CPU's second-level cache.
+const VERIFY_WINDOW_BYTES: usize = 128 * 1024;
 /// The window size for short ranges, which are usual at the tail of a log. Zeroing a full window for them
 /// would evict the CPU cache.
 const SHORT_BYTES: usize = 2560;
@@ -42,12 +50,15 @@ struct Headers<'a, F> {
     until: u64,
     /// The log's latest leader epoch.
     epoch: LeaderEpoch,
+    /// Whole batches are read, and not only their headers.
+    verifies: bool,
 }
 
 impl<F: File> Headers<'_, F> {
     /// Fills the window from `position` and returns the number of bytes read.
     fn fill(&mut self, position: u64) -> io::Result<usize> {
-        let window = &mut self.window[..self.wanted.min((self.until - position) as usize)];
+        let wanted = if self.verifies { self.window.len() } else { self.wanted };
+        let window = &mut self.window[..wanted.min((self.until - position) as usize)];
         if self.prefetch.is_some() && self.file.file.read_cached(position, window) {
             return Ok(window.len());
         }
@@ -93,6 +104,27 @@ impl<F: File> Headers<'_, F> {
             is_sparse,
         }))
     }
+
+    /// Verifies the checksum of the batch whose header was read last.
+    fn verify(&mut self, batch: BatchSummary) -> io::Result<()> {
+        let end = batch.position + batch.size;
+        let start = (batch.position - self.window_at) as usize;
+        let view = BatchView::new(&self.window[start..self.window_len]).expect("its header is in the window");
+        if end <= self.window_at + self.window_len as u64 {
+            return if view.is_intact() { Ok(()) } else { Err(wrong_checksum(batch.position)) };
+        }
+        let (wanted, mut sum) = (view.crc(), Crc32c::default());
+        sum.add(&self.window[start + SUMMED_FROM..self.window_len]);
+        while self.window_at + (self.window_len as u64) < end {
+            let position = self.window_at + self.window_len as u64;
+            (self.window_len, self.window_at) = (self.fill(position)?, position);
+            if self.window_len == 0 {
+                return Err(wrong_checksum(batch.position));
+            }
+            sum.add(&self.window[..self.window_len.min((end - position) as usize)]);
+        }
+        if sum.sum() == wanted { Ok(()) } else { Err(wrong_checksum(batch.position)) }
+    }
 }
 
 impl<D: Disk> Slice<D> {
@@ -104,10 +136,29 @@ impl<D: Disk> Slice<D> {
     /// # Errors
     /// A read fails, or the first batch is corrupt ([`io::ErrorKind::InvalidData`]).
     pub fn check(&mut self, from: Offset) -> io::Result<()> {
-        let is_long = PREFETCH_MIN_BYTES <= self.len;
         let is_short = self.until - self.at <= SHORT_BYTES as u64;
         let window: &mut [u8] = if is_short { &mut [0; SHORT_BYTES] } else { &mut [0; WINDOW_BYTES] };
-        let (window_at, until, epoch) = (self.at, self.until, self.epoch);
+        self.scan(from, window, false)
+    }
+
+    /// Works like [`Slice::check`], and also verifies the checksum of every whole batch. The range also ends before a batch
+    /// that the disk cannot read.
+    ///
+    /// # Errors
+    /// The first batch cannot be read, or is corrupt ([`io::ErrorKind::InvalidData`]).
+    #[inline(never)]
+    pub fn verify(&mut self, from: Offset) -> io::Result<()> {
+        let is_short = self.len <= WINDOW_BYTES as u64;
+        let window: &mut [u8] = if is_short { &mut [0; WINDOW_BYTES] } else { &mut [0; VERIFY_WINDOW_BYTES] };
+        self.scan(from, window, true)
+    }
+
+    fn scan(&mut self, from: Offset, window: &mut [u8], verifies: bool) -> io::Result<()> {
+        let is_long = PREFETCH_MIN_BYTES <= self.len;
+        // Only the header after the range is needed. More than that may not be in the page cache.
+        let until =
+            if verifies { self.until.min(self.at + self.len + HEADER_BYTES as u64) } else { self.until };
+        let (window_at, epoch) = (self.at, self.epoch);
         let mut headers = Headers {
             file: &self.file,
             window,
@@ -117,23 +168,35 @@ impl<D: Disk> Slice<D> {
             prefetch: (is_long && self.file.buffered_from().is_none()).then_some((self.at, self.len)),
             until,
             epoch,
+            verifies,
         };
         let first = headers.read(self.at, |b| (b.base_offset()..=b.last_offset()).contains(&from))?;
         let mut last = first.filter(|first| first.position + first.size <= self.until).ok_or_else(|| {
             let message = format!("no batch with offset {from} found at byte {}", self.at);
             io::Error::new(io::ErrorKind::InvalidData, message)
         })?;
+        if verifies {
+            // A corrupt length may reach beyond the range.
+            (last.size <= self.len).then_some(()).ok_or_else(|| wrong_checksum(self.at))?;
+            headers.verify(last)?;
+        }
         self.contents = Default::default();
         self.contents.add(last);
         // A batch's length is confirmed by a valid header at its end, so read the header after each whole
         // batch. Clients discard a partial one, whose end may be far away and not cached.
         while last.position + last.size < self.until && last.position + last.size <= self.at + self.len {
-            let next =
-                headers.read(last.position + last.size, |b| b.base_offset() == last.last_offset + 1)?;
-            let Some(next) = next.filter(|next| next.position + next.size <= self.until) else {
-                return self.end_at_corruption(last);
-            };
-            if next.position + next.size <= self.at + self.len {
+            let end = last.position + last.size;
+            let next = headers.read(end, |b| b.base_offset() == last.last_offset + 1);
+            let next = next.map(|next| next.filter(|next| next.position + next.size <= self.until));
+            let is_inside = |next: &BatchSummary| next.position + next.size <= self.at + self.len;
+            if verifies
+                && !matches!(next, Ok(Some(next)) if !is_inside(&next) || headers.verify(next).is_ok())
+            {
+                self.len = end - self.at;
+                return Ok(());
+            }
+            let Some(next) = next? else { return self.end_at_corruption(last) };
+            if is_inside(&next) {
                 self.contents.add(next);
             }
             last = next;
@@ -159,6 +222,7 @@ impl<D: Disk> Slice<D> {
             prefetch: None,
             until,
             epoch,
+            verifies: false,
         };
         let mut at = 0;
         while at < self.len {
@@ -201,47 +265,7 @@ impl<D: Disk> Slice<D> {
         if 0 < size && summed == size && sum.sum() == wanted {
             return Ok(());
         }
-        let message = format!("the batch at byte {} has the wrong checksum", self.at);
-        Err(io::Error::new(io::ErrorKind::InvalidData, message))
-    }
-
-    #[doc(hidden)]
-    #[deprecated = "renamed to `verify_first_checksum`"]
-    pub fn check_first_sum(&self) -> io::Result<()> {
-        self.verify_first_checksum()
-    }
-
-    /// Reads the whole range and shortens it to the readable prefix, which may end within a batch.
-    ///
-    /// # Errors
-    /// The disk cannot read the first batch.
-    pub fn check_readable(&mut self) -> io::Result<()> {
-        let Err((readable, e)) = self.read_through(self.len) else { return Ok(()) };
-        let mut header = [0; HEADER_BYTES];
-        let read = self.file.read_at(self.at, &mut header)?;
-        let first = BatchView::new(&header[..read]).and_then(|batch| batch.size()).unwrap_or_default() as u64;
-        if first == 0 || self.read_through(first).is_err() {
-            return Err(e);
-        }
-        self.len = self.len.min(readable.max(first));
-        Ok(())
-    }
-
-    /// Reads and discards the first `bytes` bytes of the range.
-    ///
-    /// # Errors
-    /// A read fails. The error comes with the number of bytes read successfully before it.
-    fn read_through(&self, bytes: u64) -> Result<(), (u64, io::Error)> {
-        let (mut window, mut done) = ([0; WINDOW_BYTES], 0);
-        while done < bytes {
-            let piece = &mut window[..WINDOW_BYTES.min((bytes - done) as usize)];
-            match self.file.read_at(self.at + done, piece) {
-                Ok(0) => return Err((done, io::ErrorKind::UnexpectedEof.into())),
-                Ok(read) => done += read as u64,
-                Err(e) => return Err((done, e)),
-            }
-        }
-        Ok(())
+        Err(wrong_checksum(self.at))
     }
 
     /// Shortens the range when no valid header follows `last`. The checksum of `last` shows whether it or its
@@ -353,6 +377,32 @@ pub(super) mod tests {
             assert!(ready(&mut disk.submit(&file, last, &mut vec![vec![8].into()])).is_some());
             slice().check(Offset(0)).unwrap();
             assert_eq!(slice().verify_first_checksum().unwrap_err().kind(), io::ErrorKind::InvalidData);
+        }
+    }
+
+    #[test]
+    fn a_verified_range_ends_before_any_corrupt_batch() {
+        // The batches are smaller than the window, straddle it, and exceed it.
+        for value_bytes in [10, 30_000, 100_000] {
+            for corrupt in [0, 1, 7, BATCHES as u64 - 1] {
+                let disk = MemDisk::default();
+                let log = log_of_batches(&disk, value_bytes, u64::MAX);
+                let size = log.size_bytes() / BATCHES as u64;
+                let verified = || {
+                    let mut slice = log.read(Offset(0), u64::MAX, true, log.log_end()).unwrap().unwrap();
+                    slice.verify(Offset(0)).map(|()| slice.len).map_err(|e| e.kind())
+                };
+                assert_eq!(verified(), Ok(log.size_bytes()));
+                let file = disk.open("t-0/00000000000000000000.log", OpenMode::Existing).unwrap();
+                assert!(
+                    ready(&mut disk.submit(&file, (corrupt + 1) * size - 2, &mut vec![vec![8].into()]))
+                        .is_some()
+                );
+                assert_eq!(
+                    verified(),
+                    if corrupt == 0 { Err(io::ErrorKind::InvalidData) } else { Ok(corrupt * size) }
+                );
+            }
         }
     }
 

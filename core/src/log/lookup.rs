@@ -29,6 +29,8 @@ pub struct Slice<D: Disk> {
     pub len: u64,
     /// Whether compaction has left no record in the first batch.
     pub begins_empty: bool,
+    /// The time by which the range's late records had first arrived at a leader, if it may have any.
+    pub arrived_at: Option<Timestamp>,
     /// What [`Slice::check`] has seen in the batch headers.
     pub(super) contents: Contents,
     /// A later segment has more that may be read.
@@ -107,6 +109,10 @@ pub enum Searched<D: Disk> {
     UpTo(Offset),
 }
 
+pub(super) fn wrong_checksum(position: u64) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("the batch at byte {position} has the wrong checksum"))
+}
+
 impl<D: Disk> Candidate<D> {
     /// Returns the batch's first record at or after the target timestamp.
     ///
@@ -118,6 +124,9 @@ impl<D: Disk> Candidate<D> {
     pub fn search(&self, budget: &mut usize) -> Result<Option<FoundRecord>, LookupError> {
         let mut batch = bytes::BytesMut::new();
         self.batch.read_into(&mut batch)?;
+        if !BatchView::new(&batch).is_some_and(|batch| batch.is_intact()) {
+            return Err(wrong_checksum(self.batch.at).into());
+        }
         search_batch(&batch, self.timestamp, self.from, budget)
     }
 }
@@ -305,6 +314,7 @@ impl<D: Disk> Log<D> {
                 at: first.position,
                 len,
                 begins_empty: !first.has_records,
+                arrived_at: self.late_arrivals.latest(from..segment.end),
                 contents: Contents::default(),
                 is_followed: segment.end < limit,
                 until: end,
@@ -457,6 +467,7 @@ impl<D: Disk> Log<D> {
         let file = segment.reader(&self.disk)?;
         let (at, len, epoch) = (batch.position, batch.size, self.latest_epoch());
         let slice = Slice {
+            arrived_at: None,
             file,
             at,
             len,

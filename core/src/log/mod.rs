@@ -26,6 +26,7 @@ mod dirty_files;
 mod durability;
 pub mod index;
 pub mod journal;
+pub mod late_arrivals;
 pub mod layout;
 pub mod leader_epochs;
 pub mod linked;
@@ -187,6 +188,7 @@ pub struct Log<D: Disk> {
     compacted_to: Offset,
     epochs: LeaderEpochs,
     epochs_dirty: bool,
+    late_arrivals: late_arrivals::LateArrivals,
     /// Whether the epoch file or an index may exist. Recovery trusts them, so every checkpoint must then update them.
     has_derived_files: bool,
     /// No producer snapshot is known to be synced, whatever the recovery point says.
@@ -262,6 +264,7 @@ impl<D: Disk> Log<D> {
             compacted_to: Offset(0),
             epochs: LeaderEpochs::default(),
             epochs_dirty: false,
+            late_arrivals: Default::default(),
             has_derived_files: false,
             lacks_snapshot: true,
             writable_from: LeaderEpoch(0),
@@ -464,7 +467,12 @@ impl<D: Disk> Log<D> {
         let base = self.log_end;
         batch[..8].copy_from_slice(&base.0.to_be_bytes());
         batch[12..16].copy_from_slice(&epoch.0.to_be_bytes());
+        let is_late =
+            BatchView::new(&batch).is_some_and(|view| late_arrivals::is_late(view.max_timestamp(), now));
         self.place(batch.freeze(), now)?;
+        if is_late {
+            self.note_late_arrival(base, now);
+        }
         Ok(base)
     }
 

@@ -21,6 +21,7 @@ use super::{
     base_of,
     compaction::CLEANED,
     index::{Index, OffsetEntry},
+    late_arrivals::LATE_ARRIVALS_FILE,
     leader_epochs::LeaderEpochs,
     local_start::{LOCAL_START_FILE, LocalStart},
     producer_state::ProducerState,
@@ -106,7 +107,7 @@ fn end_of<D: Disk>(disk: &D, dir: &str, base: Offset) -> Option<Offset> {
 pub(super) fn is_leftover(name: &str) -> bool {
     let of = name.strip_suffix(".deleted").or(name.strip_suffix(CLEANED));
     of.is_some_and(|of| segment::parse_file_name(of).is_some())
-        || matches!(name.strip_suffix(".tmp"), Some(EPOCHS_FILE | LOCAL_START_FILE))
+        || matches!(name.strip_suffix(".tmp"), Some(EPOCHS_FILE | LATE_ARRIVALS_FILE | LOCAL_START_FILE))
 }
 
 fn step<T>(doing: &'static str, result: io::Result<T>) -> Result<T, OpenError> {
@@ -160,7 +161,9 @@ impl<D: Disk> Log<D> {
         let mut bases = Vec::new();
         let (mut snapshots, mut aborting, mut old) = (Vec::new(), Vec::new(), Vec::new());
         let (mut has_derived_files, mut stored) = (false, None);
+        let mut has_late_arrivals = false;
         for name in step("listing a log's directory", disk.list(dir))? {
+            has_late_arrivals |= name == LATE_ARRIVALS_FILE;
             has_derived_files |= name.starts_with(EPOCHS_FILE) || name.ends_with("index");
             match segment::parse_file_name(&name) {
                 Some((base, "log")) => bases.push(base),
@@ -279,6 +282,7 @@ impl<D: Disk> Log<D> {
             step("writing aborted transactions", log.persist_aborted())?;
         }
         log.advance_start(log_start.clamp(log.log_start, log.log_end));
+        step("reading the arrival times", log.load_late_arrivals(has_late_arrivals, now))?;
         if is_copy {
             // The copied files may exist only in the page cache.
             log.durability.restart_at(log.segments[0].base);

@@ -175,7 +175,9 @@ impl<D: Disk> Log<D> {
                 TimestampBounds { ahead_max_ms: self.config.timestamp_after_max_ms, after: s.written_after };
             Some(time.plausible_timestamp_ms(newest, written, stamps))
         };
-        SegmentAge { end: s.end, size: s.size, newest_ms: time.and_then(newest_ms) }
+        let arrived_at = self.late_arrivals.latest(s.base..s.end);
+        let newest_ms = time.and_then(|time| Some(time.later_of(newest_ms(time)?, arrived_at)));
+        SegmentAge { end: s.end, size: s.size, newest_ms }
     }
 
     /// Returns the end of the segments that the limits of `config` delete. None of them extends past `limit`.
@@ -225,6 +227,7 @@ impl<D: Disk> Log<D> {
             self.log_start = to;
             self.epochs.truncate_from_start(to);
             self.epochs_dirty = true;
+            self.late_arrivals.retain(to..self.log_end);
         }
     }
 
@@ -367,7 +370,12 @@ mod tests {
         assert_eq!(log.expired(end, after(7 * DAY_MS)), None);
         assert!(log.expired(end, after(7 * DAY_MS + 1)).is_some(), "they age all the same");
         let imported = log_of(&MemDisk::default(), &[2_000, 3_000], TODAY);
-        assert!(imported.expired(imported.log_end(), at(TODAY)).is_some(), "records of long ago are old");
+        assert_eq!(
+            imported.expired(imported.log_end(), after(7 * DAY_MS)),
+            None,
+            "they age from their arrival"
+        );
+        assert!(imported.expired(imported.log_end(), after(7 * DAY_MS + 1)).is_some());
     }
 
     #[test]
@@ -385,7 +393,8 @@ mod tests {
     #[test]
     fn records_without_a_timestamp_outlive_older_ones_after_a_restart() {
         let disk = MemDisk::default();
-        let log = log_of(&disk, &[0, -1, 0, 0], TODAY);
+        let older = TODAY.0 - 1_000;
+        let log = log_of(&disk, &[older, -1, older, older], TODAY);
         let (end, config) = (log.log_end(), log.config.clone());
         let known = Known { recovery_point: end, log_start: Offset(0), clean: true, cache_in_doubt: false };
         let (opened, _) = Log::open(disk, "t-0", config, known, TODAY).unwrap();
@@ -406,8 +415,6 @@ mod tests {
             let gone = log.expired(end, after(7 * DAY_MS + 1)).expect("the records have expired");
             assert_eq!((gone.from, gone.to, gone.bytes), (Offset(0), end, log.size_bytes()));
         }
-        let old = log_of(&MemDisk::default(), &[0, 1_000], TODAY);
-        assert!(old.expired(old.log_end(), at(TODAY)).is_some(), "a timestamp of long ago counts");
         let tomorrow = log_of(&MemDisk::default(), &[later(1).0], TODAY);
         assert_eq!(tomorrow.expired(tomorrow.log_end(), at(later(8))), None);
     }

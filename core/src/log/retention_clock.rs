@@ -130,6 +130,13 @@ impl Expiry {
         age_ms(&[self.at, self.shown], timestamp)
     }
 
+    /// The time since a record's late arrival. One in the future is from a clock that was ahead, and counts from the start of
+    /// this process.
+    pub fn since_arrival_ms(&self, at: Timestamp) -> i64 {
+        let age_ms = self.age_ms(at.0);
+        if age_ms < -DIFFERENCE_MAX_MS { self.at.0.saturating_sub(self.began.0) } else { age_ms }
+    }
+
     /// Whether `lasts_ms` have passed since `stamped`. A timestamp from a clock that was never set counts
     /// from the start of this process, unless it is later than that.
     pub fn is_over(&self, stamped: Timestamp, lasts_ms: i64) -> bool {
@@ -366,6 +373,16 @@ impl RetentionTime {
             return stamped_ms.saturating_add(lag_ms(&self.lags, stamped_ms));
         }
         stamped_ms.max(self.known_since_ms(after))
+    }
+
+    /// Returns the time from which records age: `newest_ms`, or their late arrival at a leader if that is later. An arrival in
+    /// the future is from a clock that was ahead, and counts from the start of this process.
+    pub fn later_of(self, newest_ms: i64, arrived_at: Option<Timestamp>) -> i64 {
+        let Some(at) = arrived_at else { return newest_ms };
+        let bounds = TimestampBounds { ahead_max_ms: 0, after: None };
+        let arrival_ms = self.plausible_timestamp_ms(self.stored_ms(at.0, false, None), || None, bounds);
+        // After a jump, the two may be readings of different clocks, so only their ages can be compared.
+        if self.age_ms(arrival_ms) < self.age_ms(newest_ms) { arrival_ms } else { newest_ms }
     }
 
     /// Converts `after`, or else the start of the process, to wall-clock time. Nothing written since can be

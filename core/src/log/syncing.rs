@@ -4,6 +4,7 @@ use std::io;
 
 use super::{
     EPOCHS_FILE, Log,
+    late_arrivals::LATE_ARRIVALS_FILE,
     segment::{self, Segment},
 };
 use crate::{
@@ -128,16 +129,19 @@ impl<D: Disk> Log<D> {
             self.snapshot_dirty = false;
         }
         let mut renames = Vec::new();
-        if self.epochs_dirty {
-            let name = format!("{}/{EPOCHS_FILE}", self.dir);
+        let epochs = self.epochs_dirty.then(|| self.epochs.print().into_bytes());
+        for (name, contents) in [(EPOCHS_FILE, epochs), (LATE_ARRIVALS_FILE, self.late_arrivals.changed())] {
+            let Some(contents) = contents else { continue };
+            let name = format!("{}/{name}", self.dir);
             let temporary = format!("{name}.tmp");
             let file = self.disk.open(&temporary, OpenMode::Truncate)?;
-            begin_write(&self.disk, &file, 0, self.epochs.print().into())?;
+            begin_write(&self.disk, &file, 0, contents.into())?;
             self.dirty.add_temporary(file);
             renames.push((temporary, name));
         }
         let mut set = self.sync_set()?;
         self.epochs_dirty = false;
+        self.late_arrivals.written();
         (set.recovery_point, set.renames) = (Some(set.end), renames);
         Ok(set)
     }
@@ -145,7 +149,8 @@ impl<D: Disk> Log<D> {
     /// Whether the log consists of a single segment file, small enough that recovery needs no auxiliary
     /// files.
     pub fn is_bare(&self) -> bool {
-        let has_files = self.has_derived_files || !self.snapshots.is_empty();
+        let has_files =
+            self.has_derived_files || !self.snapshots.is_empty() || !self.late_arrivals.is_empty();
         let is_small = matches!(&self.segments[..], [only] if only.size <= SMALL_BYTES);
         is_small && !has_files && !self.needs_snapshot()
     }

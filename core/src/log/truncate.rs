@@ -195,6 +195,7 @@ impl<D: Disk> Log<D> {
         self.durability.truncate(end);
         self.compacted_to = self.compacted_to.min(end);
         self.epochs.truncate_from_end(end);
+        self.late_arrivals.retain(self.log_start..end);
         (self.epochs_dirty, self.snapshot_dirty) = (true, true);
         planted!("log/truncation-keeps-producers", return Ok(()););
         self.load_producers()?;

@@ -36,6 +36,8 @@ pub struct UploadRange<D: Disk> {
     pub bytes: u64,
     /// The aborted transactions whose markers are in the range.
     pub aborted: Vec<Aborted>,
+    /// The time by which the late records in the range had first arrived at a leader, if there are any.
+    pub arrived_at: Option<Timestamp>,
     /// The log's leader epochs.
     pub epochs: LeaderEpochs,
     /// The log's generation.
@@ -214,6 +216,7 @@ impl<D: Disk> Log<D> {
             end,
             bytes,
             aborted,
+            arrived_at: self.late_arrivals.latest(start..end),
             epochs,
             generation,
             reader,

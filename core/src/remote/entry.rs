@@ -24,6 +24,8 @@ pub struct Entry {
     pub max_timestamp: i64,
     /// When it was uploaded, by the leader's clock.
     pub uploaded_at: Timestamp,
+    /// The time by which its records had first arrived at a leader, if some were older than that by their timestamps.
+    pub arrived_at: Option<Timestamp>,
     /// The lowest first offset of the aborted transactions in its index.
     pub aborted_from: Option<Offset>,
     /// Whether it stands for records that unclean elections lost. Its objects then hold only empty batches, and its index
@@ -159,6 +161,8 @@ pub(super) struct StoredEntry {
     index: Option<StoredId>,
     #[prost(fixed32, tag = "10")]
     index_crc: u32,
+    #[prost(int64, optional, tag = "11")]
+    arrived_at: Option<i64>,
 }
 
 impl From<&Entry> for StoredEntry {
@@ -169,6 +173,7 @@ impl From<&Entry> for StoredEntry {
             bytes: entry.bytes,
             max_timestamp: entry.max_timestamp,
             uploaded_at: entry.uploaded_at.0,
+            arrived_at: entry.arrived_at.map(|at| at.0),
             aborted_from: entry.aborted_from.map(|offset| offset.0),
             is_gap: entry.is_gap,
             log: entry.log.into(),
@@ -186,6 +191,7 @@ impl From<&StoredEntry> for Entry {
             bytes: stored.bytes,
             max_timestamp: stored.max_timestamp,
             uploaded_at: Timestamp(stored.uploaded_at),
+            arrived_at: stored.arrived_at.map(Timestamp),
             aborted_from: stored.aborted_from.map(Offset),
             is_gap: stored.is_gap,
             log: stored.log.into(),

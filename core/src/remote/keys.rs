@@ -18,6 +18,8 @@ pub const PROBE: &str = "probe";
 pub const OWNER: &str = "owner/";
 /// The folder that has one folder for each topic id.
 pub const TOPICS: &str = "topics/";
+/// The folder of restore points and their catalogs.
+pub const BACKUP: &str = "backup/";
 
 /// The right to write a partition's manifest. A higher fence excludes all lower ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

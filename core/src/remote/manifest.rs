@@ -44,6 +44,7 @@ impl Segment {
             bytes: index.bytes(),
             max_timestamp: index.blocks.iter().map(|block| block.max_timestamp).fold(-1, i64::max),
             uploaded_at,
+            arrived_at: None,
             aborted_from: index.aborted.iter().map(|transaction| transaction.first).min(),
             is_gap,
             log,
@@ -51,6 +52,13 @@ impl Segment {
             index_crc: envelope::checksum(&object),
         };
         (Segment { entry, epochs: index.epochs.clone() }, object)
+    }
+
+    /// Sets [`Entry::arrived_at`].
+    #[must_use]
+    pub fn with_arrival(mut self, arrived_at: Option<Timestamp>) -> Segment {
+        self.entry.arrived_at = arrived_at;
+        self
     }
 
     /// The segment's entry.
@@ -108,6 +116,9 @@ pub struct Annotations {
     /// When a leader found that out.
     #[prost(int64, tag = "8")]
     pub serves_erased_since: i64,
+    /// How far the log had been compacted when its last rewrite began.
+    #[prost(int64, tag = "9")]
+    pub rewritten_to: i64,
 }
 
 /// The uploaded segments of one partition.
@@ -401,6 +412,7 @@ impl Manifest {
         let uploaded_end = next.uploaded_end();
         next.annotations.last_batch_crc.take_if(|_| uploaded_end != self.uploaded_end());
         next.annotations.compacted_to = next.annotations.compacted_to.min(end.0);
+        next.annotations.rewritten_to = next.annotations.rewritten_to.min(end.0);
         next.annotations.serves_erased_below = next.annotations.serves_erased_below.min(end.0);
         next.epochs.retain(|epoch| uploaded_end.is_some_and(|end| epoch.start < end.0));
         next.recount(pages)
@@ -418,6 +430,7 @@ impl Manifest {
             let new = segments.iter().map(|new| Entry {
                 start: new.entry.start.max(old.start),
                 uploaded_at: old.uploaded_at,
+                arrived_at: old.arrived_at,
                 ..new.entry
             });
             next.recent.splice(at..=at, new);

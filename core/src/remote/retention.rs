@@ -87,5 +87,5 @@ fn age_ms(entry: &Entry, config: &LogConfig, time: RetentionTime) -> i64 {
         let bounds = TimestampBounds { ahead_max_ms: config.timestamp_after_max_ms, after: None };
         time.plausible_timestamp_ms(entry.max_timestamp, || Some(entry.uploaded_at), bounds)
     };
-    time.age_ms(newest_ms)
+    time.age_ms(time.later_of(newest_ms, entry.arrived_at))
 }

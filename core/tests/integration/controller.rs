@@ -214,7 +214,7 @@ impl Stage {
             assignments,
             configs: settings.into_iter().filter_map(config).collect(),
         };
-        let defaults = TopicDefaults { partitions: 1, replication_factor: 1 };
+        let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1) };
         let (records, outcomes) = create_topics(&self.image, &[(new, Uuid([self.topics; 16]))], defaults);
         self.write(records);
         outcomes.into_iter().filter_map(Result::err).for_each(|refusal| self.refused(refusal));
@@ -318,7 +318,7 @@ fn golden_scripts() {
 #[test]
 fn no_topic_takes_the_directory_of_the_metadata_log() {
     let new = NewTopic { name: "__cluster_metadata".into(), ..NewTopic::default() };
-    let defaults = TopicDefaults { partitions: 1, replication_factor: 1 };
+    let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1) };
     let (records, outcomes) = create_topics(&Image::default(), &[(new, Uuid([1; 16]))], defaults);
     assert_eq!(records, []);
     // Kafka's code.

@@ -72,7 +72,7 @@ impl Cluster {
             assignments: (0..).zip(replicas.iter().map(|nodes| nodes.to_vec())).collect(),
             configs: vec![("min.insync.replicas".into(), Some("2".into()))],
         };
-        let defaults = TopicDefaults { partitions: 1, replication_factor: 1 };
+        let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1) };
         cluster.write(create_topics(&cluster.image, &[(topic, Uuid([9; 16]))], defaults).0);
         cluster
     }
@@ -96,7 +96,7 @@ impl Cluster {
             self.demotions.receive(self.now, broker.node, &report);
             heard.insert(broker.node, Duration::ZERO);
         }
-        let outcome = self.demotions.step(self.now, &self.image, self.settings, &heard);
+        let outcome = self.demotions.step(self.now, &self.image, self.settings, &heard, &Default::default());
         self.write(outcome.records);
         self.write(reroute(&self.image, false));
         HealthView::of(&self.image).describe(None).demoted

@@ -119,3 +119,17 @@ pub(crate) async fn of_node<E: Env>(
     let request = request(BROKER, &node.to_string(), Some(key));
     Ok(entries(nodes.call(address, ApiKey::DescribeConfigs, &request).await?).unwrap_or_default().pop())
 }
+
+/// One setting of some active broker, with its synonyms.
+///
+/// # Errors
+/// That broker does not respond, or refuses the request.
+pub async fn of_any_broker<E: Env>(client: &Client<E>, key: &str) -> Result<Option<Entry>, ClientError> {
+    let Some(broker) = client.describe_topics(Some(&[])).await?.brokers.pop() else { return Ok(None) };
+    let request = DescribeConfigsRequest {
+        include_synonyms: true,
+        ..request(BROKER, &broker.node_id.to_string(), Some(key))
+    };
+    let address = ottla_core::env::net::join_address(&broker.host, broker.port as u16);
+    Ok(entries(Nodes::new(client).call(&address, ApiKey::DescribeConfigs, &request).await?)?.pop())
+}

@@ -4,6 +4,7 @@
 
 pub mod access;
 pub mod configuration;
+pub mod fallback;
 pub mod health;
 pub mod log_dirs;
 #[doc(hidden)]

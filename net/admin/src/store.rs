@@ -88,6 +88,11 @@ pub async fn adopt<E: Env>(client: &Client<E>, take_over: bool) -> Result<Vec<St
 }
 
 /// The time of the newest state that can be restored whole. The active broker with the lowest id knows it.
-pub async fn restorable_ms<E: Env>(nodes: &Nodes<E>, brokers: &BTreeMap<i32, String>) -> Option<i64> {
-    health::describe(nodes, brokers.values().next()?, false).await.ok()??.restorable_ms
+/// With it come the topics whose records it lacks.
+pub async fn restorable<E: Env>(
+    nodes: &Nodes<E>,
+    brokers: &BTreeMap<i32, String>,
+) -> Option<(i64, Vec<String>)> {
+    let description = health::describe(nodes, brokers.values().next()?, false).await.ok()??;
+    Some((description.restorable_ms?, description.topics_without_backup))
 }

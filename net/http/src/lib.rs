@@ -6,6 +6,7 @@
 
 pub mod client;
 mod credentials;
+pub mod exposure;
 mod host;
 mod places;
 pub mod server;

@@ -3,7 +3,7 @@
 use crate::platform;
 use std::{
     fs, io,
-    os::unix::fs::MetadataExt,
+    os::unix::fs::{MetadataExt, PermissionsExt},
     path::Path,
     sync::{Arc, Mutex, OnceLock},
     thread,
@@ -38,6 +38,26 @@ struct Opened {
     mount: u64,
 }
 
+/// Takes the access of other accounts away from a directory that an operator or an earlier release has created. If it belongs to
+/// another account or is shared like `/tmp`, its entries are closed instead.
+pub fn close_to_others(dir: &Path) {
+    let close = |path: &Path, found: &fs::Metadata| {
+        let mode = found.mode() & 0o7777;
+        mode & 0o007 == 0 || fs::set_permissions(path, fs::Permissions::from_mode(mode & !0o007)).is_ok()
+    };
+    let Some(root) = fs::metadata(dir).ok().filter(|root| root.mode() & 0o007 != 0) else { return };
+    let is_closed = root.mode() & 0o1000 == 0 && close(dir, &root);
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        // A link leads to a partition's directory elsewhere, which the root does not protect.
+        let is_link = entry.file_type().is_ok_and(|kind| kind.is_symlink());
+        if let Ok(found) = fs::metadata(entry.path())
+            && if is_link { is_closed && found.is_dir() } else { !is_closed }
+        {
+            close(&entry.path(), &found);
+        }
+    }
+}
+
 impl Home {
     pub(super) fn new(root: Arc<Path>) -> Home {
         Home { root, opened: Arc::default(), locks: Arc::default() }
@@ -64,6 +84,7 @@ impl Home {
             }
         };
         self.locks.lock().expect("no thread panics with the lock").push(file);
+        close_to_others(&self.root);
         // A disk that is locked twice stays in the directory that it was locked in first.
         let _ = self.opened.set(Opened {
             dir: opened,

@@ -7,6 +7,7 @@ use ottla_base::env::{
     net::{is_loopback, join_address},
 };
 use ottla_client::Security;
+use ottla_http::exposure::{Endpoint, Exposure};
 use ottla_http::{Uri, server::Server};
 use ottla_security::tls::{Role, Tls};
 use tokio_util::sync::CancellationToken;
@@ -71,17 +72,33 @@ impl Listeners {
                 "rest.extension.classes: Java extensions cannot run here, and the API may be more open without them: remove the line, and use SASL and ACLs",
             ));
         }
-        for Address { has_tls, host, port } in addresses.iter().filter(|address| !is_loopback(&address.host))
-        {
-            let (address, has_certificates) =
-                (join_address(host, *port), *has_tls && ssl.is("ssl.client.auth", "required"));
-            if !(logs_in || has_certificates || worker.flag(ALLOW_ANONYMOUS)) {
-                return Err(Error::task(format_args!(
-                    "listeners: anyone who reaches {address} could create connectors: connect to the cluster with SASL, require client certificates, or set {ALLOW_ANONYMOUS}=true"
-                )));
-            } else if logs_in && !has_tls {
-                tracing::warn!("passwords reach {address} unencrypted: use https");
-            }
+        for Address { has_tls, host, port } in &addresses {
+            let endpoint = Endpoint {
+                is_public: !is_loopback(host),
+                has_tls: *has_tls,
+                logs_in,
+                requires_certificates: ssl.is("ssl.client.auth", "required"),
+                allows_anonymous: worker.flag(ALLOW_ANONYMOUS),
+                cluster_has_tls: security.tls().is_some(),
+                has_certificate: security.has_certificate(),
+            };
+            let address = join_address(host, *port);
+            let remedy = format!(
+                "connect to the cluster with SASL, require client certificates, or set {ALLOW_ANONYMOUS}=true"
+            );
+            let why = match endpoint.exposure() {
+                None => continue,
+                Some(Exposure::Open) => {
+                    format!("anyone who reaches {address} could create connectors: {remedy}")
+                }
+                Some(Exposure::LendsCertificate) => {
+                    format!("every caller of {address} would act with this worker's certificate: {remedy}")
+                }
+                Some(Exposure::ClearPasswords) => {
+                    format!("passwords would reach {address} unencrypted: use https, or a loopback address")
+                }
+            };
+            return Err(Error::task(format_args!("listeners: {why}")));
         }
         Ok(Listeners { addresses, tls: tls.map(Arc::new), logs_in })
     }

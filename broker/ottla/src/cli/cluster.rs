@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs::{File, TryLockError},
-    io::{ErrorKind, IsTerminal as _, Write as _, stdin, stdout},
+    io::{ErrorKind, Write as _, stdin, stdout},
     net::TcpListener,
     os::fd::AsFd,
     path::{Path, PathBuf},
@@ -13,6 +13,7 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use ottla_admin::fallback::{self, Subject};
 use ottla_admin::{shape::Shape, status::Status};
 use ottla_client::Client;
 use ottla_core::{
@@ -82,6 +83,9 @@ enum ClusterCommand {
         /// Sets a log level until the next restart, as LEVEL or LOGGER=LEVEL.
         #[arg(long = "log-level", value_name = "LEVEL")]
         log_levels: Vec<String>,
+        /// Confirms that a removed setting gives way to a value that keeps fewer records.
+        #[arg(long)]
+        yes: bool,
     },
     /// Checks that stopping a node costs no quorum and leaves every partition its min.insync.replicas.
     CanStop(super::can_stop::CanStopArguments),
@@ -103,8 +107,7 @@ enum ClusterCommand {
         connect: Connect,
         /// The node id.
         node: i32,
-        /// Skips the confirmation when the broker has a partition's only replica. There is no prompt without
-        /// a terminal.
+        /// Confirms it for a node that still has replicas.
         #[arg(long)]
         yes: bool,
     },
@@ -217,7 +220,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
             };
             Ok(writeln!(stdout(), "{text}")?)
         }
-        Some(ClusterCommand::Alter { connect, node, configs, deleted, log_levels }) => {
+        Some(ClusterCommand::Alter { connect, node, configs, deleted, log_levels, yes }) => {
             let configs = settings(&configs)?;
             if configs.is_empty() && deleted.is_empty() && log_levels.is_empty() {
                 return Err("nothing to change: specify --config, --delete-config or --log-level".into());
@@ -228,6 +231,12 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
             note_settings(&configs, &deleted, known, config::has_effect)?;
             let client = connect.client(&env).await?;
             let changes = changes(&configs, &deleted)?;
+            if node.is_none()
+                && !yes
+                && let Some(risk) = fallback::risk(&client, Subject::AllBrokers, &deleted).await?
+            {
+                super::consent(false, &risk, "let the default remove records")?;
+            }
             if !changes.is_empty() {
                 client.alter_broker_configs(node, &changes).await?;
             }
@@ -255,18 +264,14 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
             if cluster.brokers.iter().any(|broker| broker.broker_id == node && !broker.is_fenced) {
                 return Err(format!("node {node} is still running: shut it down permanently first").into());
             }
-            let only = only_copies(&client, node).await?;
-            if let Some(first) = only.first() {
+            let held = partitions_of(&client, node).await?;
+            if let Some(first) = held.first() {
                 let what = format!(
-                    "node {node} has the only replica of {}, such as {first}: no leader can be elected \
-                     until it returns",
-                    super::counted(only.len(), "partition")
+                    "node {node} still has a replica of {}, such as {first}, which may be the only complete one: \
+                     `ottla reassign drain {node}` moves them",
+                    super::counted(held.len(), "partition")
                 );
-                if !yes && stdin().is_terminal() {
-                    super::confirm(&what, "Unregister the node?", &format!("node {node} stays registered"))?;
-                } else {
-                    writeln!(std::io::stderr(), "{what}")?;
-                }
+                super::consent(yes, &what, "unregister it anyway")?;
             }
             client.unregister_broker(node).await?;
             match output {
@@ -279,13 +284,13 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
     }
 }
 
-/// The partitions that only one node holds.
-async fn only_copies(client: &Client<TokioEnv>, node: i32) -> Result<Vec<String>, Failure> {
+/// The partitions that have a replica on a node.
+async fn partitions_of(client: &Client<TokioEnv>, node: i32) -> Result<Vec<String>, Failure> {
     let metadata = client.describe_topics(None).await?;
     let of_topic = |topic: &MetadataResponseTopic| {
         let name = topic.name.as_ref().map(ToString::to_string).unwrap_or_default();
-        let only = topic.partitions.iter().filter(|p| p.replica_nodes == [node]);
-        only.map(|p| format!("{name}-{}", p.partition_index)).collect::<Vec<_>>()
+        let held = topic.partitions.iter().filter(|p| p.replica_nodes.contains(&node));
+        held.map(|p| format!("{name}-{}", p.partition_index)).collect::<Vec<_>>()
     };
     Ok(metadata.topics.iter().flat_map(of_topic).collect())
 }

@@ -97,10 +97,7 @@ async fn start_empty(
 ) -> Result<(), Failure> {
     if places.is_none() && !is_confirmed {
         let what = "All partitions whose log directories are missing lose their records, also if a disk is only not mounted";
-        if !stdin().is_terminal() {
-            return Err(format!("{what}. Use --yes, or name the partitions").into());
-        }
-        super::confirm(what, "Go on?", "nothing was changed")?;
+        super::consent(false, what, "empty them all, or name the partitions")?;
     }
     let started = ottla_admin::health::abandon(client, places).await?;
     let why = "it does not exist, or is not known to be lost: all its brokers must be running, each without its \

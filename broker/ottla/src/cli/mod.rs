@@ -49,7 +49,7 @@ mod user;
 
 use std::{
     env,
-    io::{self, Write, stderr, stdin},
+    io::{self, IsTerminal, Write, stderr, stdin},
     process::ExitCode,
 };
 
@@ -263,6 +263,9 @@ pub(crate) fn main() -> ExitCode {
     if chaos::is_requested() {
         return chaos::main();
     }
+    // Nothing that Ottla writes is for other accounts. The group keeps what the umask gives it.
+    let others = rustix::fs::Mode::RWXO;
+    rustix::process::umask(rustix::process::umask(others) | others);
     let read = Arguments::command()
         .try_get_matches()
         .and_then(|matches| Ok((Arguments::from_arg_matches(&matches)?, matches)));
@@ -363,6 +366,17 @@ pub(crate) fn main() -> ExitCode {
             report(output, &e.to_string());
             ExitCode::FAILURE
         }
+    }
+}
+
+/// Gets consent for a `consequence` that a command's name and flags do not state: from `--yes`, or else at a terminal.
+fn consent(is_given: bool, consequence: &str, action: &str) -> Result<(), Failure> {
+    match is_given {
+        true => Ok(()),
+        false if stdin().is_terminal() => {
+            confirm(consequence, &format!("Do you want to {action}?"), "nothing was changed")
+        }
+        false => Err(format!("{consequence}. Use --yes to {action}").into()),
     }
 }
 

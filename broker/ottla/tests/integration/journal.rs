@@ -251,7 +251,7 @@ fn an_upgraded_cluster_has_none_until_it_is_finalized() {
     ottla(at, &["produce", "other", "--transaction"], "x\n");
     (0..3).for_each(|_| write_to_all(at));
     assert_eq!(journal_files(dir.path()), [""; 0]);
-    assert_eq!(ottla(at, &["cluster", "finalize"], ""), "the cluster has ottla.version 6\n");
+    assert_eq!(ottla(at, &["cluster", "finalize"], ""), "the cluster has ottla.version 7\n");
     wait_for("a journal", || {
         write_to_all(at);
         journal_files(dir.path()).pop()

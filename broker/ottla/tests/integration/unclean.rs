@@ -14,7 +14,7 @@ fn start(dir: &Path, first: u16, node: u16) -> Node {
         format!("listeners=PLAINTEXT://127.0.0.1:{},CONTROLLER://{}", first + node - 1, controller(node)),
         format!("controller.quorum.bootstrap.servers={}", [1, 2, 3].map(controller).join(",")),
         "controller.quorum.auto.join.enable=true".to_owned(),
-        "default.replication.factor=3".to_owned(),
+        "min.insync.replicas=1".to_owned(),
     ]);
     started.serves();
     started

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use ottla_core::{
     config::{self, BrokerConfig, Kind, Override, Setting, kafka},
     controller,
+    controller::{Image, TopicImage},
     env::Env,
     errors::ErrorCode,
     types::{NodeId, TopicName},
@@ -65,12 +66,11 @@ pub(super) struct Entry {
     synonyms: Vec<(String, String, Source)>,
 }
 
-/// A topic's settings, in the order of their names. The controller's `min.insync.replicas` counts where the topic has none.
-pub(super) fn topic_configs(
-    settings: &Settings,
-    min_in_sync: i32,
-    overrides: &BTreeMap<String, String>,
-) -> Vec<Entry> {
+/// A topic's settings, in the order of their names. The cluster's `min.insync.replicas` counts where the topic has none.
+pub(super) fn topic_configs(settings: &Settings, image: &Image, topic: &TopicImage) -> Vec<Entry> {
+    let overrides = &topic.configs;
+    let replicas = topic.partitions.iter().map(|p| p.replicas.len() - p.adding.len()).min();
+    let min_in_sync = image.default_min_in_sync(replicas.unwrap_or(1));
     let entry = |setting: &Setting| {
         let (fallback, from) = settings.config.topic_default(setting);
         let own = overrides.get(setting.name);
@@ -131,7 +131,9 @@ fn is_changed(broker: &BrokerConfig, name: &str) -> bool {
 /// Where the value in force of a broker's setting comes from.
 fn source_of(settings: &Settings, name: &str) -> Source {
     let [all, own] = &settings.changes;
-    if own.contains_key(name) {
+    if settings.of_cluster.contains_key(name) {
+        Source::DynamicDefault
+    } else if own.contains_key(name) {
         Source::DynamicBroker
     } else if all.contains_key(name) {
         Source::DynamicDefault
@@ -150,7 +152,12 @@ fn broker_synonyms(settings: &Settings, name: &'static str) -> Vec<(String, Stri
     let names = UNITS.iter().find(|units| units.contains(&name)).map_or(&alone[..], |units| units);
     let synonym =
         |name: &str, value: Option<&str>, source| value.map(|v| (name.to_owned(), v.to_owned(), source));
-    let later = [(own, Source::DynamicBroker), (all, Source::DynamicDefault)].into_iter();
+    let later = [
+        (&settings.of_cluster, Source::DynamicDefault),
+        (own, Source::DynamicBroker),
+        (all, Source::DynamicDefault),
+    ]
+    .into_iter();
     let later = later.flat_map(|(given, source)| {
         names.iter().filter_map(move |n| synonym(n, given.get(*n).map(String::as_str), source))
     });
@@ -384,7 +391,7 @@ impl<E: Env> ConfigApis<'_, E> {
                     (ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicOrPartition.name().to_owned())
                 };
                 let topic = image.topic(name).ok_or_else(unknown)?;
-                topic_configs(&self.settings.latest(), image.default_min_in_sync(), &topic.configs)
+                topic_configs(&self.settings.latest(), &image, topic)
             }
             BROKER if name.parse() == Ok(self.node.0) || name.is_empty() => {
                 if name.is_empty() {

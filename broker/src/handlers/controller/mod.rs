@@ -12,6 +12,7 @@ use ottla_core::{
         elections::Proposal,
         records::{Endpoint, Feature},
         refuse,
+        retention_defaults::RetentionValues,
     },
     env::Env,
     errors::ErrorCode,
@@ -135,7 +136,8 @@ impl<E: Env> ControllerApis<'_, E> {
             connection: origin.connection,
         };
         let mut response = BrokerHeartbeatResponse::default();
-        match self.channel.local.heartbeat(&beat).await {
+        let retention = request.retention.as_deref().map(RetentionValues::parse);
+        match self.channel.local.heartbeat(&beat, retention.as_ref()).await {
             Ok(HeartbeatReply { is_caught_up, is_fenced, should_shut_down, clock_skew_ms, doubted_ms }) => {
                 origin.note_broker(beat.node);
                 (response.is_caught_up, response.is_fenced) = (is_caught_up, is_fenced);

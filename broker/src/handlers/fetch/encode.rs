@@ -44,6 +44,7 @@ pub(super) fn encode<E: Env>(
     };
     let topics = listed.chunk_by(same);
     w.array_length(Some(topics.clone().count()));
+    let wants_arrivals = v >= 12 && (request.wants_arrivals || is_from_replica(request));
     let mut in_files = 0;
     for topic in topics {
         let key = &partitions[topic[0]].key;
@@ -54,7 +55,7 @@ pub(super) fn encode<E: Env>(
         }
         w.array_length(Some(topic.len()));
         for at in topic {
-            in_files += encode_partition(reply, v, &partitions[*at].key, &answers[*at]);
+            in_files += encode_partition(reply, v, &partitions[*at].key, &answers[*at], wants_arrivals);
         }
         Writer::new(&mut reply.out, 12 <= v).no_tags();
     }
@@ -75,6 +76,7 @@ fn encode_partition<E: Env>(
     v: i16,
     key: &FetchKey,
     answer: &PartitionResponse<E>,
+    wants_arrivals: bool,
 ) -> u64 {
     let mut w = Writer::new(&mut reply.out, 12 <= v);
     w.i32(key.index.0);
@@ -103,7 +105,8 @@ fn encode_partition<E: Env>(
     };
     let mut w = Writer::new(&mut reply.out, 12 <= v);
     let (diverging, leader) = (answer.diverging.filter(|_| 12 <= v), answer.leader.filter(|_| 12 <= v));
-    if diverging.is_none() && leader.is_none() {
+    let arrived_at = answer.arrived_at.filter(|_| wants_arrivals);
+    if diverging.is_none() && leader.is_none() && arrived_at.is_none() {
         w.no_tags();
         return in_file;
     }
@@ -121,6 +124,9 @@ fn encode_partition<E: Env>(
                 w.i32(epoch);
                 w.no_tags();
             });
+        }
+        if let Some(at) = arrived_at {
+            tags.put(1000, |w| w.i64(at.0));
         }
     });
     in_file

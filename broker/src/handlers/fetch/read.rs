@@ -73,6 +73,7 @@ fn answered<E: Env>(
         last_stable: positions.last_stable.0,
         log_start: positions.log_start.0,
         records,
+        arrived_at: None,
         partition: None,
         diverging,
         aborted_null: true,
@@ -104,7 +105,10 @@ fn read_as_follower<E: Env>(
         log_start: Offset(p.log_start),
     };
     match partition.as_leader().serve_fetch(&fetch, max_bytes, first) {
-        Ok(Fetched::Records(positions, slice)) => Ok(answered(positions, slice.map(Records::Local), None)),
+        Ok(Fetched::Records(positions, slice)) => Ok(PartitionResponse {
+            arrived_at: slice.as_ref().and_then(|slice| slice.arrived_at),
+            ..answered(positions, slice.map(Records::Local), None)
+        }),
         Ok(Fetched::Diverges(positions, epoch, end)) => Ok(answered(positions, None, Some((epoch, end)))),
         // Include the log's offsets, which the follower needs to decide where to resume.
         Err(error @ ErrorCode::OffsetOutOfRange) => {
@@ -189,10 +193,10 @@ pub(super) fn read<E: Env>(
 }
 
 fn records<E: Env>(read: TieredRead<E>, request: ReadRequest) -> PartitionResponse<E> {
-    let TieredRead { positions, records, aborted, is_pending } = read;
+    let TieredRead { positions, records, arrived_at, aborted, is_pending } = read;
     let is_limited = request.max_bytes > 0 && !request.at_least_one;
     let is_batch_too_large =
         is_limited && records.is_none() && !is_pending && request.from < positions.last_stable;
     let aborted = aborted.iter().map(|aborted| (aborted.producer.0, aborted.first.0)).collect();
-    PartitionResponse { aborted, is_batch_too_large, ..answered(positions, records, None) }
+    PartitionResponse { arrived_at, aborted, is_batch_too_large, ..answered(positions, records, None) }
 }

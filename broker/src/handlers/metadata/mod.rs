@@ -392,7 +392,7 @@ impl<E: Env> MetadataApis<'_, E> {
         let TopicDefaults { partitions, replication_factor } = self.channel.local.defaults();
         let is_set = |name| self.settings.latest().config.given(name).is_some();
         let partitions = if is_set("num.partitions") { partitions } else { -1 };
-        let replication_factor = if is_set("default.replication.factor") { replication_factor } else { -1 };
+        let replication_factor = replication_factor.unwrap_or(-1);
         let new = |name: &Str| NewTopic {
             name: name.to_string(),
             partitions,

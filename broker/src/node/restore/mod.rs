@@ -21,11 +21,12 @@ pub(super) mod replay;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::BytesMut;
-use ottla_core::{config::is_tiered, controller::store::Binding};
+use ottla_core::{config::is_tiered, controller::store::Binding, health::Condition};
 use ottla_core::{
     config::{BrokerConfig, print_property},
     controller::{
-        Image,
+        Image, health,
+        health_view::HealthView,
         records::QuorumState,
         restore::{NewCluster, restore, skip_producer_ids},
         snapshot,
@@ -186,6 +187,7 @@ pub async fn restore_all<E: Env>(
         return refused(format!("none of the directories has readable metadata: {}", notes.join("; ")));
     };
     image.replay(&skip_producer_ids(&image, env.random_u64()));
+    pause_deletion(&mut image);
     let config = &config.changed([image.broker_configs(None)]).0;
     // An old backup beside newer ones looks whole, as nobody counts what was acknowledged after it.
     for (source, seen) in
@@ -268,6 +270,15 @@ pub async fn restore_all<E: Env>(
     Ok(Restored { cluster, nodes, topics, partitions, notes })
 }
 
+/// Keeps the settings of a backup from deleting records that the original cluster has since decided to keep.
+fn pause_deletion(image: &mut Image) {
+    // Earlier formats cannot store or acknowledge the condition.
+    if HealthView::of(image).is_tracked() {
+        let cause = "the cluster was restored from a backup, whose settings may be out of date";
+        image.replay(&health::raise(&Condition::metadata_outdated(cause)));
+    }
+}
+
 /// Gives the original's object store to the restored cluster, unless another cluster needs it. Returns notes for the operator.
 async fn adopt_store<E: Env>(
     env: &E,
@@ -282,10 +293,10 @@ async fn adopt_store<E: Env>(
         let remote = config
             .remote_config()
             .map_err(|e| e.to_string())?
-            .ok_or("run this command again with --config")?;
+            .ok_or("run this command again with --config and --take-over")?;
         let bucket = Bucket::open(env, &remote.store)?;
         bucket.owner().await?.ok_or_else(|| format!("{} is empty", bucket.url()))?;
-        let is_running = Box::pin(async { heartbeat::is_running(env, &bucket, &mut |_| ()).await });
+        let is_running = Box::pin(async { heartbeat::is_running(env, &bucket).await });
         let (_, mut notes) =
             Adoption { bucket: &bucket, image, original, takes_over: false }.run(is_running).await?;
         notes.push(format!(

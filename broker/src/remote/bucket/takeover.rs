@@ -155,6 +155,7 @@ impl<E: Env> Bucket<E> {
         };
         let id = self.new_id(manifest.fence());
         let (segment, object) = Segment::new(entry.log, id, &index, entry.uploaded_at, entry.is_gap);
+        let segment = segment.with_arrival(entry.arrived_at);
         self.create(&keys::data(partition, DataKind::Index, id), vec![object]).await?;
         Ok(Some(segment))
     }

@@ -191,6 +191,9 @@ impl<E: Env> Bucket<E> {
                 return Err(error);
             }
         }
-        upload.finish_as(index.aborted, index.producers, entry.is_gap).await
+        Ok(upload
+            .finish_as(index.aborted, index.producers, entry.is_gap)
+            .await?
+            .with_arrival(entry.arrived_at))
     }
 }

@@ -1,7 +1,12 @@
 //! A chunk: consecutive blocks of one segment that were downloaded together and verified.
 
 use bytes::Bytes;
-use ottla_core::{planted, record::batch::batches, remote::Block, types::Offset};
+use ottla_core::{
+    planted,
+    record::batch::batches,
+    remote::Block,
+    types::{Offset, Timestamp},
+};
 
 /// Where a batch ends.
 #[derive(Clone, Copy)]
@@ -15,6 +20,8 @@ pub(super) struct Chunk {
     bytes: Bytes,
     /// It has at least one.
     batches: Vec<BatchEnd>,
+    /// The `arrived_at` of its manifest entry.
+    pub(super) arrived_at: Option<Timestamp>,
 }
 
 /// Whole batches of a chunk.
@@ -42,7 +49,7 @@ impl Chunk {
             ends.push(BatchEnd { offset: batch.last_offset() + 1, position: at + batch.size()? });
         }
         ends.shrink_to_fit();
-        (!ends.is_empty()).then_some(Chunk { bytes, batches: ends })
+        (!ends.is_empty()).then_some(Chunk { bytes, batches: ends, arrived_at: None })
     }
 
     /// The offset after the last batch.

@@ -11,7 +11,7 @@ use ottla_core::{
         keys::{self, DataKind},
     },
     throttle::Throttle,
-    types::PartitionId,
+    types::{PartitionId, Timestamp},
 };
 use tokio::sync::{Mutex, Notify, Semaphore, oneshot};
 
@@ -33,6 +33,7 @@ pub(super) struct Download {
     /// The read that it was planned for.
     pub(super) target: Target,
     pub(super) log: ObjectId,
+    pub(super) arrived_at: Option<Timestamp>,
     /// There is at least one.
     pub(super) blocks: Vec<Block>,
 }
@@ -57,7 +58,7 @@ impl Downloads {
 
 impl<E: Env> Reads<E> {
     pub(super) async fn download(&self, partition: &Arc<Partition<E>>, download: Download) {
-        let Download { key, target, log, blocks } = download;
+        let Download { key, target, log, arrived_at, blocks } = download;
         let bytes: u64 = blocks.iter().map(|block| block.bytes).sum();
         let admitted = async {
             let permit = self.downloads.permits.acquire().await;
@@ -65,7 +66,8 @@ impl<E: Env> Reads<E> {
             permit
         };
         let Some(_permit) = until(self.abandoned(key), admitted).await else { return };
-        let result = self.get(partition.id(), log, &blocks).await;
+        let mut result = self.get(partition.id(), log, &blocks).await;
+        result.iter_mut().for_each(|chunk| chunk.arrived_at = arrived_at);
         // Before the readers are woken, who look for it.
         match &result {
             Ok(chunk) => self.failures.lock().clear(partition.id(), key.1..chunk.end(), target.is_stable),

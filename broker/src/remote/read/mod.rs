@@ -179,6 +179,7 @@ impl<E: Env> Reads<E> {
         Ok(TieredRead {
             positions,
             records: Some(Records::Remote(excerpt.bytes)),
+            arrived_at: chunk.arrived_at,
             aborted,
             is_pending: false,
         })

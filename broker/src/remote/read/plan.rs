@@ -115,7 +115,13 @@ impl<E: Env> Reads<E> {
         let known =
             Known { key, end: index.block_end(blocks.end - 1), bytes: 0, streak, aborts, chunk: None };
         match self.enter(known, from, &index.blocks[blocks]) {
-            Ok(blocks) => Ok(Some(Download { key, target: demand.target, log: entry.log, blocks })),
+            Ok(blocks) => Ok(Some(Download {
+                key,
+                target: demand.target,
+                log: entry.log,
+                arrived_at: entry.arrived_at,
+                blocks,
+            })),
             Err(other) => self.complete(partition, &other, demand.target).await.map(|()| None),
         }
     }

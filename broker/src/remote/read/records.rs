@@ -7,7 +7,7 @@ use ottla_core::{
     env::Env,
     log::{aborted::Aborted, lookup::Slice},
     record::{BatchView, batch::batches},
-    types::Offset,
+    types::{Offset, Timestamp},
 };
 
 use crate::storage::partition::{Positions, Read, ReadMode};
@@ -34,6 +34,8 @@ pub(crate) enum Records<E: Env> {
 pub(crate) struct TieredRead<E: Env> {
     pub(crate) positions: Positions,
     pub(crate) records: Option<Records<E>>,
+    /// The time by which late records among them had first arrived at a leader.
+    pub(crate) arrived_at: Option<Timestamp>,
     pub(crate) aborted: Vec<Aborted>,
     /// There are no records because they are still being loaded from the object store.
     pub(crate) is_pending: bool,
@@ -41,13 +43,14 @@ pub(crate) struct TieredRead<E: Env> {
 
 impl<E: Env> TieredRead<E> {
     pub(super) fn empty(positions: Positions, is_pending: bool) -> Self {
-        TieredRead { positions, records: None, aborted: Vec::new(), is_pending }
+        TieredRead { positions, records: None, arrived_at: None, aborted: Vec::new(), is_pending }
     }
 }
 
 impl<E: Env> From<Read<E>> for TieredRead<E> {
     fn from(Read { positions, slice, aborted }: Read<E>) -> Self {
-        TieredRead { positions, records: slice.map(Records::Local), aborted, is_pending: false }
+        let arrived_at = slice.as_ref().and_then(|slice| slice.arrived_at);
+        TieredRead { positions, records: slice.map(Records::Local), arrived_at, aborted, is_pending: false }
     }
 }
 

@@ -68,7 +68,7 @@ impl<E: Env> Round<'_, E> {
         }
         let _permit = acquire(&context.cleanups).await;
         let (expiry, retention_ms) =
-            (context.common.clock.expiry(), context.config.backup_retention.as_millis() as i64);
+            (context.common.clock.expiry(), context.common.backup_retention().as_millis() as i64);
         let purged = context
             .access
             .bucket

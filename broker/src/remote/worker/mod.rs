@@ -292,7 +292,7 @@ impl<E: Env> Round<'_, E> {
         if let Some(run) = run {
             self.retain_locally(run).await?;
             self.purge().await?;
-            self.rewrite_if_bloated()?;
+            self.rewrite_if_due()?;
         }
         expired?;
         self.worker.retention = None;

@@ -2,7 +2,10 @@
 //!
 //! The old manifest stays as a copy, because restore points from before the compaction need its records.
 
+use std::time::Duration;
+
 use ottla_core::{
+    controller::records::Feature,
     env::Env,
     remote::Manifest,
     types::{Offset, Timestamp},
@@ -25,18 +28,30 @@ pub(super) fn has_shrunk<E: Env>(partition: &Partition<E>, manifest: &Manifest) 
 }
 
 impl<E: Env> Round<'_, E> {
-    /// Asks for a rewrite once the bucket has over twice as much of a compacted log as the disk.
-    pub(super) fn rewrite_if_bloated(&mut self) -> Result<(), Failure> {
+    /// Asks for a rewrite once the bucket has over twice as much of a compacted log as the disk. So that erased records leave
+    /// the bucket, any compaction also leads to one, as soon as the copy from the previous rewrite has expired.
+    pub(super) fn rewrite_if_due(&mut self) -> Result<(), Failure> {
         let (log, manifest) = self.leading()?;
-        let context = self.context;
-        let pause_ms = (context.config.backup_retention / REWRITES_PER_RETENTION).as_millis() as i64;
-        let is_recent =
-            manifest.superseded_after(Timestamp(context.common.env.wall().0 - pause_ms)).next().is_some();
+        let common = &self.context.common;
+        let was_rewritten_within = |span: Duration| {
+            manifest
+                .superseded_after(Timestamp(common.env.wall().0 - span.as_millis() as i64))
+                .next()
+                .is_some()
+        };
+        let is_recent = was_rewritten_within(common.backup_retention() / REWRITES_PER_RETENTION);
+        // A leader of an earlier release would drop the annotation, and cause further rewrites.
+        let has_erased = common.replicas.image().feature(Feature::VERSION) >= Feature::VERSION_SAFE_DEFAULTS
+            && manifest.annotations.rewritten_to
+                < self.partition.checkpoint_state().compacted_to.0.min(manifest.end().0)
+            && manifest.segments() > 0
+            && !self.partition.is_tiered()
+            && !was_rewritten_within(common.backup_retention());
         let cost = manifest.bytes() + manifest.segments() * SEGMENT_OVERHEAD_BYTES;
         let is_bloated = cost > 2 * log.local_bytes;
         let has_shrunk = has_shrunk(self.partition, &manifest) || log.local_bytes < manifest.bytes();
         self.writer()?.needs_rewrite |=
-            is_compacted(self.partition) && is_bloated && has_shrunk && !is_recent;
+            has_erased || is_compacted(self.partition) && is_bloated && has_shrunk && !is_recent;
         Ok(())
     }
 
@@ -74,6 +89,7 @@ impl<E: Env> Round<'_, E> {
     }
 
     async fn upload_whole(&mut self, old: &Manifest, start: Offset) -> Result<Manifest, Failure> {
+        let rewritten_to = self.partition.checkpoint_state().compacted_to.0;
         let was_compacted = is_compacted(self.partition);
         let empty = self
             .context
@@ -97,6 +113,7 @@ impl<E: Env> Round<'_, E> {
         if next.end() < old.end() {
             return Err(incomplete());
         }
+        next.annotations.rewritten_to = rewritten_to;
         next.annotations.may_have_erased = was_compacted || is_compacted(self.partition);
         // The local log may have got those records from the bucket.
         next.annotations.serves_erased_below = old.annotations.serves_erased_below;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use ottla_core::controller::health_view::HealthView;
 use ottla_core::{
+    config::ALL_TOPICS,
     env::Env,
     remote::{Fence, Manifest, Pages},
 };
@@ -72,6 +73,19 @@ impl<'a, E: Env> Round<'a, E> {
         }
     }
 
+    /// Whether somebody has turned this partition's uploads off. Restored metadata, or one broker's file, may just lack the setting
+    /// that turned them on.
+    fn may_discard_uploads(&self) -> bool {
+        let common = &self.context.common;
+        let (image, settings) = (common.channel.quorum.image(), common.settings.latest());
+        let is_tiering_off = image
+            .topic_by_id(self.partition.topic_id)
+            .is_some_and(|topic| settings.config.topic_tiering(&topic.configs).deletes_on_disable);
+        let is_backup_off =
+            settings.config.given(ALL_TOPICS).is_some() && !settings.config.boolean(ALL_TOPICS);
+        (is_tiering_off || is_backup_off) && !HealthView::of(&image).pauses_deletion()
+    }
+
     async fn try_to_take_over(&mut self) -> Result<(), Failure> {
         let Round { context, partition, .. } = *self;
         let generation = context.access.writable().await.map_err(|_| Failure::Postponed)?;
@@ -85,6 +99,9 @@ impl<'a, E: Env> Round<'a, E> {
         if found.is_none() && !is_enabled {
             self.worker.unused_in = Some(epoch);
             return Ok(());
+        }
+        if !is_enabled && !self.may_discard_uploads() {
+            return Err(Failure::Postponed);
         }
         if found.is_none() && is_new(&self.log()?) {
             self.worker.comparison = Comparison::Done;

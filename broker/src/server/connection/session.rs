@@ -11,21 +11,30 @@ use super::Connection;
 use crate::{
     common::metrics::Refusal,
     handlers::request::Close,
+    security::leases::GRACE,
     server::sasl::{Dialog, Progress, Users},
 };
 
 impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
     /// Whether a frame belongs to a re-authentication. Any other frame closes a connection whose session has expired.
     pub(super) fn is_renewal(&mut self, frame: &[u8]) -> Result<bool, Close> {
-        let Some(session) = self.session else { return Ok(false) };
+        let Some(session) = &self.session else { return Ok(false) };
         if self.renewal.is_none() && peek(frame).is_some_and(|(key, ..)| key == ApiKey::SaslHandshake as i16)
         {
-            self.renewal = Some(Box::new(Dialog::renewing(session)));
+            self.renewal = Some(Box::new(Dialog::renewing(session.clone())));
         }
-        if self.renewal.is_none() && session.expires.is_some_and(|at| at <= self.broker.env.now()) {
+        let mut end = session.expires.unwrap_or(Mono::NEVER);
+        if let Some(lease) = &session.lease {
+            // The password may be replaced while a fetch waits.
+            end = end.min(lease.end()).min(self.broker.env.now() + GRACE);
+        }
+        if self.renewal.is_none() && end != Mono::NEVER && end <= self.broker.env.now() {
             return Err(Close::Refused(Refusal::SessionExpired));
         }
-        self.origin.session_end = session.expires.unwrap_or(Mono::NEVER);
+        self.origin.session_end = end;
+        if self.origin.lease.is_none() {
+            self.origin.lease.clone_from(&session.lease);
+        }
         Ok(self.renewal.is_some())
     }
 
@@ -43,6 +52,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             Progress::Done(requester, session) => {
                 // The new token may have other groups.
                 self.origin.requester = requester;
+                self.origin.lease.clone_from(&session.lease);
                 self.session = Some(session);
                 self.renewal = None;
             }

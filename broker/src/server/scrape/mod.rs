@@ -8,6 +8,7 @@ mod family;
 mod groups;
 mod health;
 mod links;
+pub(super) mod names;
 mod queues;
 mod security;
 mod share_groups;

@@ -21,6 +21,8 @@ pub(crate) struct Alerts {
     losses: Mutex<Vec<Condition>>,
     /// The health conditions for records that the last retention run retained for share groups.
     pub(crate) queue_holds: Mutex<Vec<Condition>>,
+    /// The warning about topics that only the object store has, if there are any. `None` until the store has been scanned.
+    pub(crate) unknown_topics: Mutex<Option<Vec<Condition>>>,
 }
 
 impl Alerts {

@@ -85,9 +85,13 @@ impl<E: Env> CompactionSteps<'_, E> {
         log.dirty_ratio_after_checkpoint(inner.settled_end(log, self.partition.env.now()), now, expiry)
     }
 
+    /// See [`Log::is_roll_due`].
+    pub(crate) fn is_roll_due(&self, now: Timestamp) -> bool {
+        self.partition.lock().log.as_ref().is_ok_and(|log| log.is_roll_due(now))
+    }
+
     /// Seals the active segment if it has records below `end`, which is the log end offset by default.
     /// Returns `end`, and the last stable offset. Returns `None` if the log is offline or cannot be rolled.
-    #[cfg(feature = "real")]
     pub(crate) fn seal_below(&self, end: Option<Offset>, now: Timestamp) -> Option<(Offset, Offset)> {
         let mut inner = self.partition.lock();
         let high_watermark = inner.high_watermark;
@@ -95,6 +99,7 @@ impl<E: Env> CompactionSteps<'_, E> {
         let log = inner.log.as_mut().ok().filter(|_| may_compact)?;
         let (end, stable) = (end.unwrap_or(log.log_end()), log.last_stable(high_watermark));
         let rolled = if end <= stable { log.roll_below(end, now) } else { Ok(()) };
+        log.close_idle();
         inner.disk_result("starting a segment", rolled).ok()?;
         Some((end, stable))
     }

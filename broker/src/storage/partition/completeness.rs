@@ -62,7 +62,6 @@ impl Completeness {
         min_in_sync: usize,
         must_wait: bool,
     ) {
-        self.is_behind &= image.leader.is_none_or(|leader| leader == me);
         self.pending =
             must_wait.then(|| Box::new(PendingLeadership { me, image: image.clone(), min_in_sync }));
         self.is_complete |= !must_wait && image.leader == Some(me);
@@ -75,6 +74,7 @@ impl Completeness {
 
     /// Records that a follower has reached its leader's high watermark.
     pub(super) fn note_caught_up(&mut self) {
+        self.is_behind = false;
         self.is_complete |= self.seen.is_some_and(|(_, is_in_sync)| is_in_sync);
     }
 

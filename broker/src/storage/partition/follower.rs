@@ -59,8 +59,8 @@ impl<E: Env> FollowerReplica<'_, E> {
         }
     }
 
-    /// Appends records that were fetched in `epoch` and applies the leader's high watermark. Returns the new
-    /// log end offset.
+    /// Appends records that were fetched in `epoch` and applies the leader's high watermark. `arrived_at` is
+    /// when late ones among them had arrived. Returns the new log end offset.
     ///
     /// # Errors
     /// This broker no longer follows in that epoch, a batch does not fit, or the disk fails.
@@ -68,6 +68,7 @@ impl<E: Env> FollowerReplica<'_, E> {
         &self,
         epoch: LeaderEpoch,
         records: &Bytes,
+        arrived_at: Option<Timestamp>,
         high_watermark: Offset,
         now: Timestamp,
     ) -> Result<Offset, ErrorCode> {
@@ -144,6 +145,9 @@ impl<E: Env> FollowerReplica<'_, E> {
                     break;
                 }
             }
+        }
+        if let (Some(at), Ok(log)) = (arrived_at, &mut inner.log) {
+            log.note_late_arrival(before, at);
         }
         if !records.is_empty() {
             self.partition.submit(&mut inner);

@@ -15,6 +15,7 @@ use ottla_core::{
 
 use super::{
     Partition,
+    read_checks::Checksums,
     replication::{DAMAGED, Fetched, FollowerFetch, Role},
 };
 
@@ -128,7 +129,7 @@ impl<E: Env> LeaderReplica<'_, E> {
         let slice = inner.read_to(readable, fetch.from, max_bytes, at_least_one)?;
         self.partition.close_read(&inner);
         drop(inner);
-        Ok(Fetched::Records(positions, self.partition.checked(fetch.from, slice)?))
+        Ok(Fetched::Records(positions, self.partition.checked(fetch.from, slice, Checksums::LeftToReader)?))
     }
 
     /// Calls [`Leader::note_damage`](ottla_core::replica::Leader::note_damage) if this broker leads.

@@ -9,7 +9,7 @@ use ottla_core::{
     errors::ErrorCode,
     log::{retention::Reason, truncate::RejectedBatch},
     record::{batch::batches, retain::is_filler},
-    types::{LeaderEpoch, Offset},
+    types::{LeaderEpoch, Offset, Timestamp},
 };
 
 use super::{Inner, Partition};
@@ -29,6 +29,8 @@ pub(crate) struct SourceBatches<'a> {
     /// The log end offset that the caller has compared with the source.
     pub(crate) after: Offset,
     pub(crate) batches: &'a [u8],
+    /// The time by which late records among them had first arrived at a leader.
+    pub(crate) arrived_at: Option<Timestamp>,
     /// The source has nothing else below this offset.
     pub(crate) end: Offset,
     /// The source has deleted the records before `batches`, which may have included transaction markers.
@@ -171,6 +173,9 @@ impl<E: Env> LinkTarget<'_, E> {
                 if let Err(why) = log.stage_linked(batch, epoch, now)? {
                     return Ok(Err(why));
                 }
+            }
+            if let Some(at) = source.arrived_at {
+                log.note_late_arrival(source.after, at);
             }
             log.stage_gap(source.end, epoch, now)
         };

@@ -624,8 +624,14 @@ impl<E: Env> Partition<E> {
         };
         self.close_read(&inner);
         let aborted = aborted.map_err(|e| inner.cannot_read(from, &e))?;
+        let is_recent = || inner.arrivals.is_recent(from, self.env.now());
+        let checksums = if slice.is_some() && is_recent() {
+            read_checks::Checksums::JustVerified
+        } else {
+            read_checks::Checksums::Unverified
+        };
         drop(inner);
-        let slice = self.checked(from, slice)?;
+        let slice = self.checked(from, slice, checksums)?;
         Ok(Read { positions, slice, aborted })
     }
 
@@ -794,7 +800,9 @@ impl<E: Env> Partition<E> {
             self.close_read(&inner);
             slice
         };
-        let Some(slice) = self.checked(from, slice)? else { return Err(ErrorCode::KafkaStorageError) };
+        let Some(slice) = self.checked(from, slice, read_checks::Checksums::LeftToReader)? else {
+            return Err(ErrorCode::KafkaStorageError);
+        };
         let mut bytes = BytesMut::new();
         slice.read_into(&mut bytes).map_err(|_| ErrorCode::KafkaStorageError)?;
         let bytes = bytes.freeze();

@@ -28,7 +28,9 @@ use ottla_core::{
     types::{NodeId, Offset},
 };
 
-use super::{Inner, Partition, alerts::Alerts, journaling::OfflineSegments, replication::Role};
+use super::{
+    Inner, Partition, alerts::Alerts, journaling::OfflineSegments, read_checks::Checksums, replication::Role,
+};
 
 /// The storage errors that a partition has had without going offline.
 pub(super) struct StorageErrors {
@@ -339,17 +341,12 @@ impl<E: Env> Partition<E> {
         &self,
         from: Offset,
         found: Option<Slice<E::Disk>>,
+        checksums: Checksums,
     ) -> Result<Option<Slice<E::Disk>>, ErrorCode> {
         let Some(mut slice) = found else { return Ok(None) };
-        let is_sample = self.read_checks.next_is_sampled();
-        let is_careful = self.read_checks.next_is_verified();
-        let check = |slice: &mut Slice<E::Disk>| {
-            slice.check(from)?;
-            if is_careful {
-                slice.check_readable()?;
-            }
-            if is_sample { slice.verify_first_checksum() } else { Ok(()) }
-        };
+        let verifies = self.read_checks.must_verify(checksums);
+        let check =
+            |slice: &mut Slice<E::Disk>| if verifies { slice.verify(from) } else { slice.check(from) };
         if check(&mut slice).is_ok() {
             return Ok(Some(slice));
         }
@@ -379,7 +376,7 @@ impl<E: Env> Partition<E> {
         let mut inner = self.lock();
         let Ok(end) = inner.log.as_ref().map(Log::completed_end) else { return };
         if let Ok(Some(mut slice)) = inner.read_to(end, from, 0, true)
-            && let Err(e) = slice.check(from).and_then(|()| slice.verify_first_checksum())
+            && let Err(e) = slice.verify(from)
         {
             inner.found_damaged(from, &e);
         }
@@ -415,9 +412,9 @@ impl<E: Env> Partition<E> {
         let end = log.completed_end();
         // Retention or truncation may have removed the offset meanwhile.
         let from = from.clamp(log.local_start(), end);
-        let read = log.read(from, 0, true, end).and_then(|slice| {
-            slice.map_or(Ok(()), |mut slice| slice.check(from).and_then(|()| slice.check_readable()))
-        });
+        let read = log
+            .read(from, 0, true, end)
+            .and_then(|slice| slice.map_or(Ok(()), |mut slice| slice.verify(from)));
         let Err(e) = read else {
             tracing::warn!("{}: offset {from}, which could not be read, can be read again", log.dir());
             (inner.errors.failed_read, inner.errors.lost) = (None, None);
@@ -481,10 +478,7 @@ impl<E: Env> Inner<E> {
     pub(super) fn has_found_records(&mut self) -> bool {
         let (Some(lost), Ok(log)) = (self.errors.lost, &self.log) else { return false };
         let found = log.read(lost, 0, true, log.completed_end());
-        let is_sound = found
-            .ok()
-            .flatten()
-            .is_some_and(|mut slice| slice.check(lost).and_then(|()| slice.verify_first_checksum()).is_ok());
+        let is_sound = found.ok().flatten().is_some_and(|mut slice| slice.verify(lost).is_ok());
         if is_sound {
             tracing::warn!("{}: offset {lost}, which could not be read, can be read again", log.dir());
             self.errors.lost = None;

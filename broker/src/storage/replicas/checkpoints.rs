@@ -16,6 +16,7 @@ use ottla_core::{
 };
 
 use super::leftovers::split;
+use crate::storage::last_mount::LastMount;
 use crate::{
     common::{StartError, files::EPOCH_FILE},
     storage::{flusher::Inherited, original},
@@ -39,6 +40,7 @@ pub(crate) struct Checkpoints {
     pub(crate) is_copy: bool,
     /// Set if the directory was copied after a clean shutdown. It is consistent, but may be out of date.
     pub(crate) is_clean_copy: bool,
+    pub(crate) last_mount: LastMount,
     /// Set if this secondary directory has been used with another primary directory since its last use with
     /// the current one.
     pub(crate) was_used_elsewhere: bool,
@@ -202,6 +204,7 @@ impl Checkpoints {
             clean,
             is_copy: is_copy && !clean,
             is_clean_copy: is_copy && clean,
+            last_mount: LastMount::read(disk, boot),
             was_used_elsewhere: false,
             away_since: None,
             is_cache_untrusted,

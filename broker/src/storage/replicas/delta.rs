@@ -6,7 +6,9 @@ use ottla_core::{
     controller::{
         Image,
         records::{Record, uuid},
+        store::BACKS_UP_ALL,
     },
+    health::METADATA_OUTDATED,
     types::{PartitionIndex, Uuid},
 };
 
@@ -34,6 +36,11 @@ impl Delta {
         for record in records {
             match record {
                 Record::TopicConfig(c) => drop(delta.touched.insert(uuid(&c.topic_id), None)),
+                Record::Config(config)
+                    if config.resource == METADATA_OUTDATED || config.name == BACKS_UP_ALL =>
+                {
+                    delta.touch_all(image);
+                }
                 // Registrations start new leader epochs, and topics inherit defaults from the broker's
                 // settings. Both affect all topics, except for the config records that are skipped here.
                 Record::Config(config) if ottla_core::controller::access::is_about_access(config) => {}

@@ -26,7 +26,7 @@ use std::{
 use hashlink::LinkedHashMap;
 use ottla_core::{
     config::is_tiered,
-    controller::{Image, PartitionImage, TopicImage},
+    controller::{Image, PartitionImage, TopicImage, health_view::HealthView},
     env::{Env, disk::Trouble},
     errors::ErrorCode,
     limits::INTERNAL_SEGMENT_MAX_BYTES,
@@ -254,6 +254,10 @@ impl<E: Env> ReplicaManager<E> {
         if config.compact && is_tiered(&topic.configs) {
             // The policy can only be this broker's default. The object store has the records as they were written.
             Arc::make_mut(&mut config).compact = false;
+        }
+        if HealthView::of(&self.image()).pauses_deletion() {
+            let config = Arc::make_mut(&mut config);
+            (config.retention_ms, config.retention_bytes) = (None, None);
         }
         let is_share_state = topic.name.as_str() == STATE_TOPIC;
         if is_share_state {

@@ -30,6 +30,7 @@ use super::{
 use crate::{
     common::StartError,
     storage::{
+        last_mount::LastMount,
         log_dir::{Health, LogDir},
         partition::{Offline, storage_errors::Checkpointed},
     },
@@ -131,8 +132,8 @@ impl<E: Env> ReplicaManager<E> {
                     known.recovery_point = known.recovery_point.max(known.log_start);
                     known.log_start = Offset(0);
                 }
-                // A copy is compared with the object store before anything is served.
-                let must_compare = checkpoints.is_clean_copy
+                // A copy or a snapshot is compared with the object store before anything is served.
+                let must_compare = (checkpoints.is_clean_copy || checkpoints.last_mount == LastMount::Other)
                     && self.settings.latest().config.uploads_topic(topic.name.as_str(), &topic.configs);
                 if is_lazy
                     && !must_compare

@@ -57,7 +57,7 @@ impl CommittedLog {
         entry
             .record
             .key
-            .is_none_or(|key| self.latest.get(&key).is_some_and(|last| entry.record.offset < *last))
+            .is_some_and(|key| self.latest.get(&key).is_some_and(|last| entry.record.offset < *last))
     }
 
     /// Says why a replica must have a record; `None` if compaction may have removed it.
@@ -72,6 +72,7 @@ impl CommittedLog {
                 "it is younger than min.compaction.lag.ms"
             }
             _ if !entry.is_visible() || self.is_superseded(entry) => return None,
+            _ if entry.record.key.is_none() => "it has no key",
             _ if !entry.record.is_tombstone => "it is the last record of its key",
             _ if !has_expired => "it is a tombstone younger than delete.retention.ms",
             _ => return None,
@@ -189,8 +190,11 @@ impl CommittedLog {
         let left = uncommitted_bytes + self.entry(start).map_or(0, |entry| self.bytes - entry.position);
         let is_young = |entry: &Entry| {
             // A segment is as old as its newest timestamp, which hides records that have none.
-            let is_old =
-                |limit| entry.record.timestamp < 0 || clock.may_be_older(entry.record.timestamp, limit);
+            let is_old = |limit| {
+                entry.record.timestamp < 0
+                    || clock.may_be_older(entry.record.timestamp, limit)
+                        && clock.may_have_stayed(entry, limit)
+            };
             // A record that compaction has removed no longer keeps its segment.
             !retention_ms.is_some_and(is_old) && self.why_kept(entry, clock).is_some()
         };

@@ -250,13 +250,14 @@ impl Checker<'_> {
     }
 }
 
-/// Whether an empty replica of a tiered partition was elected, and accepts no marker until it has read the manifest.
+/// Whether a replica of a tiered partition was elected, and accepts no marker until it has read the manifest. It may be empty, or
+/// on a volume that was mounted again.
 fn awaits_manifest(node: usize, image: &Image, state: &ReplicaState) -> bool {
     let Some(topic) = image.topic_by_id(state.topic_id).filter(|topic| is_tiered(&topic.configs)) else {
         return false;
     };
     let leader = topic.partition(state.index).and_then(|placed| placed.leader);
-    leader.is_some_and(|leader| leader.0 as usize == node) && !state.leads && state.log_start == state.log_end
+    leader.is_some_and(|leader| leader.0 as usize == node) && !state.leads
 }
 
 /// A node gives its replicas the metadata that it has replayed.

@@ -16,12 +16,18 @@ impl Checker<'_> {
         if !(1..=self.plan.nodes).any(|node| clocks.is_wrong(node)) {
             return;
         }
+        // A leader stamps records with the time of the other running nodes, if they are all ahead of it.
+        let views = cluster.quorum();
+        let is_outvoted =
+            views.iter().filter(|(node, _)| !clocks.is_wrong(*node)).count() == 1 && views.len() > 1;
         // A node acts on its own metadata, which may be old, and also while it starts or stops.
-        for (_, view) in cluster.quorum() {
+        for (node, view) in views {
             for (topic, (index, partition)) in
                 view.image.topics().flat_map(|topic| topic.indexed().map(move |p| (topic, p)))
             {
-                if partition.replicas.iter().any(|node| clocks.is_wrong(*node as usize)) {
+                let is_misled =
+                    is_outvoted && partition.leader.is_some_and(|leader| leader.0 as usize == node);
+                if is_misled || partition.replicas.iter().any(|node| clocks.is_wrong(*node as usize)) {
                     let leads = partition.leader.is_some_and(|leader| clocks.is_wrong(leader.0 as usize));
                     clocks.note_replica(format!("{}-{index}", topic.name), leads);
                 }

@@ -146,6 +146,16 @@ pub(crate) fn settings(
             ("group.share.max.record.lock.duration.ms", "3600000".to_owned()),
         ]);
     }
+    if let Some(defaults) = plan.defaults() {
+        let endings =
+            ["replication.factor", "min.isr", "min.insync.replicas", "election.enable", "interval.messages"];
+        all.retain(|(name, _)| !endings.iter().any(|ending| name.ends_with(ending)));
+        all.extend(
+            defaults
+                .retention_line(node > 1 && node == plan.nodes)
+                .map(|(name, value)| (name, value.to_owned())),
+        );
+    }
     all.extend(plan.tiering().iter().flat_map(|tiering| broker_settings(tiering, URL)));
     all.extend(
         plan.broker_settings()
@@ -155,12 +165,14 @@ pub(crate) fn settings(
 }
 
 /// The settings of a broker whose bucket is at `url`.
-pub(crate) fn broker_settings(plan: &TieringPlan, url: &str) -> [(&'static str, String); 6] {
+pub(crate) fn broker_settings(plan: &TieringPlan, url: &str) -> [(&'static str, String); 7] {
     [
         ("remote.log.storage.system.enable", "true".to_owned()),
         ("ottla.remote.storage.url", url.to_owned()),
         ("ottla.remote.upload.max.delay.ms", plan.upload_delay_ms.to_string()),
         ("ottla.remote.cache.bytes", plan.cache_bytes.to_string()),
+        // The scenario `backup` covers topics that are only backed up.
+        ("ottla.remote.backup.all.topics", "false".to_owned()),
         ("ottla.remote.backup.interval.ms", plan.backup_ms.to_string()),
         ("ottla.remote.backup.retention.ms", plan.backup_retention_ms.to_string()),
     ]

@@ -24,6 +24,7 @@ pub(crate) const PARTITIONS: i32 = 2;
 pub(crate) struct Target {
     pub(crate) bootstrap: String,
     pub(crate) partitions: i32,
+    /// The replication factor, or -1 for the default.
     pub(crate) replicas: i16,
     /// The brokers that the topic waits for. A count of losses needs it spread over all; a search gains from any placement.
     pub(crate) brokers: usize,
@@ -75,8 +76,8 @@ impl Target {
         }
         let is_old = |client: &ClientPlan| matches!(client.timestamps, Timestamps::Past | Timestamps::Mixed);
         match plan.retained_ms {
-            // Records of years ago would go with the next run of retention.
-            0 if plan.clients.iter().any(is_old) => {
+            // At default settings, records with timestamps of years ago must stay without this.
+            0 if plan.clients.iter().any(is_old) && plan.defaults().is_none() => {
                 settings.push(("retention.ms".to_owned(), "-1".to_owned()))
             }
             0 => {}
@@ -96,7 +97,7 @@ impl Target {
         Target {
             bootstrap: all.join(","),
             partitions: plan.partitions,
-            replicas: plan.replicas() as i16,
+            replicas: if plan.defaults().is_some() { -1 } else { plan.replicas() as i16 },
             brokers: if plan.oracle == Oracle::Everything { plan.nodes } else { 1 },
             settings: topic_configs(tiering, TOPIC, settings),
             oversized_bytes,

@@ -149,7 +149,7 @@ impl Site {
             let nodes = Nodes::new(&self.client());
             match tiers::check(&nodes, &brokers).await {
                 Some(problem) => Err(problem),
-                None if store::restorable_ms(&nodes, &brokers).await > Some(now_ms) => Ok(()),
+                None if store::restorable(&nodes, &brokers).await.map(|(ms, _)| ms) > Some(now_ms) => Ok(()),
                 None => Err("no new state can be restored".into()),
             }
         })
@@ -160,7 +160,7 @@ impl Site {
     pub(super) async fn restore(&self) -> Result<Report, String> {
         let world = self.run.world();
         let mut options = Options::new(StoreConfig::new(URL)?, self.nodes.iter().copied().map(dir).collect());
-        options.accepts_loss = true;
+        (options.accepts_loss, options.takes_over) = (true, true);
         let restored = self
             .run_on(WORKBENCH, restore_from_bucket(world.boot(WORKBENCH), BrokerConfig::default(), options))
             .await?;

@@ -126,6 +126,8 @@ pub(super) async fn manage(admin: &Client<SimEnv>, tenant: &Tenant) -> Result<()
     let mut history = tenant.history.lock();
     if matches!(tenant.ending, Ending::AclsDeleted | Ending::Denied) {
         (history.revoked, history.revoked_at_controller) = (applied, committed);
+    } else if tenant.ending == Ending::UserDeleted {
+        history.revoked = applied;
     } else {
         let session = Duration::from_millis(plan.number("session_ms"));
         history.revoked = applied.into_iter().map(|at| at + session + DRIFT_SLACK).collect();

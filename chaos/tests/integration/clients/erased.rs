@@ -136,3 +136,23 @@ fn a_leader_that_cannot_rewrite_the_backup_reports_it_and_goes_on_with_local_ret
         assert_eq!(t.status().await.unwrap().problem, None);
     });
 }
+
+#[test]
+fn an_erased_value_leaves_the_bucket_although_the_topic_hardly_shrinks() {
+    simulate(9, 0, |world| async move {
+        let t = backed_up(&world, "compact", "30000").await;
+        let mut records = 3;
+        for key in ["c", "d", "e"] {
+            let record =
+                ProducerRecord { key: Some(key.into()), ..ProducerRecord::new("t", "x".repeat(500_000)) };
+            let producer = t.producer.clone();
+            world.spawn("client", async move { _ = producer.deliver(record).await.unwrap() });
+            records += 1;
+            t.until_uploaded(records).await;
+        }
+        let is_gone = || !t.bucket.objects("topics/").iter().any(|(_, object)| has_secret(object));
+        assert!(!is_gone());
+        t.alter(&[("min.cleanable.dirty.ratio", "0")]).await;
+        t.until("a bucket without the secret", is_gone).await;
+    });
+}

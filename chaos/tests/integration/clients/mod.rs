@@ -1,5 +1,6 @@
 //! Answers to clients while a part of the cluster is missing: codes that clients know, and leaders in reach.
 
+mod ages;
 mod coordinators;
 mod elections;
 mod erased;

@@ -34,11 +34,12 @@ use crate::simulate;
 
 const WITHIN: Duration = Duration::from_secs(120);
 const URL: &str = "file:///bucket";
-const SETTINGS: [(&str, &str); 7] = [
+const SETTINGS: [(&str, &str); 8] = [
     ("remote.log.storage.system.enable", "true"),
     ("ottla.remote.storage.url", URL),
     ("ottla.remote.upload.max.delay.ms", "5000"),
     ("ottla.remote.backup.interval.ms", "3600000"),
+    ("ottla.remote.backup.all.topics", "false"),
     ("share.coordinator.state.topic.num.partitions", "1"),
     ("transaction.state.log.num.partitions", "1"),
     ("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector"),

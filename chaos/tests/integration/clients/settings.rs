@@ -72,7 +72,7 @@ fn a_broker_that_is_too_old_or_too_new_is_not_registered() {
         let address = format!("b{}:9093", controller(&client).await);
         let controller = Client::new(client.env().clone(), ClientConfig::new(&address));
         for (level, code) in
-            [(5, ErrorCode::UnsupportedVersion), (7, ErrorCode::UnsupportedVersion), (6, ErrorCode::None)]
+            [(6, ErrorCode::UnsupportedVersion), (8, ErrorCode::UnsupportedVersion), (7, ErrorCode::None)]
         {
             let reads = Feature {
                 name: "ottla.version".into(),

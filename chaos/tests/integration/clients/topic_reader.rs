@@ -173,7 +173,8 @@ fn a_follower_from_an_image_of_its_running_volume_keeps_no_deleted_key() {
             .reassign(&[((TOPIC.into(), 0), Some(vec![follower, follower % 3 + 1, (follower + 1) % 3 + 1]))])
             .await
             .expect("it is reordered");
-        client.elect(None, false).await.expect("it is elected");
+        // The connection may be from before the crash.
+        client.retry(client.env().now() + WITHIN, || client.elect(None, false)).await.expect("it is elected");
         until_so(client.env(), WITHIN, "it leads", || async {
             leaders(&client, TOPIC).await[0].0 == follower
         })

@@ -61,6 +61,7 @@ impl Tiered {
             ("ottla.remote.upload.max.delay.ms", "1000"),
             ("ottla.remote.backup.retention.ms", "30000"),
             ("ottla.remote.backup.interval.ms", "86400000"),
+            ("ottla.remote.backup.all.topics", "false"),
             ("log.segment.delete.delay.ms", "0"),
         ];
         settings.extend(broker);
@@ -348,6 +349,29 @@ fn a_deleted_topic_leaves_the_bucket_after_the_backup_retention() {
         assert_eq!((t.keys(&own), t.keys("deleted/")), (objects, markers));
         t.until("the deletion", || t.keys(&own).is_empty() && t.keys("deleted/").is_empty()).await;
         assert_eq!(others(), 2);
+    });
+}
+
+#[test]
+fn old_snapshots_of_the_volumes_take_no_write_before_they_are_compared_with_the_store() {
+    simulate(7, 0, |world| async move {
+        let t = Tiered::start(&world, &[], &[]).await;
+        t.upload(0..5).await;
+        let snapshots = NODES.map(|node| world.copy_disks(node));
+        t.upload(5..10).await;
+        for (node, disks) in NODES.into_iter().zip(snapshots) {
+            world.crash(node, Crash::Power).await;
+            world.put_disks(node, disks);
+        }
+        t.bucket.set_outage(Some(Outage::Refused));
+        (1..=3).for_each(|node| start_with(&world, node, 2, 9093, &t.settings));
+        let producer = Producer::create(t.client.clone(), ProducerConfig::default()).unwrap();
+        let record = ottla_client::producer::ProducerRecord::new("t", value(10));
+        world.spawn("client", async move { _ = producer.deliver(record).await.unwrap() });
+        t.sleep(30).await;
+        t.bucket.set_outage(None);
+        t.until_uploaded(11).await;
+        t.assert_readable(0..11).await;
     });
 }
 

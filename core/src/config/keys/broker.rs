@@ -40,6 +40,9 @@ pub(in crate::config) const OTTLA: &[Key] = &[
         .effect(Console, "Whether the console at `/` of `ottla.http.listener` may change things, only shows them, or is off."),
     row("ottla.console.registry.url", String, Some(""), Any, false)
         .effect(Console, "The URL of the schema registry that the console uses. The default is this node's own registry."),
+    row("ottla.controller.allow.anonymous", Boolean, Some("false"), Any, false)
+        .effect(Encryption, "Lets a secured node start with a controller listener that other hosts can reach without \
+            authentication. Anyone who reaches it can take over the cluster."),
     row("ottla.cores", Int, Some("0"), Between(0, 1024), false)
         .effect(Node, "The number of threads that serve connections. 0 starts one for each available CPU core."),
     row("ottla.demotion.enable", Boolean, Some("true"), Any, true)
@@ -68,7 +71,7 @@ pub(in crate::config) const OTTLA: &[Key] = &[
             turns the server off."),
     row("ottla.http.security.listener", String, Some(""), Any, false)
         .effect(Authentication, "The name of a listener whose TLS configuration and users the HTTP server shares. Reading metrics then \
-            needs `Describe` on the cluster."),
+            needs `Describe` on the cluster. Without it, a node with an authorizer leaves names out unless the scraper logs in."),
     row("ottla.journal.bytes", Long, Some("134217728"), AtLeast(0), false)
         .effect(Durability, "The size of each of the two journal files, with which one sync covers many partitions. A file takes \
             at most 1/64 of its volume. 0 turns the journal off, so that each partition is synced separately."),
@@ -89,7 +92,7 @@ pub(in crate::config) const OTTLA: &[Key] = &[
         .effect(Encryption, "A second secret with which the credentials of links can be decrypted, while `ottla.link.secret` changes."),
     row("ottla.link.secret", Password, None, Any, false)
         .effect(Encryption, "The secret with which the credentials of links are encrypted in the metadata: at least 32 random \
-            characters, the same on all nodes."),
+            characters, the same on all nodes. Without it, a link cannot be given credentials."),
     row("ottla.node.advertised.listeners", List, Some(""), Any, false)
         .effect(Network, "Advertised addresses of single brokers, as in `0@EXTERNAL://a.example.com:9094`, for a file that all \
             nodes share. A broker adds the entries with its id to `advertised.listeners`, and must have one."),
@@ -101,7 +104,8 @@ pub(in crate::config) const OTTLA: &[Key] = &[
             `SCRAM-SHA-512=[name=admin,password=secret]`, separated by semicolons."),
     row("ottla.remote.backup.all.topics", Boolean, Some("false"), Any, true)
         .effect(Tiering, "Also uploads the topics that are not tiered, including compacted ones, so that a restore brings the \
-            whole cluster back. Their records stay on the disks. All brokers need the same value."),
+            whole cluster back. Their records stay on the disks. All brokers need the same value. Unless set, it is on in a \
+            cluster that has begun to use an empty store at format version 7 or later."),
     row("ottla.remote.backup.interval.ms", Long, Some("60000"), AtLeast(100), false)
         .effect(Tiering, "How often a restore point with the metadata and the groups' offsets is written to the object \
             store."),
@@ -286,8 +290,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
             other place."),
     row("create.topic.policy.class.name", Class, None, Any, false),
     row("default.replication.factor", Int, Some("1"), Any, false)
-        .effect(Topics, "The replication factor of a topic that is created without one. Give brokers and controllers the same \
-            value; 3 is usual in production."),
+        .effect(Topics, "The replication factor of a topic that is created without one. Unless set, it is 3, or the number \
+            of registered brokers if that is lower. Give brokers and controllers the same value."),
     row("delegation.token.expiry.check.interval.ms", Long, Some("3600000"), AtLeast(1), false),
     row("delegation.token.expiry.time.ms", Long, Some("86400000"), AtLeast(1), false),
     row("delegation.token.max.lifetime.ms", Long, Some("604800000"), AtLeast(1), false),
@@ -519,8 +523,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("log.retention.minutes", Int, None, Age, false)
         .effect(Retention, "The retention time in minutes, used only if `log.retention.ms` is not set. -1 means no time limit."),
     row("log.retention.ms", Long, None, Age, true)
-        .effect(Retention, "Under the `delete` policy, a segment is deleted once its newest record is older than this. -1 means \
-            no time limit."),
+        .effect(Retention, "Under the `delete` policy, a segment is deleted once its newest record is older than this, by both its \
+            timestamp and its arrival. -1 means no time limit."),
     row("log.roll.hours", Int, Some("168"), AtLeast(1), false)
         .effect(Segments, "The age in hours at which a segment is rolled, used only if `log.roll.ms` is not set."),
     row("log.roll.jitter.hours", Int, Some("0"), AtLeast(0), false)
@@ -581,7 +585,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("metrics.sample.window.ms", Long, Some("30000"), AtLeast(1), false),
     row("min.insync.replicas", Int, Some("1"), AtLeast(1), true)
         .effect(Durability, "The number of replicas that must be in sync to commit a record, or all replicas of a partition that \
-            has fewer. Below it, `acks=all` writes are rejected and consumers see no new records."),
+            has fewer. Below it, `acks=all` writes are rejected and consumers see no new records. Unless set, it is 2 for \
+            a partition with three or more replicas."),
     row("node.id", Int, None, AtLeast(0), false).ottla_default("1")
         .effect(Node, "The id of this node, unique in the cluster. It is stored in the log directory and cannot change \
             afterwards."),
@@ -603,7 +608,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Groups, "How often the group coordinator removes expired offsets."),
     row("offsets.retention.minutes", Int, Some("10080"), AtLeast(1), false)
         .effect(Groups, "How long committed offsets are retained for topics that no member subscribes to. The time counts \
-            from the commit or, in an empty classic group, from when the last member left."),
+            from the commit or from the last change of the group's members, whichever is later."),
     row("offsets.topic.compression.codec", Int, Some("0"), Any, false),
     row("offsets.topic.num.partitions", Int, Some("50"), AtLeast(1), false)
         .effect(Groups, "The number of partitions with which `__consumer_offsets` is created. Changing it later does not \

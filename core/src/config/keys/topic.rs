@@ -80,8 +80,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Tiering, "In a tiered topic, an uploaded segment is deleted from the disk once its newest record is older \
             than this. -2 means `retention.ms`, and -1 no time limit."),
     topic("max.compaction.lag.ms", Long, "9223372036854775807", AtLeast(1), &["log.cleaner.max.compaction.lag.ms"])
-        .effect(Compaction, "A partition with uncompacted records older than this is compacted whatever its dirty ratio. It takes \
-            effect only once a later write has rolled their segment."),
+        .effect(Compaction, "A partition with uncompacted records older than this is compacted whatever its dirty ratio. An \
+            idle partition rolls its segment for that."),
     topic("max.decompressed.message.bytes", Int, "2147483639", Between(1, 2147483639), &["max.decompressed.message.bytes"]),
     topic("max.message.bytes", Int, "1048588", AtLeast(0), &["message.max.bytes"])
         .effect(Records, "The maximum size of a record batch, after compression. A larger one is rejected with \
@@ -102,7 +102,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Compaction, "Records younger than this are not compacted, so a consumer that lags by less sees every update."),
     topic("min.insync.replicas", Int, "1", AtLeast(1), &["min.insync.replicas"])
         .effect(Durability, "The number of replicas that must be in sync to commit a record, or all replicas of a partition that \
-            has fewer. Below it, `acks=all` writes are rejected and consumers see no new records."),
+            has fewer. Below it, `acks=all` writes are rejected and consumers see no new records. Unless set, it is 2 for \
+            a partition with three or more replicas."),
     topic("preallocate", Boolean, "false", Any, &["log.preallocate"]),
     topic("remote.copy.lag.bytes", Long, "-1", AtLeast(-1), &["log.remote.copy.lag.bytes"]),
     topic("remote.copy.lag.ms", Long, "0", AtLeast(-1), &["log.remote.copy.lag.ms"]),
@@ -119,8 +120,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Retention, "Under the `delete` policy, the oldest segments of each partition are deleted as long as this much \
             data remains. -1 means no size limit."),
     topic("retention.ms", Long, "604800000", AtLeast(-1), &["log.retention.ms", "log.retention.minutes", "log.retention.hours"])
-        .effect(Retention, "Under the `delete` policy, a segment is deleted once its newest record is older than this. -1 means \
-            no time limit."),
+        .effect(Retention, "Under the `delete` policy, a segment is deleted once its newest record is older than this, by both its \
+            timestamp and its arrival. -1 means no time limit."),
     topic("segment.bytes", Int, "1073741824", AtLeast(1048576), &["log.segment.bytes"])
         .effect(Segments, "The size at which a partition rolls a new segment. Retention and compaction work on whole segments, \
             so smaller ones free disk space sooner."),
@@ -132,7 +133,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
             partitions do not all roll at once."),
     topic("segment.ms", Long, "604800000", AtLeast(1), &["log.roll.ms", "log.roll.hours"])
         .effect(Segments, "A write rolls a new segment if its timestamp is more than this much later than that of the active \
-            segment's first batch."),
+            segment's first batch. A compacted partition also rolls without a write."),
     topic("unclean.leader.election.enable", Boolean, "false", Any, &["unclean.leader.election.enable"])
         .effect(Durability, "Whether an out-of-sync replica may become leader when no replica with all committed records is \
             available. The partition then comes back sooner, but can lose acknowledged records."),

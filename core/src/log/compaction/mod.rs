@@ -1,4 +1,5 @@
-//! Log compaction, which retains only the latest record of each key (`cleanup.policy=compact`).
+//! Log compaction, which retains only the latest record of each key (`cleanup.policy=compact`), and all
+//! records without a key.
 //!
 //! A run makes two passes over the sealed segments that are committed and durable. The first finds the latest
 //! offset of each key. The second rewrites the segments without superseded records and merges small segments.
@@ -88,10 +89,24 @@ impl<D: Disk> Log<D> {
         }
         let lag_ms = self.config.min_compaction_lag_ms;
         let is_old = |s: &Segment<D>| {
-            lag_ms == 0 || s.newest_ms(&self.disk).is_ok_and(|newest| lag_ms < expiry.age_ms(newest))
+            let arrived_at = || self.late_arrivals.latest(s.base..s.end);
+            lag_ms == 0
+                || s.newest_ms(&self.disk).is_ok_and(|newest_ms| lag_ms < expiry.age_ms(newest_ms))
+                    && arrived_at().is_none_or(|at| lag_ms < expiry.since_arrival_ms(at))
         };
         let sealed = &self.segments[..self.segments.len() - 1];
         sealed.iter().take_while(|s| s.end <= limit && is_old(s)).count()
+    }
+
+    /// Whether the active segment of a compacted log has reached the age at which a write would roll it. An idle log must be
+    /// rolled then, or its last records would never be compacted.
+    pub fn is_roll_due(&self, now: Timestamp) -> bool {
+        let active = self.segments.last().expect("a log has an active segment");
+        let Some(first) = active.first_timestamp.filter(|_| self.config.compact) else { return false };
+        // While old records are being loaded, their timestamps alone would roll a segment at every check.
+        let is_old = first >= 0 && active.written_at.is_none();
+        let since = if is_old { first } else { first.max(active.created.0) };
+        now.0.saturating_sub(since) > self.config.roll_limits(&self.dir, active.base).ms
     }
 
     /// The offset up to which the log is compacted.
@@ -219,6 +234,7 @@ impl<D: Disk> Log<D> {
         segment.has_untimed = cleaned.has_untimed;
         // Compaction has removed all records of the aborted transactions that ended below `end`.
         self.aborted.drop_compacted(end, |offset| base_of(&self.segments, offset));
+        self.late_arrivals.merge(base..end);
         let old: Vec<Offset> = self.segments.splice(first..last, [segment]).map(|s| s.base).collect();
         Ok(Some(Replaced { base, others: old[1..].to_vec(), generation }))
     }

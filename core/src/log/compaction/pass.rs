@@ -177,19 +177,12 @@ pub struct Compaction<D: Disk> {
     read_bytes: u64,
     epochs: LeaderEpochs,
     output: Option<Output<D>>,
-    /// The number of records removed because they have no key.
-    keyless: u64,
     /// Whether tombstones are retained for the rest of the run. This is also set once a batch with unreadable
     /// keys has been retained, because any later tombstone may delete one of those keys.
     keeps_tombstones: bool,
 }
 
 impl<D: Disk> Compaction<D> {
-    /// The number of records that this run has removed because they have no key.
-    pub fn keyless(&self) -> u64 {
-        self.keyless
-    }
-
     /// Prevents tombstones from expiring in this run.
     pub fn keep_tombstones(&mut self) {
         self.keeps_tombstones = true;
@@ -230,7 +223,6 @@ impl<D: Disk> Compaction<D> {
             read_bytes: READ_BYTES,
             epochs: known.epochs,
             output: None,
-            keyless: 0,
             keeps_tombstones: false,
         }
     }
@@ -497,11 +489,9 @@ impl<D: Disk> Compaction<D> {
         let (mut is_retained, mut has_tombstones) = (Vec::new(), false);
         for record in records(&plain) {
             let offset = view.base_offset() + record.offset_delta;
-            let is_last = record.key.is_some_and(|key| !self.latest.is_replaced(key, offset));
-            if record.key.is_none() {
-                self.keyless += 1;
-            }
-            let is_tombstone = record.value.is_none();
+            // A record without a key was written before the topic was compacted. Nothing supersedes it.
+            let is_last = record.key.is_none_or(|key| !self.latest.is_replaced(key, offset));
+            let is_tombstone = record.key.is_some() && record.value.is_none();
             planted!("compaction/expires-values": is_tombstone = true);
             is_retained.push(is_last && !(is_tombstone && is_over));
             has_tombstones |= is_last && is_tombstone;

@@ -495,7 +495,9 @@ fn records_without_a_timestamp_outlive_old_ones_around_them() {
     let mut harness = Harness::new();
     harness.now = 1_780_000_000_000;
     harness.log.config = Arc::new(LogConfig { retention_ms: Some(1_000), ..COMPACTED });
-    for (key, timestamp) in [(0, 5), (9, -1), (1, 5), (2, -1)].into_iter().chain((3..40).map(|key| (key, 5)))
+    let old = harness.now - 1_000;
+    for (key, timestamp) in
+        [(0, old), (9, -1), (1, old), (2, -1)].into_iter().chain((3..40).map(|key| (key, old)))
     {
         let mut builder = BatchBuilder::new(Codec::None);
         builder.push(timestamp, Some(&[key]), Some(&[1; 9]), &[]);
@@ -508,7 +510,7 @@ fn records_without_a_timestamp_outlive_old_ones_around_them() {
     harness.compact(100, None);
     harness.reopen();
     harness.log.config = both;
-    let now = Timestamp(harness.now);
+    let now = Timestamp(harness.now + 1);
     let expired =
         harness.log.expired(harness.log.log_end(), Some(RetentionClock::new(Mono(0), now).time(now)));
     assert_eq!(expired.map(|gone| gone.to), Some(Offset(1)));

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::entry::{Entry, EntryReader};
 use crate::{
     env::Disk,
+    log::late_arrivals::is_late,
     log::{Log, recovery::Report},
     planted,
     record::batch::batches,
@@ -104,6 +105,10 @@ impl<D: Disk> Log<D> {
             let bytes = entry.slice(at..at + size);
             if has_diverged || self.stage_fetched(bytes, LeaderEpoch(i32::MAX), now)?.is_err() {
                 return Ok(Some(batch.base_offset()));
+            }
+            // The journal does not say when the batch arrived.
+            if is_late(batch.max_timestamp(), now) {
+                self.note_late_arrival(batch.base_offset(), now);
             }
             report.scanned_bytes += size as u64;
         }

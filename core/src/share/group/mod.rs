@@ -30,7 +30,7 @@ use crate::{
         messages::{self as base, Beaten, ConsumerDescription, ConsumerMember, Joined, Listed, Refused},
     },
     shard::{Decided, Decision, Now, Shard, Ticket},
-    types::{Mono, PartitionId, ProducerId},
+    types::{Mono, PartitionId, ProducerId, Timestamp},
 };
 
 /// A coordinator of all kinds of groups.
@@ -367,6 +367,10 @@ impl Shard for Coordinator {
         let removed = self.with(&name, now, out, |step| step.expire_sessions());
         self.counts.evictions += removed as u64;
         self.news = Some(log_message(&name, format_args!("a time-out removes {removed} of its members")));
+    }
+
+    fn replays_at(&mut self, time: Timestamp) {
+        self.base.replays_at(time);
     }
 
     fn replay(&mut self, record: &Record) {

@@ -26,6 +26,7 @@ impl Status {
             self.refusing(),
             self.lacking(),
             self.exposure(),
+            self.single_replicas(),
         ];
         let mut all = Vec::from_iter(
             self.reported.iter().cloned().chain(self.of_nodes()).chain(symptoms.into_iter().flatten()),
@@ -37,6 +38,12 @@ impl Status {
     /// Whether all brokers and controllers take part, and every partition is led and whole. Past losses do not count.
     pub fn is_well(&self) -> bool {
         self.without_leader.len() + self.under_replicated == 0 && self.failures().next().is_none()
+    }
+
+    /// Whether the next node of a rolling restart may go. Retention defaults differ until the last node has its new file.
+    pub fn has_recovered(&self) -> bool {
+        self.without_leader.len() + self.under_replicated == 0
+            && self.failures().all(|failure| failure.id == "retention-differs")
     }
 
     /// The gravest trouble, and what to do; `None` if all is well.
@@ -141,6 +148,16 @@ impl Status {
             "the brokers are catching up, check again soon"
         };
         (self.under_replicated > 0).then(|| of_cluster("under-replicated", cause, remedy))
+    }
+
+    /// A warning and not a failure, because one replica may have been asked for.
+    fn single_replicas(&self) -> Option<Condition> {
+        let (count, factor) = (self.unreplicated.len(), self.brokers.len().min(3));
+        let names = Vec::from_iter(self.unreplicated.iter().take(NAMED_MAX).map(String::as_str)).join(" ");
+        let cause = format!("{} with one replica, so losing a disk loses records", counted(count, "topic"));
+        let remedy = format!("run `ottla topic alter {names} --replication-factor {factor}`");
+        (count > 0 && factor > 1)
+            .then(|| of_cluster("single-replica", cause, remedy).with_severity(Severity::Warning))
     }
 
     fn exposure(&self) -> Option<Condition> {

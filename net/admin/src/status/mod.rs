@@ -64,6 +64,8 @@ pub struct Status {
     pub damaged: usize,
     /// Partitions of the cluster's own topics that have one replica.
     pub single: usize,
+    /// The other topics that have a partition with one replica.
+    pub unreplicated: Vec<String>,
     /// Partitions that refuse records of acks=all: fewer replicas are in sync than min.insync.replicas.
     pub below_min_in_sync: Vec<String>,
     /// Topics with fewer replicas than their `min.insync.replicas`, and that value.

@@ -251,6 +251,9 @@ impl Status {
             let name = topic.name.as_deref().unwrap_or_default();
             let least = minimums.of(name);
             self.below_min_in_sync.extend(below_min_in_sync(topic, least, ongoing));
+            if !topic.is_internal && topic.partitions.iter().any(|p| ongoing.replicas_after(name, p) == 1) {
+                self.unreplicated.push(name.to_owned());
+            }
             // Kafka's default for these topics is 2, which a single broker did not ask for.
             let is_default =
                 matches!(name, "__transaction_state" | "__share_group_state") && self.brokers.len() == 1;

@@ -90,6 +90,9 @@ pub struct Fetched {
     pub high_watermark: i64,
     /// The last stable offset.
     pub last_stable: i64,
+    /// The time by which the records had first arrived, in milliseconds since 1970. Only Ottla reports it, and only if some
+    /// records were older than that by their timestamps.
+    pub arrived_ms: Option<i64>,
     aborted: Vec<AbortedTransaction>,
 }
 

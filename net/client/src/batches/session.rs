@@ -165,6 +165,7 @@ impl<E: Env> Session<E> {
             topics.push(FetchTopic { topic, topic_id, partitions: run.iter().map(partition).collect() });
         }
         let request = FetchRequest {
+            wants_arrivals: true,
             max_wait_ms: config.max_wait.as_millis() as i32,
             // A new partition's state is wanted at once.
             min_bytes: take(&mut self.added).is_empty().into(),
@@ -299,6 +300,7 @@ fn fetched(topic_id: Uuid, offset: i64, data: PartitionData) -> Result<Fetched, 
         return Err(ClientError::Decode);
     }
     Ok(Fetched {
+        arrived_ms: Some(data.arrived_ms).filter(|ms| *ms >= 0),
         topic_id,
         offset,
         records: records.slice(..length),

@@ -81,6 +81,8 @@ pub struct Details {
     pub missing_users: Option<Vec<String>>,
     /// If the link copies ACLs or quotas: up to 100 of them that differ from the source's, and that it leaves alone.
     pub access_differences: Vec<String>,
+    /// The grants and users that only this cluster still has, if the link fails back. A refresh finds them.
+    pub revived: Vec<String>,
     /// Whether its credentials are stored encrypted, if it has any.
     pub is_encrypted: Option<bool>,
 }
@@ -95,6 +97,7 @@ impl Details {
         configs.extend(self.missing_users.as_ref().map(|users| field("missing.users", users.len())));
         configs.extend(self.missing_users.iter().flatten().map(|user| field("missing.user", user)));
         configs.extend(self.access_differences.iter().map(|one| field("access.difference", one)));
+        configs.extend(self.revived.iter().map(|one| field("revived", one)));
         respond(Some(ProbedTopic { configs, ..Default::default() }))
     }
 
@@ -105,6 +108,7 @@ impl Details {
             may_be_older: values(fields, "may.be.older").next() == Some(true),
             missing_users: has_users.then(|| values(fields, "missing.user").collect()),
             access_differences: values(fields, "access.difference").collect(),
+            revived: values(fields, "revived").collect(),
             is_encrypted: values(fields, "encrypted").next(),
         }
     }

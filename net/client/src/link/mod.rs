@@ -83,6 +83,7 @@ impl Operation {
 pub struct Link<E: Env = TokioEnv> {
     client: Client<E>,
     name: String,
+    keeps_grants: bool,
 }
 
 fn values(settings: &Settings) -> impl Iterator<Item = (crate::Str, Bytes)> {
@@ -94,7 +95,13 @@ fn values(settings: &Settings) -> impl Iterator<Item = (crate::Str, Bytes)> {
 impl<E: Env> Link<E> {
     /// Refers to the link with this name, which need not exist yet.
     pub fn new(client: Client<E>, name: &str) -> Link<E> {
-        Link { client, name: name.into() }
+        Link { client, name: name.into(), keeps_grants: false }
+    }
+
+    /// Lets a promotion that fails back go on although this cluster has grants or users that the source lacks.
+    #[must_use]
+    pub fn keeping_grants(self, keeps_grants: bool) -> Link<E> {
+        Link { keeps_grants, ..self }
     }
 
     /// Creates the link and the topics that it selects now, and returns their names. A topic that exists here already becomes

@@ -94,6 +94,15 @@ impl<E: Env> Link<E> {
             }
             env.sleep(QUIET_FOR).await;
         };
+        if !self.keeps_grants
+            && let [first, more @ ..] = &self.status().await?.details.revived[..]
+        {
+            let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
+            return Err(ClientError::Misuse(format!(
+                "nothing was promoted: this cluster has access that the source lacks, namely {first}{more}: revoke it here too, \
+                 or add --keep-grants"
+            )));
+        }
         let ends = ends.unwrap_or_default();
         let topics = names(ends.keys());
         // A topic that appears at the last moment must not be left behind, so the link looks on until that is ruled out.

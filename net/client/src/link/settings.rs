@@ -25,6 +25,13 @@ pub const PARTIAL: &str = "partial";
 
 /// The client's TLS and SASL properties, as one value so that they are replaced together.
 pub const SECURITY: &str = "security";
+/// Whether an unencrypted value of [`SECURITY`] has a password or a key, and not only trusted certificates.
+pub fn has_credentials(value: &Secret) -> bool {
+    let is_secret = |key: &String| key.starts_with("sasl.") || key.starts_with("ssl.key");
+    let bundle = serde_json::from_str::<BTreeMap<String, String>>(value.expose());
+    bundle.map_or(!value.expose().is_empty(), |bundle| bundle.keys().any(is_secret))
+}
+
 /// Marks a property that holds a file in Base64.
 const FILE: &str = "file:";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";

@@ -163,6 +163,11 @@ impl Security {
         self.tls.as_ref()
     }
 
+    /// Whether the client presents a certificate of its own.
+    pub fn has_certificate(&self) -> bool {
+        self.tls().is_some_and(|tls| tls.expiries().iter().any(|expiry| expiry.store == "keystore"))
+    }
+
     /// Performs the TLS handshake on a new connection, if TLS is configured.
     pub(crate) async fn encrypt<S: Stream>(
         &self,

@@ -33,6 +33,8 @@ pub mod request {
         pub doubted_ms: i64,
         /// Every version, tag 1004.
         pub newest_kind: i32,
+        /// Every version, tag 1005.
+        pub retention: Option<Str>,
     }
 
     impl Default for BrokerHeartbeatRequest {
@@ -50,6 +52,7 @@ pub mod request {
                 is_disk_full: false,
                 doubted_ms: 0,
                 newest_kind: 0,
+                retention: None,
             }
         }
     }
@@ -64,6 +67,7 @@ pub mod request {
             self.is_disk_full = false;
             self.doubted_ms = 0;
             self.newest_kind = 0;
+            self.retention = None;
             self.broker_id = r.i32()?;
             self.broker_epoch = r.i64()?;
             self.current_metadata_offset = r.i64()?;
@@ -78,6 +82,7 @@ pub mod request {
                     1002 => self.is_disk_full = r.bool()?,
                     1003 => self.doubted_ms = r.i64()?,
                     1004 => self.newest_kind = r.i32()?,
+                    1005 => self.retention = r.nullable_string()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -86,7 +91,7 @@ pub mod request {
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
-            let Self { broker_id, broker_epoch, current_metadata_offset, want_fence, want_shut_down, offline_log_dirs, cordoned_log_dirs, wall_clock_ms, round_trip_ms, is_disk_full, doubted_ms, newest_kind } = self;
+            let Self { broker_id, broker_epoch, current_metadata_offset, want_fence, want_shut_down, offline_log_dirs, cordoned_log_dirs, wall_clock_ms, round_trip_ms, is_disk_full, doubted_ms, newest_kind, retention } = self;
             w.i32(*broker_id);
             w.i64(*broker_epoch);
             w.i64(*current_metadata_offset);
@@ -99,6 +104,7 @@ pub mod request {
             let _ = is_disk_full;
             let _ = doubted_ms;
             let _ = newest_kind;
+            let _ = retention;
             w.tagged(|tags| {
                 if 1 <= v && *offline_log_dirs != Vec::new() { tags.put(0, |w| w.array(offline_log_dirs, |w, x| w.uuid(*x))); }
                 if 2 <= v && *cordoned_log_dirs != None { tags.put(1, |w| w.nullable_array(cordoned_log_dirs.as_deref(), |w, x| w.uuid(*x))); }
@@ -107,6 +113,7 @@ pub mod request {
                 if *is_disk_full != false { tags.put(1002, |w| w.bool(*is_disk_full)); }
                 if *doubted_ms != 0 { tags.put(1003, |w| w.i64(*doubted_ms)); }
                 if *newest_kind != 0 { tags.put(1004, |w| w.i32(*newest_kind)); }
+                if *retention != None { tags.put(1005, |w| w.nullable_string(retention.as_deref())); }
             });
         }
 
@@ -126,6 +133,7 @@ pub mod request {
             m.is_disk_full = s.bool("is_disk_full");
             m.doubted_ms = s.i64("doubted_ms");
             m.newest_kind = s.i32("newest_kind");
+            m.retention = if s.null("retention") { None } else { Some(s.string("retention")) };
             m
         }
     }

@@ -37,6 +37,8 @@ pub mod request {
         pub founder: Uuid,
         /// Version 12 and later, tag 1001.
         pub version_max: i16,
+        /// Version 12 and later, tag 1002.
+        pub wants_arrivals: bool,
     }
 
     impl Default for FetchRequest {
@@ -56,6 +58,7 @@ pub mod request {
                 rack_id: Str::new(),
                 founder: Uuid::ZERO,
                 version_max: 0,
+                wants_arrivals: false,
             }
         }
     }
@@ -72,6 +75,7 @@ pub mod request {
             self.rack_id = Str::new();
             self.founder = Uuid::ZERO;
             self.version_max = 0;
+            self.wants_arrivals = false;
             if v <= 14 { self.replica_id = r.i32()?; }
             self.max_wait_ms = r.i32()?;
             self.min_bytes = r.i32()?;
@@ -88,6 +92,7 @@ pub mod request {
                     1 if 15 <= v => self.replica_state.read(r, v)?,
                     1000 if 12 <= v => self.founder = r.uuid()?,
                     1001 if 12 <= v => self.version_max = r.i16()?,
+                    1002 if 12 <= v => self.wants_arrivals = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -96,7 +101,7 @@ pub mod request {
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
-            let Self { cluster_id, replica_id, replica_state, max_wait_ms, min_bytes, max_bytes, isolation_level, session_id, session_epoch, topics, forgotten_topics_data, rack_id, founder, version_max } = self;
+            let Self { cluster_id, replica_id, replica_state, max_wait_ms, min_bytes, max_bytes, isolation_level, session_id, session_epoch, topics, forgotten_topics_data, rack_id, founder, version_max, wants_arrivals } = self;
             let _ = cluster_id;
             if v <= 14 { w.i32(*replica_id); }
             let _ = replica_state;
@@ -111,11 +116,13 @@ pub mod request {
             if 11 <= v { w.string(rack_id); }
             let _ = founder;
             let _ = version_max;
+            let _ = wants_arrivals;
             w.tagged(|tags| {
                 if 12 <= v && *cluster_id != None { tags.put(0, |w| w.nullable_string(cluster_id.as_deref())); }
                 if 15 <= v && *replica_state != ReplicaState::default() { tags.put(1, |w| replica_state.encode(w, v)); }
                 if 12 <= v && *founder != Uuid::ZERO { tags.put(1000, |w| w.uuid(*founder)); }
                 if 12 <= v && *version_max != 0 { tags.put(1001, |w| w.i16(*version_max)); }
+                if 12 <= v && *wants_arrivals != false { tags.put(1002, |w| w.bool(*wants_arrivals)); }
             });
         }
 
@@ -137,6 +144,7 @@ pub mod request {
             if 11 <= v { m.rack_id = s.string("rack_id"); }
             if 12 <= v { m.founder = s.uuid("founder"); }
             if 12 <= v { m.version_max = s.i16("version_max"); }
+            if 12 <= v { m.wants_arrivals = s.bool("wants_arrivals"); }
             m
         }
     }
@@ -540,6 +548,8 @@ pub mod response {
         pub snapshot_id: SnapshotId,
         /// Every version.
         pub aborted_transactions: Option<Vec<AbortedTransaction>>,
+        /// Version 12 and later, tag 1000.
+        pub arrived_ms: i64,
         /// Version 11 and later.
         pub preferred_read_replica: i32,
         /// Every version.
@@ -558,6 +568,7 @@ pub mod response {
                 current_leader: LeaderIdAndEpoch::default(),
                 snapshot_id: SnapshotId::default(),
                 aborted_transactions: Some(Vec::new()),
+                arrived_ms: -1,
                 preferred_read_replica: -1,
                 records: Some(Bytes::new()),
             }
@@ -571,6 +582,7 @@ pub mod response {
             self.diverging_epoch = EpochEndOffset::default();
             self.current_leader = LeaderIdAndEpoch::default();
             self.snapshot_id = SnapshotId::default();
+            self.arrived_ms = -1;
             self.preferred_read_replica = -1;
             self.partition_index = r.i32()?;
             self.error_code = r.i16()?;
@@ -585,6 +597,7 @@ pub mod response {
                     0 if 12 <= v => self.diverging_epoch.read(r, v)?,
                     1 if 12 <= v => self.current_leader.read(r, v)?,
                     2 if 12 <= v => self.snapshot_id.read(r, v)?,
+                    1000 if 12 <= v => self.arrived_ms = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -593,7 +606,7 @@ pub mod response {
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
-            let Self { partition_index, error_code, high_watermark, last_stable_offset, log_start_offset, diverging_epoch, current_leader, snapshot_id, aborted_transactions, preferred_read_replica, records } = self;
+            let Self { partition_index, error_code, high_watermark, last_stable_offset, log_start_offset, diverging_epoch, current_leader, snapshot_id, aborted_transactions, arrived_ms, preferred_read_replica, records } = self;
             w.i32(*partition_index);
             w.i16(*error_code);
             w.i64(*high_watermark);
@@ -603,12 +616,14 @@ pub mod response {
             let _ = current_leader;
             let _ = snapshot_id;
             w.nullable_array(aborted_transactions.as_deref(), |w, x| x.encode(w, v));
+            let _ = arrived_ms;
             if 11 <= v { w.i32(*preferred_read_replica); }
             w.nullable_bytes(records.as_deref());
             w.tagged(|tags| {
                 if 12 <= v && *diverging_epoch != EpochEndOffset::default() { tags.put(0, |w| diverging_epoch.encode(w, v)); }
                 if 12 <= v && *current_leader != LeaderIdAndEpoch::default() { tags.put(1, |w| current_leader.encode(w, v)); }
                 if 12 <= v && *snapshot_id != SnapshotId::default() { tags.put(2, |w| snapshot_id.encode(w, v)); }
+                if 12 <= v && *arrived_ms != -1 { tags.put(1000, |w| w.i64(*arrived_ms)); }
             });
         }
 
@@ -625,6 +640,7 @@ pub mod response {
             if 12 <= v { m.current_leader = Message::sample(s, v); }
             if 12 <= v { m.snapshot_id = Message::sample(s, v); }
             m.aborted_transactions = if s.null("aborted_transactions") { None } else { Some((0..s.length("aborted_transactions")).map(|_| Message::sample(s, v)).collect()) };
+            if 12 <= v { m.arrived_ms = s.i64("arrived_ms"); }
             if 11 <= v { m.preferred_read_replica = s.i32("preferred_read_replica"); }
             m.records = if s.null("records") { None } else { Some(s.bytes("records")) };
             m

@@ -38,32 +38,12 @@ use super::{
 /// Reading pauses while this many records wait for their acknowledgements.
 const IN_FLIGHT_MAX: usize = 65_536;
 
-/// What the topic's configuration means for a load.
-pub(super) struct TopicLimits {
-    pub(super) batch_bytes: usize,
-    /// Retention deletes records with an earlier timestamp at its next check.
-    retained_from_ms: Option<i64>,
-}
-
-impl TopicLimits {
-    /// A topic that does not exist yet, or that the user may not describe, has no known limits.
-    pub(super) async fn of(client: &Client<TokioEnv>, topic: &str) -> TopicLimits {
-        let configs = client.topic_configs(topic).await.unwrap_or_default();
-        let get = |name: &str| {
-            configs
-                .iter()
-                .find(|config| &*config.name == name)
-                .and_then(|c| c.value.as_deref())
-                .unwrap_or_default()
-        };
-        let expires =
-            get("cleanup.policy").contains("delete") && get("message.timestamp.type") == "CreateTime";
-        let retention_ms = get("retention.ms").parse::<i64>().ok().filter(|ms| expires && 0 <= *ms);
-        TopicLimits {
-            batch_bytes: get("max.message.bytes").parse().unwrap_or(usize::MAX),
-            retained_from_ms: retention_ms.map(|ms| client.env().wall().0 - ms),
-        }
-    }
+/// Returns the size of the largest batch that a topic takes. One that does not exist yet, or that the user may not describe, has
+/// no known limit.
+pub(super) async fn batch_limit(client: &Client<TokioEnv>, topic: &str) -> usize {
+    let configs = client.topic_configs(topic).await.unwrap_or_default();
+    let limit = configs.iter().find(|config| &*config.name == "max.message.bytes");
+    limit.and_then(|config| config.value.as_deref()?.parse().ok()).unwrap_or(usize::MAX)
 }
 
 enum Sender {
@@ -202,19 +182,19 @@ impl<'a> Load<'a> {
                 Event::Read(Some(chunk)) => {
                     let (entries, topic) = (chunk.map_err(Stop::Clean)?, &self.arguments.topic);
                     // Only a record creates a topic: an input that is empty or wrong leaves nothing behind.
-                    let (count, limits) = match &mut known {
+                    let (count, limit) = match &mut known {
                         Some(known) => known,
                         None => {
                             let count = partitions(self.client, topic)
                                 .await
                                 .map_err(|e| Stop::Clean(e.to_string()))?;
-                            known.insert((count, TopicLimits::of(self.client, topic).await))
+                            known.insert((count, batch_limit(self.client, topic).await))
                         }
                     };
                     let now_ms = self.client.env().wall().0;
                     for entry in entries {
                         let origin = entry.origin;
-                        let sent = self.send(entry, now_ms, *count, limits).await;
+                        let sent = self.send(entry, now_ms, *count, *limit).await;
                         sent.map_err(|why| {
                             Stop::Clean(format!("{} was not written: {why}", self.name(origin)))
                         })?;
@@ -231,7 +211,7 @@ impl<'a> Load<'a> {
         entry: Entry,
         now_ms: i64,
         partitions: usize,
-        limits: &mut TopicLimits,
+        limit: usize,
     ) -> Result<(), Failure> {
         let (Entry { origin, key, value, timestamp, partition, mut headers }, arguments) =
             (entry, self.arguments);
@@ -249,22 +229,15 @@ impl<'a> Load<'a> {
         // The broker would refuse the record too, but only after later ones have been sent.
         let borrowed: Vec<_> = headers.iter().map(|(name, value)| (&name[..], value.as_deref())).collect();
         let mut bytes = HEADER_BYTES + BatchBuilder::size_of(key.as_deref(), value.as_deref(), &borrowed);
-        if limits.batch_bytes < bytes {
+        if limit < bytes {
             let mut alone = BatchBuilder::new(self.codec);
             alone.push(now_ms, key.as_deref(), value.as_deref(), &borrowed);
             bytes = alone.build().len();
         }
-        if limits.batch_bytes < bytes {
-            let limit = limits.batch_bytes;
+        if limit < bytes {
             return Err(format!("it needs {bytes} bytes, but the topic's max.message.bytes is {limit}: raise that, or use --compression").into());
         }
         let timestamp = self.timestamp.or(timestamp).unwrap_or(now_ms);
-        if limits.retained_from_ms.take_if(|from| (0..*from).contains(&timestamp)).is_some() {
-            self.bar.suspend(|| note(format!("warning: {} is from {}, older than the topic's retention.ms, so it may be deleted within minutes. To keep it, \
-                 run `ottla topic alter {topic} --config retention.ms=-1`",
-                self.name(origin),
-                time::display(timestamp))));
-        }
         let record = ProducerRecord { topic, partition, timestamp: Some(timestamp), key, value, headers };
         let receipt = match &self.sender {
             Sender::Plain(producer) => producer.post(record).await,

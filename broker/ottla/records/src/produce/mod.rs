@@ -23,7 +23,7 @@ use serde_json::json;
 pub use self::arguments::ProduceArguments;
 use self::{
     feed::Feed,
-    load::{Load, TopicLimits},
+    load::{Load, batch_limit},
 };
 
 /// How long a record is retried.
@@ -45,7 +45,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ProduceArguments, output: Out
     if let Some(partition) = arguments.partition {
         check_partition(topic, partition, partitions(&client, topic).await?)?;
     }
-    let largest = TopicLimits::of(&client, topic).await.batch_bytes;
+    let largest = batch_limit(&client, topic).await;
     let config = ProducerConfig {
         acks,
         batch_bytes: largest.min(BATCH_BYTES),

@@ -19,7 +19,7 @@ use self::{
     grant::Grant,
     resources::{Resources, principal},
 };
-use super::{Connect, Failure, Output, confirm, counted, printable, table};
+use super::{Connect, Failure, Output, confirm, consent, counted, printable, table};
 
 #[derive(Args)]
 pub(super) struct AclArguments {
@@ -43,7 +43,7 @@ enum AclCommand {
     Delete {
         #[command(flatten)]
         selection: Selection,
-        /// Skips the confirmation. There is no prompt without a terminal.
+        /// Skips the confirmation. Without a terminal, only a deletion that widens access needs it.
         #[arg(long)]
         yes: bool,
     },
@@ -206,8 +206,32 @@ async fn delete(client: &Client, selection: &Selection, is_confirmed: bool) -> R
             "Go on?",
             "nothing was deleted",
         )?;
+    } else if !is_confirmed && let Some(risk) = widening(client, &found).await? {
+        consent(false, &printable(&risk), "delete it")?;
     }
     Ok(client.delete_acls(&filters).await?)
+}
+
+/// Describes how deleting `acls` would allow more than before, if it would.
+async fn widening(client: &Client, acls: &[Acl]) -> Result<Option<String>, Failure> {
+    const OPEN: &str = "allow.everyone.if.no.acl.found";
+    if let Some(denial) = acls.iter().find(|acl| acl.permission == Permission::Deny) {
+        return Ok(Some(format!("deleting '{denial}' may allow what it denies")));
+    }
+    // Whoever may revoke rights need not be allowed to read settings.
+    let setting = ottla_admin::configuration::of_any_broker(client, OPEN).await.ok().flatten();
+    if !setting.and_then(|entry| entry.value).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+        return Ok(None);
+    }
+    let mut left = client.describe_acls(&AclFilter::default()).await?;
+    left.retain(|acl| !acls.contains(acl));
+    let is_covered = |acl: &&Acl| {
+        left.iter().any(|other| other.resource_type == acl.resource_type && other.covers(&acl.name))
+    };
+    Ok(acls
+        .iter()
+        .find(|acl| !is_covered(acl))
+        .map(|acl| format!("'{acl}' is the last ACL of its resource, which {OPEN} then opens to everyone")))
 }
 
 pub(super) fn to_json(acl: &Acl) -> Value {

@@ -69,6 +69,12 @@ pub(super) struct ApplyArguments {
     /// Lets --delete topics delete only these, comma-separated. Other unlisted topics are kept, with a note.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "delete")]
     deletable_topics: Option<Vec<String>>,
+    /// The file that was applied before. Its users and grants are revoked if the new file lacks them.
+    #[arg(long, value_name = "FILE")]
+    previous: Option<PathBuf>,
+    /// The file is an earlier version: sets no password, and changes no setting so that it removes records.
+    #[arg(long)]
+    rollback: bool,
     /// Changes nothing, and exits with status 3 if the cluster differs from the file.
     #[arg(long, conflicts_with = "execute")]
     check: bool,
@@ -90,7 +96,10 @@ pub(super) fn main(arguments: &ApplyArguments, output: Output) -> ExitCode {
             let client = arguments.connect.client(&env).await?;
             return export(&client, caller.as_deref(), output).await.map(|()| ExitCode::SUCCESS);
         };
+        let previous = arguments.previous.as_deref().map(File::read).transpose()?.unwrap_or_default();
         let options = Options {
+            previous: &previous,
+            is_rollback: arguments.rollback,
             delete: &arguments.delete,
             allow_empty: arguments.allow_empty,
             generated_users: &arguments.generated_users,
@@ -219,8 +228,8 @@ impl Run<'_> {
             topics: file.topics.keys().map(String::as_str).collect(),
             all_topics: deletes(Kind::Topics),
             links: deletes(Kind::Topics) || deletes(Kind::Configs),
-            users: deletes(Kind::Users) || !file.users.is_empty(),
-            acls: deletes(Kind::Acls) || !file.acls.is_empty(),
+            users: deletes(Kind::Users) || !file.users.is_empty() || !self.options.previous.users.is_empty(),
+            acls: deletes(Kind::Acls) || !file.acls.is_empty() || !self.options.previous.acls.is_empty(),
             needs_authorizer: !file.acls.is_empty(),
             quotas: deletes(Kind::Quotas) || !file.quotas.is_empty(),
             caller: self.options.caller,

@@ -45,6 +45,9 @@ pub(super) struct Options<'a> {
     pub(super) generated_users: &'a [String],
     pub(super) deletable_topics: Option<&'a [String]>,
     pub(super) caller: Option<&'a str>,
+    /// The file whose users and grants are revoked if they are no longer wanted.
+    pub(super) previous: &'a File,
+    pub(super) is_rollback: bool,
 }
 
 #[derive(Debug, Default)]
@@ -140,11 +143,20 @@ impl Planner<'_> {
 
     fn existing_topic(&mut self, name: &str, wanted: &file::Topic, found: &state::Topic) {
         let from = found.replicas.len();
+        let is_compacted =
+            found.overrides.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
         match wanted.partitions {
             Some(to) if (to as usize) < from => self.refuse(
                 wanted.line,
                 format!(
                     "{name} has {from} partitions, and a topic cannot lose any: write partitions: {from}"
+                ),
+            ),
+            Some(to) if from < to as usize && is_compacted => self.refuse(
+                wanted.line,
+                format!(
+                    "{name} is compacted, and with more partitions its old values would never be replaced or deleted: if that is \
+                     intended, run `ottla topic alter {name} --partitions {to} --yes`"
                 ),
             ),
             Some(to) if from < to as usize => {
@@ -175,11 +187,18 @@ impl Planner<'_> {
         edits.retain(|key, (_, new)| {
             new.is_some() || (!is_protected && !is_throttle(key) && self.deletes(Kind::Configs))
         });
-        for (key, _) in
-            edits.iter().filter(|(key, (old, new))| may_remove_records(key, old.as_deref(), new.as_deref()))
-        {
-            self.plan.notes.push(format!("the new {key} of {name} may remove records"));
-        }
+        edits.retain(|key, (old, new)| {
+            if !may_remove_records(key, old.as_deref(), new.as_deref()) {
+                return true;
+            }
+            self.plan.notes.push(match self.options.is_rollback {
+                true => {
+                    format!("{key} of {name} stays as it is, because the earlier value may remove records")
+                }
+                false => format!("the new {key} of {name} may remove records"),
+            });
+            !self.options.is_rollback
+        });
         if !edits.is_empty() {
             let awaits_replicas = is_copying && found.min_isr < min_isr;
             self.plan.changes.push(Change::Configure { name: name.into(), edits, awaits_replicas });
@@ -190,6 +209,14 @@ impl Planner<'_> {
         let (file, state, none) = (self.file, self.state, BTreeMap::new());
         for (name, wanted) in &file.users {
             let found = state.users.get(name).unwrap_or(&none);
+            if self.options.is_rollback {
+                self.plan.notes.extend(
+                    found
+                        .is_empty()
+                        .then(|| format!("the user {name} has been deleted, and does not come back")),
+                );
+                continue;
+            }
             if wanted.password.is_none() {
                 if found.is_empty() {
                     self.refuse(
@@ -243,7 +270,9 @@ impl Planner<'_> {
             }
         }
         for (name, found) in state.users.iter().filter(|(name, _)| !file.users.contains_key(*name)) {
-            if !self.protection.covers_user(name) && self.deletes(Kind::Users) {
+            if !self.protection.covers_user(name)
+                && (self.options.previous.users.contains_key(name) || self.deletes(Kind::Users))
+            {
                 let mechanisms = found.keys().copied().collect();
                 self.plan.changes.push(Change::DeleteUser { name: name.clone(), mechanisms, is_whole: true });
             }
@@ -253,12 +282,15 @@ impl Planner<'_> {
     fn acls(&mut self) {
         let (file, state) = (self.file, self.state);
         // An IPv6 address has several spellings.
-        let [wanted, found] =
-            [&file.acls, &state.acls].map(|acls| BTreeSet::from_iter(acls.iter().map(normalized)));
+        let [wanted, found, previous] = [&file.acls, &state.acls, &self.options.previous.acls]
+            .map(|acls| BTreeSet::from_iter(acls.iter().map(normalized)));
         let missing = file.acls.iter().filter(|acl| !found.contains(&normalized(acl)));
         self.plan.changes.extend(missing.cloned().map(Change::AddAcl));
         for acl in state.acls.iter().filter(|acl| !wanted.contains(&normalized(acl))) {
-            if !self.protection.covers_acl(acl) && self.deletes(Kind::Acls) {
+            // Removing a denial widens access, so that still needs --delete.
+            let is_revoked =
+                acl.permission == ottla_client::acl::Permission::Allow && previous.contains(&normalized(acl));
+            if !self.protection.covers_acl(acl) && (is_revoked || self.deletes(Kind::Acls)) {
                 let is_of_cluster = acl.resource_type == ottla_client::acl::ResourceType::Cluster;
                 if is_of_cluster && acl.principal.starts_with("Group:") && self.options.caller.is_none() {
                     self.refusals.push(Refusal::permanent(format_args!("your own rights may come from '{acl}': list {} under ignore.users, or use `ottla acl delete`", acl.principal)));

@@ -37,8 +37,15 @@ fn parse(text: &str) -> Result<File, String> {
 }
 
 fn planned(file: &File, state: &State, delete: &[Kind], allow_empty: bool) -> Result<Plan, String> {
-    let options =
-        Options { generated_users: &[], deletable_topics: None, delete, allow_empty, caller: Some(USERS[0]) };
+    let options = Options {
+        previous: &File::default(),
+        is_rollback: false,
+        generated_users: &[],
+        deletable_topics: None,
+        delete,
+        allow_empty,
+        caller: Some(USERS[0]),
+    };
     plan(file, state, &BTreeMap::new(), &options).map_err(|refusal| refusal.why)
 }
 

@@ -6,6 +6,7 @@ use clap::Args;
 use ottla_client::TokioEnv;
 use ottla_console::{Access, ConsoleConfig, real::RealConsole};
 use ottla_core::env::net::is_loopback;
+use ottla_http::exposure::{Endpoint, Exposure};
 use ottla_net::env::read_config_file;
 use ottla_security::tls::{Role, Tls};
 
@@ -25,6 +26,9 @@ pub(in crate::cli) struct ConsoleArguments {
     /// Serves without a sign-in, also to other hosts. Every visitor acts with the credentials of this command.
     #[arg(long)]
     allow_anonymous: bool,
+    /// Takes passwords over plain HTTP from other hosts, because a proxy in front of the console has the TLS.
+    #[arg(long)]
+    behind_proxy: bool,
     /// A host name under which browsers reach the console, besides this machine's; can be repeated.
     #[arg(long = "host", value_name = "NAME")]
     hosts: Vec<String>,
@@ -92,11 +96,22 @@ pub(in crate::cli) async fn main(
     let mut config =
         ConsoleConfig::new(anonymous.unchecked_client(env)?.config().clone(), connect.properties.clone());
     config.client.check()?;
-    if access != Access::Shared && tls.is_none() && !is_loopback(&host) {
-        tracing::warn!(
-            "passwords reach {} unencrypted: use --tls-config, or a proxy with TLS",
-            arguments.listen
-        );
+    let endpoint = Endpoint {
+        is_public: !is_loopback(&host),
+        has_tls: tls.is_some() || arguments.behind_proxy,
+        logs_in: access != Access::Shared,
+        cluster_has_tls: connect
+            .properties
+            .get("security.protocol")
+            .is_some_and(|name| name.to_uppercase().contains("SSL")),
+        ..Endpoint::default()
+    };
+    if endpoint.exposure() == Some(Exposure::ClearPasswords) {
+        let listen = &arguments.listen;
+        return Err(format!(
+            "--listen: passwords would reach {listen} unencrypted: use --tls-config, or --behind-proxy"
+        )
+        .into());
     }
     (config.access, config.is_read_only) = (access, arguments.read_only);
     config.hosts = arguments.hosts.iter().cloned().chain([host.clone(), host_name()]).collect();

@@ -1,6 +1,7 @@
 //! What `ottla` does inside Kubernetes: finding a broker's rack, and preparing a release of the Helm chart.
 
 mod api;
+mod authority;
 mod certificates;
 mod layout;
 mod passwords;

@@ -3,6 +3,7 @@
 use ottla_core::env::Env;
 use ottla_net::env::TokioEnv;
 use ottla_security::sasl::random_text;
+use serde_json::Value;
 
 use super::{
     release::{Login, Release},
@@ -34,6 +35,32 @@ pub(super) async fn provide(
                 let password = random_text(|| env.random_u64()).replace(['-', '_'], "0");
                 secrets.stage(secret, Kind::Password, &[("username", user), ("password", &password)]);
             }
+        }
+    }
+    if let Some(secret) = &release.link_secret
+        && secrets.get(secret).await?.is_none()
+    {
+        if in_use.contains(secret) {
+            return Err(format!(
+                "the secret {secret} was not found, and the credentials of links are encrypted with it. Restore it, or give \
+                 ottla.link.secret under secretConfig"
+            ));
+        }
+        secrets.stage(secret, Kind::Password, &[("secret", &random_text(|| env.random_u64()))]);
+    }
+    Ok(())
+}
+
+/// Refuses a rollback whose pods would set an earlier password of one of the chart's own users. `applied` has the secret of each
+/// user in the last successful revision.
+pub(super) fn check_rollback(release: &Release, applied: &Value) -> Result<(), String> {
+    for (user, Login { secret, value, .. }) in
+        release.logins.iter().filter(|(user, _)| *user == "admin" || user.starts_with("ottla-"))
+    {
+        if let Some(present) = applied[user].as_str().filter(|present| present != secret) {
+            return Err(format!(
+                "this rollback would bring back an earlier password of {user}: upgrade with the earlier values and {value}={present} instead"
+            ));
         }
     }
     Ok(())

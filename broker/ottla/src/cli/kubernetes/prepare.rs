@@ -17,8 +17,8 @@ use ottla_net::{env::TokioEnv, platform};
 use serde_json::{Value, json};
 
 use super::{
-    api::Api, certificates, layout::Installed, passwords, release::Release, rollout, secrets::Secrets,
-    settings,
+    api::Api, authority, certificates, layout::Installed, passwords, release::Release, rollout,
+    secrets::Secrets, settings,
 };
 use crate::cli::{Failure, terminal::note};
 
@@ -37,11 +37,24 @@ pub(in crate::cli) struct PrepareArguments {
     /// Goes on although the cluster is unhealthy. For repairs.
     #[arg(long)]
     force: bool,
+    /// The release returns to an earlier revision.
+    #[arg(long)]
+    rollback: bool,
+    /// Only publishes the clients' authority, whose secret may have come with the installation.
+    #[arg(long)]
+    authority_only: bool,
 }
 
 pub(in crate::cli) async fn main(env: &TokioEnv, arguments: &PrepareArguments) -> Result<(), Failure> {
     let api = Api::of_this_pod(env)?;
     let release = read_release(&arguments.dir.join("release.json"))?;
+    if arguments.authority_only {
+        return Ok(authority::publish(&api, &release).await?);
+    }
+    if arguments.rollback {
+        let applied = api.get(&release.object("configmaps", "applied")).await?.unwrap_or_default();
+        passwords::check_rollback(&release, &stored_json(&applied, "logins.json")?)?;
+    }
     crate::cli::apply::check_file(&arguments.dir.join("content.json"))?;
     let installed = Installed::find(&api, &release).await?;
     installed.as_ref().map_or(Ok(()), |installed| installed.check_change(&release))?;
@@ -69,6 +82,7 @@ pub(in crate::cli) async fn main(env: &TokioEnv, arguments: &PrepareArguments) -
         }
     }
     secrets.commit().await?;
+    authority::publish(&api, &release).await?;
     note(format_args!("{} is prepared", release.name));
     Ok(())
 }
@@ -77,6 +91,21 @@ fn read_release(path: &Path) -> Result<Release, String> {
     let bytes = fs::read(path).map_err(|e| format!("{}: {e}", path.display()))?;
     serde_json::from_slice(&bytes)
         .map_err(|e| format!("{}: {e}: use the chart of this image's version", path.display()))
+}
+
+/// The JSON that a ConfigMap has under `key`, or null.
+fn stored_json(map: &Value, key: &str) -> serde_json::Result<Value> {
+    serde_json::from_str(map["data"][key].as_str().unwrap_or("null"))
+}
+
+/// A file for `ottla apply --previous` with the users and ACLs of all `files`.
+fn access_of(files: [&Value; 2]) -> Value {
+    let all = |section: &'static str| {
+        files.into_iter().flat_map(move |file| file[section].as_array().into_iter().flatten())
+    };
+    let users = BTreeSet::from_iter(all("users").filter_map(|user| user["name"].as_str()));
+    let users = Vec::from_iter(users.into_iter().map(|name| json!({ "name": name })));
+    json!({ "users": users, "acls": Vec::from_iter(all("acls")) })
 }
 
 struct Hook<'a> {
@@ -134,19 +163,20 @@ impl Hook<'_> {
     }
 
     /// Lets `apply.delete` remove only the topics that this change takes out of the values. Others may have
-    /// been migrated here, also those that only a failed upgrade has listed.
+    /// been migrated here, also those that only a failed upgrade has listed. Users and grants that the values have had
+    /// are always revoked.
     async fn approve_deletions(&self) -> Result<(), Failure> {
         let installed = self.api.get(&self.release.object("configmaps", "apply")).await?.unwrap_or_default();
-        let installed: Value =
-            serde_json::from_str(installed["data"]["cluster.json"].as_str().unwrap_or("null"))?;
+        let installed = stored_json(&installed, "cluster.json")?;
         let applied = self.api.get(&self.release.object("configmaps", "applied")).await?.unwrap_or_default();
+        let previous = access_of([&installed, &stored_json(&applied, "access.json")?]);
         let applied: BTreeSet<&str> =
             applied["data"]["topics"].as_str().unwrap_or_default().split(',').collect();
         let names =
             installed["topics"].as_array().into_iter().flatten().filter_map(|topic| topic["name"].as_str());
         let removed: Vec<&str> =
             names.filter(|name| applied.contains(name) && !self.release.topics.contains(*name)).collect();
-        let patch = json!({ "data": { "topics": removed.join(",") } });
+        let patch = json!({ "data": { "topics": removed.join(","), "previous.json": previous.to_string() } });
         self.api.send(Method::PATCH, &self.release.object("configmaps", "deletable"), Some(&patch)).await?;
         Ok(())
     }

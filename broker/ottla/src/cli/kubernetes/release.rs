@@ -18,6 +18,10 @@ pub(super) struct Release {
     pub(super) nodes: BTreeMap<String, Nodes>,
     /// By user.
     pub(super) logins: BTreeMap<String, Login>,
+    /// The secret that encrypts the credentials of links, unless the values supply one.
+    pub(super) link_secret: Option<String>,
+    /// The secret of the certificate that clients see.
+    pub(super) clients_secret: String,
     /// Those that are neither supplied nor left to cert-manager.
     pub(super) certificates: Vec<CertificateRequest>,
     /// The files that nodes have from secrets, by path.

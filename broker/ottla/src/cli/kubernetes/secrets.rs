@@ -35,6 +35,22 @@ pub(super) enum Kind {
     Certificate { request: String, expires: String },
 }
 
+/// The metadata of an object that the hook creates, and that outlives the release.
+pub(super) fn kept_metadata(release: &Release, name: &str, component: &str) -> Value {
+    let labels = json!({
+        "app.kubernetes.io/name": "ottla",
+        "app.kubernetes.io/instance": release.name,
+        "app.kubernetes.io/component": component,
+    });
+    // Argo CD may take the instance label for its own, and would prune what the chart has not rendered.
+    let annotations = json!({
+        "helm.sh/resource-policy": "keep",
+        "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+        "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
+    });
+    json!({ "name": name, "labels": labels, "annotations": annotations })
+}
+
 pub(super) struct Secrets<'a> {
     api: &'a Api,
     release: &'a Release,
@@ -64,24 +80,13 @@ impl<'a> Secrets<'a> {
             Kind::Password => ("password", "Opaque"),
             Kind::Authority | Kind::Certificate { .. } => ("certificate", "kubernetes.io/tls"),
         };
-        let labels = json!({
-            "app.kubernetes.io/name": "ottla",
-            "app.kubernetes.io/instance": self.release.name,
-            "app.kubernetes.io/component": component,
-        });
-        // Argo CD may take the instance label for its own, and would prune what the chart has not rendered.
-        let mut annotations = json!({
-            "helm.sh/resource-policy": "keep",
-            "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
-            "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
-        });
+        let mut metadata = kept_metadata(self.release, name, component);
         let is_immutable = !matches!(kind, Kind::Certificate { .. });
         if let Kind::Certificate { request, expires } = kind {
-            annotations["ottla/request"] = request.into();
-            annotations["ottla/expires"] = expires.into();
+            metadata["annotations"]["ottla/request"] = request.into();
+            metadata["annotations"]["ottla/expires"] = expires.into();
         }
         let data: Value = data.iter().map(|(key, value)| (*key, BASE64_STANDARD.encode(value))).collect();
-        let metadata = json!({ "name": name, "labels": labels, "annotations": annotations });
         let object =
             json!({ "metadata": metadata, "type": secret_type, "immutable": is_immutable, "data": data });
         self.staged.insert(name.into(), Secret(object));

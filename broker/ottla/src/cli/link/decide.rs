@@ -1,7 +1,7 @@
 //! The commands that end a topic's following, or resume it at a loss: `promote`, `remove` and `resync`.
 
 use std::{
-    io::{IsTerminal, Write, stdin, stdout},
+    io::{Write, stdout},
     time::Duration,
 };
 
@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::{Topics, show::access_notes};
 use crate::cli::{
-    Failure, Output, confirm, counted, printable,
+    Failure, Output, consent, counted, printable,
     terminal::{done, note},
 };
 
@@ -48,6 +48,21 @@ fn note_losses(status: &LinkStatus, is_chosen: impl Fn(&str) -> bool) {
     status.problems.iter().for_each(|why| note(printable(why)));
 }
 
+/// How long a removal waits for the last records, like a promotion.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Returns a function that prints each new reason for waiting.
+fn note_waiting() -> impl FnMut(&str) {
+    let mut said = String::new();
+    move |why: &str| {
+        // The numbers in a reason change each time.
+        let gist = why.replace(char::is_numeric, "");
+        if std::mem::replace(&mut said, gist.clone()) != gist {
+            note(format_args!("waiting: {}", printable(why)));
+        }
+    }
+}
+
 /// Without a timeout, it waits for nothing.
 pub(super) async fn promote(
     link: &Link,
@@ -71,14 +86,7 @@ pub(super) async fn promote(
             note_losses(&status, |topic| topics.iter().any(|chosen| chosen == topic));
         }
         Some(seconds) => {
-            let mut said = String::new();
-            let waiting = |why: &str| {
-                // The numbers in a reason change each time.
-                let gist = why.replace(char::is_numeric, "");
-                if std::mem::replace(&mut said, gist.clone()) != gist {
-                    note(format_args!("waiting: {}", printable(why)));
-                }
-            };
+            let waiting = note_waiting();
             let within = Duration::from_secs(seconds.into());
             // The notes on ACLs and quotas should be current.
             if status.details.missing_users.is_some() {
@@ -111,11 +119,24 @@ pub(super) async fn promote(
     }?)
 }
 
-pub(super) async fn remove(client: &Client, name: &str, output: Output) -> Result<(), Failure> {
-    let link = Link::new(client.clone(), name);
+pub(super) async fn remove(
+    client: &Client,
+    name: &str,
+    is_forced: bool,
+    keeps_grants: bool,
+    output: Output,
+) -> Result<(), Failure> {
+    let link = Link::new(client.clone(), name).keeping_grants(keeps_grants);
     let status = link.status().await?;
+    let mut following = Vec::from_iter(status.partitions.keys().map(|place| place.0.to_string()));
+    following.dedup();
+    if !is_forced && !following.is_empty() {
+        link.promote(&following, REMOVAL_TIMEOUT, note_waiting())
+            .await
+            .map_err(|e| format!("{name} was not removed: {e}"))?;
+    }
     link.remove().await?;
-    if !status.partitions.is_empty() {
+    if is_forced && !following.is_empty() {
         note("its topics were still following, and are writable now");
         note_losses(&status, |_| true);
     }
@@ -163,12 +184,7 @@ pub(super) async fn resync(
         let rest = status.problem().map(|why| format!(". {why}")).unwrap_or_default();
         return Err(format!("no partition waits for a resync{rest}").into());
     }
-    if !is_confirmed {
-        if !stdin().is_terminal() {
-            return Err(format!("{}\nUse --yes to do so", effects.join("\n")).into());
-        }
-        confirm(&effects.join("\n"), "Go on?", "nothing was changed")?;
-    }
+    consent(is_confirmed, &effects.join("\n"), "do so")?;
     link.resync(&decisions).await?;
     let follows = |status: &LinkStatus| {
         decisions.iter().all(|(was, _)| {

@@ -82,6 +82,9 @@ enum LinkCommand {
         /// How long to wait for the last records.
         #[arg(long, default_value_t = 60, value_name = "SECONDS", conflicts_with = "force")]
         timeout: u32,
+        /// When failing back, keeps the grants and users that the source no longer has.
+        #[arg(long)]
+        keep_grants: bool,
     },
     /// Lets stopped partitions follow again. Deletes the records that the source has lost, and skips those that it has deleted.
     /// A compacted partition is copied again.
@@ -94,11 +97,17 @@ enum LinkCommand {
         #[arg(long, short)]
         yes: bool,
     },
-    /// Ends a link. Its topics stay, and become writable.
+    /// Ends a link. Its topics stay, and those that still follow are promoted first.
     #[command(alias = "delete")]
     Remove {
         /// The link's name.
         name: String,
+        /// Makes the topics writable at once, without the records that have not been copied.
+        #[arg(long)]
+        force: bool,
+        /// When failing back, keeps the grants and users that the source no longer has.
+        #[arg(long)]
+        keep_grants: bool,
     },
 }
 
@@ -216,7 +225,9 @@ async fn create(link: &Link, name: &str, source: Source, output: Output) -> Resu
 
 fn note_unencrypted(status: &LinkStatus) {
     if status.details.is_encrypted == Some(false) {
-        note("the credentials are stored unencrypted: to change that, give all nodes ottla.link.secret");
+        note(
+            "an earlier release stored the credentials unencrypted: give all nodes ottla.link.secret, and replace them",
+        );
     }
 }
 
@@ -248,13 +259,21 @@ pub(super) async fn main(env: TokioEnv, arguments: LinkArguments, output: Output
                 show::status(&client.links().await?, partitions, output)
             }
             LinkCommand::Verify { name, topics } => verify::run(&link(&name), &topics, output).await,
-            LinkCommand::Promote { name, topics, force, timeout } => {
-                decide::promote(&link(&name), &topics, (!force).then_some(timeout), output).await
+            LinkCommand::Promote { name, topics, force, timeout, keep_grants } => {
+                decide::promote(
+                    &link(&name).keeping_grants(keep_grants),
+                    &topics,
+                    (!force).then_some(timeout),
+                    output,
+                )
+                .await
             }
             LinkCommand::Resync { name, topics, yes } => {
                 decide::resync(&link(&name), &topics, yes, output).await
             }
-            LinkCommand::Remove { name } => decide::remove(&client, &name, output).await,
+            LinkCommand::Remove { name, force, keep_grants } => {
+                decide::remove(&client, &name, force, keep_grants, output).await
+            }
         }
     };
     result.await.map_err(|failure: Failure| match failure.downcast_ref() {

@@ -4,7 +4,10 @@ mod dirs;
 mod preview;
 mod progress;
 
-use std::io::{IsTerminal, Write, stdin, stdout};
+use std::{
+    collections::BTreeMap,
+    io::{IsTerminal, Write, stdin, stdout},
+};
 
 use bytesize::ByteSize;
 use clap::{Args, Subcommand};
@@ -17,7 +20,7 @@ use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
 
 use super::{
-    Connect, Failure, Output, complete, confirm,
+    Connect, Failure, Output, complete, confirm, consent,
     elect::{place, print_outcomes},
     terminal::{interruption, note},
 };
@@ -49,6 +52,9 @@ enum ReassignCommand {
         /// they take turns.
         #[arg(required = true, value_name = "TOPIC-PARTITION=BROKERS")]
         moves: Vec<String>,
+        /// Confirms fewer replicas than min.insync.replicas.
+        #[arg(long)]
+        yes: bool,
         #[command(flatten)]
         pace: Pace,
     },
@@ -105,10 +111,12 @@ pub(super) async fn main(env: TokioEnv, arguments: ReassignArguments, output: Ou
         ReassignCommand::Balance { topic, execute, pace } => {
             balance(client, topic, *execute, pace, output).await
         }
-        ReassignCommand::Move { moves, pace } => {
+        ReassignCommand::Move { moves, yes, pace } => {
             let plan = survey(client, &[]).await?;
             let moves = moves.iter().map(|text| parse_move(text, &plan)).collect::<Result<Vec<_>, _>>()?;
-            start(client, &moves.concat(), pace, output).await
+            let moves = moves.concat();
+            confirm_shrinking(client, &plan, &moves, *yes).await?;
+            start(client, &moves, pace, output).await
         }
         ReassignCommand::Drain { broker, pace } => {
             let mut plan = survey(client, &[]).await?;
@@ -163,16 +171,38 @@ pub(super) async fn plan_replication(
 ) -> Result<Vec<Move>, Failure> {
     let mut plan = survey(client, topics).await?;
     plan.replicate(topics, count)?;
-    let metadata = client.describe_topics(Some(&Vec::from_iter(topics.iter().map(String::as_str)))).await?;
+    confirm_shrinking(client, &plan, &plan.moves(), is_confirmed).await?;
+    Ok(plan.moves())
+}
+
+/// Gets consent for moves that leave a partition fewer replicas than its `min.insync.replicas`.
+async fn confirm_shrinking(
+    client: &Client<TokioEnv>,
+    plan: &Plan,
+    moves: &[Move],
+    is_confirmed: bool,
+) -> Result<(), Failure> {
+    let before = BTreeMap::from_iter(plan.partitions.iter().map(|p| (&p.place, p.before.len())));
+    let mut fewest = BTreeMap::<&str, usize>::new();
+    for (place, count) in moves.iter().filter_map(|(place, replicas)| Some((place, replicas.as_ref()?.len())))
+    {
+        if before.get(place).is_some_and(|before| count < *before) {
+            fewest.entry(&place.0).and_modify(|least| *least = count.min(*least)).or_insert(count);
+        }
+    }
+    if is_confirmed || fewest.is_empty() {
+        return Ok(());
+    }
+    let metadata = client.describe_topics(Some(&Vec::from_iter(fewest.keys().copied()))).await?;
     for (topic, least) in
         ottla_admin::configuration::of_topics(client, &metadata, "min.insync.replicas").await?
     {
-        let shrinks = plan.changes().any(|p| p.place.0 == topic && count < p.before.len());
-        if shrinks && count < least.parse().unwrap_or(0) && !is_confirmed {
-            return Err(format!("{topic} would have fewer replicas than its min.insync.replicas of {least}: lower that first, or add --yes").into());
-        }
+        let risk = format!(
+            "{topic} would have fewer replicas than its min.insync.replicas of {least}: lower that first"
+        );
+        consent(fewest[topic.as_str()] >= least.parse().unwrap_or(0), &risk, "go on anyway")?;
     }
-    Ok(plan.moves())
+    Ok(())
 }
 
 async fn balance(

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use clap::Args;
 use ottla_client::{Security, TokioEnv};
+use ottla_http::exposure::{Endpoint, Exposure};
 use ottla_net::env::read_config_file;
 use ottla_security::{
     Properties,
@@ -128,15 +129,29 @@ fn access(settings: &Properties, addresses: &[Address], security: &Security) -> 
             ));
         }
     };
-    for address in addresses.iter().filter(|address| address.is_public()) {
-        let has_certificates = address.has_tls && settings.get(CLIENT_AUTH) == Some("required");
-        if !(logs_in || has_certificates || allows_anonymous) {
-            return Err(address
-                .why_open("listeners", "connect to the cluster with SASL, require client certificates"));
-        }
-        if logs_in && !address.has_tls {
-            tracing::warn!("passwords reach {address} unencrypted: use https");
-        }
+    for address in addresses {
+        let endpoint = Endpoint {
+            is_public: address.is_public(),
+            has_tls: address.has_tls,
+            logs_in,
+            requires_certificates: settings.get(CLIENT_AUTH) == Some("required"),
+            allows_anonymous,
+            cluster_has_tls: security.tls().is_some(),
+            has_certificate: security.has_certificate(),
+        };
+        let remedy = "connect to the cluster with SASL, require client certificates";
+        return Err(match endpoint.exposure() {
+            None => continue,
+            Some(Exposure::Open) => address.why_open("listeners", remedy),
+            Some(Exposure::LendsCertificate) => format!(
+                "listeners: every caller of {address} would act with this registry's certificate: {remedy}, or set {ALLOW_ANONYMOUS}=true"
+            ),
+            Some(Exposure::ClearPasswords) => {
+                format!(
+                    "listeners: passwords would reach {address} unencrypted: use https, or a loopback address"
+                )
+            }
+        });
     }
     Ok(if logs_in { Access::Cluster } else { Access::Open })
 }

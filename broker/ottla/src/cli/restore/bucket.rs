@@ -27,13 +27,12 @@ pub(super) struct BucketArguments {
     /// Copies the records to this empty prefix for the new cluster, and leaves the original's as it is.
     #[arg(long, value_name = "URL", requires = "from")]
     to: Option<String>,
-    /// Restores the state at this time: a date such as 2026-12-28T14:30+01:00, or an offset such as -1h. Needs
-    /// --take-over or --to.
+    /// Restores the state at this time: a date such as 2026-12-28T14:30+01:00, or an offset such as -1h.
     #[arg(long, value_name = "TIME", requires = "from", allow_hyphen_values = true)]
     until: Option<String>,
-    /// Takes the prefix over even if the original cluster is running, which then cannot upload any more.
-    #[arg(long, requires = "from", conflicts_with = "to")]
-    take_over: bool,
+    /// Gives the original cluster's object store to the new one. The original then cannot upload or read its tiered records.
+    #[arg(long, conflicts_with_all = ["to", "journal_only"])]
+    pub(super) take_over: bool,
     /// Only prints what would be restored.
     #[arg(long, requires = "from")]
     dry_run: bool,

@@ -94,6 +94,18 @@ pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Out
         }
         return Ok(());
     }
+    match (config.remote_config().map_err(|e| format!("--config: {e}"))?, bucket.take_over) {
+        (Some(remote), false) => {
+            return Err(format!(
+                "the new cluster would take {} from the original: confirm that with --take-over, or for a drill leave the \
+                 store out of --config",
+                remote.store.url()
+            )
+            .into());
+        }
+        (None, true) => return Err("--take-over: name the object store in the file of --config".into()),
+        _ => {}
+    }
     let restored = real::restore(&env, &config, &dirs, cluster, accept_loss).await?;
     let Restored { cluster, nodes, topics, partitions, notes } = restored;
     match output {

@@ -1,13 +1,11 @@
 //! `ottla schema delete` and `config`.
 
-use std::io::{IsTerminal, stdin};
-
 use clap::{Args, builder::NonEmptyStringValueParser};
 use ottla_serde::{Error, Method, escaped};
 use serde_json::{Value, json};
 
 use super::{Session, show};
-use crate::cli::{Failure, confirm};
+use crate::cli::{Failure, consent};
 
 pub(super) async fn delete(
     session: &Session,
@@ -25,10 +23,7 @@ pub(super) async fn delete(
     }
     if is_permanent && !is_confirmed {
         let harm = format!("records that were written with {what} may become unreadable");
-        if !stdin().is_terminal() {
-            return Err(format!("{harm}. Use --yes to delete it permanently").into());
-        }
-        confirm(&harm, "Delete it permanently?", "nothing was deleted")?;
+        consent(false, &harm, "delete it permanently")?;
     }
     let versions: Value = match registry.call(Method::DELETE, &path, None).await {
         Ok(_) | Err(Error::Registry(40404 | 40406, _)) if is_permanent => {

@@ -37,6 +37,7 @@ pub(super) const ADMIN_FILE: &str = "admin.properties";
 pub(super) const SERVICES_FILE: &str = "services.properties";
 /// The login of a single node's registry, and of `ottla cluster --secure`. Elsewhere a registry has its node's certificate.
 pub(super) const SERVICES_USER: &str = "ottla-services";
+const LINK_SECRET: &str = "ottla.link.secret";
 
 #[derive(Args)]
 pub(super) struct SecureArguments {
@@ -140,7 +141,7 @@ pub(super) async fn main(env: &TokioEnv, arguments: &SecureArguments, output: Ou
         }
         SecureCommand::AddNode { files, layout } => {
             let prepare = |issuer: &mut Issuer, _: &Directory| {
-                issuer.add_nodes(&read_nodes(files)?, layout, &[])?;
+                issuer.add_nodes(&read_nodes(files)?, layout, &[], None)?;
                 issuer.check_new()
             };
             issue_with(env, arguments, prepare).await?
@@ -277,7 +278,7 @@ impl Issuer {
             self.files.insert(SERVICES_FILE.into(), private_file::properties_text(&login).into());
         }
         settings.push(("ottla.scram.initial.users", users.join(";").into()));
-        self.add_nodes(&nodes, &init.layout, &settings)?;
+        self.add_nodes(&nodes, &init.layout, &settings, Some(new_password()))?;
         self.files.insert(TRUSTED.into(), self.authority.certificate.pem().into());
         self.files.insert(KEY.into(), self.authority.key.clone());
         self.check_new()?;
@@ -314,20 +315,40 @@ impl Issuer {
         ])
     }
 
+    /// The secret that encrypts the credentials of links. All nodes need the same one, so an existing one is never replaced.
+    fn link_secret(&self, nodes: &[Node]) -> Option<Secret> {
+        let files = std::fs::read_dir(&self.dir).into_iter().flatten().flatten().map(|entry| entry.path());
+        let mut stored =
+            files.filter(|path| path.extension().is_some_and(|end| end == "properties")).filter_map(|path| {
+                let (config, _) = node::read_config("", &std::fs::read_to_string(path).ok()?);
+                node::link_secret(&config)
+            });
+        nodes.iter().find_map(Node::link_secret).or_else(|| stored.next())
+    }
+
     fn add_nodes(
         &mut self,
         nodes: &[Node],
         layout: &Layout,
         settings: &[(&str, Secret)],
+        new_link_secret: Option<Secret>,
     ) -> Result<(), Failure> {
         if nodes.iter().map(|node| node.id).collect::<BTreeSet<_>>().len() < nodes.len() {
             return Err("two files have the same node.id".into());
         }
+        let link_secret = self.link_secret(nodes).or(new_link_secret);
         for (at, node) in nodes.iter().enumerate() {
             let neighbours = nodes[..at].iter().filter(|other| other.hosts == node.hosts).count() as u16;
+            let mut settings = settings.to_vec();
+            settings.extend(
+                link_secret
+                    .clone()
+                    .filter(|_| node.link_secret().is_none())
+                    .map(|secret| (LINK_SECRET, secret)),
+            );
             let text = node.secured(
                 layout.install_dir.as_ref().unwrap_or(&self.dir),
-                settings,
+                &settings,
                 layout.replication_port.map(|port| port.saturating_add(neighbours)),
             )?;
             self.files.insert(format!("node-{}.properties", node.id), text.into());

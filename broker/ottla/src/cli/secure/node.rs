@@ -148,7 +148,18 @@ pub(super) fn new_cluster(hosts: &[String], first_port: u16, dir: &Path) -> Resu
         .collect())
 }
 
+pub(super) fn link_secret(config: &BrokerConfig) -> Option<Secret> {
+    config
+        .given(super::LINK_SECRET)
+        .filter(|secret| !secret.is_empty())
+        .map(|secret| secret.to_owned().into())
+}
+
 impl Node {
+    pub(super) fn link_secret(&self) -> Option<Secret> {
+        link_secret(&self.config)
+    }
+
     pub(super) fn read(name: &str, text: String) -> Result<Node, Failure> {
         let (config, mistakes) = read_config(name, &text);
         if !mistakes.is_empty() {

@@ -77,7 +77,8 @@ pub(in crate::cli) async fn main(
         }
     }
 
-    let restorable_ms = ottla_admin::store::restorable_ms(&nodes, &status.responding()).await;
+    let (restorable_ms, unsaved) = ottla_admin::store::restorable(&nodes, &status.responding()).await.unzip();
+    let unsaved = unsaved.unwrap_or_default();
     let backup_age_ms = restorable_ms.map(|ms| (ottla_client::Env::wall(env).0 - ms).max(0));
     let (brokers, partitions) = (status.brokers.len(), status.partitions);
     if output == Output::Json {
@@ -87,6 +88,7 @@ pub(in crate::cli) async fn main(
         }
         if let Some(ms) = backup_age_ms {
             all["restorable_age_ms"] = ms.into();
+            all["topics_without_backup"] = unsaved.clone().into();
         }
         if !copies.is_empty() {
             all["copies"] = copies.iter().map(copies::Copying::json).collect();
@@ -101,8 +103,19 @@ pub(in crate::cli) async fn main(
                 counted(partitions, "partition")
             )?;
         }
-        if let Some(ms) = backup_age_ms {
-            writeln!(stdout(), "backup: the newest state that can be restored whole is {} old", age(ms))?;
+        match backup_age_ms {
+            Some(ms) if unsaved.is_empty() => {
+                writeln!(stdout(), "backup: the newest state that can be restored whole is {} old", age(ms))?;
+            }
+            Some(ms) => writeln!(
+                stdout(),
+                "backup: the newest restore point is {} old, and lacks the records of {} ({}): to add them, run `ottla cluster \
+                 alter --config ottla.remote.backup.all.topics=true`",
+                age(ms),
+                counted(unsaved.len(), "topic"),
+                unsaved[..unsaved.len().min(10)].join(", ")
+            )?,
+            None => {}
         }
         copies.iter().try_for_each(|copy| writeln!(stdout(), "{}", printable(&copy.line())))?;
         print(&conditions)?;

@@ -50,7 +50,7 @@ pub(super) async fn main(env: &TokioEnv, arguments: &StatusArguments, output: Ou
     let (mut began_ms, mut voters) = (None, 0);
     loop {
         let asked = Status::ask(&client).await;
-        let mut is_well = matches!(&asked, Ok((status, None)) if status.is_well());
+        let mut is_well = matches!(&asked, Ok((status, None)) if status.has_recovered());
         if let (Some(_), Ok((status, None))) = (deadline, &asked) {
             // A controller that has just gone is missed only after a while: who waits wants to go on to the next one. Who does not
             // wait has one look.

@@ -7,10 +7,11 @@ mod tiers;
 use std::time::Duration;
 use std::{
     collections::BTreeMap,
-    io::{IsTerminal as _, Write as _, stderr, stdin},
+    io::{Write as _, stderr},
 };
 
 use clap::{Args, Subcommand};
+use ottla_admin::fallback::{self, Subject};
 use ottla_admin::queues::topic_deletion_risk;
 use ottla_client::ClientError;
 use ottla_core::env::{Env, until};
@@ -23,7 +24,7 @@ use ottla_net::env::TokioEnv;
 
 pub(super) use self::propagation::await_brokers;
 use super::{
-    Connect, Failure, Output, complete, configuration, confirm, missing,
+    Connect, Failure, Output, complete, configuration, consent, missing,
     reassign::{self, Pace},
     terminal::done,
 };
@@ -78,7 +79,8 @@ enum TopicCommand {
         /// Removes a topic setting, so that the broker's default applies.
         #[arg(long = "delete-config", value_name = "NAME")]
         deleted: Vec<String>,
-        /// Confirms retention on an internal topic, or fewer replicas than min.insync.replicas.
+        /// Confirms retention on an internal topic, a default that keeps less than a removed setting, more partitions for a
+        /// compacted topic, or fewer replicas than min.insync.replicas.
         #[arg(long)]
         yes: bool,
     },
@@ -151,7 +153,7 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
         TopicCommand::Delete { names, yes } => {
             for name in names {
                 if !yes {
-                    confirm_internal(&name, "delete it", &format!("{name} was not deleted"))?;
+                    confirm_internal(&name, "delete it")?;
                     // A topic must be deletable while coordinators fail, since that may free their disk.
                     let asked = until(client.env().sleep(QUEUES_WITHIN), topic_deletion_risk(&client, &name));
                     if let Some(Ok(Some(risk))) = asked.await {
@@ -172,11 +174,7 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             };
             let forgets_by_default = deleted.iter().any(|setting| setting == "cleanup.policy");
             for name in names.iter().filter(|_| !yes && (forgets_by_default || configs.iter().any(forgets))) {
-                confirm_internal(
-                    name,
-                    "let retention delete its old records",
-                    &format!("{name} was not altered"),
-                )?;
+                confirm_internal(name, "let retention delete its old records")?;
             }
             let alters = partitions.is_some() || !configs.is_empty() || !deleted.is_empty();
             if !alters && replication_factor.is_none() {
@@ -186,6 +184,24 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
                 !config::TOPIC_NOT_HONOURED.contains(&setting)
             })?;
             let changes = changes(&configs, &deleted)?;
+            for name in names.iter().filter(|_| !yes) {
+                if let Some(risk) = fallback::risk(&client, Subject::Topic(name), &deleted).await? {
+                    consent(false, &risk, "let the default remove records")?;
+                }
+            }
+            if partitions.is_some() && !yes {
+                let metadata =
+                    client.describe_topics(Some(&Vec::from_iter(names.iter().map(String::as_str)))).await?;
+                let policies =
+                    ottla_admin::configuration::of_topics(&client, &metadata, "cleanup.policy").await?;
+                for (name, _) in policies.iter().filter(|(_, policy)| policy.contains("compact")) {
+                    let risk = format!(
+                        "{name} is compacted, and with more partitions its keys map to other ones, so their old values are never \
+                         replaced or deleted"
+                    );
+                    consent(false, &risk, "add partitions anyway")?;
+                }
+            }
             let moves = match replication_factor {
                 Some(count) => Some(reassign::plan_replication(&client, &names, count.into(), yes).await?),
                 None => None,
@@ -212,7 +228,7 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
         }
         TopicCommand::Trim { name, partition, before, yes } => {
             if !yes {
-                confirm_internal(&name, "delete records from it", &format!("{name} was not trimmed"))?;
+                confirm_internal(&name, "delete records from it")?;
             }
             let deleted = client.delete_records(&name, partition, before).await;
             let is_in = |link: &ottla_client::link::LinkStatus| {
@@ -235,8 +251,8 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
                 }
                 ClientError::Broker(ErrorCode::PolicyViolation, _) => {
                     format!(
-                        "{name} has cleanup.policy=compact: set cleanup.policy=compact,delete to \
-                         delete records"
+                        "{name} has cleanup.policy=compact: set cleanup.policy=compact,delete and \
+                         retention.ms=-1 to delete records"
                     )
                 }
                 ClientError::Broker(ErrorCode::InvalidTopicException, _) if name.starts_with("__") => {
@@ -291,16 +307,10 @@ pub(super) fn changes<'a>(
 }
 
 /// Asks before something happens to a topic of the cluster's own that cannot be taken back.
-fn confirm_internal(name: &str, what: &str, unless: &str) -> Result<(), Failure> {
-    if !is_internal(name) {
-        return Ok(());
-    }
+fn confirm_internal(name: &str, action: &str) -> Result<(), Failure> {
     let holds =
         format!("{name} is an internal topic that stores client state, such as the offsets of every group");
-    if !stdin().is_terminal() {
-        return Err(format!("{holds}. Use --yes to {what}").into());
-    }
-    confirm(&holds, &format!("Do you want to {what}?"), unless)
+    consent(!is_internal(name), &holds, action)
 }
 
 /// Refuses to take back a setting that there is not, and says of others what may surprise.
@@ -320,13 +330,6 @@ pub(super) fn note_settings(
         // The reader of standard error may be gone.
         let _ = writeln!(stderr(), "{what}");
     };
-    if deleted.iter().any(|name| name.ends_with("cleanup.policy")) {
-        note(
-            "the default policy applies again: with `delete`, retention removes even the last record of a \
-             key"
-            .to_owned(),
-        );
-    }
     for (name, value) in configs.iter().filter(|(name, _)| known(name).is_some()) {
         if !has_effect(name) {
             note(format!("{name} has no effect in this release"));
@@ -335,9 +338,6 @@ pub(super) fn note_settings(
             |policy| name.ends_with("cleanup.policy") && value.split(',').any(|p| p.trim() == policy);
         if has_policy("delete") {
             note("retention removes old records, even the last one of a key".to_owned());
-        }
-        if has_policy("compact") {
-            note("records without a key are removed once a log is compacted".to_owned());
         }
     }
     Ok(())

@@ -59,6 +59,8 @@ fn a_link_keeps_keys_that_a_restored_and_compacted_source_has_lost() {
     target.has_table("t", "a=old lost=1");
     target.node = None;
     source.restore(&snapshot);
+    source.says("health", "metadata-outdated");
+    source.run("health --acknowledge metadata-outdated");
     // Compaction leaves nothing of a batch without a producer id.
     source.write("t --acks 1", "b=first");
     source.write("t", "b=second");

@@ -31,7 +31,7 @@ fn settings_compacted_topics_and_a_later_partition_come_back() {
 #[test]
 fn transactions_of_a_topic_without_a_backup_are_named() {
     let site = Site::new();
-    let (node, at) = site.start("old", "bucket");
+    let (node, at) = site.start_with("old", "bucket", &["ottla.remote.backup.all.topics=false"]);
     create(at, "orders");
     ottla(at, &["produce", "state", "--transaction"], "lost\n");
     command(at, "topic create bills");

@@ -2,6 +2,7 @@
 
 mod attach;
 mod losses;
+mod outdated;
 mod repairs;
 
 use std::{
@@ -164,7 +165,7 @@ fn create(at: u16, topic: &str) {
 #[test]
 fn a_lost_cluster_comes_back_with_its_topics_and_groups() {
     let site = Site::new();
-    let (node, at) = site.start("old", "bucket");
+    let (node, at) = site.start_with("old", "bucket", &["ottla.remote.backup.all.topics=false"]);
     create(at, "orders");
     ottla(at, &["topic", "create", "scratch", "--config", "retention.ms=123456"], "");
     ottla(at, &["produce", "scratch"], "gone\n");
@@ -177,7 +178,7 @@ fn a_lost_cluster_comes_back_with_its_topics_and_groups() {
     assert_eq!(ottla(at, &["consume", "orders", "--share", "workers", "-f", "-n", "100"], ""), lines(0..100));
     ottla(at, &["produce", "orders"], &lines(100..120));
     site.await_upload(&["orders"]);
-    let (_, said) = refused(&mut site.restore("old", &[]));
+    let (_, said) = refused(&mut site.restore("old", &["--take-over"]));
     assert!(said.contains("is not empty"), "{said}");
     drop(node);
 

@@ -86,7 +86,7 @@ fn a_running_cluster_is_not_fenced_unasked_and_can_take_its_store_back() {
     evict(at, "orders");
     site.await_point();
     let (_, said) = refused(&mut site.restore("drill", &[]));
-    assert!(said.contains("still writing"), "{said}");
+    assert!(said.contains("--take-over"), "{said}");
     node.stop();
     run(&mut site.restore("drill", &["--take-over"]), "");
     let (drill, at) = site.start("drill", "bucket");

@@ -67,3 +67,31 @@ fn a_cluster_follows_a_file_and_loses_only_what_was_asked_for() {
     );
     assert!(node.run("topic list").contains("_private") && node.run("user list").contains("admin"));
 }
+
+#[test]
+fn a_rollback_keeps_passwords_and_records_and_what_leaves_the_file_is_revoked() {
+    let node = Secured::start(&[]);
+    let write = |file: &str, text: &str| fs::write(node.path(file), text).unwrap();
+    let file = |retention: &str| {
+        format!(
+            "topics: [{{name: orders, config: {{retention.ms: {retention}}}}}]\nusers: [{{name: billing, passwordFile: password}}]\n\
+             acls: [{{principal: billing, producer: true, topics: [orders]}}]\n"
+        )
+    };
+    write("password", "second-secret\n");
+    write("new.yaml", &file("-1"));
+    node.run("apply new.yaml --execute --wait 60s");
+    node.run("acl allow by-hand --operation read --topic orders");
+
+    write("password", "first-secret\n");
+    write("old.yaml", &file("1000"));
+    assert!(node.run("apply old.yaml --execute --rollback").ends_with("nothing to do\n"));
+
+    write("empty.yaml", "topics: [{name: orders}]\n");
+    node.run("apply empty.yaml --execute --previous new.yaml");
+    let (users, acls) = (node.run("user list"), node.run("acl list"));
+    assert!(
+        !users.contains("billing") && !acls.contains("billing") && acls.contains("by-hand"),
+        "{users}{acls}"
+    );
+}

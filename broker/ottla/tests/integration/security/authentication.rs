@@ -255,3 +255,23 @@ fn cve_2022_34917_ten_thousand_unauthenticated_connections_do_not_stop_a_client(
         );
     }
 }
+
+#[test]
+fn deleting_a_user_ends_its_sessions_and_a_new_password_does_not() {
+    let secured = Secured::start(&["connections.max.reauth.ms=0"]);
+    secured.add_user("ann");
+    TokioEnv::run(1, async |env| {
+        let connection = secured.client(&env, "ann", &[]).connection_to(&secured.address).await.unwrap();
+        let call = async || {
+            connection
+                .call::<_, MetadataResponse>(ApiKey::Metadata, &MetadataRequest::default())
+                .await
+                .map(drop)
+        };
+        secured.run("user password ann");
+        assert_eq!(call().await, Ok(()));
+        secured.run("user delete ann");
+        secured.add_user("ann");
+        assert_eq!(call().await, Err(ClientError::Disconnected));
+    });
+}

@@ -50,7 +50,8 @@ fn doctor_reports_an_open_listener_on_a_public_address() {
     assert!(reports(
         "doctor --set listeners=PLAINTEXT://:9092 --set advertised.listeners=PLAINTEXT://localhost:9092"
     ));
-    assert!(reports(
+    // Without a login, that port names nothing.
+    assert!(!reports(
         "doctor node-1.properties --set ottla.http.listener=0.0.0.0:9644 --set ottla.http.security.listener="
     ));
     assert!(!reports("doctor") && !reports("doctor node-1.properties --set listeners=CLIENTS://:9092"));
@@ -151,4 +152,37 @@ fn commands_refuse_a_lockout_and_acls_that_match_nothing() {
 #[test]
 fn plain_needs_no_users_beside_another_mechanism() {
     Secured::start(&["sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"]).run("topic list");
+}
+
+#[test]
+fn a_secured_node_has_no_open_controller_listener_for_other_hosts() {
+    let secured = Secured::configured();
+    let check = |voter: &str| {
+        format!(
+            "serve --check --set listeners=SASL_PLAINTEXT://localhost:9092,CONTROLLER://0.0.0.0:9093 \
+             --set listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT \
+             --set inter.broker.listener.name=SASL_PLAINTEXT --set sasl.enabled.mechanisms=PLAIN \
+             --set sasl.mechanism.inter.broker.protocol=PLAIN --set controller.quorum.voters=1@{voter}:9093 --config jaas"
+        )
+    };
+    let jaas = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"a\" password=\"b\" user_a=\"b\";";
+    std::fs::write(
+        secured.path("jaas"),
+        format!("listener.name.sasl_plaintext.plain.sasl.jaas.config={jaas}\n"),
+    )
+    .unwrap();
+    let said = secured.refuses(&check("node-1.example.com"));
+    assert!(said.contains("could take over the cluster"), "{said}");
+    secured.run(&format!("{} --set ottla.controller.allow.anonymous=true", check("node-1.example.com")));
+    // The only voter expects its listener on this host, so it is bound there.
+    secured.run(&check("localhost"));
+}
+
+#[test]
+fn a_standalone_service_takes_no_password_over_public_http() {
+    let secured = Secured::configured();
+    for service in ["console --listen 0.0.0.0:0", "registry --listen http://0.0.0.0:0"] {
+        let said = secured.refuses(&format!("{service} --command-config admin.properties"));
+        assert!(said.contains("passwords would reach"), "{said}");
+    }
 }

@@ -43,3 +43,31 @@ fn cve_2026_82266_metrics_need_a_user_that_may_describe_the_cluster() {
     secured.run("user password scraper");
     assert_eq!(status("/metrics", Some("pä:ss")), 401);
 }
+
+#[test]
+fn metrics_name_topics_and_groups_only_after_a_login() {
+    let at = port();
+    let secured =
+        Secured::start(&[&format!("ottla.http.listener=127.0.0.1:{at}"), "offsets.topic.num.partitions=1"]);
+    fs::write(secured.path("password"), "secret").unwrap();
+    secured.run("user create scraper --password-file password");
+    secured.run("acl allow scraper --operation describe --cluster");
+    secured.run("topic create hidden-topic");
+    secured.run("produce hidden-topic password");
+    secured.run("consume hidden-topic --group hidden-group -n 1");
+    let scrape = |password: Option<&str>| {
+        let endpoint =
+            Endpoint::new(&format!("http://127.0.0.1:{at}/metrics"), &Default::default(), &read_config_file)
+                .unwrap();
+        let mut request = endpoint.request(Method::GET, "");
+        let login = password
+            .map(|password| (header::AUTHORIZATION, basic_authorization("scraper", &password.into())));
+        request.headers_mut().extend(login);
+        TokioEnv::run(1, async |env| {
+            String::from_utf8_lossy(endpoint.send(&env, request).await.unwrap().body()).into_owned()
+        })
+    };
+    ottla_harness::wait_for("the names", || scrape(Some("secret")).contains("hidden-group").then_some(()));
+    let open = scrape(None);
+    assert!(open.contains("ottla_disk_state") && !open.contains("hidden-"), "{open}");
+}

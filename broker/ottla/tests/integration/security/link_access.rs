@@ -134,3 +134,28 @@ fn a_new_topic_gets_no_records_before_its_acls() {
     says(&target, "consume t2", "a\n");
     assert!(target.run("acl list").contains("intern"));
 }
+
+#[test]
+fn failing_back_revives_no_grant_that_was_revoked_meanwhile() {
+    let (old, new) = (source(), Secured::start(&["offsets.topic.num.partitions=1"]));
+    old.run("acl allow copier --operation describe --cluster");
+    old.run("acl allow leaver --operation read --topic t");
+    new.run(&format!(
+        "link create old --topics t --acls --source-config {}",
+        old.path("copier.properties").display()
+    ));
+    says(&new, "acl list", "leaver");
+    new.run("link remove old");
+    assert_eq!(new.run("consume t"), "a\n");
+    new.run("acl delete leaver --topic t");
+
+    new.add_user("copier");
+    old.run(&format!(
+        "link create back --topics t --source-config {}",
+        new.path("copier.properties").display()
+    ));
+    let said = old.refuses("link promote back");
+    assert!(said.contains("Allow User:leaver to Read Topic t") && said.contains("--keep-grants"), "{said}");
+    old.run("acl delete leaver --topic t");
+    old.run("link promote back");
+}

@@ -62,19 +62,13 @@ fn encrypted_credentials_are_in_no_file_and_work_only_with_their_secret() {
 }
 
 #[test]
-fn a_link_from_before_the_secret_keeps_working_and_is_encrypted_with_its_next_credentials() {
-    let (source, mut target) = (source(), Secured::start(&[]));
-    create_link(&source, &target);
-    // This also shows that the search can find a password.
-    assert!(stop_and_find_password(&mut target));
-
-    source.run("produce t input");
-    target.restart(&[SECRET]);
-    says(&target, "consume t", "a\na\n");
-    assert_eq!(is_encrypted(&target), Some(false));
-
-    target.run(&format!("link alter old --source-config {}", source.path("copier.properties").display()));
-    says(&target, "link status -o json", r#""credentials_encrypted":true"#);
-    source.run("produce t input");
-    says(&target, "consume t", "a\na\na\n");
+fn a_node_without_the_secret_stores_no_credentials() {
+    let (source, mut target) = (source(), Secured::start(&["ottla.link.secret="]));
+    let credentials = source.path("copier.properties");
+    let said =
+        target.refuses(&format!("link create old --topics t --source-config {}", credentials.display()));
+    assert!(said.contains("ottla.link.secret"), "{said}");
+    assert!(!stop_and_find_password(&mut target));
+    // The search can find a password.
+    assert!(is_stored(&credentials, "very-secret"));
 }

@@ -362,6 +362,9 @@ async fn download<E: Env>(
                 staged.map_err(|why| {
                     format!("the uploaded batch at offset {} does not fit ({why:?})", batch.base_offset())
                 })?;
+                if let Some(at) = entry.arrived_at {
+                    log.note_late_arrival(batch.base_offset(), at);
+                }
             }
             log.submit()?;
             poll_fn(|cx| log.poll_writes(cx)).await?;

@@ -18,7 +18,7 @@ mod publish;
 mod report;
 mod uploads;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use ottla_core::controller::store::{self, Binding};
 use ottla_core::{
@@ -31,7 +31,6 @@ use ottla_core::{
 pub use self::report::{Report, TopicReport};
 use self::{directories::Directories, plan::Plan, points::Points};
 use super::refused;
-use crate::backup::heartbeat;
 use crate::{
     common::StartError,
     remote::bucket::{Bucket, BucketError},
@@ -89,10 +88,12 @@ impl Options {
         if 0 < nodes && (nodes != dirs || valid < nodes) {
             return refused("--node-ids: specify a different id, from 0 on, for each --dir".to_owned());
         }
-        if self.until.is_some() && self.to.is_none() && !self.takes_over && !self.is_dry_run {
+        if self.to.is_none() && !self.takes_over && !self.is_dry_run {
+            let discards =
+                if self.until.is_some() { ", and --until discards what was written there since" } else { "" };
             return refused(format!(
-                "--until discards what was written to {} since, and stops the uploads of the original cluster: confirm \
-                 that with --take-over, or restore into another prefix with --to",
+                "the new cluster would take {} from the original{discards}: confirm that with --take-over, or restore into \
+                 another prefix with --to",
                 self.from.url()
             ));
         }
@@ -134,9 +135,6 @@ pub async fn restore<E: Env>(
     if options.is_dry_run {
         return Ok(report);
     }
-    if copy.is_none() && !options.takes_over && !is_repeated {
-        check_stopped(env, &source, progress).await?;
-    }
     check_losses(&plan, options)?;
     target.probe().await?;
     let mut locked = directories.begin(&plan.nodes).await?;
@@ -169,6 +167,9 @@ pub async fn restore<E: Env>(
     if store::is_tracked(&plan.image) {
         plan.image.replay(&binding.record());
     }
+    if options.until.is_some() {
+        super::pause_deletion(&mut plan.image);
+    }
     locked.finish(env, config, &plan, &logs, &source).await?;
     report.cluster = Some(owner.cluster.to_string());
     Ok(report)
@@ -181,25 +182,4 @@ fn check_losses(plan: &Plan, options: &Options) -> Result<(), StartError> {
         }
         None => Ok(()),
     }
-}
-
-async fn check_stopped<E: Env>(
-    env: &E,
-    bucket: &Bucket<E>,
-    progress: &mut (dyn FnMut(&str) + Send),
-) -> Result<(), StartError> {
-    let mut on_wait = |wait: Duration| {
-        progress(&format!(
-            "Waiting {} s to see whether the original cluster is still running (--take-over skips this).",
-            wait.as_secs()
-        ))
-    };
-    if !heartbeat::is_running(env, bucket, &mut on_wait).await? {
-        return Ok(());
-    }
-    refused(format!(
-        "the original cluster is still writing to {}: stop it, restore beside it with --to, or cut it off from the \
-         store with --take-over",
-        bucket.url()
-    ))
 }

@@ -113,15 +113,9 @@ fn notes(plan: &Plan, options: &Options) -> Vec<String> {
     let mut note = |names: &[String], what: &str| {
         notes.extend((!names.is_empty()).then(|| format!("{what}: {}", named(names))));
     };
-    let fate = match options.to {
-        Some(_) => "",
-        None => ", and the new cluster deletes their objects after ottla.remote.backup.retention.ms",
-    };
     note(
         &plan.unknown_topics,
-        &format!(
-            "these topics were deleted, or not yet tiered, at that time. Their records are not restored{fate}"
-        ),
+        "these topics were deleted, or not yet tiered, at that time. Their records are not restored",
     );
     note(&plan.catalog.links, "links are not restored; create them again");
     note(&plan.catalog.passwords, "passwords in broker settings are not restored; set them again");

@@ -115,7 +115,7 @@ impl Decisions {
             votes: Votes::default(),
             commits: Commits::default(),
             fetches: Fetches::default(),
-            watermarks: Watermarks::default(),
+            watermarks: Watermarks::new(plan),
             in_sync: InSync::default(),
             promises: Promises::default(),
             producers: Producers::default(),

@@ -22,7 +22,8 @@ use crate::{
 };
 
 pub(super) fn link_of(pair: &Pair) -> Link<SimEnv> {
-    Link::new(pair.target.client.clone(), "standby")
+    // The target has a grant of its own, which must stay.
+    Link::new(pair.target.client.clone(), "standby").keeping_grants(true)
 }
 
 pub(in crate::copying) async fn create_link(pair: &Pair) -> Result<Link<SimEnv>, String> {

@@ -40,7 +40,8 @@ fn a_cluster_is_restored_from_the_bucket_alone() {
         for disk in ["disk-1", "disk-2"] {
             fs::remove_dir_all(site.path(disk)).unwrap();
         }
-        site.run(&format!("restore --from {} --dir restored --take-over", site.bucket_url()));
+        // From 0.3.0 on, a restore point names the topics with transactions that are not tiered.
+        site.run(&format!("restore --from {} --dir restored --take-over --accept-loss", site.bucket_url()));
         let registry = format!("schema.registry.listeners=http://127.0.0.1:{}", site.registry);
         site.start_with(&["log.dirs=restored".to_owned(), registry]);
         assert_tiered(site);

@@ -61,6 +61,12 @@ fn a_link_keeps_its_credentials_and_goes_on() {
         let old_address = site.json("link status east")[0]["source"].as_str().unwrap().to_owned();
         site.await_lines("link status east", &format!("the source {old_address} "));
         assert_eq!(site.json("link status east")[0]["credentials_encrypted"] == true, site.has(JOURNAL));
+        if !site.has(JOURNAL) {
+            // Credentials that were stored in the clear are encrypted as soon as the cluster can.
+            site.start_with(&[format!("ottla.link.secret={}", "s".repeat(32))]);
+            site.run("cluster finalize");
+            site.await_lines("link status east -o json", r#""credentials_encrypted":true"#);
+        }
         let alter = format!("link alter east --source 127.0.0.1:{}", site.source.sasl);
         let (_, said) = refused(&mut site.command(&alter));
         assert!(said.contains("the link has credentials"), "{said}");

@@ -1,0 +1,147 @@
+//! Remembers when records arrived that were already old by their timestamps, as in a backfill.
+//!
+//! A record ages from the later of its timestamp and its first arrival at a leader. Most records arrive within a moment of
+//! their timestamps and need no entry, so most logs have neither entries nor a file. A segment gets at most one entry, with the
+//! latest such arrival. Followers, links, uploads and restores copy that time instead of using their own clocks.
+
+use std::{io, ops::Range};
+
+use prost::Message as _;
+
+use super::Log;
+use crate::{
+    env::{Disk, File, disk::read_file},
+    framed::{frame, unframe},
+    types::{Offset, Timestamp},
+};
+
+/// The name of the file in a partition's directory. Checkpoints write it.
+pub const LATE_ARRIVALS_FILE: &str = "late-arrival-checkpoint";
+
+/// A record that arrives within this time of its timestamp ages from the timestamp.
+const TOLERANCE_MS: i64 = 1_000;
+
+/// Whether records whose largest timestamp is `timestamp_ms` are late at `arrival`. Records without timestamps age by their file.
+pub(super) fn is_late(timestamp_ms: i64, arrival: Timestamp) -> bool {
+    timestamp_ms >= 0 && arrival.0.saturating_sub(timestamp_ms) > TOLERANCE_MS
+}
+
+/// The records from `start` up to `end` had arrived by `at_ms`.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+struct Arrival {
+    #[prost(int64, tag = "1")]
+    start: i64,
+    #[prost(int64, tag = "2")]
+    end: i64,
+    #[prost(int64, tag = "3")]
+    at_ms: i64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct Stored {
+    #[prost(message, repeated, tag = "1")]
+    arrivals: Vec<Arrival>,
+}
+
+/// The late arrivals of one log, in offset order and without overlaps.
+#[derive(Default)]
+pub(super) struct LateArrivals {
+    arrivals: Vec<Arrival>,
+    /// The file lacks a change.
+    is_dirty: bool,
+}
+
+impl LateArrivals {
+    pub(super) fn is_empty(&self) -> bool {
+        self.arrivals.is_empty()
+    }
+
+    /// The latest arrival of a late record among `offsets`.
+    pub(super) fn latest(&self, offsets: Range<Offset>) -> Option<Timestamp> {
+        self.arrivals[self.overlapping(offsets)].iter().map(|arrival| Timestamp(arrival.at_ms)).max()
+    }
+
+    fn overlapping(&self, offsets: Range<Offset>) -> Range<usize> {
+        let first = self.arrivals.partition_point(|arrival| arrival.end <= offsets.start.0);
+        first..first + self.arrivals[first..].partition_point(|arrival| arrival.start < offsets.end.0)
+    }
+
+    /// Notes the arrival of the last `offsets` of the segment that begins at `base`.
+    fn note(&mut self, base: Offset, offsets: Range<Offset>, at: Timestamp) {
+        let new = Arrival { start: offsets.start.0, end: offsets.end.0, at_ms: at.0 };
+        self.join(base..offsets.end, Some(new));
+    }
+
+    /// Joins the entries of segments that compaction has merged.
+    pub(super) fn merge(&mut self, segment: Range<Offset>) {
+        self.join(segment, None);
+    }
+
+    /// Replaces the entries that overlap `offsets`, and `new`, by one.
+    fn join(&mut self, offsets: Range<Offset>, new: Option<Arrival>) {
+        let places = self.overlapping(offsets);
+        let joined = self.arrivals[places.clone()].iter().copied().chain(new).reduce(|one, other| Arrival {
+            start: one.start.min(other.start),
+            end: one.end.max(other.end),
+            at_ms: one.at_ms.max(other.at_ms),
+        });
+        self.is_dirty |= self.arrivals[places.clone()] != *joined.as_slice();
+        self.arrivals.splice(places, joined);
+    }
+
+    /// Forgets the records outside `offsets`.
+    pub(super) fn retain(&mut self, offsets: Range<Offset>) {
+        self.arrivals.retain_mut(|arrival| {
+            let (start, end) = (arrival.start.max(offsets.start.0), arrival.end.min(offsets.end.0));
+            // The file need not follow a rising start, but the offsets of truncated records are used again.
+            self.is_dirty |= end < arrival.end;
+            (arrival.start, arrival.end) = (start, end);
+            start < end
+        });
+    }
+
+    /// Returns the file's new contents, if they have changed.
+    pub(super) fn changed(&self) -> Option<Vec<u8>> {
+        self.is_dirty.then(|| frame(&Stored { arrivals: self.arrivals.clone() }.encode_to_vec()))
+    }
+
+    /// Notes that a checkpoint is writing [`LateArrivals::changed`].
+    pub(super) fn written(&mut self) {
+        self.is_dirty = false;
+    }
+}
+
+impl<D: Disk> Log<D> {
+    /// Notes that the staged records from offset `from` on had first arrived at a leader by `at`, later than their timestamps.
+    pub fn note_late_arrival(&mut self, from: Offset, at: Timestamp) {
+        for segment in self.segments[self.segment_of(from)..].iter().filter(|s| s.base.max(from) < s.end) {
+            self.late_arrivals.note(segment.base, segment.base.max(from)..segment.end, at);
+        }
+    }
+
+    /// Reads the file if the directory `has_file`, and bounds the arrival of the records that it does not cover.
+    pub(super) fn load_late_arrivals(&mut self, has_file: bool, now: Timestamp) -> io::Result<()> {
+        let path = format!("{}/{LATE_ARRIVALS_FILE}", self.dir);
+        let bytes = if has_file { read_file(&self.disk, &path)? } else { None };
+        let mut unknown_from = self.durability.recovery_point();
+        match bytes.map(|bytes| Stored::decode(unframe(&bytes)?).ok()) {
+            Some(Some(stored)) => self.late_arrivals.arrivals = stored.arrivals,
+            // The file is corrupt.
+            Some(None) => (unknown_from, self.late_arrivals.is_dirty) = (self.segments[0].base, true),
+            None => {}
+        }
+        self.late_arrivals.retain(self.log_start..self.log_end);
+        for segment in self.segments.iter().filter(|s| s.base.max(unknown_from) < s.end) {
+            let written_at = segment.file(&self.disk)?.modified()?.unwrap_or(now);
+            segment.close();
+            if segment.max_timestamp.is_some_and(|(newest_ms, _)| is_late(newest_ms, written_at)) {
+                self.late_arrivals.note(
+                    segment.base,
+                    segment.base.max(unknown_from)..segment.end,
+                    written_at,
+                );
+            }
+        }
+        Ok(())
+    }
+}
