@@ -204,7 +204,7 @@ impl<E: Env> TopicApis<'_, E> {
             num_partitions: topic.partitions.len() as i32,
             replication_factor: topic.partitions.first().map_or(-1, |p| p.replicas.len() as i16),
             configs: (5 <= version).then(|| {
-                topic_configs(&self.settings.latest(), &self.quorum.image(), &topic)
+                topic_configs(&self.settings.latest(), &self.quorum.image(), topic)
                     .iter()
                     .map(config)
                     .collect()

@@ -176,7 +176,8 @@ impl<D: Disk> Log<D> {
             Some(time.plausible_timestamp_ms(newest, written, stamps))
         };
         let arrived_at = self.late_arrivals.latest(s.base..s.end);
-        let newest_ms = time.and_then(|time| Some(time.later_of(newest_ms(time)?, arrived_at)));
+        let newest_ms =
+            time.and_then(|time| Some(time.later_of(newest_ms(time)?, arrived_at, s.written_after)));
         SegmentAge { end: s.end, size: s.size, newest_ms }
     }
 

@@ -376,10 +376,10 @@ impl RetentionTime {
     }
 
     /// Returns the time from which records age: `newest_ms`, or their late arrival at a leader if that is later. An arrival in
-    /// the future is from a clock that was ahead, and counts from the start of this process.
-    pub fn later_of(self, newest_ms: i64, arrived_at: Option<Timestamp>) -> i64 {
+    /// the future is from a clock that was ahead, and counts from `after`, or else from the start of this process.
+    pub fn later_of(self, newest_ms: i64, arrived_at: Option<Timestamp>, after: Option<Mono>) -> i64 {
         let Some(at) = arrived_at else { return newest_ms };
-        let bounds = TimestampBounds { ahead_max_ms: 0, after: None };
+        let bounds = TimestampBounds { ahead_max_ms: 0, after };
         let arrival_ms = self.plausible_timestamp_ms(self.stored_ms(at.0, false, None), || None, bounds);
         // After a jump, the two may be readings of different clocks, so only their ages can be compared.
         if self.age_ms(arrival_ms) < self.age_ms(newest_ms) { arrival_ms } else { newest_ms }

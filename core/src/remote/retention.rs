@@ -87,5 +87,6 @@ fn age_ms(entry: &Entry, config: &LogConfig, time: RetentionTime) -> i64 {
         let bounds = TimestampBounds { ahead_max_ms: config.timestamp_after_max_ms, after: None };
         time.plausible_timestamp_ms(entry.max_timestamp, || Some(entry.uploaded_at), bounds)
     };
-    time.age_ms(time.later_of(newest_ms, entry.arrived_at))
+    // No disk fills up here, so records whose arrival is in the future can wait for it.
+    time.age_ms(time.later_of(newest_ms, entry.arrived_at, Some(time.now())))
 }
