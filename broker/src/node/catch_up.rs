@@ -103,9 +103,13 @@ impl<E: Env> StoreCatchUp<E> {
         for (dir, found) in self.replicas.dirs.iter().zip(checkpoints).filter(|(dir, _)| dir.is_online()) {
             // A store that is another cluster's has nothing to compare with.
             let may_be_snapshot = found.last_mount == LastMount::Other && !self.remote.needs_adoption();
-            // A follower is done once it has caught up. But its leader may be gone, if all volumes were put back.
-            let is_pending =
-                |p: &Arc<Partition<E>>| p.is_uploaded() && (compared.is_err() || !is_candidate(&image, p));
+            // One of several replicas is done once it has caught up with a leader. If all volumes were put back, it may be
+            // elected before that.
+            let is_pending = |p: &Arc<Partition<E>>| {
+                let is_sole =
+                    image.partition(p.topic_id, p.index).is_some_and(|listed| listed.replicas.len() == 1);
+                p.is_uploaded() && (compared.is_err() || !is_sole)
+            };
             if may_be_snapshot {
                 self.replicas
                     .all_in(dir)
@@ -161,9 +165,15 @@ impl<E: Env> StoreCatchUp<E> {
 
     async fn try_to_catch_up(&self, deadline: Option<Mono>) -> Result<(), String> {
         let image = self.quorum.image();
+        // A replica with a leader gets its records from there.
+        let is_candidate = |partition: &Arc<Partition<E>>| {
+            let listed = image.partition(partition.topic_id, partition.index);
+            partition.is_uploaded()
+                && listed.is_some_and(|p| p.replicas.len() == 1 || p.leader.is_none() || has_keys(partition))
+        };
         for some in self
             .replicas
-            .filter_map(|partition| is_candidate(&image, partition).then(|| partition.clone()))
+            .filter_map(|partition| is_candidate(partition).then(|| partition.clone()))
             .chunks(MANIFESTS_AT_ONCE)
         {
             let loads =
@@ -247,11 +257,4 @@ impl<E: Env> StoreCatchUp<E> {
         }
         Ok(())
     }
-}
-
-/// Whether a replica is compared with the store at a start. One with a leader gets its records from there.
-fn is_candidate<E: Env>(image: &Image, partition: &Arc<Partition<E>>) -> bool {
-    let listed = image.partition(partition.topic_id, partition.index);
-    partition.is_uploaded()
-        && listed.is_some_and(|p| p.replicas.len() == 1 || p.leader.is_none() || has_keys(partition))
 }

@@ -143,8 +143,8 @@ impl<E: Env> RemoteStarts<E> {
                 "the manifest is from after leader epoch {epoch}: this broker's metadata is out of date"
             ));
         }
-        // No other replica can have uploaded what a sole one lacks.
-        if history.is_sole_replica() {
+        // No other replica can have uploaded what a sole one lacks. That of an attached topic is only new.
+        if history.is_sole_replica() && partition.manifest_check().is_behind() {
             history.report_outdated(log.log_end);
         }
         Ok(history.catch_up(&log, end).await?)

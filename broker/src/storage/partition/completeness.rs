@@ -53,8 +53,7 @@ impl Completeness {
     }
 
     /// Applies the role that `image` assigns. With `must_wait`, the leadership is put off until the log has
-    /// been compared. A follower of another broker is not behind the manifest, because it catches up with its
-    /// leader.
+    /// been compared.
     pub(super) fn note_role(
         &mut self,
         me: NodeId,

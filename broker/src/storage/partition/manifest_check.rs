@@ -71,6 +71,11 @@ impl<E: Env> ManifestCheck<'_, E> {
             && inner.log.as_ref().is_ok_and(|log| log.log_start() == log.log_end())
     }
 
+    /// Whether the log must catch up with the manifest before this replica next leads.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.partition.lock().completeness.is_behind()
+    }
+
     /// Sets whether the log must catch up with the manifest before this replica next leads.
     pub(crate) fn set_behind(&self, is_behind: bool) {
         self.partition.lock().completeness.set_behind(is_behind);

@@ -230,9 +230,7 @@ impl<E: Env> Partition<E> {
     ) {
         let must_wait = image.leader == Some(me) && inner.awaits_manifest();
         inner.completeness.note_role(me, image, min_in_sync, must_wait);
-        inner.role = if must_wait {
-            Role::Follower(None)
-        } else if image.leader == Some(me) {
+        inner.role = if image.leader == Some(me) && !must_wait {
             let now = self.env.now();
             let start = inner.end().unwrap_or(Offset(0));
             let epoch = Some(image.leader_epoch);
@@ -249,7 +247,7 @@ impl<E: Env> Partition<E> {
             if let Ok(log) = &mut inner.log {
                 log.end_epoch();
             }
-            Role::Follower(image.leader)
+            Role::Follower(image.leader.filter(|_| !must_wait))
         };
         inner.suspensions.end_role_change();
         self.abort_copied(inner);
