@@ -172,7 +172,13 @@ fn broker_synonyms(settings: &Settings, name: &'static str) -> Vec<(String, Stri
 /// A broker's settings. Those without effect have no value: a value would say that the broker uses it.
 fn broker_configs(settings: &Settings) -> Vec<Entry> {
     let entry = |setting: &Setting| {
-        let (value, source) = (settings.config.get(setting.name), source_of(settings, setting.name));
+        let (mut value, mut source) = (settings.config.get(setting.name), source_of(settings, setting.name));
+        let mut synonyms = broker_synonyms(settings, setting.name);
+        // Tools change and delete only what they find, so the broker's own value is listed even if the cluster's overrides it.
+        if let Some(own) = settings.changes[1].get(setting.name).filter(|_| source != Source::DynamicBroker) {
+            (value, source) = (Some(own.as_str()), Source::DynamicBroker);
+            synonyms = synonyms.into_iter().skip_while(|(.., from)| *from != source).collect();
+        }
         Entry {
             name: setting.name.into(),
             value: value.unwrap_or_default().to_owned(),
@@ -182,7 +188,7 @@ fn broker_configs(settings: &Settings) -> Vec<Entry> {
             has_effect: config::has_effect(setting.name),
             kind: setting.kind,
             read_only: !config::changes_at_run_time(setting.name),
-            synonyms: broker_synonyms(settings, setting.name),
+            synonyms,
         }
     };
     let throttles = kafka::THROTTLES
