@@ -16,7 +16,8 @@ use super::{link::Link, source::Source};
 /// The most entries that are reported.
 const LISTED_MAX: usize = 20;
 
-/// Returns a sentence part for each grant and user that this cluster has and the source lacks, if the link fails back.
+/// Returns a sentence part for each grant and user that this cluster has and the source lacks, and for each denial that only
+/// the source has, if the link fails back.
 pub(super) async fn find<E: Env>(link: &Link<E>) -> Vec<String> {
     let image = link.common.replicas.image();
     let fails_back = link.following(&image).any(|(_, entry)| entry.is_adopted());
@@ -33,13 +34,15 @@ pub(super) async fn find<E: Env>(link: &Link<E>) -> Vec<String> {
         return Vec::new();
     };
     // The rights on the cluster itself belong to each cluster.
-    let is_relevant = |acl: &&Acl| {
-        acl.permission == Permission::Allow
+    let is_relevant = |acl: &Acl, permission| {
+        acl.permission == permission
             && acl.resource_type != ResourceType::Cluster
             && is_copied(&image, &link.name, [&source.topics, &source.groups], acl)
     };
-    let grants = Vec::from_iter(image.access().acls().iter().filter(is_relevant));
-    if grants.is_empty() {
+    let own = image.access().acls();
+    let grants = Vec::from_iter(own.iter().filter(|acl| is_relevant(acl, Permission::Allow)));
+    let is_open = link.common.settings.latest().config.boolean("allow.everyone.if.no.acl.found");
+    if grants.is_empty() && !is_open {
         return Vec::new();
     }
     let (acls, users) = match read_source(source).await {
@@ -53,7 +56,10 @@ pub(super) async fn find<E: Env>(link: &Link<E>) -> Vec<String> {
         .into_iter()
         .filter(|user| image.access().users().contains_key(*user) && !users.contains(*user));
     let revoked = grants.iter().filter(|acl| !acls.contains(acl)).map(|acl| format!("the ACL '{acl}'"));
+    let denied =
+        acls.iter().filter(|acl| is_relevant(acl, Permission::Deny) && !own.iter().any(|kept| kept == *acl));
     revoked
+        .chain(denied.map(|acl| format!("what the source's ACL '{acl}' denies")))
         .chain(deleted.map(|user| format!("the user {user}")))
         .take(LISTED_MAX)
         .map(|one| format!("{one:.500}"))

@@ -222,7 +222,7 @@ impl<E: Env> DeletedTopics<E> {
             "unknown-topics",
             "cluster",
             format!(
-                "{url} has topics that this cluster does not know and has not deleted, {count} in all: {names}"
+                "{url} has topics that this cluster does not know and has no record of deleting, {count} in all: {names}"
             ),
             "get each back with `ottla topic attach NAME`. To discard it, then run `ottla topic delete NAME`",
         );

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | all | the stated value that keeps most |
 //! | some | the same, or the cluster's previous value if that keeps more |
-//! | none | the cluster's previous value, or the built-in default if that keeps more |
+//! | none | the cluster's previous value, or the built-in limit if that keeps more |
 //!
 //! A dynamic setting of one broker counts as its statement. A dynamic setting for all brokers overrides the result.
 //!
@@ -31,10 +31,13 @@ use crate::{
 pub(super) const RESOURCE: i32 = 5_000;
 const CLUSTER: &str = "cluster";
 
+/// The id of the [`disagreements`].
+pub const DIFFERS: &str = "retention-differs";
+
 const POLICY: &str = "log.cleanup.policy";
 
 /// The settings, each with the topic setting whose default it is.
-const SETTINGS: [(&str, Option<&str>); 7] = [
+pub const SETTINGS: [(&str, Option<&str>); 7] = [
     ("log.retention.ms", Some("retention.ms")),
     ("log.retention.bytes", Some("retention.bytes")),
     (POLICY, Some("cleanup.policy")),
@@ -121,6 +124,14 @@ fn keeping_both(name: &str, one: String, other: &str) -> String {
     if limit(&one) >= limit(other) { one } else { other.to_owned() }
 }
 
+/// Returns the value of one of the [`SETTINGS`] under `config`, if that removes something which the value `old` keeps.
+pub fn lowered(name: &str, old: &str, config: &BrokerConfig) -> Option<String> {
+    let (mut before, after) = (RetentionValues::default(), RetentionValues::effective_in(config));
+    before.set(name, old);
+    let new = after.get(name)?;
+    (keeping_both(name, new.to_owned(), before.get(name)?) != new).then(|| new.to_owned())
+}
+
 /// What the registered brokers have stated. `None` stands for a broker that has not done so.
 struct Statements(BTreeMap<NodeId, Option<RetentionValues>>);
 
@@ -144,16 +155,20 @@ impl Statements {
         self.0.values().all(Option::is_some)
     }
 
+    fn stated(&self, name: &str) -> Vec<&str> {
+        self.0.values().flatten().filter_map(|values| values.get(name)).collect()
+    }
+
     /// Applies the module's rule to the `previous` value of each setting.
     fn decide(&self, previous: &RetentionValues) -> RetentionValues {
         let mut values = RetentionValues::effective_in(&BrokerConfig::default());
         for (name, value) in &mut values.0 {
-            let stated = Vec::from_iter(self.0.values().flatten().filter_map(|values| values.get(name)));
+            let stated = self.stated(name);
             let previous = previous.get(name).unwrap_or(value).to_owned();
             let both = |one, other: &&str| keeping_both(name, one, other);
             *value = match stated.first() {
                 Some(first) if stated.len() == self.0.len() => stated.iter().fold((*first).to_owned(), both),
-                None if self.are_complete() => keeping_both(name, previous, value),
+                None if self.are_complete() && *name != POLICY => keeping_both(name, previous, value),
                 _ => stated.iter().fold(previous, both),
             };
         }
@@ -178,8 +193,13 @@ pub fn update(image: &Image, node: NodeId, stated: &RetentionValues) -> Vec<Reco
     let (statements, previous) = (Statements::of(image, Some((node, stated))), stored(image));
     // The first value waits for the first topic, so that it does not depend on which of the founding brokers starts first.
     if previous.is_some() || statements.are_complete() && image.topics().next().is_some() {
-        changes
-            .push((CLUSTER.to_owned(), Some(statements.decide(&previous.unwrap_or_default()).to_string())));
+        let previous = previous.unwrap_or_default();
+        let mut values = statements.decide(&previous);
+        // Policies that conflict remove nothing, but only for as long as they conflict.
+        if values.get(POLICY) == Some("") && !statements.stated(POLICY).contains(&"") {
+            values.set(POLICY, previous.get(POLICY).unwrap_or("delete"));
+        }
+        changes.push((CLUSTER.to_owned(), Some(values.to_string())));
     }
     changes.retain(|(name, value)| fields.get(name) != value.as_ref());
     let record = |(name, value)| {
@@ -217,8 +237,7 @@ pub fn disagreements(image: &Image) -> Vec<Condition> {
         let ignored = Vec::from_iter(ignored).join(", ");
         let cause = format!("broker {node} sets {ignored}, so more is kept than it expects");
         let remedy = "give all brokers the same value, in their files or with `ottla cluster alter --config`";
-        (!ignored.is_empty())
-            .then(|| Condition::new("retention-differs", format!("broker {node}"), cause, remedy))
+        (!ignored.is_empty()).then(|| Condition::new(DIFFERS, format!("broker {node}"), cause, remedy))
     };
     statements.0.iter().filter_map(condition).collect()
 }
@@ -350,6 +369,19 @@ mod tests {
         assert_eq!(cluster.value(POLICY), "compact");
         cluster.start(2, "log.cleanup.policy=delete");
         assert_eq!(cluster.value(POLICY), "");
+    }
+
+    #[test]
+    fn a_conflict_of_policies_ends_with_its_lines() {
+        let mut cluster = Cluster::of(&["", ""]);
+        cluster.start(1, "log.cleanup.policy=compact");
+        assert_eq!((cluster.value(POLICY), cluster.named()), ("".into(), vec!["broker 1".into()]));
+        cluster.start(1, "");
+        assert_eq!(cluster.value(POLICY), "delete");
+        for line in ["log.cleanup.policy=compact", ""] {
+            (1..=2).for_each(|node| cluster.start(node, line));
+            assert_eq!(cluster.value(POLICY), "compact");
+        }
     }
 
     #[test]

@@ -120,12 +120,19 @@ pub(crate) async fn of_node<E: Env>(
     Ok(entries(nodes.call(address, ApiKey::DescribeConfigs, &request).await?).unwrap_or_default().pop())
 }
 
-/// One setting of some active broker, with its synonyms.
+/// One setting of an active broker, with its synonyms: of `node`, or else of any.
 ///
 /// # Errors
 /// That broker does not respond, or refuses the request.
-pub async fn of_any_broker<E: Env>(client: &Client<E>, key: &str) -> Result<Option<Entry>, ClientError> {
-    let Some(broker) = client.describe_topics(Some(&[])).await?.brokers.pop() else { return Ok(None) };
+pub async fn of_broker<E: Env>(
+    client: &Client<E>,
+    node: Option<i32>,
+    key: &str,
+) -> Result<Option<Entry>, ClientError> {
+    let brokers = client.describe_topics(Some(&[])).await?.brokers;
+    let Some(broker) = brokers.iter().find(|broker| node.is_none_or(|node| node == broker.node_id)) else {
+        return Ok(None);
+    };
     let request = DescribeConfigsRequest {
         include_synonyms: true,
         ..request(BROKER, &broker.node_id.to_string(), Some(key))

@@ -1,20 +1,17 @@
-//! Tells whether removing a setting would let its default delete records.
+//! Tells whether removing a setting or a broker would let a default delete data.
 
 use ottla_client::{Client, ClientError, Env};
-use ottla_core::config::{BrokerConfig, topic_setting};
+use ottla_core::{config::BrokerConfig, controller::retention_defaults};
 use ottla_net::messages::{ApiKey, generated::describe_configs::DescribeConfigsRequest};
 
-use crate::configuration::{TOPIC, entries, of_any_broker, request};
-
-/// The topic settings that remove records, each with the broker setting that is its default.
-const SETTINGS: [(&str, &str); 3] = [
-    ("retention.ms", "log.retention.ms"),
-    ("retention.bytes", "log.retention.bytes"),
-    ("cleanup.policy", "log.cleanup.policy"),
-];
+use crate::{
+    configuration::{TOPIC, entries, of_broker, request},
+    health,
+};
 
 /// Kafka's numbers for the sources of values.
 const OF_TOPIC: i8 = 1;
+const OF_BROKER: i8 = 2;
 const OF_ALL_BROKERS: i8 = 3;
 
 /// Whose settings are removed.
@@ -22,21 +19,8 @@ const OF_ALL_BROKERS: i8 = 3;
 pub enum Subject<'a> {
     /// A topic's.
     Topic(&'a str),
-    /// The dynamic ones of all brokers.
-    AllBrokers,
-}
-
-/// Whether the value `new` of a topic's setting removes records that `old` keeps.
-pub fn keeps_less(key: &str, old: &str, new: &str) -> bool {
-    // A negative limit is none.
-    let limit = |text: &str| text.parse().unwrap_or(u64::MAX);
-    match key {
-        "cleanup.policy" => {
-            ["compact", "delete"].iter().any(|part| new.contains(part) && !old.contains(part))
-        }
-        "retention.ms" | "retention.bytes" => limit(new) < limit(old),
-        _ => false,
-    }
+    /// The dynamic ones of one broker, or of all.
+    Brokers(Option<i32>),
 }
 
 /// Describes the first of the `removed` settings whose default keeps less.
@@ -48,10 +32,12 @@ pub async fn risk<E: Env>(
     subject: Subject<'_>,
     removed: &[String],
 ) -> Result<Option<String>, ClientError> {
-    for (key, broker_key) in SETTINGS {
-        let (own_key, source) = match subject {
-            Subject::Topic(_) => (key, OF_TOPIC),
-            Subject::AllBrokers => (broker_key, OF_ALL_BROKERS),
+    for (broker_key, topic_key) in retention_defaults::SETTINGS {
+        let (own_key, source) = match (subject, topic_key) {
+            (Subject::Topic(_), Some(key)) => (key, OF_TOPIC),
+            (Subject::Topic(_), None) => continue,
+            (Subject::Brokers(Some(_)), _) => (broker_key, OF_BROKER),
+            (Subject::Brokers(None), _) => (broker_key, OF_ALL_BROKERS),
         };
         if !removed.iter().any(|name| name == own_key) {
             continue;
@@ -64,15 +50,28 @@ pub async fn risk<E: Env>(
             // A value that this release does not take leaves the built-in default.
             let _ = defaults.set(name, value);
         }
-        let (new, _) = defaults.topic_default(topic_setting(key).expect("the table has it"));
-        if keeps_less(key, &old, &new) {
-            let whom = if let Subject::Topic(name) = subject { name } else { "topics without their own" };
+        if let Some(new) = retention_defaults::lowered(broker_key, &old, &defaults) {
+            let whose =
+                if let Subject::Topic(name) = subject { format!(" of {name}") } else { String::new() };
             return Ok(Some(format!(
-                "{own_key} would change from {old} to the default {new}, which removes records of {whom}"
+                "{own_key} would change from {old} to the default {new}, which removes data{whose}"
             )));
         }
     }
     Ok(None)
+}
+
+/// Describes what may be removed once `node` is unregistered, and its settings no longer count.
+///
+/// # Errors
+/// The client may not describe the cluster, or no broker responds.
+pub async fn risk_without<E: Env>(client: &Client<E>, node: i32) -> Result<Option<String>, ClientError> {
+    let (conditions, own) = (health::of_controller(client).await?, format!("broker {node}"));
+    let other =
+        conditions.iter().find(|found| found.id == retention_defaults::DIFFERS && found.subject != own);
+    Ok(other.map(|found| {
+        format!("{}. Without node {node}, its value may apply to all and remove data", found.cause)
+    }))
 }
 
 /// Returns the source, name and value of everything that sets `key`, with the one in force first.
@@ -87,7 +86,7 @@ async fn synonyms<E: Env>(
                 DescribeConfigsRequest { include_synonyms: true, ..request(TOPIC, name, Some(key)) };
             entries(client.call(ApiKey::DescribeConfigs, &request).await?)?.pop()
         }
-        Subject::AllBrokers => of_any_broker(client, key).await?,
+        Subject::Brokers(node) => of_broker(client, node, key).await?,
     };
     let synonyms = entry.into_iter().flat_map(|entry| entry.synonyms);
     Ok(synonyms.filter_map(|one| Some((one.source, one.name.to_string(), one.value?.to_string()))).collect())

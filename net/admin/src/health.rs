@@ -58,6 +58,12 @@ pub(crate) async fn describe_fenced<E: Env>(
     (own.node == node).then_some(Description { metadata_offset: -1, ..own })
 }
 
+/// The controller's conditions, and the losses.
+pub(crate) async fn of_controller<E: Env>(client: &Client<E>) -> Result<Vec<Condition>, ClientError> {
+    let response = client.call(ApiId::DescribeHealth, &DescribeHealthRequest::default()).await;
+    Ok(decode(response)?.map(|description| description.conditions).unwrap_or_default())
+}
+
 /// Whether the balancer is on.
 ///
 /// # Errors

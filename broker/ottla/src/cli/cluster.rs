@@ -231,10 +231,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
             note_settings(&configs, &deleted, known, config::has_effect)?;
             let client = connect.client(&env).await?;
             let changes = changes(&configs, &deleted)?;
-            if node.is_none()
-                && !yes
-                && let Some(risk) = fallback::risk(&client, Subject::AllBrokers, &deleted).await?
-            {
+            if !yes && let Some(risk) = fallback::risk(&client, Subject::Brokers(node), &deleted).await? {
                 super::consent(false, &risk, "let the default remove records")?;
             }
             if !changes.is_empty() {
@@ -272,6 +269,9 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
                     super::counted(held.len(), "partition")
                 );
                 super::consent(yes, &what, "unregister it anyway")?;
+            }
+            if !yes && let Some(risk) = fallback::risk_without(&client, node).await? {
+                super::consent(false, &risk, "unregister it anyway")?;
             }
             client.unregister_broker(node).await?;
             match output {

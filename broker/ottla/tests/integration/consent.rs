@@ -22,16 +22,38 @@ fn a_default_that_keeps_less_and_more_partitions_for_keys_need_consent() {
     run(at, "topic alter events --partitions 2 --delete-config retention.ms");
     needs_yes(at, "topic alter table --partitions 2", "its keys map to other ones");
     needs_yes(at, "topic alter table --delete-config retention.ms", "from -1 to the default 604800000");
+    run(at, "topic alter table --config min.compaction.lag.ms=60000");
+    needs_yes(at, "topic alter table --delete-config min.compaction.lag.ms", "from 60000 to the default 0");
     needs_yes(at, "topic alter table --delete-config cleanup.policy", "from compact to the default delete");
 
-    for (value, is_harmless) in [("1000", true), ("-1", false)] {
-        run(at, &format!("cluster alter --config log.retention.ms={value}"));
-        wait_for("the setting", || run(at, "cluster config").contains(value).then_some(()));
-        match is_harmless {
-            true => drop(run(at, "cluster alter --delete-config log.retention.ms")),
-            false => needs_yes(at, "cluster alter --delete-config log.retention.ms", "removes records"),
+    for alter in ["cluster alter", "cluster alter --node 1"] {
+        for (value, is_harmless) in [("1001", true), ("-1", false)] {
+            let is_listed = || {
+                let listed = run(at, "cluster config --node 1");
+                listed.lines().any(|line| line.contains("log.retention.ms") && line.ends_with(value))
+            };
+            run(at, &format!("{alter} --config log.retention.ms={value}"));
+            wait_for("the setting", || is_listed().then_some(()));
+            let removal = format!("{alter} --delete-config log.retention.ms");
+            match is_harmless {
+                true => drop(run(at, &removal)),
+                false => needs_yes(at, &removal, "removes data"),
+            }
         }
     }
+}
+
+#[test]
+fn unregistering_the_broker_that_keeps_most_needs_consent() {
+    let mut cluster = Cluster::start(&[("log.retention.hours", "1")]);
+    let at = cluster.ports[0].0;
+    run(at, "cluster alter --node 3 --config log.retention.ms=-1");
+    cluster.nodes[2] = None;
+    wait_for("the fencing", || {
+        let (_, said) = refused(&mut tool(at, &["cluster", "unregister", "3"]));
+        (!said.contains("still running")).then_some(())
+    });
+    needs_yes(at, "cluster unregister 3", "sets log.retention.ms=3600000");
 }
 
 #[test]
@@ -51,6 +73,14 @@ fn only_a_deletion_that_widens_access_needs_consent() {
     needs_yes(at, "acl delete eve --topic t", "may allow what it denies");
     wait_for("the deletions", || (!run(at, "acl list").contains("eve")).then_some(()));
     needs_yes(at, "acl delete bob --topic t", "opens to everyone");
+
+    let files = tempfile::tempdir().unwrap();
+    let [old, new] = ["old.yaml", "new.yaml"].map(|name| files.path().join(name).display().to_string());
+    std::fs::write(&old, "acls: [{principal: ann, producer: true, topics: [u]}]").unwrap();
+    std::fs::write(&new, "topics: [{name: u}]").unwrap();
+    run(at, &format!("apply {old} --execute"));
+    let (_, said) = refused(&mut tool(at, &["apply", &new, "--previous", &old, "--execute"]));
+    assert!(said.contains("opens to everyone") && said.contains("--delete acls"), "{said}");
 }
 
 #[test]

@@ -78,7 +78,9 @@ fn old_records_age_from_their_first_arrival_also_after_a_move_and_a_restart() {
 fn an_idle_partition_is_compacted_by_its_deadline_and_keeps_records_without_keys() {
     simulate(2, 0, |world| async move {
         let client = start(&world, 3, &[("max.compaction.lag.ms", "30000")]).await;
-        write(&world, &client, ProducerRecord::new("t", "no key")).await;
+        // A timestamp in the future does not move the deadline.
+        let timestamp = Some(client.env().wall().0 + 1_800_000);
+        write(&world, &client, ProducerRecord { timestamp, ..ProducerRecord::new("t", "no key") }).await;
         client.alter_topic_configs("t", &[("cleanup.policy", Some("compact"))]).await.unwrap();
         for value in ["secret", "erased"] {
             write(

@@ -105,7 +105,7 @@ impl<D: Disk> Log<D> {
         let Some(first) = active.first_timestamp.filter(|_| self.config.compact) else { return false };
         // While old records are being loaded, their timestamps alone would roll a segment at every check.
         let is_old = first >= 0 && active.written_at.is_none();
-        let since = if is_old { first } else { first.max(active.created.0) };
+        let since = if is_old { first.min(active.created.0) } else { active.created.0 };
         now.0.saturating_sub(since) > self.config.roll_limits(&self.dir, active.base).ms
     }
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use ottla_core::controller::retention_defaults;
+
 use super::{NAMED_MAX, Status};
 use crate::{
     health::{Condition, Severity},
@@ -43,7 +45,7 @@ impl Status {
     /// Whether the next node of a rolling restart may go. Retention defaults differ until the last node has its new file.
     pub fn has_recovered(&self) -> bool {
         self.without_leader.len() + self.under_replicated == 0
-            && self.failures().all(|failure| failure.id == "retention-differs")
+            && self.failures().all(|failure| failure.id == retention_defaults::DIFFERS)
     }
 
     /// The gravest trouble, and what to do; `None` if all is well.

@@ -206,25 +206,30 @@ async fn delete(client: &Client, selection: &Selection, is_confirmed: bool) -> R
             "Go on?",
             "nothing was deleted",
         )?;
-    } else if !is_confirmed && let Some(risk) = widening(client, &found).await? {
+    } else if !is_confirmed && let Some(risk) = widening(client, &found, &[]).await? {
         consent(false, &printable(&risk), "delete it")?;
     }
     Ok(client.delete_acls(&filters).await?)
 }
 
-/// Describes how deleting `acls` would allow more than before, if it would.
-async fn widening(client: &Client, acls: &[Acl]) -> Result<Option<String>, Failure> {
+/// Describes how deleting `acls` would allow more than before, if it would although others are `added`.
+pub(super) async fn widening(
+    client: &Client,
+    acls: &[Acl],
+    added: &[Acl],
+) -> Result<Option<String>, Failure> {
     const OPEN: &str = "allow.everyone.if.no.acl.found";
     if let Some(denial) = acls.iter().find(|acl| acl.permission == Permission::Deny) {
         return Ok(Some(format!("deleting '{denial}' may allow what it denies")));
     }
     // Whoever may revoke rights need not be allowed to read settings.
-    let setting = ottla_admin::configuration::of_any_broker(client, OPEN).await.ok().flatten();
+    let setting = ottla_admin::configuration::of_broker(client, None, OPEN).await.ok().flatten();
     if !setting.and_then(|entry| entry.value).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
         return Ok(None);
     }
     let mut left = client.describe_acls(&AclFilter::default()).await?;
     left.retain(|acl| !acls.contains(acl));
+    left.extend_from_slice(added);
     let is_covered = |acl: &&Acl| {
         left.iter().any(|other| other.resource_type == acl.resource_type && other.covers(&acl.name))
     };

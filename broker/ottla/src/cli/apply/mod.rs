@@ -217,9 +217,32 @@ impl Run<'_> {
         let state = State::read(&client, &self.scope()).await?;
         let stale = passwords::stale(&client, &connect.properties, &self.file, &state).await;
         let stale = stale.map_err(|e| Refusal::of("cannot compare the passwords", &e))?;
-        let plan = plan::plan(&self.file, &state, &stale, &self.options)?;
+        let mut plan = plan::plan(&self.file, &state, &stale, &self.options)?;
+        self.review_widening(&client, &mut plan).await?;
         self.executor(&client).validate(&plan.changes).await?;
         Ok((client, plan))
+    }
+
+    /// Only `--delete acls` may remove an ACL that leaves more access than before.
+    async fn review_widening(&self, client: &Client, plan: &mut Plan) -> Result<(), Refusal> {
+        let (mut deleted, mut added) = (Vec::new(), Vec::new());
+        for change in &plan.changes {
+            match change {
+                Change::DeleteAcl(acl) => deleted.push(acl.clone()),
+                Change::AddAcl(acl) => added.push(acl.clone()),
+                _ => {}
+            }
+        }
+        if deleted.is_empty() {
+            return Ok(());
+        }
+        match super::acl::widening(client, &deleted, &added).await.map_err(Refusal::temporary)? {
+            Some(risk) if !self.options.delete.contains(&Kind::Acls) => {
+                return Err(Refusal::permanent(format_args!("{risk}: keep it, or add --delete acls")));
+            }
+            risk => plan.notes.extend(risk),
+        }
+        Ok(())
     }
 
     fn scope(&self) -> Scope<'_> {

@@ -29,7 +29,7 @@ fn a_topic_that_is_newer_than_the_backup_stays_in_the_bucket_until_it_is_attache
     let (_node, at) = site.start_with("copy", "bucket", &SHORT_GRACE);
     await_health(at, "metadata-outdated");
     command(at, "health --acknowledge metadata-outdated");
-    await_health(at, "has not deleted, 1 in all: new");
+    await_health(at, "has no record of deleting, 1 in all: new");
     assert_eq!(files(&site.path("bucket/deleted")), [] as [std::path::PathBuf; 0]);
     // No deletion has recorded where the topic ended.
     let (_, said) = refused(&mut tool(at, &["topic", "attach", "new"]));

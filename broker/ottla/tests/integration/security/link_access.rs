@@ -157,5 +157,11 @@ fn failing_back_revives_no_grant_that_was_revoked_meanwhile() {
     let said = old.refuses("link promote back");
     assert!(said.contains("Allow User:leaver to Read Topic t") && said.contains("--keep-grants"), "{said}");
     old.run("acl delete leaver --topic t");
+    old.run("acl allow staff --operation read --topic t");
+    new.run("acl allow staff --operation read --topic t");
+    new.run("acl deny staff --operation all --topic t");
+    let said = old.refuses("link promote back");
+    assert!(said.contains("Deny User:staff"), "{said}");
+    old.run("acl deny staff --operation all --topic t");
     old.run("link promote back");
 }
