@@ -103,6 +103,11 @@ impl Disks {
         self.failed_at.get(&node).is_some_and(|at| *at >= since)
     }
 
+    /// Whether a running node may have reopened a log after a write that found no space.
+    pub(crate) fn was_any_full_since(&self, since: Duration) -> bool {
+        self.ailments.iter().any(|((_, ailment), until)| *ailment == Ailment::FullDisk && since < *until)
+    }
+
     /// Whether a compaction of a node's process may have failed. Its log then rests for a minute or longer.
     pub(crate) fn may_delay_compaction(&self, node: usize) -> bool {
         self.ailments.keys().any(|(of, ailment)| *of == node && *ailment != Ailment::HungDisk)

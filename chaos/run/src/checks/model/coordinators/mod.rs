@@ -74,7 +74,7 @@ impl Coordinators {
     /// Runs the checks for which the models have all committed records by now.
     pub(super) fn check(&mut self, context: &mut Context<'_>, partitions: &Partitions) {
         let Watch { decisions, findings, probes, excuses, .. } = &mut *context.watch;
-        let mut found = self.transactions.check(&decisions.checks.producers, probes, &excuses.clocks);
+        let mut found = self.transactions.check(&decisions.checks.producers, probes, excuses);
         found.extend(self.markers.check(&self.transactions, partitions));
         self.statements.append(&mut decisions.checks.statements);
         let [has_groups, has_transactions] =

@@ -16,7 +16,7 @@ use crate::{
         },
         probes::{Probe, Probes},
     },
-    excuses::Clocks,
+    excuses::Excuses,
 };
 
 /// A coordinator's timer may be this early by the run's time, and a successor's by the difference of their wall clocks.
@@ -127,7 +127,7 @@ impl TransactionLog {
         &mut self,
         producers: &Producers,
         probes: &mut Probes,
-        clocks: &Clocks,
+        excuses: &Excuses,
     ) -> Vec<(Duration, String)> {
         let mut found = Vec::new();
         for (id, index) in std::mem::take(&mut self.unchecked) {
@@ -162,8 +162,10 @@ impl TransactionLog {
             let (commits, lasted) =
                 (after.status == Status::PrepareCommit, position.at.saturating_sub(began.at));
             let error = if began.epoch == position.epoch { OWN_CLOCK_ERROR } else { CLOCK_ERROR };
-            // Only a new coordinator uses the wall clock. If the peers that it knows are ahead, it takes their time.
-            let may_abort = began.epoch != position.epoch && clocks.was_any_wrong_since(began.at)
+            // Only a coordinator that has loaded the transaction uses the wall clock: a new one, or one whose log was reopened. If
+            // the peers that it knows are ahead, it takes their time.
+            let was_loaded = began.epoch != position.epoch || excuses.disks.was_any_full_since(began.at);
+            let may_abort = was_loaded && excuses.clocks.was_any_wrong_since(began.at)
                 || Duration::from_millis(before.timeout_ms as u64) <= lasted + error
                 || producers.may_have_restarted(&id, began.at)
                 || after.next != NO_PRODUCER;
