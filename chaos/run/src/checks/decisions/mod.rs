@@ -456,7 +456,11 @@ impl Checks {
             }
             (Request::LeaveGroup(request), _) => self.members.leaves(&request.group_id),
             (Request::Heartbeat(request), Response::Heartbeat(response)) => {
-                let exchange = exchange(evidence, node, call, &request.group_id, &request.member_id);
+                let mut exchange = exchange(evidence, node, call, &request.group_id, &request.member_id);
+                // As in Kafka, a coordinator accepts every heartbeat until it has loaded its log, which it must commit first.
+                let may_load = offsets_leader(evidence, node, &request.group_id)
+                    .is_some_and(|log| log.high_watermark < log.log_end);
+                exchange.coordinator.take_if(|_| may_load && response.error_code == 0);
                 return self.members.on_heartbeat_response(
                     exchange,
                     request.generation_id,
@@ -475,9 +479,14 @@ impl Checks {
 
 /// The leader epoch in which a node coordinates a group, if it does.
 fn coordinator(evidence: &Evidence<'_>, node: usize, group: &str) -> Option<LeaderEpoch> {
+    Some(offsets_leader(evidence, node, group)?.epoch)
+}
+
+/// A node's replica of the partition that stores a group, if it leads.
+fn offsets_leader(evidence: &Evidence<'_>, node: usize, group: &str) -> Option<ReplicaState> {
     let topic = evidence.image.topic(Topic::Offsets.name())?;
     let index = PartitionIndex(partition_of(group, topic.partitions.len() as i32));
-    Some(evidence.leader(node, PartitionId { topic: topic.id, index })?.epoch)
+    evidence.leader(node, PartitionId { topic: topic.id, index })
 }
 
 fn exchange<'a>(
