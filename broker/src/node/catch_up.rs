@@ -48,6 +48,7 @@ fn discard_if_overtaken<E: Env>(partition: &Partition<E>, manifest: &Manifest) {
 }
 
 /// Compares the replicas of a starting node with the object store.
+#[derive(Clone)]
 pub(super) struct StoreCatchUp<E: Env> {
     env: E,
     node: NodeId,
@@ -125,11 +126,24 @@ impl<E: Env> StoreCatchUp<E> {
                 Err(why) => tracing::info!("the logs will be compared with the object store later: {why}"),
                 Ok(()) => {}
             }
-            if found.last_mount == LastMount::None || found.last_mount == LastMount::Other && compared.is_ok()
-            {
+            if may_be_snapshot {
+                let (this, dir) = (self.clone(), dir.clone());
+                self.env.spawn("note-compared", async move { this.note_once_compared(&dir).await });
+            } else if found.last_mount == LastMount::None {
                 self.note_compared(dir).await;
             }
         }
+    }
+
+    /// Only the process knows which replicas are behind, so until none is, a restart must suspect the directory again.
+    async fn note_once_compared(&self, dir: &Arc<LogDir<E>>) {
+        let is_behind = |p: &Arc<Partition<E>>| p.is_uploaded() && p.manifest_check().is_behind();
+        while self.replicas.all_in(dir).iter().any(is_behind) {
+            if self.stopping.run_until_cancelled(self.env.sleep(RETRY_PAUSE)).await.is_none() {
+                return;
+            }
+        }
+        self.note_compared(dir).await;
     }
 
     async fn note_compared(&self, dir: &LogDir<E>) {

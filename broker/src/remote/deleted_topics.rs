@@ -77,6 +77,18 @@ impl<E: Env> DeletedTopics<E> {
         self.wanted.notify_one();
     }
 
+    /// Whether the last scan has found topics that the metadata does not know.
+    pub(super) fn has_unknown(&self) -> bool {
+        self.common
+            .replicas
+            .node_wide()
+            .alerts
+            .unknown_topics
+            .lock()
+            .as_ref()
+            .is_some_and(|found| !found.is_empty())
+    }
+
     /// Asks for a scan if a marker has expired.
     pub(super) fn wake_if_due(&self) {
         if self.oldest.lock().take_if(|at| self.is_due(*at)).is_some() {

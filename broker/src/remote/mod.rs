@@ -349,7 +349,8 @@ impl<E: Env> Remote<E> {
         let touched = delta.touched.keys().filter_map(|id| image.topic_by_id(*id));
         touched.filter(|topic| self.uploads(topic)).for_each(|topic| store.scheduler.note_stored(topic.id));
         let stored = delta.removed.iter().filter(|id| store.scheduler.forget(**id)).count();
-        if 0 < stored || is_snapshot {
+        let may_be_attached = !delta.touched.is_empty() && store.deleted_topics.has_unknown();
+        if 0 < stored || is_snapshot || may_be_attached {
             store.deleted_topics.wake();
         }
     }

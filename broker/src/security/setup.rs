@@ -173,6 +173,10 @@ impl NodeSecurity {
     pub(crate) fn confine_controller_listener(&mut self, config: &BrokerConfig, topology: &mut Topology) {
         if let Some((at, host)) = self.open_controller_listener(config, topology).zip(lone_voter_host(config))
         {
+            let name = &topology.listeners[at].name;
+            tracing::warn!(
+                "{name} is open, so it is bound only to {host}, the only voter's address: to serve other hosts, secure it"
+            );
             topology.listeners[at].host = host;
             self.exposures = self.find_exposures(config, topology);
         }

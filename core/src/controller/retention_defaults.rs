@@ -8,7 +8,8 @@
 //! | some | the same, or the cluster's previous value if that keeps more |
 //! | none | the cluster's previous value, or the built-in limit if that keeps more |
 //!
-//! A dynamic setting of one broker counts as its statement. A dynamic setting for all brokers overrides the result.
+//! A dynamic setting of one broker counts as its statement. A dynamic setting for all brokers overrides the files,
+//! but not one broker's dynamic setting that keeps more, because Kafka and earlier releases apply that one.
 //!
 //! A broker of an earlier release states nothing and applies its own file. Until all brokers have stated their values once, the
 //! cluster has no value, and each broker applies its own or a stated one that keeps more. The records are `Config` records that
@@ -96,6 +97,16 @@ impl RetentionValues {
 
     fn with_dynamic(mut self, settings: &BTreeMap<String, String>) -> RetentionValues {
         settings.iter().for_each(|(name, value)| self.set(name, value));
+        self
+    }
+
+    /// Applies the dynamic settings for all brokers, and those of single brokers that keep more than them.
+    fn with_cluster_wide(mut self, image: &Image) -> RetentionValues {
+        let dynamic = |node| RetentionValues::default().with_dynamic(image.broker_configs(node));
+        for (name, for_all) in dynamic(None).0 {
+            let own = image.brokers().filter_map(|broker| dynamic(Some(broker.node)).0.remove(name));
+            self.0.insert(name, own.fold(for_all, |one, other| keeping_both(name, one, &other)));
+        }
         self
     }
 
@@ -215,7 +226,7 @@ pub fn overrides(image: &Image, node: NodeId, file: &BrokerConfig) -> BTreeMap<S
     let own = RetentionValues::effective_in(file).with_dynamic(for_all).with_dynamic(for_node);
     let statements = Statements::of(image, Some((node, &RetentionValues::stated_in(file))));
     let unstored = || if statements.are_complete() { RetentionValues::default() } else { own.clone() };
-    let values = statements.decide(&stored(image).unwrap_or_else(unstored)).with_dynamic(for_all);
+    let values = statements.decide(&stored(image).unwrap_or_else(unstored)).with_cluster_wide(image);
     let differing = values.0.into_iter().filter(|(name, value)| own.get(name) != Some(value));
     differing.map(|(name, value)| (name.to_owned(), value)).collect()
 }
@@ -227,16 +238,17 @@ pub fn disagreements(image: &Image) -> Vec<Condition> {
     let Some(previous) = stored(image).or(statements.are_complete().then(RetentionValues::default)) else {
         return Vec::new();
     };
-    let values = statements.decide(&previous);
+    let values = statements.decide(&previous).with_cluster_wide(image);
     let condition = |(node, stated): (&NodeId, &Option<RetentionValues>)| {
-        let ignored = stated.iter().flat_map(|stated| &stated.0).filter_map(|(name, own)| {
+        let [for_all, for_node] = [None, Some(*node)].map(|node| image.broker_configs(node));
+        let expected = stated.clone()?.with_dynamic(for_all).with_dynamic(for_node);
+        let ignored = expected.0.iter().filter_map(|(name, own)| {
             let value = values.get(name).filter(|value| value != own)?;
-            (!image.broker_configs(None).contains_key(*name))
-                .then(|| format!("{name}={own} and not the cluster's '{value}'"))
+            Some(format!("{name}={own} and not the cluster's '{value}'"))
         });
         let ignored = Vec::from_iter(ignored).join(", ");
-        let cause = format!("broker {node} sets {ignored}, so more is kept than it expects");
-        let remedy = "give all brokers the same value, in their files or with `ottla cluster alter --config`";
+        let cause = format!("broker {node} has {ignored}, so more is kept than it expects");
+        let remedy = "give all brokers the same value, in their files or with `ottla cluster alter`";
         (!ignored.is_empty()).then(|| Condition::new(DIFFERS, format!("broker {node}"), cause, remedy))
     };
     statements.0.iter().filter_map(condition).collect()
@@ -359,7 +371,11 @@ mod tests {
         cluster.alter(Some(1), "5");
         assert_eq!((cluster.time(), cluster.named()), ("-1".into(), vec!["broker 1".into()]));
         cluster.alter(None, "7");
+        assert_eq!((cluster.time(), cluster.named()), ("7".into(), vec!["broker 1".into()]));
+        cluster.alter(Some(1), "7");
         assert_eq!((cluster.time(), cluster.named()), ("7".into(), vec![]));
+        cluster.alter(Some(1), "9");
+        assert_eq!((cluster.time(), cluster.named()), ("9".into(), vec!["broker 2".into()]));
     }
 
     #[test]

@@ -53,7 +53,7 @@ fn unregistering_the_broker_that_keeps_most_needs_consent() {
         let (_, said) = refused(&mut tool(at, &["cluster", "unregister", "3"]));
         (!said.contains("still running")).then_some(())
     });
-    needs_yes(at, "cluster unregister 3", "sets log.retention.ms=3600000");
+    needs_yes(at, "cluster unregister 3", "has log.retention.ms=3600000");
 }
 
 #[test]

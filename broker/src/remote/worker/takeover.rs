@@ -73,9 +73,9 @@ impl<'a, E: Env> Round<'a, E> {
         }
     }
 
-    /// Whether somebody has turned this partition's uploads off. Restored metadata, or one broker's file, may just lack the setting
+    /// Fails unless somebody has turned this partition's uploads off. Restored metadata, or one broker's file, may just lack the setting
     /// that turned them on.
-    fn may_discard_uploads(&self) -> bool {
+    fn check_discarding(&self) -> Result<(), Failure> {
         let common = &self.context.common;
         let (image, settings) = (common.channel.quorum.image(), common.settings.latest());
         let is_tiering_off = image
@@ -83,7 +83,15 @@ impl<'a, E: Env> Round<'a, E> {
             .is_some_and(|topic| settings.config.topic_tiering(&topic.configs).deletes_on_disable);
         let is_backup_off =
             settings.config.given(ALL_TOPICS).is_some() && !settings.config.boolean(ALL_TOPICS);
-        (is_tiering_off || is_backup_off) && !HealthView::of(&image).pauses_deletion()
+        if HealthView::of(&image).pauses_deletion() {
+            return Err(Failure::Postponed);
+        }
+        (is_tiering_off || is_backup_off).then_some(()).ok_or_else(|| {
+            Failure::Lasting(Problem::new(
+                "it has a backup that is neither continued nor discarded",
+                "set ottla.remote.backup.all.topics to true, or to false to discard the backup",
+            ))
+        })
     }
 
     async fn try_to_take_over(&mut self) -> Result<(), Failure> {
@@ -100,8 +108,8 @@ impl<'a, E: Env> Round<'a, E> {
             self.worker.unused_in = Some(epoch);
             return Ok(());
         }
-        if !is_enabled && !self.may_discard_uploads() {
-            return Err(Failure::Postponed);
+        if !is_enabled {
+            self.check_discarding()?;
         }
         if found.is_none() && is_new(&self.log()?) {
             self.worker.comparison = Comparison::Done;

@@ -362,7 +362,10 @@ fn may_remove_records(key: &str, old: Option<&str>, new: Option<&str>) -> bool {
     let limit = |text: Option<&str>| text.and_then(|text| text.parse::<i64>().ok()).map(|limit| limit as u64);
     match key {
         "cleanup.policy" => true,
-        "retention.ms" | "retention.bytes" => limit(new).unwrap_or(0) < limit(old).unwrap_or(u64::MAX),
+        "retention.ms" | "retention.bytes" | "delete.retention.ms" | "min.compaction.lag.ms" => {
+            limit(new).unwrap_or(0) < limit(old).unwrap_or(u64::MAX)
+        }
+        "remote.storage.enable" => old.is_some_and(|old| old.eq_ignore_ascii_case("true")),
         _ => false,
     }
 }

@@ -74,12 +74,12 @@ fn a_rollback_keeps_passwords_and_records_and_what_leaves_the_file_is_revoked() 
     let write = |file: &str, text: &str| fs::write(node.path(file), text).unwrap();
     let file = |retention: &str| {
         format!(
-            "topics: [{{name: orders, config: {{retention.ms: {retention}}}}}]\nusers: [{{name: billing, passwordFile: password}}]\n\
+            "topics: [{{name: orders, config: {{retention.ms: {retention}, min.compaction.lag.ms: {retention}}}}}]\nusers: [{{name: billing, passwordFile: password}}]\n\
              acls: [{{principal: billing, producer: true, topics: [orders]}}]\n"
         )
     };
     write("password", "second-secret\n");
-    write("new.yaml", &file("-1"));
+    write("new.yaml", &file("2000"));
     node.run("apply new.yaml --execute --wait 60s");
     node.run("acl allow by-hand --operation read --topic orders");
 
