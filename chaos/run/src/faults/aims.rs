@@ -45,6 +45,8 @@ pub(crate) struct Aims {
     /// What is left of the plan's hold, and when the present one ends.
     hold: Option<HoldPlan>,
     held_until: Duration,
+    /// When the last long stall ends, which may be after its fault was disarmed.
+    stalled_until: Duration,
     /// A node whose operation has just been held. The run does what is to happen meanwhile.
     pub(crate) held: Option<(usize, HoldPlan)>,
     draws: Stream,
@@ -64,6 +66,7 @@ impl Aims {
             struck: Vec::new(),
             hold: plan.hold,
             held_until: Duration::ZERO,
+            stalled_until: Duration::ZERO,
             held: None,
             draws: world.draws("aimed faults"),
         }
@@ -101,7 +104,8 @@ impl Aims {
 
     /// Whether messages or tasks may be held up now, by a fault that has struck.
     pub(crate) fn hinders(&self, now: Duration) -> bool {
-        now < self.held_until || self.armed.iter().any(|armed| armed.strikes > 0 && armed.may_hinder(now))
+        now < self.held_until.max(self.stalled_until)
+            || self.armed.iter().any(|armed| armed.strikes > 0 && armed.may_hinder(now))
     }
 
     /// The same, or a message may be repeated.
@@ -187,6 +191,9 @@ impl Aims {
                 && world.elapsed() < armed.until
                 && Point::named(name) == Some(point);
             armed.strikes += u64::from(hits);
+            if hits && by_ms >= HINDERS_FROM_MS {
+                self.stalled_until = self.stalled_until.max(world.elapsed() + Duration::from_millis(by_ms));
+            }
             hits.then_some((point, Duration::from_millis(by_ms)))
         })
     }

@@ -82,17 +82,24 @@ pub(crate) async fn read_partition<E: Env>(
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
     let start = Position::Offset(start.map_err(unreadable)?);
     consumer.assign(topic, partition, start).await.map_err(unreadable)?;
-    let mut records = Vec::new();
-    while consumer.position(topic, partition).is_some_and(|at| at < end) {
+    let (mut records, mut skipped_to) = (Vec::new(), 0);
+    while let Some(from) = consumer.position(topic, partition).filter(|at| *at < end) {
         match consumer.poll().await {
-            Ok(polled) => records.extend(polled),
+            Ok(polled) => {
+                // The next leader may not know of a removal yet, so the start must be asked for while it explains the gap.
+                let next = polled.first().map(|record| record.offset).or(consumer.position(topic, partition));
+                if next.is_some_and(|next| from < next) {
+                    skipped_to = client.list_offset(topic, partition, -2).await.unwrap_or(0).max(skipped_to);
+                }
+                records.extend(polled);
+            }
             Err(e) if e.is_retriable() && env.now() < deadline => env.sleep(Duration::from_millis(100)).await,
             Err(e) => return Err(unreadable(e)),
         }
     }
     // Retention by time goes on: what was removed since it was read would look like a gap.
     let start = client.retry(deadline, || client.list_offset(topic, partition, -2)).await;
-    let start = start.map_err(unreadable)?;
+    let start = start.map_err(unreadable)?.max(skipped_to);
     records.retain(|record| start <= record.offset);
     Ok(records)
 }
