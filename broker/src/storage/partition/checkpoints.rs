@@ -23,10 +23,10 @@ impl<E: Env> Partition<E> {
     }
 
     /// Whether a newly opened log ends before its checkpointed high watermark, which means that it has lost
-    /// records. Logs an error if so.
-    pub(crate) fn ends_before(&self, committed: Offset) -> bool {
+    /// records. Logs an error if so, unless that `is_expected`.
+    pub(crate) fn ends_before(&self, committed: Offset, is_expected: impl FnOnce() -> bool) -> bool {
         let is_cut = self.ends().is_ok_and(|(end, _)| end < committed);
-        if is_cut {
+        if is_cut && !is_expected() {
             tracing::error!(
                 name: "log-cut",
                 "{}-{} ends before offset {committed}, which it previously reached: its file was damaged or \

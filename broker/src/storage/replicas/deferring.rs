@@ -112,7 +112,9 @@ impl<E: Env> ReplicaManager<E> {
             }
             let topic = image.topic_by_id(old.topic_id).expect("the partition is current");
             let new = self.partition(Some(dir), (topic, old.index), log, old.last_high_watermark());
-            if new.ends_before(old.last_high_watermark()) && partition.replicas.len() == 1 {
+            if new.ends_before(old.last_high_watermark(), || self.is_being_rebuilt(&new))
+                && partition.replicas.len() == 1
+            {
                 self.report_sole_suspect(&new, true);
             }
             self.insert(topic, vec![new]);

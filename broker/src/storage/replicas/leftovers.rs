@@ -366,6 +366,12 @@ impl<E: Env> ReplicaManager<E> {
         }
     }
 
+    /// Whether a replica replaces a damaged one that is still retained. After a crash, a checkpoint may still describe that one.
+    pub(super) fn is_being_rebuilt(&self, partition: &Partition<E>) -> bool {
+        let name = leftover_name(partition.topic.as_str(), partition.index, partition.topic_id, REPLACED);
+        self.dir_of(partition).is_some_and(|dir| dir.disk.list(&name).is_ok_and(|files| !files.is_empty()))
+    }
+
     /// Whether a damaged replica may have records that the partition has since lost in an unclean election.
     /// The offsets in its file names give a lower bound for its log end offset.
     fn has_more(&self, dir: &LogDir<E>, name: &str, id: Uuid, index: PartitionIndex) -> bool {

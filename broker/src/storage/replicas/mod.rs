@@ -356,8 +356,8 @@ impl<E: Env> ReplicaManager<E> {
 
     fn may_lack_records(&self, partition: &Partition<E>, checkpoints: &Checkpoints) -> bool {
         // A copy of the directory may be older than what the original has acknowledged.
-        let is_cut =
-            partition.ends_before(checkpoints.high_watermark(partition.topic.as_str(), partition.index));
+        let committed = checkpoints.high_watermark(partition.topic.as_str(), partition.index);
+        let is_cut = partition.ends_before(committed, || self.is_being_rebuilt(partition));
         let is_old = checkpoints.is_copy || checkpoints.was_used_elsewhere || is_cut;
         let is_replicated = || {
             self.image().partition(partition.topic_id, partition.index).is_some_and(|p| 1 < p.replicas.len())
