@@ -116,14 +116,7 @@ impl Writer {
             let has_expired = |time_ms| expiry.is_over(Timestamp(time_ms), retention_ms);
             // `ottla topic attach` needs a catalog that has the topic.
             let keeps_catalogs = HealthView::of(&common.replicas.image()).pauses_deletion()
-                || !common
-                    .replicas
-                    .node_wide()
-                    .alerts
-                    .unknown_topics
-                    .lock()
-                    .as_ref()
-                    .is_some_and(Vec::is_empty);
+                || common.replicas.node_wide().alerts.has_unknown_topics() != Some(false);
             if let Err(error) = cleanup::delete_old(bucket, uploaded, name, has_expired, keeps_catalogs).await
             {
                 tracing::warn!("old restore points are not deleted: {error}");

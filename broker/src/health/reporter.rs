@@ -166,7 +166,7 @@ impl<E: Env> Reporter<E> {
                 && self.shortage().is_none()
                 && self.ignored_denials().is_none()
                 && replicas.node_wide().alerts.queue_holds.lock().is_empty()
-                && replicas.node_wide().alerts.unknown_topics.lock().as_ref().is_none_or(Vec::is_empty)
+                && replicas.node_wide().alerts.has_unknown_topics() != Some(true)
                 || self.state() == sent.state);
         if is_same {
             return Ok(());

@@ -79,14 +79,7 @@ impl<E: Env> DeletedTopics<E> {
 
     /// Whether the last scan has found topics that the metadata does not know.
     pub(super) fn has_unknown(&self) -> bool {
-        self.common
-            .replicas
-            .node_wide()
-            .alerts
-            .unknown_topics
-            .lock()
-            .as_ref()
-            .is_some_and(|found| !found.is_empty())
+        self.common.replicas.node_wide().alerts.has_unknown_topics() == Some(true)
     }
 
     /// Asks for a scan if a marker has expired.

@@ -73,7 +73,7 @@ impl<'a, E: Env> Round<'a, E> {
         }
     }
 
-    /// Fails unless somebody has turned this partition's uploads off. Restored metadata, or one broker's file, may just lack the setting
+    /// Fails unless this partition's uploads were explicitly turned off. Restored metadata, or one broker's file, may just lack the setting
     /// that turned them on.
     fn check_discarding(&self) -> Result<(), Failure> {
         let common = &self.context.common;

@@ -26,6 +26,11 @@ pub(crate) struct Alerts {
 }
 
 impl Alerts {
+    /// Whether the object store has topics that the metadata lacks. `None` until the store has been scanned.
+    pub(crate) fn has_unknown_topics(&self) -> Option<bool> {
+        self.unknown_topics.lock().as_ref().map(|found| !found.is_empty())
+    }
+
     /// Reports lost records of the partition with this name.
     pub(super) fn note_loss(&self, id: &str, partition: &str, cause: &str) {
         self.raise(Condition::loss(id, format!("partition {partition}"), cause));

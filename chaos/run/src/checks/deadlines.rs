@@ -108,8 +108,9 @@ impl Checker<'_> {
             }
             let mut replicas =
                 cluster.nodes[*node].served.lock().as_ref().map_or_else(Vec::new, Running::replicas);
-            waits_for_store |=
-                is_store_faulty && replicas.iter().any(|state| awaits_manifest(*node, &view.image, state));
+            let has_restarted = cluster.nodes[*node].incarnation > 1;
+            waits_for_store |= is_store_faulty
+                && replicas.iter().any(|state| awaits_manifest(*node, &view.image, state, has_restarted));
             replicas.retain(|state| {
                 watch.scope.is_checked(state.topic.as_str())
                     && !watch.excuses.disks.is_damaged(*node, &format!("{}-{}", state.topic, state.index))
@@ -252,12 +253,14 @@ impl Checker<'_> {
 
 /// Whether a replica of a tiered partition was elected, and accepts no marker until it has read the manifest. It may be empty, or
 /// on a volume that was mounted again.
-fn awaits_manifest(node: usize, image: &Image, state: &ReplicaState) -> bool {
+fn awaits_manifest(node: usize, image: &Image, state: &ReplicaState, has_restarted: bool) -> bool {
     let Some(topic) = image.topic_by_id(state.topic_id).filter(|topic| is_tiered(&topic.configs)) else {
         return false;
     };
     let leader = topic.partition(state.index).and_then(|placed| placed.leader);
-    leader.is_some_and(|leader| leader.0 as usize == node) && !state.leads
+    leader.is_some_and(|leader| leader.0 as usize == node)
+        && !state.leads
+        && (has_restarted || state.log_start == state.log_end)
 }
 
 /// A node gives its replicas the metadata that it has replayed.

@@ -222,7 +222,7 @@ pub(super) async fn widening(
     if let Some(denial) = acls.iter().find(|acl| acl.permission == Permission::Deny) {
         return Ok(Some(format!("deleting '{denial}' may allow what it denies")));
     }
-    // Whoever may revoke rights need not be allowed to read settings.
+    // A user who may delete ACLs may lack DescribeConfigs.
     let setting = ottla_admin::configuration::of_broker(client, None, OPEN).await.ok().flatten();
     if !setting.and_then(|entry| entry.value).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
         return Ok(None);
