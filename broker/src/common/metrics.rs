@@ -64,6 +64,7 @@ pub(crate) enum Refusal {
     TooManyUnauthenticated,
     /// A request has come after the end of the SASL session.
     SessionExpired,
+    CertificateUntrusted,
     /// An ACL is missing, or denies the operation.
     Denied,
     /// The node does not have the current ACLs yet.
@@ -87,6 +88,9 @@ impl Refusal {
                 ": the client needs an unsupported feature, or connected to the wrong listener"
             }
             Refusal::Unauthenticated => ": this listener requires SASL; set security.protocol on the client",
+            Refusal::CertificateUntrusted => {
+                "its certificate has expired, or its authority has left the trust store"
+            }
             Refusal::SessionExpired => {
                 ": its user was deleted, or the client did not authenticate again before its password, token or connections.max.reauth.ms ran out"
             }
@@ -118,6 +122,7 @@ impl Refusal {
             Refusal::Unauthenticated => "unauthenticated",
             Refusal::TooManyUnauthenticated => "too_many_unauthenticated",
             Refusal::SessionExpired => "session_expired",
+            Refusal::CertificateUntrusted => "certificate_untrusted",
             Refusal::Denied => "authorization_denied",
             Refusal::AclsNotLoaded => "acls_not_loaded",
             Refusal::ConnectionRate => "connection_rate",

@@ -44,7 +44,7 @@ pub(crate) struct Origin {
     /// A plaintext connection to a TLS listener, during `ottla.security.migration`.
     pub(crate) is_unmigrated: bool,
     pub(crate) meters: Meters,
-    /// When the SASL session expires.
+    /// When a waiting fetch must end, because its session may be over.
     pub(crate) session_end: Mono,
     /// The session's lease, if its user is in the metadata.
     pub(crate) lease: Option<Arc<crate::security::leases::Lease>>,

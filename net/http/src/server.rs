@@ -13,7 +13,7 @@ use hyper::{
 };
 use ottla_base::env::{Env, Incoming as _, Listener, Stream, net::is_loopback, until};
 use ottla_net::http::HttpStream;
-use ottla_security::tls::{Tls, Transport};
+use ottla_security::tls::{ClientCertificate, Tls, Transport};
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
@@ -148,8 +148,18 @@ impl<E: Env, S: Service> Running<E, S> {
             })
             .await?;
         let peer = Peer { host, subject: transport.peer_subject() };
+        let certificate = self.config.tls.as_ref().and_then(|tls| ClientCertificate::of(&transport, tls));
+        let certificate = certificate.map(Mutex::new);
         let respond = |request| -> Responding<'_> {
             Box::pin(async {
+                if let Some(certificate) = &certificate
+                    && !certificate.lock().await.is_trusted(self.env.wall())
+                {
+                    let why = "the client's certificate has expired, or is no longer trusted";
+                    let mut refusal = self.service.refusal(StatusCode::FORBIDDEN, why);
+                    refusal.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+                    return Ok(refusal.map(Full::new));
+                }
                 let (Ok(mut response) | Err(mut response)) = self.request(request, &peer, place).await;
                 if response.status() == StatusCode::UNAUTHORIZED {
                     response

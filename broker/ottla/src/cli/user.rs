@@ -39,7 +39,7 @@ enum UserCommand {
     Password(NewPassword),
     /// Lists the users and their mechanisms.
     List,
-    /// Deletes a user. Its ACLs and quotas remain, and its open connections last until they have to authenticate again.
+    /// Deletes a user. Its open connections end, and its ACLs and quotas remain.
     Delete {
         /// The user's name.
         name: String,

@@ -35,7 +35,7 @@ use ottla_net::{
     receive::ReceiveBuffer,
     wire::{Reader, Str},
 };
-use ottla_security::tls::Transport;
+use ottla_security::tls::{ClientCertificate, Transport};
 use tokio::sync::Notify;
 
 use super::{
@@ -69,6 +69,7 @@ pub(crate) struct Connection<E: Env, S: Stream> {
     /// The SASL session, and its renewal while one is in progress.
     session: Option<Session>,
     renewal: Option<Box<Dialog>>,
+    certificate: Option<Box<ClientCertificate>>,
     /// The quotas of Produce and Fetch, by API key, until the connection has first waited for them.
     unchecked_quotas: [Option<QuotaKind>; 2],
     /// Where it comes from.
@@ -138,8 +139,11 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         let mut received = ReceiveBuffer::new(limits.frame_max_bytes);
         received.prefill(&established.received);
         origin.connection = broker.connections.next_id();
+        let tls = broker.security.listener(&origin.listener).and_then(|listener| listener.tls.as_ref());
+        let certificate = tls.and_then(|tls| ClientCertificate::of(&established.stream, tls)).map(Box::new);
         Connection {
             broker,
+            certificate,
             stream: established.stream,
             session: established.session,
             renewal: None,

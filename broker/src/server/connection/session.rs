@@ -1,4 +1,6 @@
-//! The end of a connection's SASL session, and its renewal (KIP-368).
+//! The end of a connection's session, by its certificate or by SASL, and the renewal of a SASL session (KIP-368).
+
+use std::time::Duration;
 
 use bytes::BytesMut;
 use ottla_core::{
@@ -15,15 +17,26 @@ use crate::{
     server::sasl::{Dialog, Progress, Users},
 };
 
+/// The longest wait of a fetch with a client certificate, which is checked again only at the next request.
+const CERTIFIED_WAIT_MAX: Duration = Duration::from_secs(60);
+
 impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
     /// Whether a frame belongs to a re-authentication. Any other frame closes a connection whose session has expired.
     pub(super) fn is_renewal(&mut self, frame: &[u8]) -> Result<bool, Close> {
+        let mut end = Mono::NEVER;
+        if let Some(certificate) = &mut self.certificate {
+            if !certificate.is_trusted(self.broker.env.wall()) {
+                return Err(Close::Refused(Refusal::CertificateUntrusted));
+            }
+            end = self.broker.env.now() + CERTIFIED_WAIT_MAX;
+            self.origin.session_end = end;
+        }
         let Some(session) = &self.session else { return Ok(false) };
         if self.renewal.is_none() && peek(frame).is_some_and(|(key, ..)| key == ApiKey::SaslHandshake as i16)
         {
             self.renewal = Some(Box::new(Dialog::renewing(session.clone())));
         }
-        let mut end = session.expires.unwrap_or(Mono::NEVER);
+        end = end.min(session.expires.unwrap_or(Mono::NEVER));
         if let Some(lease) = &session.lease {
             // The password may be replaced while a fetch waits.
             end = end.min(lease.end()).min(self.broker.env.now() + GRACE);

@@ -255,8 +255,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Network, "The broker closes a connection that has been idle for this long. A negative value keeps idle \
             connections open."),
     row("connections.max.reauth.ms", Long, Some("0"), Any, false)
-        .effect(Authentication, "How long a SASL session lasts before the client must authenticate again. With 0, only the expiry of a \
-            token ends a session, so a deleted user keeps its open connections."),
+        .effect(Authentication, "How long a SASL session lasts before the client must authenticate again. With 0, it lasts until its token \
+            expires, its SCRAM user is deleted, or that user's password has been replaced for an hour."),
     row("controlled.shutdown.enable", Boolean, Some("true"), Any, false),
     row("controller.listener.names", List, None, Any, false).ottla_default("CONTROLLER")
         .effect(Quorum, "The names of the listeners that carry the traffic of the controller quorum."),

@@ -1,6 +1,13 @@
 //! The TLS configuration of a listener or a client, which can be reloaded while connections use it.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use ottla_base::{
     env::{ReadFile, Stream},
@@ -12,7 +19,7 @@ use rustls::{
     client::{Resumption, UnbufferedClientConnection, danger::ServerCertVerifier},
     crypto::{CryptoProvider, aws_lc_rs},
     pki_types::{CertificateDer, ServerName, UnixTime},
-    server::{NoServerSessionStorage, UnbufferedServerConnection},
+    server::{NoServerSessionStorage, UnbufferedServerConnection, danger::ClientCertVerifier},
     sign::{CertifiedKey, SigningKey, SingleCertAndKey},
     time_provider::TimeProvider,
     version::{TLS12, TLS13},
@@ -59,6 +66,8 @@ pub struct Tls {
     /// The settings for the next reload.
     properties: RwLock<Properties>,
     loaded: RwLock<Arc<Loaded>>,
+    /// How often `loaded` has changed.
+    version: AtomicU64,
 }
 
 struct Loaded {
@@ -72,7 +81,8 @@ struct Loaded {
 }
 
 enum Config {
-    Server(ServerConfig),
+    /// With the verifier of clients' certificates, if it asks for them.
+    Server(ServerConfig, Option<Arc<Verifier>>),
     Client(ClientConfig),
 }
 
@@ -113,6 +123,7 @@ impl Tls {
             verifies_server,
             properties: properties.clone().into(),
             loaded: Arc::new(loaded).into(),
+            version: 0.into(),
         })
     }
 
@@ -128,6 +139,7 @@ impl Tls {
         }
         let loaded = Loaded::new(self.role, self.verifies_server, &properties, sources)?;
         *self.loaded.write() = Arc::new(loaded);
+        self.version.fetch_add(1, Ordering::Release);
         Ok(true)
     }
 
@@ -163,6 +175,20 @@ impl Tls {
             .map_err(|error| with_advice(&error))
     }
 
+    pub(super) fn version(&self) -> u64 {
+        self.version.load(Ordering::Acquire)
+    }
+
+    pub(super) fn trusts_client(&self, chain: &[CertificateDer<'_>], now: Timestamp) -> bool {
+        let loaded = self.loaded.read().clone();
+        let (Config::Server(_, Some(verifier)), Some((leaf, intermediates)), Some(now)) =
+            (&loaded.config, chain.split_first(), At(now).current_time())
+        else {
+            return false;
+        };
+        verifier.verify_client_cert(leaf, intermediates, now).is_ok()
+    }
+
     /// The expiry of each certificate in the stores, beginning with the own one.
     pub fn expiries(&self) -> Vec<Expiry> {
         self.loaded.read().expiries.clone()
@@ -186,7 +212,7 @@ impl Tls {
     fn side(&self, host: &str, now: Timestamp) -> io::Result<Side> {
         let loaded = self.loaded.read().clone();
         match &loaded.config {
-            Config::Server(config) => {
+            Config::Server(config, _) => {
                 let mut config = config.clone();
                 config.time_provider = Arc::new(At(now));
                 UnbufferedServerConnection::new(config.into()).map(Side::Server).map_err(io::Error::other)
@@ -236,7 +262,7 @@ impl Loaded {
             .collect();
         let own_chain = own.as_ref().map(|own| own.cert.clone()).unwrap_or_default();
         let config = match role {
-            Role::Server => Config::Server(server(properties, &provider, own, trusted.clone())?),
+            Role::Server => server(properties, &provider, own, trusted.clone())?,
             Role::Client => {
                 let verifier = match verifies_server {
                     true => server_verifier(properties, &provider, trusted.clone())?,
@@ -258,13 +284,13 @@ fn server(
     provider: &Arc<CryptoProvider>,
     own: Option<CertifiedKey>,
     trusted: Trusted,
-) -> Result<ServerConfig, String> {
+) -> Result<Config, String> {
     let own = own.ok_or("ssl.keystore.location: TLS needs a key and a certificate: name their file, or create them with `ottla secure init`")?;
     let builder = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&versions(properties)?)
         .map_err(|_| NO_SUITE)?;
-    let builder = match properties.get("ssl.client.auth").unwrap_or("none") {
-        "none" => builder.with_no_client_auth(),
+    let verifier = match properties.get("ssl.client.auth").unwrap_or("none") {
+        "none" => None,
         mode @ ("required" | "requested") => {
             // With the system's authorities, anyone who owns a domain could get a certificate.
             let mut verifier = Verifier::new(Trust::new(
@@ -272,14 +298,18 @@ fn server(
                 provider.signature_verification_algorithms,
             )?);
             verifier.requires_certificate = mode == "required";
-            builder.with_client_cert_verifier(Arc::new(verifier))
+            Some(Arc::new(verifier))
         }
         other => return Err(format!("ssl.client.auth: '{other}' is not one of required, requested, none")),
+    };
+    let builder = match &verifier {
+        Some(verifier) => builder.with_client_cert_verifier(verifier.clone()),
+        None => builder.with_no_client_auth(),
     };
     let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
     // A resumed session would outlive its client's certificate, and connections are long-lived anyway.
     (config.session_storage, config.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
-    Ok(config)
+    Ok(Config::Server(config, verifier))
 }
 
 fn server_verifier(
@@ -384,7 +414,7 @@ fn certified_key(
     Ok(CertifiedKey::new(store.certificates, key))
 }
 
-fn expiry(store: &'static str, der: &[u8]) -> Option<Expiry> {
+pub(super) fn expiry(store: &'static str, der: &[u8]) -> Option<Expiry> {
     let seconds = parse_x509_certificate(der).ok()?.1.validity().not_after.timestamp();
     Some(Expiry { store, subject: subject(der)?, not_after: Timestamp(seconds.saturating_mul(1_000)) })
 }

@@ -1,6 +1,7 @@
 //! TLS 1.2 and 1.3 with rustls, over the environment's streams.
 
 mod chain;
+mod client_certificate;
 mod context;
 mod encrypted_key;
 mod explain;
@@ -17,6 +18,7 @@ mod transport;
 mod verify;
 mod weakness;
 
+pub use client_certificate::ClientCertificate;
 pub use context::{Expiry, Role, Tls};
 pub use explain::explain;
 pub use own_trust::own_trust;

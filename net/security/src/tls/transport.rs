@@ -5,6 +5,7 @@ use std::{cell::RefCell, future::poll_fn, io, pin::pin, task::Poll};
 use bytes::{Buf, BytesMut};
 use ottla_base::env::{Chunk, OutQueue, Region, Stream, ready};
 use parking_lot::Mutex;
+use rustls::pki_types::CertificateDer;
 
 use super::{
     principal::subject,
@@ -83,6 +84,10 @@ impl<S: Stream> Transport<S> {
                 return;
             }
         }
+    }
+
+    pub(super) fn peer_chain(&self) -> Option<Vec<CertificateDer<'static>>> {
+        Some(self.tls.as_ref()?.session.lock().state().peer_certificates()?.to_vec())
     }
 
     /// The subject of the peer's verified certificate, if it has presented one.

@@ -10,7 +10,7 @@ use ottla_base::{
 };
 use ottla_security::{
     authority::Certified,
-    tls::{Role, Tls, Transport, explain},
+    tls::{ClientCertificate, Role, Tls, Transport, explain},
 };
 use parking_lot::Mutex;
 
@@ -196,4 +196,16 @@ fn stores_are_recognized_by_their_contents() {
     }
     assert_eq!(tls.reload(&|_| Ok(pkcs12.clone())), Ok(false));
     assert!(load(&pkcs12, "wrong").is_err_and(|why| why.contains("check ssl.keystore.password")));
+}
+
+#[test]
+fn a_client_certificate_is_trusted_until_it_expires() {
+    let ca = authority("ca");
+    let server = Arc::new(side(Role::Server, &ca, Some(&issue(&ca, "host")), &[]));
+    let end = Timestamp(NOW.0 + 5_000);
+    let own = ca.issue("client", &[], Timestamp(0)..end).unwrap();
+    let sides = connect(&server, &side(Role::Client, &ca, Some(&own), &[]), usize::MAX).unwrap();
+    let mut certificate = ClientCertificate::of(&sides[0], &server).unwrap();
+    assert!(certificate.is_trusted(NOW) && certificate.is_trusted(end));
+    assert!(!certificate.is_trusted(Timestamp(end.0 + 1_000)));
 }

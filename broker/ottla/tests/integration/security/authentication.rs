@@ -19,11 +19,13 @@ use ottla_client::{
         generated::metadata::{MetadataRequest, MetadataResponse},
     },
 };
+use ottla_core::types::Timestamp;
 use ottla_harness::{
     Node, Server, ask, frame, get, port,
     tokens::{AUDIENCE, ISSUER, Issuer},
     wait_for,
 };
+use ottla_security::authority::Certified;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::node::Secured;
@@ -84,6 +86,32 @@ fn a_connection_renews_its_session_until_its_user_is_deleted() {
     });
     secured.restart(&[]);
     assert!(is_refused(logs_in(&secured, "admin", &[])), "the initial user does not come back");
+}
+
+#[test]
+fn a_connection_ends_when_the_authority_of_its_certificate_is_no_longer_trusted() {
+    let authority = |name| Certified::authority(name, Timestamp(0)..Timestamp(1 << 42)).unwrap();
+    let (leaked, other) = (authority("leaked"), authority("other"));
+    let dir = tempfile::tempdir().unwrap();
+    let [trusted, store] = ["trusted.pem", "client.pem"].map(|name| dir.path().join(name));
+    fs::write(&trusted, &*leaked.certificate).unwrap();
+    let own = leaked.issue("client", &[], Timestamp(0)..Timestamp(1 << 42)).unwrap();
+    fs::write(&store, own.key_store().expose()).unwrap();
+    let secured = Secured::start(&[
+        "listener.security.protocol.map=CLIENTS:SASL_SSL,CONTROLLER:SASL_SSL",
+        "listener.name.clients.ssl.client.auth=requested",
+        &format!("listener.name.clients.ssl.truststore.location={}", trusted.display()),
+    ]);
+    TokioEnv::run(1, async |env| {
+        let client = secured.client(&env, "admin", &[("ssl.keystore.location", store.to_str().unwrap())]);
+        let connection = client.connection_to(&secured.address).await.unwrap();
+        let request = MetadataRequest::default();
+        let ask = async || connection.call::<_, MetadataResponse>(ApiKey::Metadata, &request).await.map(drop);
+        assert_eq!(ask().await, Ok(()));
+        fs::write(&trusted, &*other.certificate).unwrap();
+        wait_for("the reload", || secured.read("log").contains("reloaded the certificates").then_some(()));
+        assert_eq!(ask().await, Err(ClientError::Disconnected));
+    });
 }
 
 #[test]
