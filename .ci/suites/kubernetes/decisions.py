@@ -53,7 +53,7 @@ def check_failed_upgrade(release: Release) -> None:
 
 
 def check_access(release: Release) -> None:
-    """A rollback brings no password back, and what leaves the values is revoked. What was made by hand stays."""
+    """A rollback brings no password or grant back, and what leaves the values is revoked. What was made by hand stays."""
     admin = release.login()
     grant = {"principal": "leaver", "producer": True, "topics": ["orders"]}
     granted: Object = {**VALUES, "users": [*VALUES["users"], {"name": "leaver"}], "acls": [grant]}
@@ -70,6 +70,8 @@ def check_access(release: Release) -> None:
     assert "leaver" not in release.ottla(admin, "user", "list")
     acls = release.ottla(admin, "acl", "list")
     assert "by-hand" in acls and "leaver" not in acls, acls
+    release.processes.output(*release.tool("helm"), "rollback", NAME, "--wait")
+    assert "leaver" not in release.ottla(admin, "acl", "list"), "the rollback has brought a revoked grant back"
 
 
 def check_reinstallation(release: Release) -> None:

@@ -57,11 +57,11 @@ spec:
             {{- if eq $hooks "post-rollback" }}
             - --rollback
             {{- end }}
-            {{- with $apply.delete }}
-            - --delete={{ join "," . }}
             {{- range list "connect" "mirror" "metrics" }}
             - --generated-user=ottla-{{ . }}
             {{- end }}
+            {{- with $apply.delete }}
+            - --delete={{ join "," . }}
             {{- end }}
             {{- if and (has "topics" $apply.delete) (not $apply.deleteUnlisted) }}
             - --deletable-topics=$(DELETABLE_TOPICS)

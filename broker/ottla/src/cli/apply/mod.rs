@@ -63,8 +63,9 @@ pub(super) struct ApplyArguments {
     /// Lets --delete delete everything of a kind of which the file lists nothing.
     #[arg(long, requires = "delete")]
     allow_empty: bool,
-    /// A user whose entries a tool has added to the file. A section with only such entries counts as empty.
-    #[arg(long = "generated-user", value_name = "NAME", requires = "delete")]
+    /// A user whose entries a tool has added to the file. A section with only such entries counts as empty, and
+    /// --rollback restores its grants.
+    #[arg(long = "generated-user", value_name = "NAME")]
     generated_users: Vec<String>,
     /// Lets --delete topics delete only these, comma-separated. Other unlisted topics are kept, with a note.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "delete")]
@@ -72,7 +73,7 @@ pub(super) struct ApplyArguments {
     /// The file that was applied before. Its users and grants are revoked if the new file lacks them.
     #[arg(long, value_name = "FILE")]
     previous: Option<PathBuf>,
-    /// The file is an earlier version: sets no password, and changes no setting so that it removes records.
+    /// The file is an earlier version: sets no password, widens no access, and changes no setting so that it removes records.
     #[arg(long)]
     rollback: bool,
     /// Changes nothing, and exits with status 3 if the cluster differs from the file.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::ValueEnum;
-use ottla_client::security::Scram;
+use ottla_client::{acl::Permission, security::Scram};
 use ottla_security::sasl::ITERATIONS;
 
 use super::file::normalized;
@@ -284,13 +284,22 @@ impl Planner<'_> {
         // An IPv6 address has several spellings.
         let [wanted, found, previous] = [&file.acls, &state.acls, &self.options.previous.acls]
             .map(|acls| BTreeSet::from_iter(acls.iter().map(normalized)));
-        let missing = file.acls.iter().filter(|acl| !found.contains(&normalized(acl)));
-        self.plan.changes.extend(missing.cloned().map(Change::AddAcl));
+        let is_rollback = self.options.is_rollback;
+        for acl in file.acls.iter().filter(|acl| !found.contains(&normalized(acl))) {
+            let is_generated =
+                acl.principal.strip_prefix("User:").is_some_and(|user| self.is_generated(user));
+            if is_rollback && acl.permission == Permission::Allow && !is_generated {
+                self.plan.notes.push(format!("'{acl}' has been revoked, and does not come back"));
+            } else {
+                self.plan.changes.push(Change::AddAcl(acl.clone()));
+            }
+        }
         for acl in state.acls.iter().filter(|acl| !wanted.contains(&normalized(acl))) {
             // Removing a denial widens access, so that still needs --delete.
-            let is_revoked =
-                acl.permission == ottla_client::acl::Permission::Allow && previous.contains(&normalized(acl));
-            if !self.protection.covers_acl(acl) && (is_revoked || self.deletes(Kind::Acls)) {
+            let is_revoked = acl.permission == Permission::Allow && previous.contains(&normalized(acl));
+            if is_rollback && acl.permission != Permission::Allow {
+                self.plan.notes.push(format!("'{acl}' stays, because removing it would widen access"));
+            } else if !self.protection.covers_acl(acl) && (is_revoked || self.deletes(Kind::Acls)) {
                 let is_of_cluster = acl.resource_type == ottla_client::acl::ResourceType::Cluster;
                 if is_of_cluster && acl.principal.starts_with("Group:") && self.options.caller.is_none() {
                     self.refusals.push(Refusal::permanent(format_args!("your own rights may come from '{acl}': list {} under ignore.users, or use `ottla acl delete`", acl.principal)));
@@ -298,6 +307,10 @@ impl Planner<'_> {
                 self.plan.changes.push(Change::DeleteAcl(acl.clone()));
             }
         }
+    }
+
+    fn is_generated(&self, user: &str) -> bool {
+        self.options.generated_users.iter().any(|generated| generated == user)
     }
 
     fn quotas(&mut self) {
@@ -316,18 +329,16 @@ impl Planner<'_> {
     /// Notes what stays, and refuses deletions that look like accidents.
     fn review_deletions(&mut self) {
         let file = self.file;
-        let is_generated =
-            |user: &str| self.options.generated_users.iter().any(|generated| generated == user);
         for (&kind, &count) in &self.unlisted {
             let (option, noun) = kind.words();
             let things = counted(count, noun);
             let is_empty = match kind {
                 Kind::Topics => file.topics.is_empty(),
                 Kind::Configs => false,
-                Kind::Users => file.users.keys().all(|user| is_generated(user)),
-                Kind::Acls => {
-                    file.acls.iter().all(|acl| acl.principal.strip_prefix("User:").is_some_and(is_generated))
-                }
+                Kind::Users => file.users.keys().all(|user| self.is_generated(user)),
+                Kind::Acls => file.acls.iter().all(|acl| {
+                    acl.principal.strip_prefix("User:").is_some_and(|user| self.is_generated(user))
+                }),
                 Kind::Quotas => file.quotas.is_empty(),
             };
             if !self.options.delete.contains(&kind) {

@@ -94,4 +94,9 @@ fn a_rollback_keeps_passwords_and_records_and_what_leaves_the_file_is_revoked() 
         !users.contains("billing") && !acls.contains("billing") && acls.contains("by-hand"),
         "{users}{acls}"
     );
+
+    node.run("acl deny intruder --operation read --topic orders");
+    node.run("apply new.yaml --execute --rollback --delete acls");
+    let acls = node.run("acl list");
+    assert!(!acls.contains("billing") && acls.contains("intruder"), "{acls}");
 }
