@@ -75,6 +75,11 @@ pub(crate) fn leftover_name(topic: &str, index: PartitionIndex, id: Uuid, why: &
     format!("{}{end}", &topic[..kept])
 }
 
+/// Whether a damaged replica of the partition is retained, because it is being rebuilt.
+pub(super) fn has_replaced<E: Env>(dir: &LogDir<E>, topic: &str, index: PartitionIndex, id: Uuid) -> bool {
+    dir.disk.list(&leftover_name(topic, index, id, REPLACED)).is_ok_and(|files| !files.is_empty())
+}
+
 /// Parses the partition index from a name that [`leftover_name`] generated with the suffix `why`.
 fn unused_index(name: &str, why: &str) -> Option<PartitionIndex> {
     let (partition, id) = name.strip_suffix(why)?.strip_suffix('-')?.rsplit_once('.')?;
@@ -368,8 +373,8 @@ impl<E: Env> ReplicaManager<E> {
 
     /// Whether a replica replaces a damaged one that is still retained. After a crash, a checkpoint may still describe that one.
     pub(super) fn is_being_rebuilt(&self, partition: &Partition<E>) -> bool {
-        let name = leftover_name(partition.topic.as_str(), partition.index, partition.topic_id, REPLACED);
-        self.dir_of(partition).is_some_and(|dir| dir.disk.list(&name).is_ok_and(|files| !files.is_empty()))
+        let Partition { topic, index, topic_id, .. } = partition;
+        self.dir_of(partition).is_some_and(|dir| has_replaced(dir, topic.as_str(), *index, *topic_id))
     }
 
     /// Whether a damaged replica may have records that the partition has since lost in an unclean election.

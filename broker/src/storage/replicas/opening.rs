@@ -21,7 +21,7 @@ use ottla_core::{
 
 use super::{
     Checkpoints, EMPTY_LOG_BYTES, PARTITION_FILE, ReplicaManager, directory,
-    leftovers::{Strays, leftover_matcher},
+    leftovers::{Strays, has_replaced, leftover_matcher},
     locating::Locations,
     metadata_file,
     topic_id::{is_id_of, read_id},
@@ -155,15 +155,7 @@ impl<E: Env> ReplicaManager<E> {
                         .replay(dir, partition, opened, journal.entries(id), known, &mut report)
                         .await
                         .and_then(|log| self.refuse_emptied(dir, partition, log, known, committed))
-                        .inspect_err(|offline| {
-                            tracing::error!(
-                                name: "open-replica",
-                                "{}-{index} is offline: {}{}",
-                                topic.name,
-                                offline.why,
-                                offline.remedy
-                            );
-                        });
+                        .inspect_err(|offline| report_offline(dir, (topic, index), offline));
                 }
                 if let Ok(log) = &mut log {
                     log.compacted(checkpoints.compacted_to(topic.name.as_str(), index));
@@ -368,7 +360,7 @@ impl<E: Env> ReplicaManager<E> {
                 (Ok(log), report)
             }
             Err(offline) => {
-                tracing::error!(name: "open-replica", "{dir} is offline: {}{}", offline.why, offline.remedy);
+                report_offline(log_dir, (topic, index), &offline);
                 (Err(offline), Report::default())
             }
         }
@@ -584,5 +576,14 @@ impl<E: Env> ReplicaManager<E> {
             let _ = log_dir.disk.remove(&dir);
         }
         made
+    }
+}
+
+fn report_offline<E: Env>(dir: &LogDir<E>, (topic, index): (&TopicImage, PartitionIndex), offline: &Offline) {
+    let name = directory(topic.name.as_str(), index);
+    if offline.trouble == Trouble::Damaged && has_replaced(dir, topic.name.as_str(), index, topic.id) {
+        tracing::warn!("{name} was being rebuilt from its leader, and begins again: {}", offline.why);
+    } else {
+        tracing::error!(name: "open-replica", "{name} is offline: {}{}", offline.why, offline.remedy);
     }
 }

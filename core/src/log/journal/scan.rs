@@ -120,8 +120,9 @@ impl<F: File> Scan<F> {
         let (mut position, is_uncertain) = (header.format.header_bytes(), header.sequence.is_none());
         let mut empty_records = 0;
         loop {
-            let (record, is_repaired) = match Record::read(&self.file, self.size, position, Some(header.salt))
-            {
+            // An error may pass, and parity cannot repair a record whose own blocks are intact.
+            let read = || Record::read(&self.file, self.size, position, Some(header.salt));
+            let (record, is_repaired) = match read().or_else(|_| read()) {
                 Ok(Some(record)) => (record, false),
                 Err(e) if header.format == Format::Plain => return Err(e),
                 _ => match self.examine(header, position)? {
