@@ -231,15 +231,7 @@ impl<'a, E: Env> Reader<'a, E> {
                 _ if is_aborted => Contents::Aborted,
                 _ => Contents::Records,
             };
-            found.push(Found {
-                read,
-                place,
-                first,
-                last,
-                contents,
-                is_control,
-                is_sparse: view.record_count() <= view.last_offset_delta(),
-            });
+            found.push(Found { read, place, first, last, contents, is_control, is_sparse: view.is_sparse() });
         });
         self.reads.push(records);
         visited.map_err(|e| unreadable(&self.queue.log, &e))

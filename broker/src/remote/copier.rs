@@ -12,8 +12,10 @@ use ottla_core::remote::Manifest;
 use ottla_core::{
     env::Env,
     log::upload::UploadRange,
+    record::retain::first_record_offset,
     remote::{Fence, Segment},
     throttle::Throttle,
+    types::Offset,
 };
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, oneshot};
@@ -36,14 +38,17 @@ pub(super) struct Copied {
     /// Some of its offsets have no record, as after compaction.
     pub(super) is_sparse: bool,
     pub(super) has_transactions: bool,
-    pub(super) last_batch_crc: u32,
+    /// The offset of the first batch's first record.
+    pub(super) first_record: Offset,
+    /// `None` if the batch has lost records, which it may still have on other replicas.
+    pub(super) last_batch_crc: Option<u32>,
 }
 
 impl Copied {
     /// Returns `manifest` with this segment, if it continues that.
     pub(super) fn added_to(&self, manifest: &Manifest, is_linked: bool) -> Option<Manifest> {
         let mut next = manifest.with_segment(&self.segment)?;
-        next.annotations.last_batch_crc = Some(self.last_batch_crc);
+        next.annotations.last_batch_crc = self.last_batch_crc;
         next.annotations.has_linked_transactions |= is_linked && self.has_transactions;
         Some(next)
     }
@@ -148,7 +153,8 @@ impl<E: Env> Copier<E> {
         upload.trust_checksums();
         let mut is_sparse = false;
         let mut has_transactions = false;
-        let mut last_batch_crc = 0;
+        let mut first_record = None;
+        let mut last_batch_crc = None;
         let producers = loop {
             let read = dir.unless_offline(range.next_batches(read_bytes)).await;
             let batches = match read {
@@ -177,8 +183,9 @@ impl<E: Env> Copier<E> {
                 };
             }
             for (_, batch) in ottla_core::record::batch::batches(&batches) {
-                is_sparse |= batch.record_count() <= batch.last_offset_delta();
-                last_batch_crc = batch.crc();
+                is_sparse |= batch.is_sparse();
+                first_record.get_or_insert_with(|| first_record_offset(&batch));
+                last_batch_crc = (!batch.is_sparse()).then(|| batch.crc());
                 has_transactions |= batch.is_transactional();
             }
             while !self.admits(batches.len() as u64) {
@@ -195,7 +202,8 @@ impl<E: Env> Copier<E> {
                     .await
                     .map_err(CopyError::Bucket)?
                     .with_arrival(range.arrived_at);
-                Ok(Copied { segment, is_sparse, has_transactions, last_batch_crc })
+                let first_record = first_record.unwrap_or(range.start);
+                Ok(Copied { segment, is_sparse, has_transactions, first_record, last_batch_crc })
             }
             Err(error) => {
                 upload.abort().await;

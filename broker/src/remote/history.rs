@@ -97,12 +97,12 @@ impl<E: Env> History<'_, E> {
         let local = self.local_batch(last, log).await;
         let theirs = batches(&uploaded).map(|(_, batch)| batch).find(|batch| batch.last_offset() >= last);
         let Some((ours, theirs)) = BatchView::new(&local).zip(theirs) else { return Ok(false) };
-        // Compaction changes a batch's records, but not where it comes from.
+        // Compaction and trimming change a batch's records, but not where it comes from.
         let origin = |batch: &BatchView<'_>| {
             (batch.base_offset(), batch.last_offset(), batch.producer_id(), batch.base_sequence())
         };
         Ok(ours.crc() == theirs.crc()
-            || self.is_compacted()
+            || (self.is_compacted() || ours.is_sparse() || theirs.is_sparse())
                 && (is_filler(&ours) || is_filler(&theirs) || origin(&ours) == origin(&theirs)))
     }
 
@@ -288,7 +288,6 @@ impl<E: Env> History<'_, E> {
             return false;
         };
         let local = self.local_batch(end + -1, log).await;
-        BatchView::new(&local)
-            .is_some_and(|batch| batch.record_count() > batch.last_offset_delta() && batch.crc() != uploaded)
+        BatchView::new(&local).is_some_and(|batch| !batch.is_sparse() && batch.crc() != uploaded)
     }
 }

@@ -185,7 +185,7 @@ impl<'a> Logs<'a> {
 
 /// Whether compaction may have rewritten a batch.
 fn is_compacted(batch: &BatchView<'_>) -> bool {
-    delete_horizon(batch).is_some() || batch.record_count() <= batch.last_offset_delta()
+    delete_horizon(batch).is_some() || batch.is_sparse()
 }
 
 fn appends<'a>(journal: &'a [Entry], hosts: &str) -> Vec<Append<'a>> {

@@ -93,7 +93,7 @@ impl<F: File> Headers<'_, F> {
             && view.last_offset_delta() == 0
             && view.base_sequence() < 0
             && view.is_transactional();
-        let (base_offset, is_sparse) = (view.base_offset(), view.record_count() <= view.last_offset_delta());
+        let (base_offset, is_sparse) = (view.base_offset(), view.is_sparse());
         Ok(Some(BatchSummary {
             position,
             size: size as u64,

@@ -186,6 +186,7 @@ pub struct Log<D: Disk> {
     durability: Durability,
     /// The offset up to which the log is compacted.
     compacted_to: Offset,
+    erased: compaction::Erased,
     epochs: LeaderEpochs,
     epochs_dirty: bool,
     late_arrivals: late_arrivals::LateArrivals,
@@ -262,6 +263,7 @@ impl<D: Disk> Log<D> {
             completed_end: end,
             durability: Durability::new(start),
             compacted_to: Offset(0),
+            erased: Default::default(),
             epochs: LeaderEpochs::default(),
             epochs_dirty: false,
             late_arrivals: Default::default(),

@@ -223,6 +223,7 @@ impl<D: Disk> Log<D> {
             epoch: LeaderEpoch(-1),
             last_epoch: None,
             written: Vec::new(),
+            replaced: Vec::new(),
         };
         let mut segments = opening.segments(&bases, now)?;
         if (is_partly_remote || !is_copy && known.needs_nothing_below_start())
@@ -238,8 +239,8 @@ impl<D: Disk> Log<D> {
             segments.clear();
         }
         // Remove these files only after validation, so that a rejected log keeps them.
-        for path in old {
-            match disk.remove(&path) {
+        for path in old.iter().chain(&opening.replaced) {
+            match disk.remove(path) {
                 // While a log is being reopened, retention may still be removing files that it renamed earlier.
                 Err(e) if e.kind() == io::ErrorKind::NotFound => {}
                 removed => step("removing an old file", removed)?,

@@ -14,7 +14,7 @@ use crate::types::{LeaderEpoch, Offset, Timestamp};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Entry {
-    /// The first offset.
+    /// The first offset. It may lie inside the first batch.
     pub start: Offset,
     /// The offset after the last. The index ends there too, even if a truncation has left more in the `.log`.
     pub end: Offset,

@@ -78,6 +78,16 @@ impl Manifest {
         !self.rises.is_empty() || !self.superseded.is_empty()
     }
 
+    /// The offset below which clients have been unable to read for `retention_ms`, as far as the manifest still knows.
+    pub fn unrestorable_below(&self, now: Expiry, retention_ms: i64) -> Offset {
+        let due = self.rises.iter().take_while(|rise| now.is_over(Timestamp(rise.at), retention_ms)).last();
+        if self.rises.is_empty() {
+            self.log_start()
+        } else {
+            due.map_or(Offset(0), |rise| Offset(rise.offset))
+        }
+    }
+
     /// Drops what clients have been unable to read for `retention_ms`. Returns the new manifest, and the keys to delete
     /// once it is committed; `None` if nothing is due.
     ///

@@ -61,6 +61,13 @@ impl Segment {
         self
     }
 
+    /// Raises [`Entry::start`], for a segment whose first batch has no records below `start`.
+    #[must_use]
+    pub fn starting_at(mut self, start: Offset) -> Segment {
+        self.entry.start = self.entry.start.max(start);
+        self
+    }
+
     /// The segment's entry.
     pub fn entry(&self) -> &Entry {
         &self.entry
@@ -119,6 +126,9 @@ pub struct Annotations {
     /// How far the log had been compacted when its last rewrite began.
     #[prost(int64, tag = "9")]
     pub rewritten_to: i64,
+    /// The earliest delete horizon of the tombstones in the log at that time; 0 if it was unknown.
+    #[prost(int64, tag = "10")]
+    pub first_delete_horizon: i64,
 }
 
 /// The uploaded segments of one partition.

@@ -139,7 +139,7 @@ impl Stage {
         loop {
             match ready(&mut pin!(run.step())).expect("MemDisk never blocks").unwrap() {
                 Step::Read(_) => {}
-                Step::Done(_) => return None,
+                Step::Done => return None,
                 Step::Replace(new) => {
                     self.sync(&new.files, &new.dirs);
                     return Some(self.log.replace(*new).unwrap().expect("the log was not truncated"));

@@ -102,7 +102,7 @@ impl Letters {
             return;
         }
         (self.codec, self.epoch) = (batch.codec().unwrap_or(Codec::None), batch.leader_epoch().0.to_string());
-        let is_sparse = batch.record_count() <= batch.last_offset_delta();
+        let is_sparse = batch.is_sparse();
         let plain = (self.copies || is_sparse).then(|| plain(batch).ok()).flatten();
         // Records that cannot be decoded are a usual reason for a dead letter. Each of their offsets gets one without a copy.
         let mut decoded = plain

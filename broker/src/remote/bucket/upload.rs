@@ -6,11 +6,12 @@ use bytes::Bytes;
 use ottla_core::{
     env::{Env, objects::Upload},
     log::aborted::Aborted,
+    record::{batch::batches, retain::trimmed},
     remote::{
         Entry, Fence, IndexBuilder, ObjectId, Segment,
         keys::{self, DataKind},
     },
-    types::PartitionId,
+    types::{Offset, PartitionId},
 };
 
 use super::{Bucket, BucketError, Operation, segments::SCANNED_BLOCKS};
@@ -171,18 +172,20 @@ impl<E: Env> Bucket<E> {
         SegmentUpload { partition, id, writer, index: IndexBuilder::new(self.block_bytes()) }
     }
 
-    /// Uploads a verified copy of another bucket's segment.
+    /// Uploads a verified copy of a segment of `source`, without the records below `start`.
     pub(crate) async fn copy_segment(
         &self,
         source: &Bucket<E>,
         partition: PartitionId,
         entry: &Entry,
+        start: Offset,
         fence: Fence,
     ) -> Result<Segment, BucketError> {
         let index = source.index(partition, entry).await?;
         let mut upload = self.begin_segment(partition, fence);
-        for run in index.blocks.chunks(SCANNED_BLOCKS) {
+        for run in index.blocks[index.block_at(start).unwrap_or(0)..].chunks(SCANNED_BLOCKS) {
             let pushed = match source.blocks(partition, entry, run).await {
+                Ok(bytes) if run[0].start < start => upload.push(from_offset(&bytes, start)).await,
                 Ok(bytes) => upload.push(bytes).await,
                 Err(error) => Err(error),
             };
@@ -194,6 +197,16 @@ impl<E: Env> Bucket<E> {
         Ok(upload
             .finish_as(index.aborted, index.producers, entry.is_gap)
             .await?
+            .starting_at(start)
             .with_arrival(entry.arrived_at))
     }
+}
+
+/// Returns whole batches without their records below `start`.
+fn from_offset(bytes: &Bytes, start: Offset) -> Bytes {
+    let Some((at, first)) = batches(bytes).find(|(_, batch)| start <= batch.last_offset()) else {
+        return Bytes::new();
+    };
+    let (batch, rest) = bytes[at..].split_at(first.size().expect("the batch is whole"));
+    trimmed(batch, start).map_or_else(|| bytes.slice(at..), |batch| [&batch, rest].concat().into())
 }

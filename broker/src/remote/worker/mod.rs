@@ -7,6 +7,7 @@ mod retention;
 mod rewrite;
 mod scrub;
 mod takeover;
+mod trimmed;
 mod uploads;
 
 use std::{sync::Arc, time::Duration};
@@ -101,6 +102,7 @@ struct Writer {
     /// The page with the oldest entries, so that retention needs no request while nothing expires.
     oldest_pages: Pages,
     sweeps: Sweeps,
+    trimmed: trimmed::Trimmed,
     /// The bucket must get the whole log again.
     needs_rewrite: bool,
 }
@@ -291,8 +293,10 @@ impl<E: Env> Round<'_, E> {
         self.commit_log_start().await?;
         if let Some(run) = run {
             self.retain_locally(run).await?;
+            self.note_unrestorable()?;
             self.purge().await?;
             self.rewrite_if_due()?;
+            self.erase_trimmed().await?;
         }
         expired?;
         self.worker.retention = None;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla_core::{
     controller::records::Feature,
     env::Env,
-    remote::Manifest,
+    remote::{Annotations, Manifest},
     types::{Offset, Timestamp},
 };
 
@@ -40,10 +40,14 @@ impl<E: Env> Round<'_, E> {
                 .is_some()
         };
         let is_recent = was_rewritten_within(common.backup_retention() / REWRITES_PER_RETENTION);
-        // A leader of an earlier release would drop the annotation, and cause further rewrites.
+        let Annotations { rewritten_to, first_delete_horizon, .. } = manifest.annotations;
+        let was_compacted =
+            rewritten_to < self.partition.checkpoint_state().compacted_to.0.min(manifest.end().0);
+        let local_horizon = self.partition.compaction().first_delete_horizon();
+        let has_lost_tombstones = 0 < rewritten_to && local_horizon > Some(Timestamp(first_delete_horizon));
+        // A leader of an earlier release would drop the annotations, and cause further rewrites.
         let has_erased = common.replicas.image().feature(Feature::VERSION) >= Feature::VERSION_SAFE_DEFAULTS
-            && manifest.annotations.rewritten_to
-                < self.partition.checkpoint_state().compacted_to.0.min(manifest.end().0)
+            && (was_compacted || has_lost_tombstones)
             && manifest.segments() > 0
             && !self.partition.is_tiered()
             && !was_rewritten_within(common.backup_retention());
@@ -90,6 +94,7 @@ impl<E: Env> Round<'_, E> {
 
     async fn upload_whole(&mut self, old: &Manifest, start: Offset) -> Result<Manifest, Failure> {
         let rewritten_to = self.partition.checkpoint_state().compacted_to.0;
+        let first_delete_horizon = self.partition.compaction().first_delete_horizon();
         let was_compacted = is_compacted(self.partition);
         let empty = self
             .context
@@ -114,6 +119,7 @@ impl<E: Env> Round<'_, E> {
             return Err(incomplete());
         }
         next.annotations.rewritten_to = rewritten_to;
+        next.annotations.first_delete_horizon = first_delete_horizon.map_or(0, |horizon| horizon.0);
         next.annotations.may_have_erased = was_compacted || is_compacted(self.partition);
         // The local log may have got those records from the bucket.
         next.annotations.serves_erased_below = old.annotations.serves_erased_below;

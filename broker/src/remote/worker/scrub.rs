@@ -94,8 +94,9 @@ impl<E: Env> Round<'_, E> {
         self.context.common.replicas.roll_for_upload(self.partition, log.epoch, entry.end + -1).await;
         let now = self.context.common.env.now();
         self.writer()?.sweeps.note_failure(now);
-        let mut from = entry.start.max(log.disk_start);
-        if from > manifest.log_start().max(entry.start) || from >= entry.end {
+        // The disk may no longer have the trimmed records.
+        let mut from = entry.start.max(manifest.log_start());
+        if from < log.disk_start.max(log.log_start) || from >= entry.end {
             return Err(Failure::Postponed);
         }
         let mut segments = Vec::new();

@@ -157,8 +157,14 @@ impl<'a, E: Env> Round<'a, E> {
         self.known.set_committed(manifest.clone(), now);
         partition.uploads().hold(uploads::hold(context, partition, &manifest));
         self.worker.comparison = Comparison::Done;
-        self.worker.writer =
-            Some(Writer { manifest, is_enabled, oldest_pages: Pages::new(), sweeps, needs_rewrite: false });
+        self.worker.writer = Some(Writer {
+            manifest,
+            is_enabled,
+            oldest_pages: Pages::new(),
+            sweeps,
+            trimmed: Default::default(),
+            needs_rewrite: false,
+        });
         Ok(())
     }
 

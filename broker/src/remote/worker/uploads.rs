@@ -106,6 +106,12 @@ impl<E: Env> Round<'_, E> {
                     self.writer()?.needs_rewrite = true;
                     break;
                 }
+                // This replica has erased trimmed records before their upload, so they cannot be restored.
+                Ok(Some(copied)) if copied.is_sparse && next.end() < self.log()?.log_start => {
+                    self.writer()?.sweeps.note_failure(context.common.env.now());
+                    next = self.with_log_start(&next, self.log()?.log_start).await?;
+                    count += 1;
+                }
                 Ok(Some(copied)) => {
                     let Some(longer) = copied.added_to(&next, self.partition.follows_link()) else {
                         let (start, end) = (copied.segment.entry().start, next.end());
@@ -117,7 +123,7 @@ impl<E: Env> Round<'_, E> {
                     };
                     (next, count) = (longer, count + 1);
 
-                    is_full = count == COMMIT_SEGMENTS_MAX
+                    is_full = COMMIT_SEGMENTS_MAX <= count
                         || COMMIT_INTERVAL <= context.common.env.now().since(began);
                 }
                 Err(failure) => {
@@ -180,7 +186,10 @@ impl<E: Env> Round<'_, E> {
         self.check_owner().await?;
         let bucket = context.access.bucket.clone();
         match context.copier.copy(bucket, partition.clone(), manifest.fence(), range).await {
-            Ok(copied) => Ok(Some(copied)),
+            Ok(copied) => {
+                let segment = copied.segment.starting_at(copied.first_record.min(from));
+                Ok(Some(Copied { segment, ..copied }))
+            }
             Err(CopyError::Obsolete) => Err(Failure::Postponed),
             Err(CopyError::Bucket(error)) => Err(error.into()),
             Err(CopyError::Disk(e)) => {

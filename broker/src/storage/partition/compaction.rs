@@ -7,7 +7,7 @@ use ottla_core::{
     env::{Env, disk::Trouble},
     log::{
         Log,
-        compaction::{Compaction, CompactionRules, DirtyRatio, Replaced, Replacement},
+        compaction::{Compaction, CompactionRules, DirtyRatio, Erasable, Replaced, Replacement},
         retention_clock::Expiry,
     },
     planted,
@@ -29,8 +29,7 @@ impl<E: Env> Inner<E> {
         let Ok(log) = &self.log else { return false };
         let recent = 0..log.config().delete_retention_ms / 2;
         batches(fetched).any(|(_, batch)| {
-            batch.record_count() <= batch.last_offset_delta()
-                && (log.log_end()..high_watermark).contains(&batch.last_offset())
+            batch.is_sparse() && (log.log_end()..high_watermark).contains(&batch.last_offset())
         }) && !log.newest_timestamp().is_some_and(|newest| recent.contains(&now.0.saturating_sub(newest.0)))
     }
 
@@ -112,6 +111,40 @@ impl<E: Env> CompactionSteps<'_, E> {
         log.dirty_ratio(limit, rules.now, &rules.expiry).map(|_| log.compact(limit, rules))
     }
 
+    /// Returns what the log should erase, and its `delete.retention.ms`.
+    pub(crate) fn erasable(&self, expiry: &Expiry) -> impl Iterator<Item = (Erasable, Duration)> + use<E> {
+        let inner = self.partition.lock();
+        let (found, ms) = inner
+            .log
+            .as_ref()
+            .map_or(([None; 2], 0), |log| (log.erasable(expiry), log.config().delete_retention_ms));
+        found.into_iter().flatten().map(move |what| (what, Duration::from_millis(ms.max(0) as u64)))
+    }
+
+    /// See [`Log::first_delete_horizon`].
+    pub(crate) fn first_delete_horizon(&self) -> Option<Timestamp> {
+        self.partition.lock().log.as_ref().ok()?.first_delete_horizon()
+    }
+
+    /// Starts to erase `what`, if that is possible now.
+    pub(crate) fn begin_erasure(
+        &self,
+        what: Erasable,
+        rules: &CompactionRules,
+    ) -> Option<Compaction<E::Disk>> {
+        let inner = self.partition.lock();
+        let log = inner.log.as_ref().ok().filter(|_| inner.suspensions.may_compact())?;
+        match what {
+            Erasable::Trimmed(_) => {
+                let start = inner.checkpointed.log_start.min(inner.held_from());
+                log.erase_trimmed(start, inner.high_watermark.min(inner.checkpointed.recovery_point), rules)
+            }
+            Erasable::Tombstones => {
+                log.erase_tombstones(inner.compactable_to(log, self.partition.env.now()), rules)
+            }
+        }
+    }
+
     /// Swaps in a compacted segment. Returns the log's directory, and the segments to retire once that
     /// directory is synced.
     pub(crate) fn replace(&self, new: Replacement<E::Disk>) -> Option<(String, Replaced)> {
@@ -132,12 +165,10 @@ impl<E: Env> CompactionSteps<'_, E> {
         inner.disk_result("renaming replaced segments", retired).unwrap_or_default()
     }
 
-    /// Records the offset up to which the log is compacted, unless it was truncated during the compaction.
-    pub(crate) fn compacted(&self, to: Offset, generation: u64) {
-        if let Ok(log) = &mut self.partition.lock().log
-            && log.generation() == generation
-        {
-            log.compacted(to);
+    /// See [`Log::finish_run`].
+    pub(crate) fn finish(&self, run: &Compaction<E::Disk>) {
+        if let Ok(log) = &mut self.partition.lock().log {
+            log.finish_run(run);
         }
     }
 

@@ -100,7 +100,7 @@ impl Checker<'_> {
         let controller = views.iter().filter(|(node, _)| healthy.contains(node));
         let controller =
             controller.filter(|(_, view)| view.controls.is_some()).max_by_key(|(_, view)| view.controls);
-        let (is_store_faulty, mut waits_for_store) = (self.watch.lock().excuses.store.affects_any(), false);
+        let (is_store_faulty, mut waiting) = (self.watch.lock().excuses.store.affects_any(), BTreeSet::new());
         for (node, view) in &views {
             let watch = self.watch.lock();
             if cluster.outages.held.contains(node) || watch.excuses.disks.is_ailing(*node) {
@@ -109,8 +109,11 @@ impl Checker<'_> {
             let mut replicas =
                 cluster.nodes[*node].served.lock().as_ref().map_or_else(Vec::new, Running::replicas);
             let has_restarted = cluster.nodes[*node].incarnation > 1;
-            waits_for_store |= is_store_faulty
-                && replicas.iter().any(|state| awaits_manifest(*node, &view.image, state, has_restarted));
+            let waits = |state: &&ReplicaState| {
+                is_store_faulty && awaits_manifest(*node, &view.image, state, has_restarted)
+            };
+            waiting
+                .extend(replicas.iter().filter(waits).map(|state| (state.topic.to_string(), state.index.0)));
             replicas.retain(|state| {
                 watch.scope.is_checked(state.topic.as_str())
                     && !watch.excuses.disks.is_damaged(*node, &format!("{}-{}", state.topic, state.index))
@@ -123,9 +126,7 @@ impl Checker<'_> {
         }
         if let Some((node, view)) = controller {
             duties.extend(self.fencings(cluster, *node, view));
-            if !waits_for_store {
-                duties.extend(self.coordinator_duties(&view.image, &healthy));
-            }
+            duties.extend(self.coordinator_duties(&view.image, &healthy, &waiting));
         }
         self.note_leaderless(&views);
         let result = self.deadlines.check(now, duties);
@@ -179,7 +180,13 @@ impl Checker<'_> {
     }
 
     /// Coordinators end transactions and remove silent members, if every partition can commit.
-    fn coordinator_duties(&self, image: &Image, healthy: &BTreeSet<usize>) -> Vec<Duty> {
+    /// The partitions in `waiting` accept no marker yet.
+    fn coordinator_duties(
+        &self,
+        image: &Image,
+        healthy: &BTreeSet<usize>,
+        waiting: &BTreeSet<(String, i32)>,
+    ) -> Vec<Duty> {
         let can_commit = image.topics().all(|topic| {
             topic.indexed().all(|(index, p)| {
                 image.min_in_sync(topic, p.replicas.len() - p.adding.len()) <= p.in_sync.len()
@@ -203,7 +210,15 @@ impl Checker<'_> {
                     Status::Ongoing => {
                         Duration::from_millis(state.timeout_ms as u64) + self.deadlines.sweeping
                     }
-                    Status::PrepareCommit | Status::PrepareAbort => MARKER_TIMEOUT,
+                    Status::PrepareCommit | Status::PrepareAbort => {
+                        let waits = |(topic, index): &(String, i32)| {
+                            state
+                                .partitions
+                                .get(topic)
+                                .is_some_and(|indexes| indexes.iter().any(|own| own.0 == *index))
+                        };
+                        Some(MARKER_TIMEOUT).filter(|_| !waiting.iter().any(waits))?
+                    }
                     Status::Empty | Status::CompleteCommit | Status::CompleteAbort => return None,
                 };
                 let status = state.status;

@@ -112,7 +112,8 @@ fn is_kept(
     let start = local_start.filter(is_remote_below).map_or(log.start, |local| local.max(log.start));
     let mut known = kept.units.iter().skip_while(|unit| unit.end <= start);
     let first = kept.units.first().map_or(Offset(0), |unit| unit.base);
-    let found = log.batches.iter().flat_map(|bytes| units(bytes, kept.is_compacted));
+    let found =
+        log.batches.iter().flat_map(|bytes| units(bytes, kept.is_compacted, log.start.max(kept.start)));
     for found in found.filter(|found| first <= found.base && log.start < found.end) {
         match known.next() {
             Some(unit) if unit.agrees(&found) => {}

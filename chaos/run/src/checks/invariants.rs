@@ -70,6 +70,8 @@ struct Committed {
 /// All that was seen of one partition, on any node.
 #[derive(Default)]
 struct Seen {
+    /// The highest log start offset of any replica.
+    log_start: Offset,
     /// A replica that lacked committed records may have led.
     was_unclean: bool,
     committed: Committed,
@@ -116,7 +118,9 @@ impl Invariants {
             let (_, log) = self.logs.iter().find(|(of, _)| *of == (node, (state.topic_id, state.index)))?;
             let topic = image.topic_by_id(state.topic_id)?;
             let partition = (topic.name.to_string(), state.index);
-            let is_same = log.read_in == (incarnation, state.cuts);
+            // Recovery rightly refuses a replica whose damage the running broker has not met yet.
+            let is_rotten = self.rotten.contains(&(node, format!("{}-{}", state.topic, state.index)));
+            let is_same = log.read_in == (incarnation, state.cuts) && !is_rotten;
             let seen = log.units.last().map_or(state.log_start, |unit| unit.end);
             let (end, is_compacted) = (state.kept_end.min(seen), is_compacted(topic));
             is_same.then(|| Kept {
@@ -260,6 +264,8 @@ impl Invariants {
     fn read_log(&mut self, number: usize, (up, state): &Replica<'_>) -> Result<(), String> {
         let (node, incarnation, running) = **up;
         let (place, log) = ((state.topic_id, state.index), &mut self.logs[number].1);
+        let seen = &mut self.partitions[log.partition];
+        seen.log_start = seen.log_start.max(state.log_start);
         // A copy that was found damaged is fetched again from an empty log, once the controller knows of it.
         let is_replaced = state.log_end < log.watermark.1
             && self.newest.1.partition(place.0, place.1).is_some_and(|p| p.damaged.contains(&(node as i32)));
@@ -286,7 +292,7 @@ impl Invariants {
         let local_start = is_tiered(&topic.configs).then(|| running.local_start(place.0, place.1)).flatten();
         let from = local_start.map_or(from, |start| start.max(from));
         let mut wrong = None;
-        let Seen { appended, last_written, group_logs, .. } = &mut self.partitions[log.partition];
+        let Seen { appended, last_written, group_logs, log_start, .. } = &mut self.partitions[log.partition];
         let (is_of_groups, mut gone) = (topic.name.as_str() == OFFSETS_TOPIC, Vec::new());
         let read = running.read_replica(place.0, place.1, from, state.readable_end, |bytes| {
             if is_of_groups {
@@ -294,7 +300,7 @@ impl Invariants {
                 group_logs.entry(epoch).or_default().extend(written_in_batch(bytes));
             }
             // A compacted batch may begin earlier than what it took the place of.
-            for unit in units(bytes, is_compacted).into_iter().filter(|unit| from < unit.end) {
+            for unit in units(bytes, is_compacted, *log_start).into_iter().filter(|unit| from < unit.end) {
                 let (at, epoch) = (unit.base, unit.epoch);
                 let known = appended.entry(epoch).or_default().entry(at).or_insert(unit);
                 if !known.agrees(&unit) {

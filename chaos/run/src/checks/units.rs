@@ -45,15 +45,17 @@ pub(crate) fn is_compacted(topic: &TopicImage) -> bool {
 ///
 /// # Panics
 /// `bytes` are no whole batch.
-pub(crate) fn units(bytes: &[u8], is_compacted: bool) -> Vec<Unit> {
+pub(crate) fn units(bytes: &[u8], is_compacted: bool, log_start: Offset) -> Vec<Unit> {
     let view = BatchView::new(bytes).expect("it is whole");
     let (base, end, epoch) = (view.base_offset(), view.last_offset() + 1, view.leader_epoch());
     if !is_compacted {
+        // Each replica erases trimmed records in its own time. LOG-9 checks what it leaves of their batch.
+        let is_trimmed = view.is_sparse() && base < log_start;
         return vec![Unit {
             base,
             end,
             epoch,
-            hash: trace::hash(bytes).max(GONE + 1),
+            hash: if is_trimmed { GONE } else { trace::hash(bytes).max(GONE + 1) },
             key: None,
             is_kept: false,
         }];

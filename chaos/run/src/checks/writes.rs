@@ -27,6 +27,8 @@ pub(crate) struct Written {
     pub(crate) at: Duration,
     /// When any node first wrote it. That is known only for the batches of transactions and of coordinators.
     pub(crate) first_at: Duration,
+    /// The node of that write.
+    pub(crate) first_node: usize,
     /// The place of that write among those of all such batches. Several can have the same time.
     pub(crate) order: usize,
 }
@@ -107,7 +109,7 @@ pub(crate) struct Writes {
     /// The snapshots of the metadata that nodes have put in place and that have not been checked, each with its path.
     pub(crate) snapshots: Vec<(usize, String)>,
     /// The time and order of each batch's first write, by the batch's directory and header. A later write may replace that one.
-    first_writes: BTreeMap<(String, i64, i32, u32), (Duration, usize)>,
+    first_writes: BTreeMap<(String, i64, i32, u32), (Duration, usize, usize)>,
 }
 
 impl Writes {
@@ -154,12 +156,12 @@ impl Writes {
             }
             (chain.verified, chain.journaled) = (chain.verified.min(base), chain.journaled.min(base));
             let is_dated = batch.is_transactional() || path.starts_with("__");
-            let (mut first_at, mut order) = (at, self.first_writes.len());
+            let (mut first_at, mut first_node, mut order) = (at, node, self.first_writes.len());
             if is_dated {
                 let key = (parent(path).to_owned(), base, batch.leader_epoch().0, batch.crc());
-                (first_at, order) = *self.first_writes.entry(key).or_insert((first_at, order));
+                (first_at, first_node, order) = *self.first_writes.entry(key).or_insert((at, node, order));
             }
-            chain.batches.insert(base, Written { bytes, place, at, first_at, order });
+            chain.batches.insert(base, Written { bytes, place, at, first_at, first_node, order });
         }
     }
 

@@ -104,8 +104,8 @@ impl Disks {
     }
 
     /// Whether a running node may have reopened a log after a write that found no space.
-    pub(crate) fn was_any_full_since(&self, since: Duration) -> bool {
-        self.ailments.iter().any(|((_, ailment), until)| *ailment == Ailment::FullDisk && since < *until)
+    pub(crate) fn was_full_since(&self, node: usize, since: Duration) -> bool {
+        self.ailments.get(&(node, Ailment::FullDisk)).is_some_and(|until| since < *until)
     }
 
     /// Whether a compaction of a node's process may have failed. Its log then rests for a minute or longer.

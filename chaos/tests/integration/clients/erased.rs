@@ -1,6 +1,7 @@
-//! The backup of a compacted topic has values that compaction has erased. They must not come back if the topic is tiered.
+//! What compaction or a trim has removed leaves the disks and the bucket, and does not come back if the topic is tiered.
 
 use ottla_client::producer::ProducerRecord;
+use ottla_core::types::Offset;
 use ottla_sim::{Crash, World, objects::Outage};
 
 use super::{
@@ -18,6 +19,17 @@ const LONG_RETENTION: &str = "86400000";
 
 fn has_secret(bytes: &[u8]) -> bool {
     bytes.windows(SECRET.len()).any(|part| part == SECRET.as_bytes())
+}
+
+fn is_on_a_disk(t: &Tiered) -> bool {
+    NODES.iter().any(|node| {
+        let mut files = t.world.files(node).into_iter().filter(|(path, _)| path.contains("t-0/"));
+        files.any(|(path, _)| t.world.read_file(node, &path).is_some_and(|bytes| has_secret(&bytes)))
+    })
+}
+
+fn is_in_the_bucket(t: &Tiered) -> bool {
+    t.bucket.objects("topics/").iter().any(|(_, object)| has_secret(object))
 }
 
 /// Backs up a topic with the secret, the value that replaces it, and a record that closes the followers' segment.
@@ -53,11 +65,7 @@ async fn rewrite(t: &Tiered) {
 
 async fn compact(t: &Tiered) {
     t.alter(&[COMPACT, ("min.cleanable.dirty.ratio", "0")]).await;
-    let is_erased_on = |node: &&str| {
-        let mut files = t.world.files(node).into_iter().filter(|(path, _)| path.contains("t-0/"));
-        !files.any(|(path, _)| t.world.read_file(node, &path).is_some_and(|bytes| has_secret(&bytes)))
-    };
-    t.until("compaction on every replica", || NODES.iter().all(is_erased_on)).await;
+    t.until("compaction on every replica", || !is_on_a_disk(t)).await;
     assert_eq!(read(&t.client, "t", 0).await, LATEST);
 }
 
@@ -87,7 +95,7 @@ fn a_value_that_was_erased_after_a_rewrite_leaves_the_bucket() {
         let t = backed_up(&world, "compact", "30000").await;
         rewrite(&t).await;
         compact(&t).await;
-        let is_gone = || !t.bucket.objects("topics/").iter().any(|(_, object)| has_secret(object));
+        let is_gone = || !is_in_the_bucket(&t);
         assert!(!is_gone());
         t.until("a bucket without the secret", is_gone).await;
     });
@@ -150,9 +158,85 @@ fn an_erased_value_leaves_the_bucket_although_the_topic_hardly_shrinks() {
             records += 1;
             t.until_uploaded(records).await;
         }
-        let is_gone = || !t.bucket.objects("topics/").iter().any(|(_, object)| has_secret(object));
+        let is_gone = || !is_in_the_bucket(&t);
         assert!(!is_gone());
         t.alter(&[("min.cleanable.dirty.ratio", "0")]).await;
         t.until("a bucket without the secret", is_gone).await;
+    });
+}
+
+/// Writes the secret and `LATEST` in one batch, to a topic that keeps its records for ever.
+async fn with_one_batch(world: &World, is_tiered: bool) -> Tiered {
+    let broker = [("ottla.remote.backup.all.topics", "true"), ("log.cleaner.backoff.ms", "1000")];
+    let topic = [
+        ("remote.storage.enable", if is_tiered { "true" } else { "false" }),
+        ("retention.ms", "-1"),
+        ("delete.retention.ms", "10000"),
+    ];
+    let t = Tiered::start(world, &broker, &topic).await;
+    let producer = t.producer.clone();
+    world.spawn("client", async move {
+        let records =
+            [SECRET, LATEST[0], LATEST[1]].map(|value| producer.deliver(ProducerRecord::new("t", value)));
+        futures_util::future::try_join_all(records).await.unwrap();
+    });
+    t
+}
+
+#[test]
+fn a_trimmed_record_leaves_every_disk_and_the_bucket_although_its_batch_stays() {
+    for is_tiered in [false, true] {
+        simulate(10, 0, move |world| async move {
+            let t = with_one_batch(&world, is_tiered).await;
+            t.until_uploaded(3).await;
+            t.client.delete_records("t", 0, 1).await.unwrap();
+            t.sleep(2).await;
+            t.restart(&[1, 2, 3]).await;
+            assert!(is_in_the_bucket(&t));
+            t.until("disks without the secret", || !is_on_a_disk(&t)).await;
+            t.until("a bucket without the secret", || !is_in_the_bucket(&t)).await;
+            assert_eq!(read(&t.client, "t", 0).await, LATEST);
+            t.alter(&TIER).await;
+            t.until_local_start(3).await;
+            assert_eq!(read(&t.client, "t", 0).await, LATEST);
+            assert_eq!(t.status().await.unwrap().problem, None);
+        });
+    }
+}
+
+#[test]
+fn the_manifest_does_not_list_records_that_were_erased_before_their_upload() {
+    simulate(11, 0, |world| async move {
+        let t = with_one_batch(&world, true).await;
+        t.until_uploaded(3).await;
+        NODES.iter().for_each(|node| t.bucket.set_outage_of(node, Some(Outage::Refused)));
+        for value in [SECRET, "last"] {
+            write(&world, &t.producer, "t", 0, value).await;
+        }
+        t.client.delete_records("t", 0, 4).await.unwrap();
+        t.until("disks without the secret", || !is_on_a_disk(&t)).await;
+        t.bucket.heal();
+        t.until_uploaded(5).await;
+        let entries = t.manifest().unwrap().entries(Offset(3)..Offset(5), &Default::default()).unwrap();
+        assert_eq!(Vec::from_iter(entries.iter().map(|entry| entry.start.0)), [4]);
+    });
+}
+
+#[test]
+fn the_key_of_an_expired_tombstone_leaves_an_idle_partition_and_the_bucket() {
+    simulate(12, 0, |world| async move {
+        let t = backed_up(&world, "compact", "30000").await;
+        let tombstone =
+            ProducerRecord { key: Some(SECRET.into()), value: None, ..ProducerRecord::new("t", "") };
+        let producer = t.producer.clone();
+        world.spawn("client", async move { _ = producer.deliver(tombstone).await.unwrap() });
+        t.until_uploaded(4).await;
+        t.alter(&[("min.cleanable.dirty.ratio", "0"), ("delete.retention.ms", "100000")]).await;
+        t.until("a rewrite", || t.manifest().unwrap().annotations.rewritten_to == 4).await;
+        t.restart(&[1, 2, 3]).await;
+        assert!(is_on_a_disk(&t));
+        t.until("disks without the key", || !is_on_a_disk(&t)).await;
+        t.until("a bucket without the key", || !is_in_the_bucket(&t)).await;
+        assert_eq!(read(&t.client, "t", 0).await, LATEST);
     });
 }

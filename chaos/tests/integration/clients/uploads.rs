@@ -8,6 +8,10 @@ use std::{
     time::Duration,
 };
 
+use ottla_admin::{
+    status::Status,
+    store::{Attach, attach},
+};
 use ottla_client::{
     Client, ClientConfig,
     producer::{Producer, ProducerConfig},
@@ -369,9 +373,62 @@ fn old_snapshots_of_the_volumes_take_no_write_before_they_are_compared_with_the_
         let record = ottla_client::producer::ProducerRecord::new("t", value(10));
         world.spawn("client", async move { _ = producer.deliver(record).await.unwrap() });
         t.sleep(30).await;
+        // A restart on the same mount must not end the suspicion.
+        for node in NODES {
+            world.crash(node, Crash::Process).await;
+        }
+        (1..=3).for_each(|node| start_with(&world, node, 2, 9093, &t.settings));
+        t.sleep(30).await;
         t.bucket.set_outage(None);
         t.until_uploaded(11).await;
         t.assert_readable(0..11).await;
+    });
+}
+
+#[test]
+fn every_broker_stops_reporting_an_unknown_topic_once_it_is_attached() {
+    simulate(21, 0, |world| async move {
+        let t = Tiered::start(&world, &[("ottla.remote.backup.interval.ms", "2000")], &[]).await;
+        let snapshots = NODES.map(|node| world.copy_disks(node));
+        let tiered = [("remote.storage.enable".to_owned(), "true".to_owned())];
+        t.client.create_topic("later", 1, 3, &tiered).await.unwrap();
+        write(&world, &t.producer, "later", 0, "record").await;
+        t.sleep(20).await;
+        for (node, disks) in NODES.into_iter().zip(snapshots) {
+            world.crash(node, Crash::Power).await;
+            world.put_disks(node, disks);
+        }
+        (1..=3).for_each(|node| start_with(&world, node, 2, 9093, &t.settings));
+        let is_reported = || async {
+            let (status, _) = t.client.retry_for(TIMEOUT, || Status::ask(&t.client)).await.unwrap();
+            status.conditions().iter().any(|condition| condition.id == "unknown-topics")
+        };
+        until_so(t.client.env(), TIMEOUT, "the warning", is_reported).await;
+        t.sleep(120).await;
+        let later = Attach { topic: "later", new_name: None, at_ms: None, is_dry_run: false };
+        attach(&t.client, &later).await.unwrap();
+        until_so(t.client.env(), TIMEOUT, "no warning", || async { !is_reported().await }).await;
+        assert_eq!(read(&t.client, "later", 0).await, ["record"]);
+    });
+}
+
+#[test]
+fn a_backup_is_discarded_by_false_and_not_by_a_missing_setting() {
+    simulate(22, 0, |world| async move {
+        // Only a cluster that begins with an empty store backs up all topics unasked.
+        world.bucket(URL).overwrite("backup/notes/1", "in use".into());
+        let all_topics = "ottla.remote.backup.all.topics";
+        let mut t =
+            Tiered::start(&world, &[(all_topics, "true")], &[("remote.storage.enable", "false")]).await;
+        t.upload(0..5).await;
+        let objects = t.data();
+        t.settings.retain(|(name, _)| *name != all_topics);
+        t.restart(&[1, 2, 3]).await;
+        t.sleep(120).await;
+        assert_eq!(t.data(), objects);
+        t.settings.push((all_topics, "false"));
+        t.restart(&[1, 2, 3]).await;
+        t.until("the deletion of the backup", || t.data().is_empty()).await;
     });
 }
 

@@ -131,6 +131,12 @@ impl<'a> BatchView<'a> {
         self.attributes() & attributes::CONTROL != 0
     }
 
+    /// Whether some of its offsets have no record, as after compaction.
+    #[inline]
+    pub fn is_sparse(&self) -> bool {
+        self.record_count() <= self.last_offset_delta()
+    }
+
     /// The last record's sequence number: numbers go from `i32::MAX` on to 0 (KIP-98).
     pub fn last_sequence(&self) -> i32 {
         sequence_after(self.base_sequence(), self.last_offset_delta())

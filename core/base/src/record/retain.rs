@@ -82,6 +82,34 @@ pub fn emptied(batch: &[u8]) -> Bytes {
     rebuild(batch, &[], Header { attributes, base_timestamp, max_timestamp, count: 0 })
 }
 
+/// The offset of a batch's first record, or the offset after the batch if it has none.
+pub fn first_record_offset(batch: &BatchView<'_>) -> Offset {
+    if batch.record_count() == 0 {
+        return batch.last_offset() + 1;
+    }
+    let first_delta = || Some(Record::read(&plain(batch).ok()?)?.0.offset_delta);
+    batch.base_offset() + if batch.is_sparse() { first_delta().unwrap_or(0) } else { 0 }
+}
+
+/// Returns a data batch without its records below `start`. Returns `None` if it has none there, or if they cannot be read.
+pub fn trimmed(batch: &[u8], start: Offset) -> Option<Bytes> {
+    let view = BatchView::new(batch).filter(|view| !view.is_control() && 0 < view.record_count())?;
+    if view.last_offset() < start {
+        return Some(emptied(batch));
+    }
+    if start <= view.base_offset() || start <= first_record_offset(&view) {
+        return None;
+    }
+    let plain = plain(&view).ok()?;
+    let mut dropped = 0;
+    let rest = retain(batch, &plain, None, |record| {
+        let is_kept = start <= view.base_offset() + record.offset_delta;
+        dropped += i32::from(!is_kept);
+        is_kept
+    });
+    rest.or_else(|| (dropped == view.record_count()).then(|| emptied(batch)))
+}
+
 /// Offsets of one leader epoch whose records are gone.
 #[derive(Clone, Copy, Debug)]
 pub struct Gap {

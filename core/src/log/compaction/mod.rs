@@ -18,13 +18,21 @@
 //! A filler's base timestamp is 0 if its range may have contained a transaction marker, and -1 otherwise. Its
 //! maximum timestamp is -1 if the first removed record had no timestamp, and 0 otherwise.
 
+mod erasure;
 mod latest;
 mod pass;
 
 use std::{collections::BTreeSet, io};
 
-pub use self::pass::{Compaction, Step};
-use self::{latest::OffsetMap, pass::Source};
+pub(super) use self::erasure::Erased;
+pub use self::{
+    erasure::Erasable,
+    pass::{Compaction, Step},
+};
+use self::{
+    latest::OffsetMap,
+    pass::{Goal, Source},
+};
 use super::{
     Log, base_of,
     index::Index,
@@ -64,9 +72,6 @@ pub struct DirtyRatio {
     pub is_due: bool,
 }
 
-#[doc(hidden)]
-pub use DirtyRatio as Dirt;
-
 /// A compacted segment that is ready to replace the segments in its offset range.
 pub struct Replacement<D: Disk> {
     /// The new segment. Its files still have the `.cleaned` suffix.
@@ -78,6 +83,8 @@ pub struct Replacement<D: Disk> {
     /// The directories that the caller must sync with `files`.
     pub dirs: Vec<String>,
     generation: u64,
+    /// Only trimmed records were removed, so the segment's aborted transactions remain.
+    is_trimmed: bool,
 }
 
 impl<D: Disk> Log<D> {
@@ -127,12 +134,6 @@ impl<D: Disk> Log<D> {
         self.dirty_ratio_after_checkpoint(limit.min(self.durability.recovery_point()), now, expiry)
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `dirty_ratio`"]
-    pub fn dirt(&self, limit: Offset, now: Timestamp, expiry: &Expiry) -> Option<DirtyRatio> {
-        self.dirty_ratio(limit, now, expiry)
-    }
-
     /// Like [`Log::dirty_ratio`], but assumes that a checkpoint already covers the whole log.
     pub fn dirty_ratio_after_checkpoint(
         &self,
@@ -150,22 +151,16 @@ impl<D: Disk> Log<D> {
         Some(DirtyRatio { ratio, bytes, is_due: is_late || self.config.min_cleanable_ratio < ratio })
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `dirty_ratio_after_checkpoint`"]
-    pub fn dirt_after_checkpoint(
-        &self,
-        limit: Offset,
-        now: Timestamp,
-        expiry: &Expiry,
-    ) -> Option<DirtyRatio> {
-        self.dirty_ratio_after_checkpoint(limit, now, expiry)
-    }
-
     /// Starts a compaction run. `limit` has the same meaning as in [`Log::dirty_ratio`].
     pub fn compact(&self, limit: Offset, rules: &CompactionRules) -> Compaction<D> {
+        let count = self.compactable(limit.min(self.durability.recovery_point()), &rules.expiry);
+        self.begin_run(count, Goal::Compact, rules)
+    }
+
+    /// Starts a run over the first `count` segments.
+    fn begin_run(&self, count: usize, goal: Goal, rules: &CompactionRules) -> Compaction<D> {
         let cleaned = self.compacted_to;
-        let found =
-            &self.segments[..self.compactable(limit.min(self.durability.recovery_point()), &rules.expiry)];
+        let found = &self.segments[..count];
         let source = |s: &Segment<D>| Source {
             base: s.base,
             end: s.end,
@@ -174,7 +169,8 @@ impl<D: Disk> Log<D> {
             has_stale_index: self.aborted.is_stale(s.base),
         };
         let end = found.last().map_or(self.local_start(), |last| last.end);
-        let records = usize::try_from(end - cleaned.max(self.segments[0].base)).unwrap_or_default();
+        let dirty = if goal == Goal::Compact { end - cleaned.max(self.segments[0].base) } else { 0 };
+        let records = usize::try_from(dirty).unwrap_or_default();
         Compaction::new(
             self.disk.clone(),
             self.dir.clone(),
@@ -183,6 +179,7 @@ impl<D: Disk> Log<D> {
             OffsetMap::new(rules.seed, records, rules.memory_bytes),
             rules,
             pass::LogState {
+                goal,
                 cleaned,
                 aborted: self.aborted.between(self.segments[0].base, end),
                 last_of_producers: self.producers.last_offsets().collect::<BTreeSet<_>>(),
@@ -201,14 +198,15 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// A disk operation fails. The log is then unusable.
     pub fn replace(&mut self, new: Replacement<D>) -> io::Result<Option<Replaced>> {
-        let Replacement { segment: cleaned, written_at, generation, .. } = new;
+        let Replacement { segment: cleaned, written_at, generation, is_trimmed, .. } = new;
         let (base, end) = (cleaned.base, cleaned.end);
         let first = self.segments.partition_point(|s| s.base < base);
         // An empty active segment also ends at `end`, and is not replaced.
         let last = self.segments.partition_point(|s| s.base < end);
         let covers = self.segments.get(first).is_some_and(|s| s.base == base) && first < last;
-        let is_same =
-            self.config.compact && generation == self.durability.generation() && last < self.segments.len();
+        let is_same = (is_trimmed || self.config.compact)
+            && generation == self.durability.generation()
+            && last < self.segments.len();
         if !covers || !is_same || self.segments[last - 1].end != end {
             discard(&self.disk, &self.dir, base);
             return Ok(None);
@@ -232,11 +230,13 @@ impl<D: Disk> Log<D> {
         (segment.end, segment.written_at) = (end, written_at);
         (segment.max_timestamp, segment.first_timestamp) = (cleaned.max_timestamp, cleaned.first_timestamp);
         segment.has_untimed = cleaned.has_untimed;
-        // Compaction has removed all records of the aborted transactions that ended below `end`.
-        self.aborted.drop_compacted(end, |offset| base_of(&self.segments, offset));
+        if !is_trimmed {
+            // Compaction has removed all records of the aborted transactions that ended below `end`.
+            self.aborted.drop_compacted(end, |offset| base_of(&self.segments, offset));
+        }
         self.late_arrivals.merge(base..end);
         let old: Vec<Offset> = self.segments.splice(first..last, [segment]).map(|s| s.base).collect();
-        Ok(Some(Replaced { base, others: old[1..].to_vec(), generation }))
+        Ok(Some(Replaced { base, others: old[1..].to_vec(), generation, is_trimmed }))
     }
 
     /// Adds the `.deleted` suffix to the files of replaced segments and returns the new paths, for later
@@ -247,6 +247,9 @@ impl<D: Disk> Log<D> {
     /// A disk operation fails.
     pub fn retire(&self, replaced: &Replaced) -> io::Result<Vec<String>> {
         let mut renamed = Vec::new();
+        if replaced.is_trimmed {
+            return Ok(renamed);
+        }
         // After a truncation, a file with this name may hold new entries.
         if replaced.generation == self.durability.generation() || self.aborted.is_stale(replaced.base) {
             let aborted = segment::path(&self.dir, replaced.base, segment::TXNINDEX);
@@ -264,7 +267,7 @@ impl<D: Disk> Log<D> {
 
     /// Records that [`Log::retire`] has succeeded, so that later runs may remove the segment's abort markers.
     pub fn retired(&mut self, replaced: &Replaced) {
-        for base in replaced.others.iter().chain([&replaced.base]) {
+        for base in replaced.others.iter().chain([&replaced.base]).filter(|_| !replaced.is_trimmed) {
             self.aborted.retired(*base);
         }
     }
@@ -276,6 +279,7 @@ pub struct Replaced {
     /// The base offsets of all but the first segment.
     others: Vec<Offset>,
     generation: u64,
+    is_trimmed: bool,
 }
 
 /// Removes the `.cleaned` files of an abandoned segment. Errors are ignored, because startup removes

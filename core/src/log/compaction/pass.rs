@@ -25,7 +25,7 @@ use crate::{
         BatchView,
         batch::{batches, records},
         marker::Marker,
-        retain::{Gap, delete_horizon, emptied, is_filler, plain, retain},
+        retain::{Gap, delete_horizon, emptied, is_filler, plain, retain, trimmed},
     },
     types::{Offset, ProducerId, Timestamp},
 };
@@ -58,8 +58,20 @@ pub(super) struct Source {
     pub(super) has_stale_index: bool,
 }
 
+/// What a run removes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Goal {
+    /// Superseded and aborted records, and what has expired.
+    Compact,
+    /// Only what has expired in the part that is compacted already.
+    ExpireTombstones,
+    /// The records below this offset.
+    EraseTrimmed(Offset),
+}
+
 /// The state of the log at the start of the run.
 pub(super) struct LogState {
+    pub(super) goal: Goal,
     /// The offset up to which earlier runs have compacted the log.
     pub(super) cleaned: Offset,
     pub(super) aborted: Vec<Aborted>,
@@ -75,8 +87,8 @@ pub enum Step<D: Disk> {
     Read(u64),
     /// A compacted segment is ready to be swapped in.
     Replace(Box<Replacement<D>>),
-    /// The run is finished, and the log is compacted up to this offset.
-    Done(Offset),
+    /// The run is finished. The caller passes it to [`Log::finish_run`](crate::log::Log::finish_run).
+    Done,
 }
 
 /// What compaction does with a batch.
@@ -84,6 +96,16 @@ enum Action {
     Keep,
     Rewrite(Bytes),
     Remove,
+}
+
+impl Action {
+    fn changes(&self, batch: &[u8], view: &BatchView<'_>) -> bool {
+        match self {
+            Action::Keep => false,
+            Action::Rewrite(new) => **new != *batch,
+            Action::Remove => !is_filler(view),
+        }
+    }
 }
 
 /// A segment that is being written.
@@ -152,6 +174,7 @@ pub struct Compaction<D: Disk> {
     disk: D,
     dir: String,
     config: Arc<LogConfig>,
+    goal: Goal,
     sources: Vec<Source>,
     /// The start of the range that the offset map covers.
     from: Offset,
@@ -160,6 +183,8 @@ pub struct Compaction<D: Disk> {
     latest: OffsetMap,
     /// The delete horizon for tombstones and markers that do not have one yet.
     horizon_ms: i64,
+    /// The earliest delete horizon of the tombstones that this pass has retained.
+    first_horizon_ms: i64,
     expiry: Expiry,
     generation: u64,
     last_of_producers: BTreeSet<Offset>,
@@ -169,7 +194,7 @@ pub struct Compaction<D: Disk> {
     open: BTreeSet<ProducerId>,
     /// The index in `sources` of the segment that the current pass reads.
     at: usize,
-    is_map_built: bool,
+    is_writing: bool,
     /// The reader also validates the fields outside the checksum, because a corrupt offset could make
     /// compaction retain the wrong record of a key.
     reader: Option<Scrub<D>>,
@@ -202,23 +227,25 @@ impl<D: Disk> Compaction<D> {
             aborted.entry(producer).or_default().push((first, last));
         }
         let horizon_ms = rules.now.0.saturating_add(config.delete_retention_ms);
-        let at = sources.partition_point(|s| s.end <= known.cleaned);
+        let at = sources.partition_point(|s| known.goal == Goal::Compact && s.end <= known.cleaned);
         Compaction {
             disk,
             dir,
             config,
+            goal: known.goal,
             sources,
             from: known.cleaned,
             until: known.cleaned,
             latest,
             horizon_ms,
+            first_horizon_ms: i64::MAX,
             expiry: rules.expiry,
             generation: known.generation,
             last_of_producers: known.last_of_producers,
             aborted,
             open: BTreeSet::new(),
             at,
-            is_map_built: false,
+            is_writing: false,
             reader: None,
             read_bytes: READ_BYTES,
             epochs: known.epochs,
@@ -232,15 +259,29 @@ impl<D: Disk> Compaction<D> {
         self.generation
     }
 
+    /// The offset up to which the log is compacted once the run is finished.
+    pub fn compacted_to(&self) -> Offset {
+        self.until
+    }
+
+    pub(super) fn goal(&self) -> Goal {
+        self.goal
+    }
+
+    pub(super) fn first_horizon(&self) -> Timestamp {
+        Timestamp(self.first_horizon_ms)
+    }
+
     /// Performs the next bounded unit of work.
     ///
     /// # Errors
     /// A disk operation fails, or a segment is corrupt ([`io::ErrorKind::InvalidData`]).
     pub async fn step(&mut self) -> io::Result<Step<D>> {
-        if !self.is_map_built {
-            return self.build_map_step().map(Step::Read);
+        match self.goal {
+            _ if self.is_writing => self.rewrite().await,
+            Goal::Compact => self.build_map_step().map(Step::Read),
+            Goal::ExpireTombstones | Goal::EraseTrimmed(_) => self.probe_step(),
         }
-        self.rewrite().await
     }
 
     /// Writes the new segment's dirty pages back to the device ([`File::write_back`]). Returns whether there
@@ -309,10 +350,34 @@ impl<D: Disk> Compaction<D> {
         Ok(bytes.len() as u64)
     }
 
+    /// Runs one step of an erasure's first pass, which looks for a batch to change.
+    fn probe_step(&mut self) -> io::Result<Step<D>> {
+        let bytes = self.read()?;
+        if bytes.is_empty() {
+            self.end_of_segment();
+            return Ok(if self.at < self.sources.len() { Step::Read(0) } else { Step::Done });
+        }
+        for (at, view) in batches(&bytes) {
+            if matches!(self.goal, Goal::EraseTrimmed(start) if start <= view.base_offset()) {
+                return Ok(Step::Done);
+            }
+            let batch = &bytes[at..at + view.size().expect("the batch is complete")];
+            if self.filter_batch(batch, &view).changes(batch, &view) {
+                self.begin_writing();
+                break;
+            }
+        }
+        Ok(Step::Read(bytes.len() as u64))
+    }
+
     fn begin_writing(&mut self) {
-        (self.is_map_built, self.reader, self.at) = (true, None, 0);
-        let needed = self.sources.partition_point(|s| s.base < self.until);
-        self.sources.truncate(needed);
+        (self.is_writing, self.reader, self.at) = (true, None, 0);
+        self.first_horizon_ms = i64::MAX;
+        self.open.clear();
+        if self.goal == Goal::Compact {
+            let needed = self.sources.partition_point(|s| s.base < self.until);
+            self.sources.truncate(needed);
+        }
     }
 
     /// Whether the next source segment can be merged into `output`, even if all its records are retained.
@@ -331,7 +396,7 @@ impl<D: Disk> Compaction<D> {
     async fn rewrite(&mut self) -> io::Result<Step<D>> {
         if self.output.is_none() {
             if self.sources.len() <= self.at {
-                return Ok(Step::Done(self.until));
+                return Ok(Step::Done);
             }
             self.output = Some(self.create(self.sources[self.at].base)?);
         }
@@ -340,14 +405,12 @@ impl<D: Disk> Compaction<D> {
         let interval_bytes = self.config.index_interval_bytes;
         for (at, view) in batches(&bytes) {
             let batch = &bytes[at..at + view.size().expect("the batch is complete")];
-            match self.filter_batch(batch, &view) {
+            let action = self.filter_batch(batch, &view);
+            output.is_changed |= action.changes(batch, &view);
+            match action {
                 Action::Keep => output.add(Bytes::copy_from_slice(batch), interval_bytes),
-                Action::Rewrite(new) => {
-                    output.is_changed |= *new != *batch;
-                    output.add(new, interval_bytes);
-                }
+                Action::Rewrite(new) => output.add(new, interval_bytes),
                 Action::Remove => {
-                    output.is_changed |= !is_filler(&view);
                     output.lacks_abort_marker |= is_abort_marker(&view);
                     output.skip_batch(&view, interval_bytes);
                 }
@@ -410,7 +473,8 @@ impl<D: Disk> Compaction<D> {
         let dirs = Vec::from_iter(output.lacks_abort_marker.then(|| self.dir.clone()));
         planted!("compaction/syncs-no-index-removal": dirs = Vec::new());
         let (segment, generation) = (output.segment, self.generation);
-        Ok(Step::Replace(Box::new(Replacement { segment, written_at, files, dirs, generation })))
+        let is_trimmed = matches!(self.goal, Goal::EraseTrimmed(_));
+        Ok(Step::Replace(Box::new(Replacement { segment, written_at, files, dirs, generation, is_trimmed })))
     }
 
     fn is_aborted(&self, batch: &BatchView<'_>) -> bool {
@@ -425,19 +489,35 @@ impl<D: Disk> Compaction<D> {
     }
 
     fn filter_batch(&mut self, batch: &[u8], view: &BatchView<'_>) -> Action {
+        if let Goal::EraseTrimmed(start) = self.goal {
+            return self.filter_trimmed(batch, view, start);
+        }
         if view.is_control() {
             return self.filter_marker(batch, view);
         }
         let action = if self.is_aborted(view) { None } else { self.filter_records(batch, view) };
-        // Keep the header of a producer's latest batch, because followers derive its next sequence number
-        // from it.
-        let is_last = 0 <= view.base_sequence() && self.last_of_producers.contains(&view.last_offset());
+        let is_last = self.is_last_of_producer(view);
         let action =
             action.unwrap_or_else(|| if is_last { Action::Rewrite(emptied(batch)) } else { Action::Remove });
         if view.is_transactional() && !matches!(action, Action::Remove) {
             self.open.extend(view.producer_id());
         }
         action
+    }
+
+    /// The header of a producer's latest batch must stay, because followers derive its next sequence number from it.
+    fn is_last_of_producer(&self, batch: &BatchView<'_>) -> bool {
+        0 <= batch.base_sequence() && self.last_of_producers.contains(&batch.last_offset())
+    }
+
+    /// Removes the records below `start`. Markers and the headers of transactional batches stay, so that the index of
+    /// aborted transactions and the producers' state still follow from the segment.
+    fn filter_trimmed(&self, batch: &[u8], view: &BatchView<'_>, start: Offset) -> Action {
+        let is_needed = view.is_control() || view.is_transactional() || self.is_last_of_producer(view);
+        if view.last_offset() < start && !is_needed {
+            return Action::Remove;
+        }
+        trimmed(batch, start).map_or(Action::Keep, Action::Rewrite)
     }
 
     /// Decides what to do with a marker. It is retained for `delete.retention.ms` after the last batch of its
@@ -469,10 +549,8 @@ impl<D: Disk> Compaction<D> {
         })
     }
 
-    /// Whether the delete horizon of a tombstone or marker has passed.
     fn has_expired(&self, horizon_ms: i64) -> bool {
-        let lasts_ms = self.config.delete_retention_ms;
-        self.expiry.is_over(Timestamp(horizon_ms.saturating_sub(lasts_ms)), lasts_ms)
+        has_expired(&self.expiry, horizon_ms, self.config.delete_retention_ms)
     }
 
     /// Decides what to do with a data batch. Returns `None` if none of its records is retained.
@@ -503,6 +581,9 @@ impl<D: Disk> Compaction<D> {
         if !is_retained.contains(&true) {
             return None;
         }
+        if has_tombstones && !is_over {
+            self.first_horizon_ms = self.first_horizon_ms.min(horizon.unwrap_or(self.horizon_ms));
+        }
         let horizon = Some(self.horizon_ms).filter(|_| has_tombstones && horizon.is_none());
         if horizon.is_none() && !is_retained.contains(&false) {
             return Some(Action::Keep);
@@ -511,6 +592,11 @@ impl<D: Disk> Compaction<D> {
         let less = retain(batch, &plain, horizon, |_| is_retained.next() == Some(true));
         Some(less.map_or(Action::Keep, Action::Rewrite))
     }
+}
+
+/// Whether the delete horizon of a tombstone or marker has passed.
+pub(super) fn has_expired(expiry: &Expiry, horizon_ms: i64, retention_ms: i64) -> bool {
+    horizon_ms < i64::MAX && expiry.is_over(Timestamp(horizon_ms.saturating_sub(retention_ms)), retention_ms)
 }
 
 fn is_abort_marker(batch: &BatchView<'_>) -> bool {

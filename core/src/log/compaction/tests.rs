@@ -1,6 +1,7 @@
 //! Tests compaction against a key-value map, across transactions, restarts and power losses.
 
 mod failures;
+mod trimming;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -160,7 +161,7 @@ impl Harness {
     fn reopen(&mut self) {
         let known = Known {
             recovery_point: self.log.recovery_point(),
-            log_start: Offset(0),
+            log_start: self.log.log_start(),
             clean: false,
             cache_in_doubt: false,
         };
@@ -181,7 +182,10 @@ impl Harness {
         }
         let now = Timestamp(self.now);
         let rules = CompactionRules { now, expiry: Expiry::by(now), memory_bytes: 24 * keys, seed: 1 };
-        let mut run = self.log.compact(last_stable, &rules);
+        self.run(self.log.compact(last_stable, &rules), steps_before_power_loss);
+    }
+
+    fn run(&mut self, mut run: Compaction<MemDisk>, steps_before_power_loss: Option<usize>) {
         let mut steps = 0..steps_before_power_loss.unwrap_or(usize::MAX);
         loop {
             if steps.next().is_none() {
@@ -190,7 +194,7 @@ impl Harness {
             let step = ready(&mut std::pin::pin!(run.step())).expect("MemDisk never blocks").unwrap();
             match step {
                 Step::Read(_) => {}
-                Step::Done(to) => break self.log.compacted(to),
+                Step::Done => break self.log.finish_run(&run),
                 Step::Replace(new) => {
                     let dirs: Vec<&str> = new.dirs.iter().map(String::as_str).collect();
                     assert!(ready(&mut self.disk.sync(&new.files, &dirs)).unwrap().is_ok());
@@ -410,7 +414,7 @@ fn disabling_compaction_retains_all_records() {
             match ready(&mut std::pin::pin!(run.step())).expect("MemDisk never blocks").unwrap() {
                 Step::Read(_) => {}
                 Step::Replace(new) => break harness.log.replace(*new).unwrap().is_none(),
-                Step::Done(_) => break false,
+                Step::Done => break false,
             }
         };
         assert_eq!((is_refused, harness.log.size_bytes()), (is_under_way, size));
@@ -617,7 +621,7 @@ fn a_reset_log_keeps_segments_with_the_names_of_replaced_ones() {
         match ready(&mut std::pin::pin!(run.step())).unwrap().unwrap() {
             Step::Read(_) => {}
             Step::Replace(new) => break new,
-            Step::Done(_) => panic!("nothing was replaced"),
+            Step::Done => panic!("nothing was replaced"),
         }
     };
     let replaced = harness.log.replace(*new).unwrap().expect("the log was not truncated");

@@ -30,6 +30,8 @@ pub(super) struct SegmentLoader<'a, D: Disk> {
     /// The paths of rebuilt indexes. They must be synced, or a power loss could leave a segment with one old
     /// and one new index.
     pub(super) written: Vec<String>,
+    /// The paths of the segments that compaction had replaced, for removal once the log is accepted.
+    pub(super) replaced: Vec<String>,
 }
 
 /// Whether a trusted segment has its offset index. A crash between two steps of compaction can lose it.
@@ -348,10 +350,12 @@ impl<D: Disk> SegmentLoader<'_, D> {
         OpenError::Damaged { file: segment::path(self.dir, base, "log"), position, why }
     }
 
-    /// Marks a segment that a compacted one covers as `.deleted`, so that the next startup removes it.
+    /// Marks a segment that a compacted one covers as `.deleted`.
     fn mark_deleted(&mut self, base: Offset) -> Result<(), OpenError> {
         let path = segment::path(self.dir, base, "log");
-        step("moving a segment aside", self.disk.rename(&path, &format!("{path}.deleted")))?;
+        let renamed = format!("{path}.deleted");
+        step("moving a segment aside", self.disk.rename(&path, &renamed))?;
+        self.replaced.push(renamed);
         self.remove_from(&[base])
     }
 

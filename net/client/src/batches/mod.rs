@@ -109,7 +109,7 @@ impl Fetched {
         let mut next = from;
         batches(&self.records).filter(|(_, batch)| from <= batch.last_offset().0).any(|(_, batch)| {
             std::mem::replace(&mut next, batch.last_offset().0 + 1) < batch.base_offset().0
-                || batch.record_count() <= batch.last_offset_delta()
+                || batch.is_sparse()
         })
     }
 

@@ -136,7 +136,7 @@ impl<E: Env> Job<'_, E> {
             if offsets.is_empty() || entry.end <= offsets.start || offsets.end <= entry.start {
                 continue;
             }
-            let segment = self.target.copy_segment(source, self.id, entry, self.fence).await?;
+            let segment = self.target.copy_segment(source, self.id, entry, entry.start, self.fence).await?;
             manifest = manifest.with_segment(&segment).ok_or_else(|| self.not_contiguous())?;
             if manifest.segments().is_multiple_of(SEGMENTS_PER_COMMIT) {
                 manifest = self.target.commit(manifest).await?;

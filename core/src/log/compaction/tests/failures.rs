@@ -37,7 +37,7 @@ fn first_replacement(run: &mut Compaction<MemDisk>) -> io::Result<Box<Replacemen
         match ready(&mut std::pin::pin!(run.step())).unwrap()? {
             Step::Read(_) => {}
             Step::Replace(new) => return Ok(new),
-            Step::Done(_) => panic!("nothing is replaced"),
+            Step::Done => panic!("nothing is replaced"),
         }
     }
 }

@@ -31,6 +31,8 @@ struct Position {
     partition: i32,
     offset: i64,
     epoch: LeaderEpoch,
+    /// The coordinator that has appended the record.
+    node: usize,
     at: Duration,
     /// Orders the appends to all partitions, including those at the same time.
     order: usize,
@@ -55,7 +57,14 @@ impl Coordinators {
     pub(super) fn append(&mut self, topic: &str, partition: i32, written: &Written) {
         let batch = written.batch();
         let (offset, epoch) = (batch.base_offset().0, batch.leader_epoch());
-        let position = Position { partition, offset, epoch, at: written.first_at, order: written.order };
+        let position = Position {
+            partition,
+            offset,
+            epoch,
+            node: written.first_node,
+            at: written.first_at,
+            order: written.order,
+        };
         self.markers.append(topic, position, &batch);
         let is_of_groups = topic == Topic::Offsets.name();
         if batch.is_control() || !is_of_groups && topic != Topic::Transactions.name() {

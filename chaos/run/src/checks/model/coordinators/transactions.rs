@@ -164,7 +164,8 @@ impl TransactionLog {
             let error = if began.epoch == position.epoch { OWN_CLOCK_ERROR } else { CLOCK_ERROR };
             // Only a coordinator that has loaded the transaction uses the wall clock: a new one, or one whose log was reopened. If
             // the peers that it knows are ahead, it takes their time.
-            let was_loaded = began.epoch != position.epoch || excuses.disks.was_any_full_since(began.at);
+            let was_loaded =
+                began.epoch != position.epoch || excuses.disks.was_full_since(position.node, began.at);
             let may_abort = was_loaded && excuses.clocks.was_any_wrong_since(began.at)
                 || Duration::from_millis(before.timeout_ms as u64) <= lasted + error
                 || producers.may_have_restarted(&id, began.at)

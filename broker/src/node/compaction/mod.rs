@@ -2,6 +2,8 @@
 //!
 //! A run keeps the settings of its start, and logs its start and end (`ottla::compaction`).
 
+mod erasure;
+
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
 use ottla_core::share::config::retaining_groups;
@@ -14,6 +16,7 @@ use ottla_core::{
 };
 use tokio::sync::mpsc;
 
+use self::erasure::Erasures;
 use super::scrub::scrub;
 use crate::{
     common::{clock::ComparedClock, metrics::Metrics, published::Published, settings::Settings},
@@ -123,11 +126,13 @@ impl<E: Env> Cleaner<E> {
         let schedule = schedule(self.env.clone(), self.settings.clone(), self.replicas.clone(), sender);
         self.env.spawn_on(0, "schedule-compaction", schedule);
         let (mut resting, mut counted) = (Rests::new(), Counted::default());
+        let mut erasures = Erasures::default();
         while let Some(pass) = wanted.recv().await {
             let _turn = self.dir.compacting.lock().await;
             self.compact_urgent(&mut resting).await;
             if pass == Pass::All {
                 self.compact_due(&mut resting, &mut counted).await;
+                self.erase_due(&mut erasures, &mut resting).await;
             }
         }
     }
@@ -240,8 +245,13 @@ impl<E: Env> Cleaner<E> {
     }
 
     async fn compact_or_rest(&self, partition: &Partition<E>, resting: &mut Rests) {
+        let result = self.compact(partition).await;
+        self.rest_if_failed(partition, result, resting).await;
+    }
+
+    async fn rest_if_failed(&self, partition: &Partition<E>, result: io::Result<()>, resting: &mut Rests) {
         let place = partition.id();
-        match self.compact(partition).await {
+        match result {
             Ok(()) => drop(resting.remove(&place)),
             // Retention has removed a segment meanwhile.
             Err(e) if e.kind() == io::ErrorKind::NotFound => {}
@@ -263,49 +273,65 @@ impl<E: Env> Cleaner<E> {
         }
     }
 
-    async fn compact(&self, partition: &Partition<E>) -> io::Result<()> {
-        let settings = self.settings.latest().compaction;
-        let rules = CompactionRules {
-            now: self.clock.wall(&self.env),
-            expiry: self.clock.expiry(),
-            memory_bytes: settings.memory_bytes / self.replicas.dirs.len(),
-            seed: self.env.random_u64(),
-        };
+    /// Returns the rules for a run, and brings up to date what the partition's queues hold back.
+    fn prepare(&self, partition: &Partition<E>) -> CompactionRules {
         partition
             .queue_retention()
             .hold_for(retaining_groups(&self.quorum.image()).get(partition.topic.as_str()));
+        CompactionRules {
+            now: self.clock.wall(&self.env),
+            expiry: self.clock.expiry(),
+            memory_bytes: self.settings.latest().compaction.memory_bytes / self.replicas.dirs.len(),
+            seed: self.env.random_u64(),
+        }
+    }
+
+    /// A replica that is out of sync may have a key without its tombstone, and would serve it as a later leader.
+    fn are_all_in_sync(&self, partition: &Partition<E>) -> bool {
+        let image = self.quorum.image();
+        image
+            .partition(partition.topic_id, partition.index)
+            .is_some_and(|p| p.replicas.len() <= p.in_sync.len())
+    }
+
+    async fn compact(&self, partition: &Partition<E>) -> io::Result<()> {
+        let rules = self.prepare(partition);
         let (Some(mut run), Some((before, _))) =
             (partition.compaction().begin(&rules), partition.size_and_lag())
         else {
             return Ok(());
         };
         let (topic, index) = (&partition.topic, partition.index);
-        // A replica that is out of sync may have a key without its tombstone, and would serve it as a later leader.
-        if self
-            .quorum
-            .image()
-            .partition(partition.topic_id, index)
-            .is_none_or(|p| p.in_sync.len() < p.replicas.len())
-        {
+        if !self.are_all_in_sync(partition) {
             run.keep_tombstones();
         }
         tracing::info!(target: "ottla::compaction", "{topic}-{index}: compacting {before} bytes");
-        let gives_up = || {
+        if self.carry_out(partition, &mut run).await? {
+            let (to, after) = (run.compacted_to(), partition.size_and_lag().map_or(0, |(bytes, _)| bytes));
+            tracing::info!(
+                target: "ottla::compaction",
+                "{topic}-{index}: compacted up to offset {to}: {before} bytes became {after}"
+            );
+        } else {
             tracing::info!(target: "ottla::compaction", "{topic}-{index}: compaction stopped early: the log or its policy has changed");
-            Ok(())
-        };
+        }
+        Ok(())
+    }
+
+    /// Takes the steps of a run. Returns `false` if the log or its policy changes before the last.
+    async fn carry_out(&self, partition: &Partition<E>, run: &mut Compaction<E::Disk>) -> io::Result<bool> {
         let mut pieces = Pieces { due: self.env.now(), fastest: PIECE_MAX };
-        let to = loop {
+        loop {
             let step = run.step().await;
             // A segment that was cut meanwhile would look damaged.
             if step.is_err() && partition.compaction().was_truncated(run.generation()) {
-                return gives_up();
+                return Ok(false);
             }
             match step? {
                 Step::Read(bytes) => {
                     self.env.race("a compaction is under way").await;
                     self.dir.disk.give_way();
-                    if pieces.write_back(&self.env, &mut run)? {
+                    if pieces.write_back(&self.env, run)? {
                         self.dir.disk.give_way();
                     }
                     let rate = self.settings.latest().compaction.bytes_per_s;
@@ -318,7 +344,7 @@ impl<E: Env> Cleaner<E> {
                     self.dir.disk.sync(&new.files, &dirs).await?;
                     self.env.race("a compacted segment is durable, and not in use").await;
                     let Some((dir, replaced)) = partition.compaction().replace(*new) else {
-                        return gives_up();
+                        return Ok(false);
                     };
 
                     self.dir.disk.sync(&[], &[dir.as_str()]).await?;
@@ -329,15 +355,11 @@ impl<E: Env> Cleaner<E> {
                         }
                     }
                 }
-                Step::Done(to) => break to,
+                Step::Done => {
+                    partition.compaction().finish(run);
+                    return Ok(true);
+                }
             }
-        };
-        partition.compaction().compacted(to, run.generation());
-        let after = partition.size_and_lag().map_or(0, |(bytes, _)| bytes);
-        tracing::info!(
-            target: "ottla::compaction",
-            "{topic}-{index}: compacted up to offset {to}: {before} bytes became {after}"
-        );
-        Ok(())
+        }
     }
 }
