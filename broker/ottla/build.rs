@@ -15,6 +15,7 @@ const SOURCES: &[&str] = &[
     "broker/ottla/common",
     "broker/ottla/records",
     "broker/ottla/src",
+    "broker/real/src",
     "broker/registry",
     "broker/src",
     "broker/testing/src",

@@ -54,9 +54,7 @@ pub use common::{
     timing::{PHASES, Timed},
 };
 pub use coordinators::groups::GroupStats;
-pub use node::{Running, inspect, restore};
-#[cfg(feature = "real")]
-pub use node::{real, testing};
+pub use node::{Running, inspect, preflight, restore, testing};
 pub use security::audit::AUDIT_TARGET;
 pub use security::shared::SharedSecurity;
 pub use server::http_gate::{HttpGate, HttpUser};

@@ -13,7 +13,7 @@ use ottla_chaos::{
 fn found(mutant: &Mutant, mut plans: impl Iterator<Item = Plan>) -> Option<(u64, String)> {
     // One at a time in a process.
     let scenario = fail::FailScenario::setup();
-    fail::cfg(mutant.name, "return").expect("the name of a bug");
+    ottla_core::planted::enable(mutant.name).expect("the name of a bug");
     let mut found = None;
     while found.is_none() {
         // Two seeds side by side; the lower one that finds it counts.
@@ -80,7 +80,7 @@ fn each_saved_plan_fails_with_its_bugs_and_passes_without() {
             .filter(|line| line.starts_with(&prefix))
         {
             let (bug, id) = line.split_once(' ').expect("a name and an id");
-            fail::cfg(bug, "return").unwrap();
+            ottla_core::planted::enable(bug).unwrap();
             let is_reported = |violation: &String| violation.split(':').next() == Some(id);
             let found = (0..24).find(|number| run(&schedule(*number), 0).violations.iter().any(is_reported));
             fail::remove(bug);
@@ -114,7 +114,7 @@ fn the_guilty_step_is_named() {
         ("raft/commits-alone", "the first wrong decision breaks RAFT-14"),
     ] {
         let scenario = fail::FailScenario::setup();
-        fail::cfg(bug, "return").expect("the name of a bug");
+        ottla_core::planted::enable(bug).expect("the name of a bug");
         let mut causes = Vec::new();
         let is_named = |plan: Plan| {
             let told = explain(&plan, &report(&plan, ""));
@@ -141,7 +141,7 @@ fn the_guilty_step_of_an_interleaving_is_named() {
         ("journal/replays-nothing", include_str!("interleavings/journal-replay.ron"), "recovery"),
     ] {
         let _planted = fail::FailScenario::setup();
-        fail::cfg(bug, "return").expect("the name of a bug");
+        ottla_core::planted::enable(bug).expect("the name of a bug");
         let plan = Plan::parse(plan).unwrap();
         let causes: Vec<Vec<String>> = (1..=4)
             .map(|seed| Plan { seed, ..plan.clone() })
@@ -168,7 +168,7 @@ fn the_first_wrong_step_of_a_scenario_is_named() {
         ("security", "sasl/keeps-the-old-password", "replaying it has no effect"),
     ] {
         let _planted = fail::FailScenario::setup();
-        fail::cfg(bug, "return").expect("the name of a bug");
+        ottla_core::planted::enable(bug).expect("the name of a bug");
         let scenario = ottla_chaos_scenarios::find(scenario).expect("it exists");
         let mut findings = Vec::new();
         let is_named = (1..=60).any(|seed| {
@@ -191,7 +191,7 @@ fn each_scenario_finds_its_bugs() {
     for scenario in ottla_chaos_scenarios::ALL.iter().filter(|scenario| is_chosen(scenario.name)) {
         for bug in scenario.bugs {
             let _planted = fail::FailScenario::setup();
-            fail::cfg(*bug, "return").expect("the name of a bug");
+            ottla_core::planted::enable(*bug).expect("the name of a bug");
             let found = (1..=60).find_map(|seed| Some((seed, scenario.run(seed, 0).result.err()?)));
             let (seed, violation) = found.unwrap_or_else(|| panic!("{bug} was not found in 60 seeds"));
             println!("{bug}: seed {seed}: {violation}");
@@ -204,7 +204,7 @@ fn each_scenario_finds_its_bugs() {
 #[test]
 fn the_failure_of_a_scenario_is_shrunk_and_explained() {
     let _planted = fail::FailScenario::setup();
-    fail::cfg("acl/ignores-deny", "return").expect("the name of a bug");
+    ottla_core::planted::enable("acl/ignores-deny").expect("the name of a bug");
     let scenario = ottla_chaos_scenarios::find("security").expect("it exists");
     let failing = (1..=20).find_map(|seed| ottla_chaos::shrink::Shrinker::new(&scenario.plan(seed), 2, 2));
     let mut shrinker = failing.expect("a seed finds it");

@@ -18,7 +18,7 @@ fn run(plan: &Plan, keep: usize) -> Verdict {
 #[test]
 fn a_failure_replays_and_is_made_small() {
     let scenario = fail::FailScenario::setup();
-    fail::cfg("producer/notes-nothing", "return").expect("the name of a bug");
+    ottla_core::planted::enable("producer/notes-nothing").expect("the name of a bug");
     let fails = |plan: &Plan| run(plan, 0).violation.is_some();
     let plan = Plans::One.from(1).take(20).find(fails).expect("one of twenty seeds finds it");
     let first = run(&plan, 0);
@@ -82,7 +82,7 @@ fn each_interleaving_fails_with_its_bug_and_passes_without() {
         };
         let scenario = fail::FailScenario::setup();
         wrong.extend(violations().iter().map(|found| format!("{file} without its bug: {found}")));
-        fail::cfg(bug, "return").expect("the name of a bug");
+        ottla_core::planted::enable(bug).expect("the name of a bug");
         let found = violations();
         if found.len() < 3 {
             wrong.push(format!("{file} fails under too few of four schedules with {bug}: {found:?}"));
@@ -108,7 +108,7 @@ fn wrong_decisions_are_found_when_they_are_made() {
         ("log/fetched-epochs-are-not-checkpointed", "FILE-2"),
     ] {
         let scenario = fail::FailScenario::setup();
-        fail::cfg(bug, "return").expect("the name of a bug");
+        ottla_core::planted::enable(bug).expect("the name of a bug");
         let finds = |seed| {
             run(&Plan { seed, ..plan.clone() }, 0).violations.iter().any(|found| found.starts_with(id))
         };

@@ -1,7 +1,7 @@
 //! Situations that a search must reach sometimes (FoundationDB's `TEST`, Antithesis' `sometimes`), counted by
 //! the kind of fault that is active. A search that never reaches a situation has shown nothing about it.
 //!
-//! A thread counts for itself, and only in tests and with the feature `situations`: a broker has nothing of it.
+//! A thread counts for itself, and only in builds that can run the simulator: the release has nothing of it.
 
 use std::cell::{Cell, RefCell};
 
@@ -56,7 +56,7 @@ thread_local! {
 /// Says that a situation was reached.
 #[inline]
 pub fn reached(mark: Situation) {
-    if cfg!(any(debug_assertions, feature = "situations")) {
+    if crate::planted::IS_SIMULATION_BUILD {
         count(mark);
     }
 }

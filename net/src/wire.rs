@@ -37,13 +37,11 @@ pub trait Message: Default {
     /// Tells the client, in a response that can, how long it is to wait with its next request.
     fn throttle(&mut self, _ms: i32) {}
 
-    /// Draws one whose fields all exist in version `v`.
-    #[cfg(feature = "sample")]
+    /// Draws one whose fields all exist in version `v`. It is inline, so that only the tests that call it compile it.
     fn sample(s: &mut dyn Sampler, v: i16) -> Self;
 }
 
 /// Draws the values of fields, by their names; for tests that generate messages.
-#[cfg(feature = "sample")]
 #[allow(missing_docs)]
 pub trait Sampler {
     fn i8(&mut self, field: &str) -> i8;

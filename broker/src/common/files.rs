@@ -8,7 +8,7 @@ use ottla_core::{
 use super::StartError;
 
 /// To whom the directory belongs.
-pub(crate) const META_FILE: &str = "meta.properties";
+pub const META_FILE: &str = "meta.properties";
 /// The broker epoch that the directory was served in last.
 pub(crate) const EPOCH_FILE: &str = "broker-epoch";
 

@@ -13,12 +13,9 @@ mod empty_replicas;
 pub mod inspect;
 mod metadata;
 mod missing;
-#[cfg(feature = "real")]
-mod mounts;
 mod moves;
+pub mod preflight;
 mod probing;
-#[cfg(feature = "real")]
-pub mod real;
 pub mod restore;
 mod retention;
 mod scrub;
@@ -26,7 +23,6 @@ mod secondary;
 mod start;
 mod stop;
 mod survey;
-#[cfg(feature = "real")]
 pub mod testing;
 mod warnings;
 mod watch;

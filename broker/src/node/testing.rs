@@ -1,12 +1,11 @@
 //! What `ottla test` asks of a node that it has started. No request, setting or signal leads here.
 
-use std::{future::Future, pin::Pin, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use ottla_core::{
     env::Env,
     types::{Offset, PartitionIndex},
 };
-use ottla_net::env::TokioEnv;
 
 use super::compaction::Cleaner;
 use crate::broker::Broker;
@@ -15,7 +14,7 @@ use crate::broker::Broker;
 const BACKOFF: Duration = Duration::from_millis(10);
 
 /// Makes the node behave as if records had filled its disks, or ends that.
-pub fn fill_disk(broker: &Broker<TokioEnv>, is_full: bool) {
+pub fn fill_disk<E: Env>(broker: &Broker<E>, is_full: bool) {
     broker.replicas.dirs.iter().for_each(|dir| dir.room().fill(is_full));
 }
 
@@ -23,24 +22,22 @@ pub fn fill_disk(broker: &Broker<TokioEnv>, is_full: bool) {
 ///
 /// # Errors
 /// The records cannot be compacted within `timeout`. The message says why.
-pub fn compact<'a>(
-    broker: &'a Broker<TokioEnv>,
-    topic: &'a str,
+pub async fn compact<E: Env>(
+    broker: &Broker<E>,
+    topic: &str,
     index: i32,
     end: Option<i64>,
     timeout: Duration,
-) -> Pin<Box<dyn Future<Output = Result<i64, String>> + Send + 'a>> {
-    Box::pin(async move {
-        let (deadline, mut end) = (broker.env.now() + timeout, end.map(Offset));
-        loop {
-            match try_to_compact(broker, topic, PartitionIndex(index), &mut end).await {
-                Ok(end) => return Ok(end.0),
-                Err(Obstacle::Temporary(_)) if broker.env.now() < deadline => broker.env.sleep(BACKOFF).await,
-                Err(Obstacle::Temporary(why)) => return Err(why.to_owned()),
-                Err(Obstacle::Permanent(why)) => return Err(why),
-            }
+) -> Result<i64, String> {
+    let (deadline, mut end) = (broker.env.now() + timeout, end.map(Offset));
+    loop {
+        match try_to_compact(broker, topic, PartitionIndex(index), &mut end).await {
+            Ok(end) => return Ok(end.0),
+            Err(Obstacle::Temporary(_)) if broker.env.now() < deadline => broker.env.sleep(BACKOFF).await,
+            Err(Obstacle::Temporary(why)) => return Err(why.to_owned()),
+            Err(Obstacle::Permanent(why)) => return Err(why),
         }
-    })
+    }
 }
 
 /// Why a replica is not compacted yet.
@@ -50,8 +47,8 @@ enum Obstacle {
 }
 
 /// Sets `end` at the first attempt, so that later writes do not move the goal.
-async fn try_to_compact(
-    broker: &Broker<TokioEnv>,
+async fn try_to_compact<E: Env>(
+    broker: &Broker<E>,
     topic: &str,
     index: PartitionIndex,
     end: &mut Option<Offset>,

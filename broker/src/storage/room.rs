@@ -79,7 +79,6 @@ impl<E: Env> DiskSpace<E> {
     }
 
     /// Starts or stops simulating a disk that records have filled.
-    #[cfg(feature = "real")]
     pub(crate) fn fill(&self, is_full: bool) {
         self.stays_full.store(is_full, Ordering::Relaxed);
         if !is_full {

@@ -64,7 +64,7 @@ fn each_bug_has_a_counterexample_that_needs_it() {
     let mut wrong = Vec::new();
     for (bug, model, bounds, property) in BUGS {
         let _alone = fail::FailScenario::setup();
-        fail::cfg(*bug, "return").unwrap();
+        ottla_core::planted::enable(*bug).unwrap();
         let report = exhaust(model, bounds, 100_000).unwrap();
         let End::Violation(found) = &report.end else {
             wrong.push(format!("{bug} is not found: {:?} after {} states", report.end, report.states));
@@ -146,7 +146,7 @@ fn a_search_that_ends_early_is_not_complete() {
 #[test]
 fn a_bug_is_found_without_bounds_and_shrunk() {
     let _alone = fail::FailScenario::setup();
-    fail::cfg("raft/elects-shorter-logs", "return").unwrap();
+    ottla_core::planted::enable("raft/elects-shorter-logs").unwrap();
     let (models, mut checks) = (models_for("raft/elects-shorter-logs"), 0..2_000);
     let found =
         find_in(&models, &mut || checks.next().is_none()).unwrap().expect("random schedules of Raft find it");

@@ -13,7 +13,7 @@ use tracing::{
     field::{Field, Visit},
 };
 use tracing_subscriber::{
-    EnvFilter, Layer,
+    Layer,
     filter::{LevelFilter, Targets},
     fmt::layer,
     layer::Context,
@@ -26,9 +26,9 @@ pub(crate) static LOGGER: LazyLock<Dispatch> = LazyLock::new(|| {
     let logger = tracing_subscriber::registry().with(reported);
     let printed = layer().with_ansi(io::stderr().is_terminal()).with_writer(io::stderr);
     // A layer of `None` would take all spans, and madsim enters one at each poll: that is a third of a run's time.
-    match EnvFilter::try_from_default_env() {
-        Ok(asked) => logger.with(printed.with_filter(asked)).into(),
-        Err(_) => logger.into(),
+    match std::env::var("RUST_LOG").ok().and_then(|levels| levels.parse::<Targets>().ok()) {
+        Some(asked) => logger.with(printed.with_filter(asked)).into(),
+        None => logger.into(),
     }
 });
 

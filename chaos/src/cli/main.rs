@@ -41,6 +41,8 @@ use self::{
 const USAGE: u8 = 2;
 /// The exit code that a shell reports for SIGPIPE: the reader has left, so the verdict is not told.
 const CLOSED_PIPE: i32 = 141;
+/// After so long, a search in the development build names the optimised one.
+const LONG_SEARCH: Duration = Duration::from_secs(60);
 static FIRST_PANIC: OnceLock<()> = OnceLock::new();
 
 #[derive(Parser)]
@@ -50,7 +52,7 @@ static FIRST_PANIC: OnceLock<()> = OnceLock::new();
     after_help = "Exit status: 0 if all checks pass, 1 if a violation is found, 2 if the command is invalid or cannot run."
 )]
 struct Arguments {
-    /// Enable an injected bug. `mutants --list` prints the names. Needs a clone of Ottla and cargo.
+    /// Enable an injected bug. `mutants --list` prints the names.
     #[arg(long, value_name = "MUTANT", global = true)]
     plant: Option<String>,
     #[command(subcommand)]
@@ -89,8 +91,7 @@ enum Command {
     /// Run a plan against real broker processes, with the same clients and checkers. Faults that need the simulator
     /// are skipped.
     Live(live::Live),
-    /// Inject known bugs and report how many seeds, or how much time, it takes to detect each. Needs a clone of Ottla and
-    /// cargo, except for `--list` and `--sources`.
+    /// Inject known bugs and report how many seeds, or how much time, it takes to detect each.
     Mutants(mutants::Mutants),
     /// Run many seeds of a subsystem's scenario, such as security, and count what they did. Without a name, list the scenarios
     /// and their features.
@@ -253,7 +254,7 @@ fn main() -> ExitCode {
     }));
     let simulates = !matches!(arguments.command, Command::Live(_) | Command::Mutants(_));
     let planted = match arguments.plant.as_deref() {
-        None => Ok(None),
+        None => Ok(()),
         Some(name) if simulates => mutants::plant_one(name),
         Some(_) => {
             Err("--plant is not supported here: `live` runs real processes, and `mutants` injects its own \
@@ -261,13 +262,20 @@ fn main() -> ExitCode {
                 .into())
         }
     };
-    let done = planted.and_then(|ended| match ended {
-        Some(ended) => Ok(ended),
-        None => carry_out(arguments.command).inspect(|ended| {
-            if simulates && *ended == ExitCode::FAILURE {
-                eprintln!("chaos: this result belongs to {}", build());
-            }
-        }),
+    let is_search =
+        !matches!(arguments.command, Command::Live(_) | Command::Explain(_) | Command::Replay { .. });
+    if cfg!(debug_assertions) && is_search {
+        thread::spawn(|| {
+            thread::sleep(LONG_SEARCH);
+            eprintln!(
+                "chaos: for a long search, `cargo sweep` takes the same arguments and is about twice as fast"
+            );
+        });
+    }
+    let done = planted.and_then(|()| carry_out(arguments.command)).inspect(|ended| {
+        if simulates && *ended == ExitCode::FAILURE {
+            eprintln!("chaos: this result belongs to {}", build());
+        }
     });
     done.unwrap_or_else(|why| {
         eprintln!("chaos: {why}");

@@ -18,6 +18,7 @@ use ottla_chaos::{
 };
 use ottla_chaos_model::models_for;
 use ottla_chaos_scenarios::{Scenario, find};
+use ottla_core::planted::enable;
 use serde::{Deserialize, Serialize};
 
 use super::{exit_code, in_parallel, invocation, is_over_after, quoted};
@@ -128,8 +129,6 @@ impl Bug {
     }
 }
 
-/// Where the bugs are compiled in: never where `ottla` is built for users.
-const TARGET_DIR: &str = "target/mutants";
 /// Ranges of seeds begin this far apart.
 const RANGE: u64 = 100_000;
 /// The model checker gets one of this many parts of `--time`. Its schedules are far cheaper than simulated runs.
@@ -157,9 +156,6 @@ impl Mutants {
         }
         if self.ranges == 0 || self.seeds == 0 {
             return Err("no seed would run: --ranges and --seeds must be above 0".into());
-        }
-        if !cfg!(feature = "mutants") {
-            return build_and_go_on();
         }
         if let Some(at) = self.search {
             let mutant = *bugs.get(at).ok_or_else(|| format!("there is no mutant {at}"))?;
@@ -194,7 +190,7 @@ impl Mutants {
     }
 
     fn search(&self, mutant: Bug) -> Result<ExitCode, String> {
-        plant(mutant.name())?;
+        enable(mutant.name())?;
         let range = |n: u64| {
             let began = Instant::now();
             let mut seeds = 0;
@@ -264,31 +260,16 @@ pub(super) fn planted() -> String {
     PLANTED.get().map_or(String::new(), |name| format!("--plant {name} "))
 }
 
-/// Puts a bug back, by its name, for as long as this process lives. Where it is not compiled in, a program in which it is
-/// does what was asked for, and has ended.
-pub(super) fn plant_one(name: &str) -> Result<Option<ExitCode>, String> {
+/// Enables an injected bug for as long as this process lives.
+pub(super) fn plant_one(name: &str) -> Result<(), String> {
     if !Bug::all().iter().any(|bug| bug.name() == name) {
         return Err(format!(
             "--plant {name}: there is no such mutant; `{} mutants --list` has their names",
             invocation()
         ));
     }
-    if !cfg!(feature = "mutants") {
-        return build_and_go_on().map(Some);
-    }
     PLANTED.get_or_init(|| name.to_owned());
-    plant(name).map(|()| None)
-}
-
-/// Puts a bug back, for as long as this process lives.
-#[cfg(feature = "mutants")]
-fn plant(name: &str) -> Result<(), String> {
-    fail::cfg(name, "return")
-}
-
-#[cfg(not(feature = "mutants"))]
-fn plant(name: &str) -> Result<(), String> {
-    Err(format!("{name} is not compiled in"))
+    enable(name)
 }
 
 fn line(mutant: Bug, found: Result<&[Found], &String>) -> String {
@@ -314,23 +295,4 @@ fn line(mutant: Bug, found: Result<&[Found], &String>) -> String {
     let id = violation.split(':').next().unwrap_or_default();
     let (seeds, seconds) = (median.seeds, median.seconds);
     format!("{name:<36} {seeds:>8} {seconds:>8.1}  {id}, {seed}{missed}; {source}")
-}
-
-/// Builds this command with the bugs, where it is not in the way of any other build, and lets that go on.
-fn build_and_go_on() -> Result<ExitCode, String> {
-    let here = env::current_dir().unwrap_or_default();
-    if !here.ancestors().any(|dir| dir.join("chaos/Cargo.toml").exists()) {
-        return Err(
-            "injected bugs need a separate build: run this command in a clone of Ottla, with cargo installed"
-                .into(),
-        );
-    }
-    let cargo = env::var("CARGO").unwrap_or_else(|_| "cargo".into());
-    let mut command = Command::new(cargo);
-    command.args(["run", "--profile", "sim", "-p", "ottla-chaos", "--features", "mutants"]);
-    command.args(["--target-dir", TARGET_DIR, "--"]).args(env::args().skip(1));
-    let status = command
-        .status()
-        .map_err(|e| format!("injected bugs need a separate build, but cargo does not run: {e}"))?;
-    Ok(status.code().and_then(|code| u8::try_from(code).ok()).map_or(exit_code(false), ExitCode::from))
 }

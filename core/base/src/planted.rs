@@ -1,5 +1,7 @@
 //! Bugs that can be put back on purpose, so that a search for them can be shown to find them.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 /// Puts a bug back, if a search is to find it. It stands behind the line that decides, which reads as if it could not be:
 /// `planted!("name": variable = wrong)` gives a variable another value, `planted!("name", statement)` does something else.
 #[macro_export]
@@ -14,11 +16,35 @@ macro_rules! planted {
     };
 }
 
-/// Whether the bug of this name is put back. Always false, at no cost, in every build without the
-/// feature `planted`, which only tests, benches, `cargo chaos mutants` and `--plant` have.
+/// Whether the simulator can run in this build, which then contains the injected bugs. The release aborts at a panic, so it has
+/// none. A cargo feature would make the tests and `cargo build` compile every crate separately.
+pub const IS_SIMULATION_BUILD: bool = cfg!(all(madsim, panic = "unwind"));
+
+/// Spares the checks a shared lock until a bug is enabled.
+static IS_ANY_ENABLED: AtomicBool = AtomicBool::new(false);
+
+/// Enables an injected bug in this process, until its fail point is removed. Only the simulator and tests call this.
+///
+/// # Errors
+/// This build has no injected bugs.
+pub fn enable(name: &str) -> Result<(), String> {
+    IS_ANY_ENABLED.store(true, Ordering::Relaxed);
+    #[cfg(madsim)]
+    if IS_SIMULATION_BUILD {
+        return fail::cfg(name, "return");
+    }
+    Err(format!("{name} is not in this build: use `cargo chaos` in a clone of Ottla"))
+}
+
+/// Whether the bug of this name is enabled.
 #[inline]
 pub fn is_planted(name: &str) -> bool {
-    #[cfg(feature = "planted")]
+    IS_SIMULATION_BUILD && IS_ANY_ENABLED.load(Ordering::Relaxed) && is_enabled(name)
+}
+
+#[cold]
+fn is_enabled(name: &str) -> bool {
+    #[cfg(madsim)]
     fail::fail_point!(name, |_| true);
     let _ = name;
     false

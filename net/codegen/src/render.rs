@@ -175,10 +175,7 @@ fn print_encode(out: &mut String, api: &Api, s: &Struct) {
 }
 
 fn print_sample(out: &mut String, api: &Api, s: &Struct) {
-    let _ = writeln!(
-        out,
-        "        #[cfg(feature = \"sample\")]\n        fn sample(s: &mut dyn Sampler, v: i16) -> Self {{"
-    );
+    let _ = writeln!(out, "        #[inline]\n        fn sample(s: &mut dyn Sampler, v: i16) -> Self {{");
     let _ = writeln!(out, "            let _ = (&s, v);\n            let mut m = Self::default();");
     for field in &s.fields {
         let draw = format!("m.{} = {};", field.name, sample(api, field));
@@ -359,7 +356,7 @@ pub fn index(apis: &[Api]) -> String {
     let mut out = String::from(
         "//! Every message of Kafka 4.3. Generated from `net/schema` by `cargo codegen`.\n\n\
          #[allow(unused_imports)]\npub(crate) mod prelude {\n    pub(crate) use crate::wire::{DecodeError, Message, Reader, Str, Writer};\n    \
-         #[cfg(feature = \"sample\")]\n    pub(crate) use crate::wire::Sampler;\n    \
+         pub(crate) use crate::wire::Sampler;\n    \
          pub(crate) use bytes::Bytes;\n    pub(crate) use ottla_base::types::Uuid;\n}\nuse prelude::*;\n\n",
     );
     for api in apis {
@@ -514,7 +511,7 @@ fn print_enum(out: &mut String, apis: &[&Api], family: &Family, part: &str) {
     }
     let _ = writeln!(
         out,
-        "        }}\n    }}\n\n    /// Draws a {lower} of that API and version.\n    #[cfg(feature = \"sample\")]\n    pub fn sample(key: {key}, version: i16, s: &mut dyn Sampler) -> Self {{\n        match key {{"
+        "        }}\n    }}\n\n    /// Draws a {lower} of that API and version.\n    #[inline]\n    pub fn sample(key: {key}, version: i16, s: &mut dyn Sampler) -> Self {{\n        match key {{"
     );
     for api in apis {
         let _ = writeln!(

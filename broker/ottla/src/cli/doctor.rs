@@ -9,7 +9,7 @@ use std::{
 };
 
 use clap::Args;
-use ottla_broker::real;
+use ottla_broker_real as real;
 use ottla_core::env::Env;
 use ottla_net::env::TokioEnv;
 use ottla_net::platform::{self, FileSystem};

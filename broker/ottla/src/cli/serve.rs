@@ -14,7 +14,8 @@ use std::{
 };
 
 use clap::Args;
-use ottla_broker::{Broker, StartError, real};
+use ottla_broker::{Broker, StartError};
+use ottla_broker_real as real;
 use ottla_core::{
     config::{BrokerConfig, ConfigFile, FILE_MAX_BYTES, Read, printable},
     env::{Env, net::is_loopback, until},
@@ -464,6 +465,9 @@ async fn serve(
     let settings = config.clone();
     let started = until(tells, real::start_unless(env.clone(), config, stop.clone())).await;
     let Some(running) = started.expect("it ends once it is told to")? else { return Ok(code.get()) };
+    if cfg!(debug_assertions) {
+        tracing::info!("this build is not optimised, so do not measure it: use `cargo install` for that");
+    }
     super::traces::start(&env, &running.broker, node);
     if let Some(hook) = arguments.hook {
         hook(&env, &running.broker);

@@ -138,7 +138,6 @@ impl<E: Env> Cleaner<E> {
     }
 
     /// Compacts a log once, whether or not it is due. Returns `false` if this node may not compact it now.
-    #[cfg(feature = "real")]
     pub(super) async fn compact_now(&self, partition: &Arc<Partition<E>>) -> io::Result<bool> {
         let _turn = self.dir.compacting.lock().await;
         if !self.may_compact(partition, &Rests::new())

@@ -15,8 +15,7 @@ pub mod from_bucket;
 mod logs;
 mod members;
 mod outdated;
-#[cfg(feature = "real")]
-pub(super) mod replay;
+pub mod replay;
 
 use std::collections::{BTreeMap, BTreeSet};
 

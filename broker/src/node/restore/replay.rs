@@ -19,11 +19,7 @@ use crate::{
 ///
 /// # Errors
 /// The directory is in use or the disk refuses. Or some entries fit no log, after all others have been replayed.
-pub(crate) async fn replay_journal<E: Env>(
-    env: &E,
-    config: &BrokerConfig,
-    path: &str,
-) -> Result<u64, StartError> {
+pub async fn replay_journal<E: Env>(env: &E, config: &BrokerConfig, path: &str) -> Result<u64, StartError> {
     let (mut source, mut restored, mut failures) = (open(env, path)?, 0, Vec::new());
     for name in step("listing the log directory", path, source.disk.list(""))? {
         let Some((topic, index)) = split(&name) else { continue };

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::mpsc, thread};
 
-use ottla_broker::real;
+use ottla_broker_real as real;
 use ottla_core::config::BrokerConfig;
 use ottla_net::env::TokioEnv;
 use ottla_twin::{

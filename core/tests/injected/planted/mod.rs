@@ -5,7 +5,7 @@ use std::any::Any;
 /// Runs `attempt` with a bug injected.
 pub(crate) fn with_bug<T>(name: &str, attempt: impl FnOnce() -> T) -> T {
     without_bugs(|| {
-        fail::cfg(name, "return").expect("the name of a bug");
+        ottla_core::planted::enable(name).expect("the name of a bug");
         attempt()
     })
 }

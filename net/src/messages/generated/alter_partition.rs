@@ -45,7 +45,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -90,7 +90,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -156,7 +156,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -206,7 +206,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -265,7 +265,7 @@ pub mod response {
             self.throttle_time_ms = ms;
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -310,7 +310,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -379,7 +379,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();

@@ -35,7 +35,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -78,7 +78,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -122,7 +122,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -176,7 +176,7 @@ pub mod response {
             self.throttle_time_ms = ms;
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -220,7 +220,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -264,7 +264,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();

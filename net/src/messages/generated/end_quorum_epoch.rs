@@ -46,7 +46,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -91,7 +91,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -152,7 +152,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -201,7 +201,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -253,7 +253,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -317,7 +317,7 @@ pub mod response {
             });
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -362,7 +362,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -416,7 +416,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -470,7 +470,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();

@@ -3,7 +3,6 @@
 #[allow(unused_imports)]
 pub(crate) mod prelude {
     pub(crate) use crate::wire::{DecodeError, Message, Reader, Str, Writer};
-    #[cfg(feature = "sample")]
     pub(crate) use crate::wire::Sampler;
     pub(crate) use bytes::Bytes;
     pub(crate) use ottla_base::types::Uuid;
@@ -1558,7 +1557,7 @@ impl Request {
     }
 
     /// Draws a request of that API and version.
-    #[cfg(feature = "sample")]
+    #[inline]
     pub fn sample(key: ApiKey, version: i16, s: &mut dyn Sampler) -> Self {
         match key {
             ApiKey::Produce => Self::Produce(Message::sample(s, version)),
@@ -2207,7 +2206,7 @@ impl AnyRequest {
     }
 
     /// Draws a request of that API and version.
-    #[cfg(feature = "sample")]
+    #[inline]
     pub fn sample(key: ApiId, version: i16, s: &mut dyn Sampler) -> Self {
         match key {
             ApiId::Produce => Self::Produce(Message::sample(s, version)),
@@ -2807,7 +2806,7 @@ impl Response {
     }
 
     /// Draws a response of that API and version.
-    #[cfg(feature = "sample")]
+    #[inline]
     pub fn sample(key: ApiKey, version: i16, s: &mut dyn Sampler) -> Self {
         match key {
             ApiKey::Produce => Self::Produce(Message::sample(s, version)),
@@ -3456,7 +3455,7 @@ impl AnyResponse {
     }
 
     /// Draws a response of that API and version.
-    #[cfg(feature = "sample")]
+    #[inline]
     pub fn sample(key: ApiId, version: i16, s: &mut dyn Sampler) -> Self {
         match key {
             ApiId::Produce => Self::Produce(Message::sample(s, version)),

@@ -54,7 +54,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -102,7 +102,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -160,7 +160,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -214,7 +214,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -283,7 +283,7 @@ pub mod response {
             self.throttle_time_ms = ms;
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -331,7 +331,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -395,7 +395,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -450,7 +450,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -503,7 +503,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -568,7 +568,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();

@@ -34,7 +34,7 @@ pub mod request {
             w.string(mechanism);
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -82,7 +82,7 @@ pub mod response {
             w.array(mechanisms, |w, x| w.string(x));
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();

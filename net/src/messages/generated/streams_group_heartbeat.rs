@@ -115,7 +115,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -174,7 +174,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -243,7 +243,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -297,7 +297,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -342,7 +342,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -396,7 +396,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -442,7 +442,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -491,7 +491,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -536,7 +536,7 @@ pub mod request {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -650,7 +650,7 @@ pub mod response {
             self.throttle_time_ms = ms;
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -711,7 +711,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -756,7 +756,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -800,7 +800,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -844,7 +844,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();
@@ -888,7 +888,7 @@ pub mod response {
             w.no_tags();
         }
 
-        #[cfg(feature = "sample")]
+        #[inline]
         fn sample(s: &mut dyn Sampler, v: i16) -> Self {
             let _ = (&s, v);
             let mut m = Self::default();

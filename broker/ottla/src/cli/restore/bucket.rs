@@ -4,7 +4,8 @@ use std::io::{Write as _, stderr, stdout};
 use std::mem::discriminant;
 
 use clap::Args;
-use ottla_broker::{real, restore::from_bucket::Options};
+use ottla_broker::restore::from_bucket::Options;
+use ottla_broker_real as real;
 use ottla_core::{
     config::BrokerConfig,
     env::{

@@ -9,7 +9,8 @@ use std::{
 };
 
 use clap::Args;
-use ottla_broker::{real, restore::Restored};
+use ottla_broker::restore::Restored;
+use ottla_broker_real as real;
 use ottla_core::{config::BrokerConfig, types::ClusterId};
 use ottla_net::env::TokioEnv;
 use serde_json::json;

@@ -9,7 +9,8 @@ use std::{
 };
 
 use clap::Args;
-use ottla_broker::{Broker, testing};
+use ottla_broker::Broker;
+use ottla_broker_real as real;
 use ottla_core::env::Env;
 use ottla_net::env::TokioEnv;
 use ottla_net::platform;
@@ -84,11 +85,11 @@ async fn respond(env: &TokioEnv, broker: &Arc<Broker<TokioEnv>>) -> io::Result<(
 async fn execute(broker: &Broker<TokioEnv>, command: Command) -> Outcome {
     match command {
         Command::FillDisk { is_full } => {
-            testing::fill_disk(broker, is_full);
+            real::fill_disk(broker, is_full);
             Ok(None)
         }
         Command::Compact { topic, partition, end, timeout } => {
-            testing::compact(broker, &topic, partition, end, timeout).await.map(Some)
+            real::compact(broker, &topic, partition, end, timeout).await.map(Some)
         }
         unknown => Err(format!("the node does not know {unknown:?}")),
     }

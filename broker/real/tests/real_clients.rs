@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ottla_broker::real;
+use ottla_broker_real as real;
 use ottla_core::config::BrokerConfig;
 use ottla_harness::Watchdog;
 use ottla_net::env::TokioEnv;

@@ -1,24 +1,21 @@
-//! The broker in the production environment. Generic code is compiled where its types are chosen: that is here, once,
-//! for the binary and for whatever else serves real clients.
+//! The broker in the production environment. Generic code is compiled where its types are chosen: that is here, once, for the
+//! program and for whatever else serves real clients. The simulator does not depend on this crate, so a replay does not wait for it.
 
-use std::{future::Future, path::Path, pin::Pin};
+mod mounts;
 
+use std::{future::Future, path::Path, pin::Pin, time::Duration};
+
+use ottla_broker::{
+    Broker, Running, StartError,
+    preflight::{self, META_FILE},
+    restore::{Restored, from_bucket, replay, restore_all},
+    testing,
+};
 use ottla_core::{config::BrokerConfig, env::Env, types::ClusterId};
 use ottla_net::env::{TokioEnv, close_to_others, read_config_file};
 use tokio_util::sync::CancellationToken;
 
-use crate::{
-    broker::Broker,
-    common::{StartError, error::Mistakes, files::META_FILE, topology::Topology},
-    node::{
-        Running, checks,
-        directory::find_directory,
-        mounts::MountRecord,
-        restore::{Restored, from_bucket, replay, restore_all},
-        survey::survey,
-    },
-    security::setup::NodeSecurity,
-};
+use self::mounts::MountRecord;
 
 /// A future, boxed so that the code that awaits it does not compile it too.
 type Coming<T> = Pin<Box<dyn Future<Output = T>>>;
@@ -75,7 +72,7 @@ fn has_lost_a_mount(config: &BrokerConfig) -> Result<bool, StartError> {
         return Ok(false);
     };
     let has_data = dirs.iter().any(|dir| Path::new(dir).join(META_FILE).is_file());
-    if !has_data && checks::check(config, &|_| false)?.0.is_standalone {
+    if !has_data && preflight::is_standalone(config)? {
         return Err(StartError::Refused(format!(
             "log.dirs: the data was on a disk at {}, which is not mounted there: mount it, or remove {} to start an empty cluster",
             mount.display(),
@@ -90,22 +87,15 @@ fn has_lost_a_mount(config: &BrokerConfig) -> Result<bool, StartError> {
 /// # Errors
 /// A setting does not fit the others.
 pub fn check(config: &BrokerConfig) -> Result<(), StartError> {
-    let mut mistakes = Mistakes::default();
-    mistakes.take(checks::check(config, &|dir| !Path::new(dir).join(META_FILE).is_file()));
-    if let Some(topology) = Topology::read(config, &mut mistakes) {
-        mistakes.take(NodeSecurity::load(config, &topology, &read_config_file));
-    }
-    mistakes.end()
+    preflight::check(config, &|dir| !Path::new(dir).join(META_FILE).is_file(), &read_config_file)
 }
 
-/// The ways in which a configuration leaves a node open, and its certificates that expire soon, each as `finding: remedy`.
+/// See [`preflight::security_warnings`].
 ///
 /// # Errors
 /// As [`check`].
 pub fn security_warnings(env: &TokioEnv, config: &BrokerConfig) -> Result<Vec<String>, StartError> {
-    let (topology, _) = checks::check(config, &|_| false)?;
-    let security = NodeSecurity::load(config, &topology, &read_config_file)?;
-    Ok(security.expiring(env.wall()).into_iter().chain(security.exposures).collect())
+    preflight::security_warnings(config, &read_config_file, env.wall())
 }
 
 /// Checks that a start would accept the log directories, without changing anything.
@@ -114,10 +104,7 @@ pub fn security_warnings(env: &TokioEnv, config: &BrokerConfig) -> Result<Vec<St
 /// A directory belongs to another program, node or cluster, or cannot be read.
 pub fn check_directory(env: &TokioEnv, config: &BrokerConfig) -> Result<(), StartError> {
     has_lost_a_mount(config)?;
-    let (topology, dirs) = checks::check(config, &|_| false)?;
-    let dir = survey(env, config, &topology, dirs, &[])?.primary.name;
-    let disk = env.open_disk(&dir).map_err(|e| StartError::disk(&format!("opening log.dirs {dir}"), e))?;
-    find_directory(&disk, &topology, config, &dir).map(drop)
+    preflight::check_directory(env, config)
 }
 
 /// Restores backups, as [`restore_all`] does.
@@ -153,4 +140,20 @@ pub fn replay_journal<'a>(
 /// Stops it, as [`Running::stop`] does.
 pub fn stop(running: Running<TokioEnv>) -> Coming<()> {
     Box::pin(running.stop())
+}
+
+/// See [`testing::fill_disk`].
+pub fn fill_disk(broker: &Broker<TokioEnv>, is_full: bool) {
+    testing::fill_disk(broker, is_full);
+}
+
+/// See [`testing::compact`].
+pub fn compact<'a>(
+    broker: &'a Broker<TokioEnv>,
+    topic: &'a str,
+    index: i32,
+    end: Option<i64>,
+    timeout: Duration,
+) -> Pin<Box<dyn Future<Output = Result<i64, String>> + Send + 'a>> {
+    Box::pin(testing::compact(broker, topic, index, end, timeout))
 }
