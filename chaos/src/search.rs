@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use ottla_chaos_scenarios::{Scenario, find};
-use ottla_core::situations::Situation;
+use ottla_core::{collect::CollectTree, situations::Situation};
 use ottla_sim::draw::Draws;
 use serde::{Deserialize, Serialize};
 
@@ -73,7 +73,7 @@ impl Corpus {
         let probes = probes
             .into_iter()
             .filter_map(|(name, probe)| Some((name, probe.with(plans.get(probe.plan)?.clone()?))));
-        Ok(Corpus { runs, next_seed, probes: probes.collect() })
+        Ok(Corpus { runs, next_seed, probes: probes.collect_tree() })
     }
 
     /// The corpus as text.

@@ -24,4 +24,4 @@ pub mod transaction;
 pub use ottla_base::planted;
 #[doc(hidden)]
 pub use ottla_base::relay;
-pub use ottla_base::{env, errors, jaas, limits, record, secret, types};
+pub use ottla_base::{collect, env, errors, jaas, limits, record, secret, types};

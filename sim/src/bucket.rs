@@ -7,7 +7,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use ottla_base::env::objects::{ObjectInfo, Page, StoreError, StoreErrorKind};
+use ottla_base::{
+    collect::CollectTree,
+    env::objects::{ObjectInfo, Page, StoreError, StoreErrorKind},
+};
 
 use crate::{
     draw::{Draws, Stream},
@@ -386,7 +389,8 @@ impl Bucket {
             .map_while(|key| Some((key, key.strip_prefix(prefix)?)));
         let shown =
             keys.filter(|(key, _)| self.faults.lists_like_a_file_system || self.objects.contains_key(*key));
-        let names: BTreeSet<&str> = shown.filter_map(|(_, rest)| Some(rest.split_once('/')?.0)).collect();
+        let names: BTreeSet<&str> =
+            shown.filter_map(|(_, rest)| Some(rest.split_once('/')?.0)).collect_tree();
         names.into_iter().map(str::to_owned).collect()
     }
 }

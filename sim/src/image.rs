@@ -7,7 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use ottla_base::env::disk::parent;
+use ottla_base::{collect::CollectTree, env::disk::parent};
 
 use crate::{
     crash::{Counts, Crash},
@@ -464,15 +464,19 @@ impl DiskState {
             }
         }
         // A file is lost if its directory is lost.
-        let dirs: BTreeSet<String> =
-            self.durable_names.iter().filter(|(_, e)| **e == Entry::Dir).map(|(p, _)| p.clone()).collect();
+        let dirs: BTreeSet<String> = self
+            .durable_names
+            .iter()
+            .filter(|(_, e)| **e == Entry::Dir)
+            .map(|(p, _)| p.clone())
+            .collect_tree();
         self.durable_names.retain(|p, _| parent(p).is_empty() || dirs.contains(parent(p)));
         self.names = self.durable_names.clone();
         let used: BTreeSet<usize> = self
             .names
             .values()
             .filter_map(|e| if let Entry::File(id) = e { Some(*id) } else { None })
-            .collect();
+            .collect_tree();
         for id in (0..self.inodes.len()).filter(|id| !used.contains(id)) {
             self.inodes[id] = Inode::default();
         }

@@ -1,5 +1,7 @@
 //! Operations on whole disks: copying them and moving them between nodes.
 
+use ottla_base::collect::CollectTree;
+
 use crate::{
     image::{DiskFaults, DiskState},
     trace::fnv,
@@ -18,7 +20,7 @@ fn take(state: &mut State, node: &str) -> Disks {
     let prefix = format!("{node}:");
     let (own, others): (Vec<_>, Vec<_>) =
         std::mem::take(&mut state.disks).into_iter().partition(|(path, _)| path.starts_with(&prefix));
-    state.disks = others.into_iter().collect();
+    state.disks = others.into_iter().collect_tree();
     Disks { disks: own.into_iter().map(|(path, disk)| (path[prefix.len()..].to_owned(), disk)).collect() }
 }
 

@@ -6,7 +6,7 @@ use std::{
     path::{Component, Path},
 };
 
-use ottla_base::{env::ReadFile, providers::Providers};
+use ottla_base::{collect::CollectTree, env::ReadFile, providers::Providers};
 use ottla_security::secrets::{has_credentials, looks_secret};
 
 use crate::{Config, Result, Setting, Type, settings::whole_match};
@@ -59,7 +59,7 @@ impl Resolver {
             .filter(|(name, _)| {
                 !settings.is_empty() && allowed.iter().all(|pattern| pattern.is_match(name).unwrap_or(false))
             })
-            .collect();
+            .collect_tree();
         let paths =
             given(".param.allowed.paths").flat_map(|(name, _)| worker.list(name)).map(String::from).collect();
         Ok(Resolver { settings, variables, paths })

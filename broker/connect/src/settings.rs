@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt, str::FromStr, time::Duration};
 
 use fancy_regex::{Regex, RegexBuilder};
+use ottla_base::collect::CollectTree;
 use serde_json::{Value, json};
 
 use crate::{Error, Result};
@@ -214,7 +215,7 @@ pub struct Config(pub(crate) BTreeMap<String, String>);
 
 impl<K: Into<String>, V: Into<String>> FromIterator<(K, V)> for Config {
     fn from_iter<I: IntoIterator<Item = (K, V)>>(pairs: I) -> Config {
-        Config(pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect())
+        Config(pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect_tree())
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ottla_admin::{health::Severity, status::Survey, words::partitions_that};
+use ottla_base::collect::CollectTree;
 
 use crate::{
     format::{counted, list},
@@ -17,7 +18,7 @@ pub(crate) fn unreachable(why: &str) -> Notice {
 pub(crate) fn unlisted_brokers(survey: &Survey) -> BTreeSet<i32> {
     let replicas =
         survey.metadata.topics.iter().flat_map(|topic| &topic.partitions).flat_map(|p| &p.replica_nodes);
-    replicas.copied().filter(|node| !survey.status.brokers.contains_key(node)).collect()
+    replicas.copied().filter(|node| !survey.status.brokers.contains_key(node)).collect_tree()
 }
 
 /// `surroundings` are the problems of links, connectors and the like.

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, str::FromStr};
 
+use ottla_base::collect::CollectTree;
+
 use crate::failure::Failure;
 
 /// The field in which a confirmation passes on the form that came before it.
@@ -16,7 +18,7 @@ pub(crate) struct Params(BTreeMap<String, String>);
 impl Params {
     pub(crate) fn parse(query: &str, form: &[u8]) -> Params {
         let mut all: BTreeMap<String, String> =
-            form_urlencoded::parse(query.as_bytes()).into_owned().collect();
+            form_urlencoded::parse(query.as_bytes()).into_owned().collect_tree();
         // A form is sent to its own URL, which a link may have chosen.
         all.retain(|name, _| name != CARRIED && name != CONFIRMED);
         // Browsers send each line break of a text area as CR LF.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_admin::nodes::Nodes;
-use ottla_base::env::net::join_address;
+use ottla_base::{collect::CollectTree, env::net::join_address};
 use ottla_client::{
     Client, ClientError, Env, ErrorCode, check,
     messages::generated::metadata::{MetadataResponse, response::MetadataResponseTopic},
@@ -78,7 +78,7 @@ impl<E: Env> Visit<E> {
     pub(crate) fn responding(&self, metadata: &MetadataResponse) -> BTreeMap<i32, String> {
         let silent = self.session.monitor.silent_brokers();
         let brokers = metadata.brokers.iter().filter(|broker| !silent.contains(&broker.node_id));
-        brokers.map(|broker| (broker.node_id, join_address(&broker.host, broker.port))).collect()
+        brokers.map(|broker| (broker.node_id, join_address(&broker.host, broker.port))).collect_tree()
     }
 
     /// A link to a change, unless the console is read-only.

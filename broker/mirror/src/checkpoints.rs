@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::env::Env;
+use ottla_base::{collect::CollectTree, env::Env};
 use ottla_client::{
     Client, ClientError, ErrorCode, Str, Uuid,
     batches::Place,
@@ -121,7 +121,7 @@ impl<E: Env> Translator<'_, E> {
                 fetch(&flow.target, &config.target, Vec::from_iter(committed.keys().cloned()), &mut problems)
                     .await
             }
-            false => committed.keys().map(|group| (group.clone(), OffsetsWithMetadata::new())).collect(),
+            false => committed.keys().map(|group| (group.clone(), OffsetsWithMetadata::new())).collect_tree(),
         };
         let topics = self.describe(&catalog, &committed).await?;
         let mut latest: BTreeMap<String, OfGroup> = BTreeMap::new();
@@ -135,7 +135,7 @@ impl<E: Env> Translator<'_, E> {
                 .iter()
                 .map(|(group, latest)| (group.clone(), self.due(group, latest, &present[group])));
             for (group, outcome) in
-                flow.target.commit_for_groups(&due.filter(|(_, due)| !due.is_empty()).collect()).await
+                flow.target.commit_for_groups(&due.filter(|(_, due)| !due.is_empty()).collect_tree()).await
             {
                 match outcome {
                     // A group with members there commits for itself.
@@ -188,7 +188,7 @@ impl<E: Env> Translator<'_, E> {
             .keys()
             .map(|name| &**name)
             .filter(|name| flow.others_into(name).next().is_some())
-            .collect();
+            .collect_tree();
         for (group, offsets) in &mut committed {
             if let Some((topic, _)) = offsets.keys().find(|(topic, _)| merged.contains(&**topic)) {
                 report(
@@ -217,7 +217,7 @@ impl<E: Env> Translator<'_, E> {
                 .flatten()
                 .map(|((topic, index), (offset, _))| (topic.as_str(), *index, *offset))
         };
-        let names = Vec::from_iter(offsets().map(|(topic, ..)| topic).collect::<BTreeSet<_>>());
+        let names = Vec::from_iter(offsets().map(|(topic, ..)| topic).collect_tree::<BTreeSet<_>>());
         let copies: Vec<&str> = names.iter().map(|name| &*catalog[*name].target).collect();
         let sources = topic_ids(&flow.source, &names).await.map_err(|e| unread(&config.source, &e))?;
         let targets = topic_ids(&flow.target, &copies).await.map_err(|e| unread(&config.target, &e))?;
@@ -225,11 +225,11 @@ impl<E: Env> Translator<'_, E> {
             let (source_id, target_id): (Uuid, Uuid) = (*sources.get(*name)?, *targets.get(*copy)?);
             Some((Str::from(*name), Lineage { source_id, target_id, ..Default::default() }))
         };
-        let ids: BTreeMap<Str, Lineage> = names.iter().zip(&copies).filter_map(lineage).collect();
+        let ids: BTreeMap<Str, Lineage> = names.iter().zip(&copies).filter_map(lineage).collect_tree();
         let exists =
             |(topic, index): &(&str, i32)| ids.contains_key(*topic) && *index < catalog[*topic].partitions;
         let read: BTreeSet<(&str, i32)> =
-            offsets().map(|(topic, index, _)| (topic, index)).filter(exists).collect();
+            offsets().map(|(topic, index, _)| (topic, index)).filter(exists).collect_tree();
         let copies: Vec<Place> =
             read.iter().map(|(topic, index)| (catalog[*topic].target.clone(), *index)).collect();
         let starts = list(&flow.target, &config.target, &copies, EARLIEST).await?;

@@ -7,7 +7,7 @@ use std::{
 };
 
 pub(crate) use ottla_admin::mirror_status::LANES;
-use ottla_base::{env::Env, types::Mono};
+use ottla_base::{collect::CollectTree, env::Env, types::Mono};
 use ottla_client::{
     Client, ClientError, ErrorCode, Str, Uuid,
     batches::Place,
@@ -286,7 +286,7 @@ pub(crate) async fn topic_ids<E: Env>(
         .into_iter()
         .filter(|topic| !topic.partitions.is_empty())
         .filter_map(|topic| Some((topic.name?, topic.topic_id)))
-        .collect())
+        .collect_tree())
 }
 
 pub(crate) fn record(

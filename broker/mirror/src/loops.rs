@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_admin::mirror_status;
-use ottla_base::env::Env;
+use ottla_base::{collect::CollectTree, env::Env};
 use ottla_client::{ClientError, Str, Uuid, messages::generated::metadata::MetadataResponse};
 
 use crate::{config::filter::Filter, flow::Flow};
@@ -39,13 +39,14 @@ impl<'a> Loops<'a> {
         target: &'a MetadataResponse,
     ) -> Loops<'a> {
         let (config, mut upstream, mut failure) = (flow.config(), Vec::new(), None);
-        let names: BTreeSet<&str> = source.topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
+        let names: BTreeSet<&str> =
+            source.topics.iter().filter_map(|topic| topic.name.as_deref()).collect_tree();
         let positions =
             |name: &&'_ str| Some(name.strip_prefix("mm2-offsets.")?.strip_suffix(".internal")?.to_owned());
         let aliases: BTreeSet<String> = names
             .iter()
             .filter_map(|name| mirror_status::source_of(name).map(str::to_owned).or(positions(name)))
-            .collect();
+            .collect_tree();
         // The prefix shows what came from a cluster that has the same name in both files.
         for alias in
             aliases.into_iter().filter(|alias| config.policy.is_identity || *alias != config.target.alias)
@@ -69,8 +70,11 @@ impl<'a> Loops<'a> {
                 alias,
             });
         }
-        let ids: BTreeMap<&str, Uuid> =
-            target.topics.iter().filter_map(|topic| Some((topic.name.as_deref()?, topic.topic_id))).collect();
+        let ids: BTreeMap<&str, Uuid> = target
+            .topics
+            .iter()
+            .filter_map(|topic| Some((topic.name.as_deref()?, topic.topic_id)))
+            .collect_tree();
         let linked = match Box::pin(flow.source.topics_linked_from(&ids)).await {
             Err(e) if e.is_retriable() => {
                 failure = Some(unsure(flow, &e));
@@ -83,7 +87,7 @@ impl<'a> Loops<'a> {
             upstream,
             linked,
             failure,
-            on_target: target.topics.iter().filter_map(|topic| topic.name.as_ref()).collect(),
+            on_target: target.topics.iter().filter_map(|topic| topic.name.as_ref()).collect_tree(),
         }
     }
 

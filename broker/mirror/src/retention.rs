@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::topic_settings::RETENTION;
+use ottla_base::{collect::CollectTree, topic_settings::RETENTION};
 use ottla_client::messages::generated::describe_configs::response::DescribeConfigsResourceResult as Setting;
 
 /// The effective values of a topic's [`RETENTION`] settings.
@@ -12,7 +12,7 @@ pub(crate) struct Retention(BTreeMap<&'static str, String>);
 impl Retention {
     pub(crate) fn of(all: &[Setting]) -> Retention {
         let value = |name| Some((name, all.iter().find(|one| one.name == name)?.value.as_ref()?.to_string()));
-        Retention(RETENTION.into_iter().filter_map(value).collect())
+        Retention(RETENTION.into_iter().filter_map(value).collect_tree())
     }
 
     pub(crate) fn get(&self, name: &str) -> Option<&str> {

@@ -7,6 +7,7 @@ use std::{
 };
 
 use ottla_base::{
+    collect::CollectTree,
     env::Env,
     topic_settings::{RETENTION, is_local, is_schema_validation},
 };
@@ -68,7 +69,7 @@ fn settings(flow: &FlowConfig, all: &[Setting], with_defaults: bool) -> BTreeMap
     all.iter()
         .filter(is_copied)
         .filter_map(|setting| Some((setting.name.to_string(), setting.value.as_ref()?.to_string())))
-        .collect()
+        .collect_tree()
 }
 
 /// The settings that the copy of a topic gets.

@@ -6,7 +6,10 @@ use std::{
     time::Duration,
 };
 
-use ottla_base::env::{Env, until};
+use ottla_base::{
+    collect::{CollectTree, FromItems},
+    env::{Env, until},
+};
 use ottla_client::messages::generated::describe_configs::response::DescribeConfigsResourceResult as Setting;
 use ottla_client::{
     Client, ClientError, Str, Uuid, check, messages::generated::metadata::MetadataResponse, table::NewTopic,
@@ -57,7 +60,7 @@ pub(crate) async fn run<E: Env>(flow: &Flow<E>) -> String {
         };
         failures = if problems.is_empty() { 0 } else { failures + 1 };
         if problems.is_empty() && flow.config().refresh_topics.is_none() {
-            fixed.get_or_insert_with(|| flow.topics().unwrap_or_default().keys().cloned().collect());
+            fixed.get_or_insert_with(|| flow.topics().unwrap_or_default().keys().cloned().collect_tree());
         }
         flow.report("topics", problems);
         let pause = match flow.config().refresh_topics {
@@ -88,7 +91,7 @@ fn partition_counts(metadata: &MetadataResponse) -> BTreeMap<&Str, i32> {
         .topics
         .iter()
         .filter(|topic| !topic.partitions.is_empty() || check(topic.error_code, None).is_ok());
-    listed.filter_map(|topic| Some((topic.name.as_ref()?, topic.partitions.len() as i32))).collect()
+    listed.filter_map(|topic| Some((topic.name.as_ref()?, topic.partitions.len() as i32))).collect_tree()
 }
 
 /// Returns the problems of single topics. If the names are `fixed`, no other topic is added.
@@ -109,7 +112,7 @@ async fn refresh<E: Env>(
         }
     }
     let ids: BTreeMap<&Str, Uuid> =
-        target.topics.iter().filter_map(|topic| Some((topic.name.as_ref()?, topic.topic_id))).collect();
+        target.topics.iter().filter_map(|topic| Some((topic.name.as_ref()?, topic.topic_id))).collect_tree();
     for (name, partitions) in partition_counts(source) {
         let copy = match known.get(name) {
             Some(topic) => topic.target.clone(),
@@ -168,7 +171,7 @@ async fn refresh<E: Env>(
             flow.shorter.lock().insert(topic.target.clone(), shorter);
         }
     }
-    let copies = BTreeSet::from_iter(topics.values().map(|topic| &topic.target));
+    let copies = BTreeSet::from_items(topics.values().map(|topic| &topic.target));
     flow.shorter.lock().retain(|copy, settings| !settings.is_empty() && copies.contains(copy));
     topics.retain(|_, topic| 0 < topic.batch_max_bytes);
     let (name, mut catalog) = (flow.config().name(), flow.catalogs[flow.index].lock());

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ottla_client::batches::visible;
 use ottla_core::{
+    collect::CollectTree,
     config::{BrokerConfig, has_effect},
     controller::store,
     types::NodeId,
@@ -156,7 +157,7 @@ fn settings(config: &BrokerConfig) -> BTreeMap<String, String> {
         config.given(source?)?;
         Some((key.setting.synonyms[0].to_owned(), value))
     });
-    kept.chain(defaults).collect()
+    kept.chain(defaults).collect_tree()
 }
 
 #[cfg(test)]

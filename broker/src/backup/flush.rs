@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use futures_util::future::join_all;
 use ottla_core::errors::ErrorCode;
 use ottla_core::{
+    collect::FromItems,
     controller::store,
     env::{Env, until},
     types::{NodeId, Uuid},
@@ -51,7 +52,7 @@ impl<E: Env> Backup<E> {
         }
         let partitions =
             topic_ids.iter().filter_map(|id| image.topic_by_id(*id)).flat_map(|topic| &topic.partitions);
-        let leaders = BTreeSet::from_iter(partitions.filter_map(|partition| partition.leader));
+        let leaders = BTreeSet::from_items(partitions.filter_map(|partition| partition.leader));
         let request = FlushUploadsRequest { topic_ids };
         let flushes = Vec::from_iter(leaders.into_iter().map(|leader| self.flush_on(leader, &request)));
         let is_flushed = until(common.env.sleep(DELETION_MAX), join_all(flushes))
@@ -99,7 +100,7 @@ impl<E: Env> Backup<E> {
     }
 
     pub(crate) async fn flush(&self, request: &FlushUploadsRequest) -> FlushUploadsResponse {
-        let topics = BTreeSet::from_iter(&request.topic_ids);
+        let topics = BTreeSet::from_items(&request.topic_ids);
         let partitions = self
             .member
             .common

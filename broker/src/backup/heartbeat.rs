@@ -5,7 +5,12 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use ottla_core::{env::Env, health::Condition, types::Timestamp};
+use ottla_core::{
+    collect::{CollectTree, FromItems},
+    env::Env,
+    health::Condition,
+    types::Timestamp,
+};
 
 use super::{
     Member,
@@ -50,7 +55,7 @@ impl Heartbeat {
 }
 
 async fn list<E: Env>(bucket: &Bucket<E>) -> Result<BTreeSet<Heartbeat>, BucketError> {
-    Ok(bucket.list(FOLDER).await?.iter().filter_map(|object| Heartbeat::parse(&object.key)).collect())
+    Ok(bucket.list(FOLDER).await?.iter().filter_map(|object| Heartbeat::parse(&object.key)).collect_tree())
 }
 
 /// Writes this broker's heartbeats. Never returns.
@@ -81,7 +86,7 @@ async fn beat<E: Env>(
         interval_ms: interval.as_millis() as i64,
     };
     let mut old = match last {
-        Some(last) => BTreeSet::from([last]),
+        Some(last) => BTreeSet::from_items([last]),
         None => list(bucket).await?,
     };
     old.retain(|beat| *beat != next && (beat.node == next.node || beat.generation < next.generation));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_core::{controller::Image, env::Env, errors::ErrorCode};
+use ottla_core::{collect::FromItems, controller::Image, env::Env, errors::ErrorCode};
 
 use super::Member;
 use crate::{
@@ -77,9 +77,9 @@ pub(super) async fn report<E: Env>(member: &Member<E>, image: &Image) -> Vec<Pro
 /// The names of those topics, from all brokers' reports.
 pub(super) fn unsaved_topics(reports: Vec<Producers>) -> Vec<String> {
     let (saved, mut unsaved): (Vec<_>, Vec<_>) = reports.into_iter().partition(|report| report.is_saved);
-    let saved = BTreeSet::from_iter(saved.into_iter().flat_map(|report| report.ids));
+    let saved = BTreeSet::from_items(saved.into_iter().flat_map(|report| report.ids));
     unsaved.retain(|report| {
         report.is_incomplete && !saved.is_empty() || report.ids.iter().any(|id| saved.contains(id))
     });
-    Vec::from_iter(BTreeSet::from_iter(unsaved.into_iter().map(|report| report.topic)))
+    Vec::from_iter(BTreeSet::from_items(unsaved.into_iter().map(|report| report.topic)))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use ottla_core::types::PartitionId;
+use ottla_core::{collect::CollectTree, types::PartitionId};
 
 use super::point::{Name, PartitionPosition, Positions};
 
@@ -30,7 +30,7 @@ impl Progress {
     /// Adds a point, whose positions also show how far the earlier ones are.
     pub(super) fn note(&mut self, name: Name, positions: &Positions, uploads: impl Fn(PartitionId) -> bool) {
         let awaited = positions.partitions.iter().filter(|position| uploads(position.id()));
-        let now: BTreeMap<PartitionId, &PartitionPosition> = awaited.map(|at| (at.id(), at)).collect();
+        let now: BTreeMap<PartitionId, &PartitionPosition> = awaited.map(|at| (at.id(), at)).collect_tree();
         // A point is void once an unclean election or a compaction has removed records of it before their upload.
         self.watched.retain(|(_, ends)| {
             ends.iter().all(|(id, end)| now.get(id).is_none_or(|at| (at.compacted_to..=at.end).contains(end)))

@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_core::{
+    collect::CollectTree,
     config::{BrokerConfig, RemoteConfig},
     controller::{
         TopicDefaults,
@@ -373,11 +374,11 @@ impl ConnectionSettings {
                     let (name, _) = listener.split_once("://")?;
                     Some((name.to_owned(), config.overrides(name).get(key)?.parse().ok()?))
                 })
-                .collect()
+                .collect_tree()
         };
         ConnectionSettings {
             failure_delay: Duration::from_millis(count("connection.failed.authentication.delay.ms") as u64),
-            count_by_host_max: config.connection_overrides().into_iter().flatten().collect(),
+            count_by_host_max: config.connection_overrides().into_iter().flatten().collect_tree(),
             count_by_listener_max: by_listener("max.connections"),
             rate_by_listener_max: by_listener("max.connection.creation.rate"),
             rate_max: count("max.connection.creation.rate"),

@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::types::{Mono, NodeId};
+use ottla_core::{
+    collect::CollectTree,
+    types::{Mono, NodeId},
+};
 use parking_lot::Mutex;
 
 /// How long a leader is reported to clients as unavailable after the connection to it is lost. By then either
@@ -60,7 +63,7 @@ impl Connectivity {
     /// Leaders that were lost less than `time` ago.
     pub(crate) fn lost_within(&self, now: Mono, time: Duration) -> BTreeSet<NodeId> {
         let lost = self.lost.lock();
-        lost.iter().filter(|(_, since)| now.since(**since) < time).map(|(leader, _)| *leader).collect()
+        lost.iter().filter(|(_, since)| now.since(**since) < time).map(|(leader, _)| *leader).collect_tree()
     }
 
     /// Records that the controller has fenced `node`.

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_core::{
+    collect::FromItems,
     controller::{
         Image, Sessions,
         demotion::{Demotions, Outcome},
@@ -159,7 +160,7 @@ impl<E: Env> Supervisor<E> {
     /// The time since each node's last fetch of the metadata.
     fn fetch_ages(&self) -> BTreeMap<NodeId, Duration> {
         let (voters, observers) = self.quorum.progress();
-        let mut heard = BTreeMap::from([(self.quorum.replica().node, Duration::ZERO)]);
+        let mut heard = BTreeMap::from_items([(self.quorum.replica().node, Duration::ZERO)]);
         for (node, ago) in
             voters.iter().chain(&observers).filter_map(|one| Some((one.replica.node, one.fetched_ago?)))
         {

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use ottla_core::{
+    collect::FromItems,
     controller::{Refusal, health::clear, health_changes::losses, health_view::HealthView, refuse},
     env::{Env, until},
     errors::ErrorCode,
@@ -105,7 +106,7 @@ async fn start_empty<E: Env>(
     let named = request
         .partitions
         .as_ref()
-        .map(|all| BTreeSet::from_iter(all.iter().map(|one| (&*one.topic, one.index))));
+        .map(|all| BTreeSet::from_items(all.iter().map(|one| (&*one.topic, one.index))));
     let mut lost = replicas.offline();
     lost.retain(|partition| {
         named.as_ref().is_none_or(|named| named.contains(&(partition.topic.as_str(), partition.index.0)))

@@ -10,6 +10,7 @@ use ottla_client::{
     },
 };
 use ottla_core::{
+    collect::CollectTree,
     controller::{Refusal, link_changes::SourceTopic, refuse},
     env::{Env, until},
     errors::ErrorCode,
@@ -160,7 +161,7 @@ async fn refuse_loop<E: Env>(
     topics: &[ProbedTopic],
 ) -> Result<(), Refusal> {
     let own: std::collections::BTreeMap<_, _> =
-        topics.iter().filter_map(|topic| Some((&*topic.name, image.topic(&topic.name)?.id))).collect();
+        topics.iter().filter_map(|topic| Some((&*topic.name, image.topic(&topic.name)?.id))).collect_tree();
     if own.is_empty() {
         return Ok(());
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_core::types::NodeId;
-use ottla_core::{controller::TopicImage, env::Env, errors::ErrorCode, types::Offset};
+use ottla_core::{collect::CollectTree, controller::TopicImage, env::Env, errors::ErrorCode, types::Offset};
 use ottla_net::{
     messages::generated::describe_tiers::{
         DescribeTiersRequest, DescribeTiersResponse,
@@ -52,12 +52,12 @@ impl<E: Env> TierReport<E> {
         self.reads.recheck().await;
         let (image, mut topics, mut looks) = (self.quorum.image(), Vec::new(), 0);
         let names: BTreeSet<Str> = match &request.topics {
-            Some(names) => names.iter().cloned().collect(),
+            Some(names) => names.iter().cloned().collect_tree(),
             None => image
                 .topics()
                 .filter(|t| self.remote.uploads(t))
                 .map(|t| Str::from(t.name.as_str()))
-                .collect(),
+                .collect_tree(),
         };
         for name in names {
             let (error, partitions) = match image.topic(&name) {

@@ -8,6 +8,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::CollectTree,
     controller::{NewTopic, Refusal, TopicImage},
     env::{Env, until},
     errors::ErrorCode,
@@ -75,7 +76,7 @@ fn new_topic(topic: &CreatableTopic) -> NewTopic {
 /// Names that stand more than once.
 pub(super) fn repeated<'a>(names: impl Iterator<Item = &'a Str>) -> BTreeSet<Str> {
     let mut seen = BTreeSet::new();
-    names.filter(|name| !seen.insert((*name).clone())).cloned().collect()
+    names.filter(|name| !seen.insert((*name).clone())).cloned().collect_tree()
 }
 
 /// The parts of a broker that the handlers of topics use.
@@ -296,9 +297,9 @@ impl<E: Env> TopicApis<'_, E> {
         asked: impl Iterator<Item = &'a (Option<Str>, Uuid)> + Clone,
     ) -> BTreeSet<Uuid> {
         let image = self.quorum.image();
-        let ids: BTreeSet<Uuid> = asked.clone().filter(|one| one.0.is_none()).map(|one| one.1).collect();
+        let ids: BTreeSet<Uuid> = asked.clone().filter(|one| one.0.is_none()).map(|one| one.1).collect_tree();
         let named = asked.filter_map(|one| Some(image.topic(one.0.as_deref()?)?.id));
-        named.filter(|id| ids.contains(id)).collect()
+        named.filter(|id| ids.contains(id)).collect_tree()
     }
 
     async fn delete_topic(

@@ -11,6 +11,7 @@ use ottla_client::{ClientError, link::Operation};
 use ottla_core::acl::{Acl, Permission, ResourceType};
 use ottla_core::{
     acl::{ANONYMOUS, EVERYONE},
+    collect::{CollectTree, FromItems},
     config::BrokerConfig,
     controller::{
         link_access::{SourceAccess, changes, differences, is_copied, unprotected},
@@ -81,7 +82,7 @@ async fn copy_from<E: Env>(link: &Link<E>, source: &Source<E>) -> Result<(), Str
     let mut due = changes(&image, &link.name, selections, &access);
     if due.iter().any(|(_, value)| value.is_none()) {
         // An entry that was added meanwhile may be newer than the source's response.
-        let due_before = BTreeSet::from_iter(changes(&before, &link.name, selections, &access));
+        let due_before = BTreeSet::from_items(changes(&before, &link.name, selections, &access));
         due.retain(|change| change.1.is_some() || due_before.contains(change));
     }
     let remaining = differences(&image, &link.name, selections, &access);
@@ -168,7 +169,7 @@ fn check_denials<'a>(config: &BrokerConfig, mut acls: impl Iterator<Item = &'a A
 async fn check_same_cluster<E: Env>(link: &Link<E>, source: &Source<E>) -> Result<(), String> {
     let image = link.common.replicas.image();
     let ids: BTreeMap<&str, Uuid> =
-        link.following(&image).map(|(topic, entry)| (topic.name.as_str(), entry.source_id())).collect();
+        link.following(&image).map(|(topic, entry)| (topic.name.as_str(), entry.source_id())).collect_tree();
     if ids.is_empty() {
         return Ok(());
     }
@@ -199,7 +200,7 @@ async fn users<E: Env>(
         Err(ClientError::Unsupported(_) | ClientError::Broker(ErrorCode::ClusterAuthorizationFailed, _)) => {
             BTreeSet::new()
         }
-        listed => listed?.into_keys().collect(),
+        listed => listed?.into_keys().collect_tree(),
     };
     let image = link.common.replicas.image();
     let acls = access

@@ -8,6 +8,7 @@ use ottla_client::{
     },
 };
 use ottla_core::{
+    collect::CollectTree,
     controller::{
         Refusal,
         link_changes::{LinkChange, LinkedPartition, SourceTopic, change_link_at},
@@ -85,7 +86,7 @@ fn change(request: &AlterLinkRequest) -> Result<LinkChange, Refusal> {
         partitions: topic.partition_count.max(0),
         end_offsets: topic.end_offsets.clone(),
         configs: topic.configs.as_ref().map(|all| {
-            all.iter().map(|config| (config.name.to_string(), config.value.to_string())).collect()
+            all.iter().map(|config| (config.name.to_string(), config.value.to_string())).collect_tree()
         }),
     };
     let (topics, partitions) = (request.topics.iter(), request.partitions.iter());

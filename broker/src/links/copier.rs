@@ -13,6 +13,7 @@ use ottla_client::{
     link::State,
 };
 use ottla_core::{
+    collect::CollectTree,
     env::{Env, until},
     errors::ErrorCode,
     types::{Mono, Offset},
@@ -133,7 +134,7 @@ impl<E: Env> Copier<'_, E> {
                 self.copies.insert(place, copy);
             }
         }
-        let ended: BTreeSet<&Place> = before.keys().chain(&new).collect();
+        let ended: BTreeSet<&Place> = before.keys().chain(&new).collect_tree();
         self.waiting.retain(|(_, place)| !ended.contains(place));
         for place in ended {
             self.reader.unassign(place);

@@ -9,6 +9,7 @@ use std::{
 use futures_util::future::join_all;
 use ottla_client::{ClientError, group_admin::OffsetsWithMetadata, link::State};
 use ottla_core::{
+    collect::{CollectTree, FromItems},
     controller::{Image, links::LinkedTopic},
     env::Env,
     errors::ErrorCode,
@@ -238,9 +239,9 @@ impl<'a, E: Env> Round<'a, E> {
             .filter(|((topic, _), offset)| {
                 self.followed(&image, topic).is_some_and(|entry| entry.id() == offset.topic_id)
             })
-            .collect();
+            .collect_tree();
         let mut change = Change { group: group.into(), coordinator, offsets: Vec::new(), is_invalid: false };
-        for key in BTreeSet::from_iter(theirs.keys().chain(ours.keys()).cloned()) {
+        for key in BTreeSet::from_items(theirs.keys().chain(ours.keys()).cloned()) {
             let Some(entry) = self.followed(&image, &key.0) else { continue };
             let (index, own) = (PartitionIndex(key.1), ours.get(&key));
             let truncated_at = own.and_then(|own| truncated_at(entry, index, own));
@@ -301,7 +302,7 @@ impl<'a, E: Env> Round<'a, E> {
     /// Leaves out the offsets in topics that the source has created again, which their partitions may not have noticed yet.
     async fn check_source_ids(&self, source: &Source<E>, changes: &mut [Change<E>]) -> Result<(), String> {
         let topics: BTreeSet<&str> =
-            changes.iter().flat_map(|change| &change.offsets).map(|(topic, ..)| &**topic).collect();
+            changes.iter().flat_map(|change| &change.offsets).map(|(topic, ..)| &**topic).collect_tree();
         if topics.is_empty() {
             return Ok(());
         }
@@ -312,7 +313,7 @@ impl<'a, E: Env> Round<'a, E> {
             .topics
             .iter()
             .filter_map(|topic| Some((topic.name.as_deref()?, topic.topic_id)))
-            .collect();
+            .collect_tree();
         let image = self.link.common.replicas.image();
         let is_current = |topic: &str| {
             self.followed(&image, topic).is_some_and(|entry| {
@@ -379,7 +380,7 @@ impl<'a, E: Env> Round<'a, E> {
                     .iter()
                     .filter(agrees)
                     .map(|p| ((p.topic.to_string(), p.index), p.end_offset))
-                    .collect(),
+                    .collect_tree(),
             );
         }
         self.ends.get_or_insert_default()

@@ -10,6 +10,7 @@ use ottla_client::{
     link::{KeyReport, Operation},
 };
 use ottla_core::{
+    collect::CollectTree,
     controller::links::Unverified,
     env::Env,
     types::{LeaderEpoch, Offset, Uuid},
@@ -200,7 +201,7 @@ impl<'a, E: Env> Lookups<'a, E> {
                 calls.push(self.source.client.topic_origin(topic));
             }
             let found: BTreeMap<_, _> =
-                topics.iter().zip(futures_util::future::join_all(calls).await).collect();
+                topics.iter().zip(futures_util::future::join_all(calls).await).collect_tree();
             for (place, (asker, ())) in asked {
                 let end = match &found[&place.0] {
                     Ok(origin) => origin

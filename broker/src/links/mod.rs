@@ -29,6 +29,7 @@ use ottla_client::{
     link::{Details, KeyReport},
 };
 use ottla_core::{
+    collect::CollectTree,
     controller::{Image, Refusal, refuse},
     env::Env,
     errors::ErrorCode,
@@ -58,7 +59,7 @@ impl<E: Env> Links<E> {
     pub(crate) fn settle(&self, image: &Image) {
         let (mut running, wanted) = (self.running.lock(), image.links().all());
         let ended: BTreeMap<_, _> =
-            running.extract_if(.., |name, link| wanted.get(name) != Some(&link.settings)).collect();
+            running.extract_if(.., |name, link| wanted.get(name) != Some(&link.settings)).collect_tree();
         ended.values().for_each(|link| link.stopping.cancel());
         for (name, settings) in wanted {
             let start = || {

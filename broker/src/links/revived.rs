@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use ottla_client::ClientError;
 use ottla_core::{
     acl::{Acl, AclFilter, Permission, ResourceType},
+    collect::{CollectTree, FromItems},
     controller::link_access::is_copied,
     env::Env,
     errors::ErrorCode,
@@ -51,7 +52,7 @@ pub(super) async fn find<E: Env>(link: &Link<E>) -> Vec<String> {
         Err(ClientError::Broker(ErrorCode::SecurityDisabled, _)) => return Vec::new(),
         Err(e) => return vec![format!("grants that cannot be compared ({})", source.explain(&e))],
     };
-    let holders = BTreeSet::from_iter(grants.iter().filter_map(|acl| acl.principal.strip_prefix("User:")));
+    let holders = BTreeSet::from_items(grants.iter().filter_map(|acl| acl.principal.strip_prefix("User:")));
     let deleted = holders
         .into_iter()
         .filter(|user| image.access().users().contains_key(*user) && !users.contains(*user));
@@ -68,5 +69,5 @@ pub(super) async fn find<E: Env>(link: &Link<E>) -> Vec<String> {
 
 async fn read_source<E: Env>(source: &Source<E>) -> Result<(BTreeSet<Acl>, BTreeSet<String>), ClientError> {
     let acls = source.client.describe_acls(&AclFilter::default()).await?;
-    Ok((acls.into_iter().collect(), source.client.list_users().await?.into_keys().collect()))
+    Ok((acls.into_iter().collect_tree(), source.client.list_users().await?.into_keys().collect_tree()))
 }

@@ -10,6 +10,7 @@ use ottla_client::{
     offsets::LATEST,
 };
 use ottla_core::{
+    collect::CollectTree,
     controller::{link_access::SourceAccess, link_changes::SourceTopic, links::LinkSettings},
     env::Env,
     errors::ErrorCode,
@@ -160,7 +161,7 @@ impl<E: Env> Source<E> {
         }
         let unlisted = ClientError::Broker(ErrorCode::UnknownTopicOrPartition, String::new());
         let listed: std::collections::BTreeSet<&str> =
-            listed.iter().filter_map(|topic| topic.name.as_deref()).collect();
+            listed.iter().filter_map(|topic| topic.name.as_deref()).collect_tree();
         missing.extend(
             names
                 .iter()

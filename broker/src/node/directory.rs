@@ -8,6 +8,7 @@
 use std::{collections::BTreeMap, io};
 
 use ottla_core::{
+    collect::CollectTree,
     config::{BrokerConfig, ZOOKEEPER, parse_properties, print_property},
     env::{
         Disk, Env, OpenMode,
@@ -61,7 +62,7 @@ pub(super) const RESTORED: &str = "ottla.restored";
 pub(super) const SECONDARY: &str = "ottla.secondary";
 
 pub(super) fn parse_meta(file: &[u8]) -> Option<BTreeMap<String, String>> {
-    Some(parse_properties(str::from_utf8(file).ok()?).ok()?.into_iter().collect())
+    Some(parse_properties(str::from_utf8(file).ok()?).ok()?.into_iter().collect_tree())
 }
 
 /// Whether a directory with these names has no data.
@@ -237,7 +238,7 @@ pub(crate) fn find_directory<D: Disk>(
     };
     let text = String::from_utf8(found).map_err(|_| damaged())?;
     let values: BTreeMap<String, String> =
-        parse_properties(&text).map_err(|_| damaged())?.into_iter().collect();
+        parse_properties(&text).map_err(|_| damaged())?.into_iter().collect_tree();
     if values.contains_key(SECONDARY) {
         return Err(StartError::Refused(format!(
             "log.dirs: {dir} is one of several directories of its node, and lacks the metadata: list all of them"

@@ -3,9 +3,12 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use ottla_core::env::{
-    Disk, Env,
-    disk::{read_file, replace_file},
+use ottla_core::{
+    collect::FromItems,
+    env::{
+        Disk, Env,
+        disk::{read_file, replace_file},
+    },
 };
 
 use crate::storage::partition::Partition;
@@ -34,7 +37,7 @@ pub(super) async fn store<E: Env>(disk: &E::Disk, all: &[Arc<Partition<E>>]) {
 pub(super) fn load<E: Env>(disk: &E::Disk, candidates: &[Arc<Partition<E>>]) {
     let Ok(Some(bytes)) = read_file(disk, FILE) else { return };
     if disk.remove(FILE).is_ok() {
-        let lines = BTreeSet::from_iter(bytes.split_inclusive(|byte| *byte == b'\n'));
+        let lines = BTreeSet::from_items(bytes.split_inclusive(|byte| *byte == b'\n'));
         candidates
             .iter()
             .filter(|partition| lines.contains(line(partition).as_bytes()))

@@ -35,7 +35,7 @@ use std::{
     sync::{Arc, atomic::Ordering::Relaxed},
 };
 
-use ottla_core::{acl::Policy, share::state::ShareStates, types::Mono};
+use ottla_core::{acl::Policy, collect::CollectTree, share::state::ShareStates, types::Mono};
 use ottla_core::{
     env::Env,
     share::{
@@ -117,7 +117,7 @@ impl<E: Env> Queues<E> {
         if queues.is_empty() {
             return;
         }
-        let changed: BTreeSet<PartitionId> = changed.iter().map(|partition| partition.id()).collect();
+        let changed: BTreeSet<PartitionId> = changed.iter().map(|partition| partition.id()).collect_tree();
         for queue in queues {
             if changed.contains(&queue.key.partition) {
                 match self.table.led(queue.key.partition) {

@@ -8,6 +8,7 @@ use std::{collections::BTreeSet, io, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::{
+    collect::CollectTree,
     controller::records::Record,
     env::{Chunk, Env, Network, OutQueue, Stream, until},
     raft::{ReplicaKey, VoterEndpoint},
@@ -62,7 +63,7 @@ impl<E: Env> Quorum<E> {
         }
         let named = members.voters.get(self.node).into_iter().flat_map(|voter| &voter.endpoints);
         let mut places: BTreeSet<String> =
-            named.chain(&self.members.own).map(VoterEndpoint::address).collect();
+            named.chain(&self.members.own).map(VoterEndpoint::address).collect_tree();
         // Ask the other nodes too: the log may be older than this node's move to another address.
         for contact in self.members.contacts() {
             let Some(answer) = self.describe(&contact).await else { continue };

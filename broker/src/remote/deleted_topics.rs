@@ -13,6 +13,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::CollectTree,
     controller::{health_view::HealthView, store},
     env::{Env, until},
     health::{Condition, Severity},
@@ -135,7 +136,7 @@ impl<E: Env> DeletedTopics<E> {
         let (Common { env, channel, clock, .. }, bucket) = (&self.common, &self.access.bucket);
         self.access.writable().await?;
         let folders = bucket.list_folders(keys::TOPICS).await.inspect_err(|error| self.access.note(error))?;
-        let mut topics: BTreeSet<Uuid> = folders.iter().filter_map(|name| name.parse().ok()).collect();
+        let mut topics: BTreeSet<Uuid> = folders.iter().filter_map(|name| name.parse().ok()).collect_tree();
         found(&topics);
         let is_unknown = |topic: &Uuid| channel.quorum.image().topic_by_id(*topic).is_none();
         topics.retain(|topic| is_unknown(topic) && !emptied.contains(topic));

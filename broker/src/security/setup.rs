@@ -5,6 +5,7 @@ use std::sync::Arc;
 use ottla_client::Security;
 use ottla_core::{
     acl::{ANONYMOUS, NODE_PRINCIPAL, Policy},
+    collect::CollectTree,
     config::{BrokerConfig, Override, default_of},
     controller::{access::credential_record, records::Record},
     env::{ReadFile, net::is_loopback},
@@ -296,7 +297,7 @@ impl NodeSecurity {
                 expiry.subject
             ))
         })
-        .collect()
+        .collect_tree()
     }
 }
 

@@ -3,7 +3,11 @@
 use std::collections::BTreeMap;
 
 use ottla_client::Security;
-use ottla_core::{config::BrokerConfig, env::ReadFile};
+use ottla_core::{
+    collect::{CollectTree, FromItems},
+    config::BrokerConfig,
+    env::ReadFile,
+};
 use ottla_security::{Protocol, sasl::Mechanism, tls::own_trust};
 
 use super::{listener::ListenerSecurity, setup::NodeSecurity};
@@ -100,8 +104,8 @@ fn trust(
     files: ReadFile<'_>,
 ) -> Result<BTreeMap<String, String>, String> {
     const USER_CLAIM: &str = "sasl.oauthbearer.sub.claim.name";
-    let own: BTreeMap<&str, &str> = config.all_given().chain(config.overrides(&listener.name)).collect();
-    let mut trust = BTreeMap::from([("security.protocol".to_owned(), listener.protocol.to_string())]);
+    let own: BTreeMap<&str, &str> = config.all_given().chain(config.overrides(&listener.name)).collect_tree();
+    let mut trust = BTreeMap::from_items([("security.protocol".to_owned(), listener.protocol.to_string())]);
     if listener.protocol.has_tls() {
         let stores = ["ssl.truststore.location", "ssl.truststore.certificates"];
         let has_store = stores.iter().any(|key| own.get(key).is_some_and(|value| !value.trim().is_empty()));

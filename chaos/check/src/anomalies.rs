@@ -8,6 +8,8 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use ottla_base::collect::CollectTree;
+
 use crate::history::Outcome;
 
 /// An acknowledged record that is not where it was acknowledged.
@@ -26,7 +28,7 @@ pub struct Missing {
 ///
 /// A record that a consumer has read counts as acknowledged at that offset.
 pub fn missing<V: Ord>(sent: impl IntoIterator<Item = (V, Outcome)>, stored: &[(i64, V)]) -> Vec<Missing> {
-    let values = LazyCell::new(|| stored.iter().map(|(_, value)| value).collect::<BTreeSet<&V>>());
+    let values = LazyCell::new(|| stored.iter().map(|(_, value)| value).collect_tree::<BTreeSet<&V>>());
     let mut found = Vec::new();
     for (record, (value, outcome)) in sent.into_iter().enumerate() {
         let Outcome::Acknowledged(offset) = outcome else { continue };
@@ -71,7 +73,7 @@ pub enum Misplacement {
 /// Compares the records that one producer has sent to a partition, in their order, with its stored records. Each result has the index
 /// of a stored record. A refused record that is also repeated or reordered has two results.
 pub fn misplaced<V: Ord>(sent: &[(V, Outcome)], stored: &[(i64, V)]) -> Vec<(usize, Misplacement)> {
-    let records: BTreeMap<&V, usize> = sent.iter().map(|(value, _)| value).zip(0..).collect();
+    let records: BTreeMap<&V, usize> = sent.iter().map(|(value, _)| value).zip(0..).collect_tree();
     let mut first_copies: Vec<Option<usize>> = vec![None; sent.len()];
     let (mut latest, mut found) = (0, Vec::new());
     for (position, (_, value)) in stored.iter().enumerate() {

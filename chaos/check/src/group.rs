@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::collect::CollectTree;
 use ottla_client::{assignor::Partitions, group::Protocol, group_admin::Offsets};
 
 use crate::workload::MemberPlan;
@@ -89,7 +90,7 @@ pub fn check(history: &[(usize, Told)], kept: &Kept, members: &[MemberPlan]) -> 
     let generations: BTreeSet<i32> = history
         .iter()
         .filter_map(|(_, told)| if let Told::Owns(generation, _) = told { Some(*generation) } else { None })
-        .collect();
+        .collect_tree();
     Ok(Seen { generations: generations.len() as u64, commits: acknowledged })
 }
 

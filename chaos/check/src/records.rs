@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::collect::CollectTree;
+
 use crate::{
     anomalies::{self, Misplacement, Missing},
     history::{ClientHistory, Contents, Outcome, Sent, name},
@@ -36,7 +38,7 @@ impl Misplaced {
     /// Adds the records of a client.
     pub fn count(&mut self, client: &ClientHistory, contents: &Contents) {
         let sent: BTreeMap<&[u8], usize> =
-            client.records.iter().map(|sent| &sent.value[..]).zip(0..).collect();
+            client.records.iter().map(|sent| &sent.value[..]).zip(0..).collect_tree();
         let stored = contents.get(&client.partition).map_or(&[][..], |stored| stored);
         let mut seen = BTreeSet::new();
         for (offset, value) in stored {
@@ -96,8 +98,8 @@ fn torn(clients: &[ClientHistory], contents: &Contents) -> Option<String> {
     clients.iter().flat_map(|client| &client.records).find_map(|sent| sent.transaction)?;
     let stored: BTreeMap<i32, BTreeSet<&[u8]>> = contents
         .iter()
-        .map(|(partition, records)| (*partition, records.iter().map(|(_, value)| &value[..]).collect()))
-        .collect();
+        .map(|(partition, records)| (*partition, records.iter().map(|(_, value)| &value[..]).collect_tree()))
+        .collect_tree();
     let mut records: Vec<(u64, &Sent, bool)> = Vec::new();
     for client in clients {
         let first = contents.get(&client.partition).and_then(|records| records.first());

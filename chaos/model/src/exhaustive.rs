@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use ottla_core::collect::FromItems;
+
 use crate::{
     bounds::Bounds,
     fingerprint::fingerprint,
@@ -61,7 +63,7 @@ pub(crate) fn search<M: Machine>(
     is_over: &mut dyn FnMut() -> bool,
 ) -> Result<End, String> {
     let initial = M::new(bounds)?;
-    let mut seen = BTreeSet::from([fingerprint(&initial)]);
+    let mut seen = BTreeSet::from_items([fingerprint(&initial)]);
     let (mut edges, mut path) = (vec![Edge { parent: 0, choice: 0 }], vec![Visit::new(0, initial)]);
     let (mut number, mut level_end, mut notes) = (0, 1, Notes::default());
     report.states = 1;

@@ -6,6 +6,7 @@ use ottla_admin::{
     shape::{self, Shape},
     words::counted,
 };
+use ottla_core::collect::CollectTree;
 
 use crate::{
     fault::{Fault, Target},
@@ -107,7 +108,7 @@ impl Cluster {
             }
         }
         let read = shape.quorum.as_ref().map(|quorum| &quorum.voters);
-        for id in supplied.voters.as_ref().or(read).into_iter().flatten().collect::<BTreeSet<_>>() {
+        for id in supplied.voters.as_ref().or(read).into_iter().flatten().collect_tree::<BTreeSet<_>>() {
             let is_missing = shape.quorum.as_ref().is_some_and(|quorum| quorum.missing.contains(id));
             let voter = nodes.entry(*id).and_modify(|broker: &mut Node| broker.roles = Roles::Both);
             voter.or_insert_with(|| node(Roles::Controller, None, is_missing));
@@ -198,7 +199,7 @@ impl Cluster {
     }
 
     pub(crate) fn racks(&self) -> BTreeSet<&str> {
-        self.nodes.values().filter_map(|node| node.rack.as_deref()).collect()
+        self.nodes.values().filter_map(|node| node.rack.as_deref()).collect_tree()
     }
 
     /// Whether no fault hits a node.
@@ -224,7 +225,7 @@ impl Cluster {
         settings: Settings,
     ) -> Result<Partition, String> {
         let is_broker = |id: &i32| self.nodes.get(id).is_some_and(|node| node.roles.is_broker());
-        let distinct: BTreeSet<i32> = read.replicas.iter().copied().filter(is_broker).collect();
+        let distinct: BTreeSet<i32> = read.replicas.iter().copied().filter(is_broker).collect_tree();
         let mut named =
             read.in_sync.iter().chain(&read.eligible).chain((0 <= read.leader).then_some(&read.leader));
         if distinct.is_empty()
@@ -337,7 +338,7 @@ impl Unknown {
         }
         let concerns_all = !sentences.is_empty();
         let names = |is_named: &dyn Fn(&shape::Topic) -> bool| -> BTreeSet<String> {
-            shape.topics.iter().filter(|topic| is_named(topic)).map(|topic| topic.name.clone()).collect()
+            shape.topics.iter().filter(|topic| is_named(topic)).map(|topic| topic.name.clone()).collect_tree()
         };
         let mut topics = names(&|topic: &shape::Topic| supplied.settings_of(topic).is_none());
         if !topics.is_empty() {

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, ops::RangeInclusive};
 
+use ottla_core::collect::CollectTree;
 use serde::{Deserialize, Serialize};
 
 /// The session timeouts that can be simulated, in milliseconds.
@@ -147,7 +148,7 @@ impl Plan {
     /// The replicas of a partition whose state passes a test.
     pub(crate) fn replicas_that(&self, partition: &Partition, passes: fn(State) -> bool) -> BTreeSet<i32> {
         let replicas = partition.replicas.iter().copied();
-        replicas.filter(|id| self.node(*id).is_some_and(|node| passes(node.state))).collect()
+        replicas.filter(|id| self.node(*id).is_some_and(|node| passes(node.state))).collect_tree()
     }
 
     /// Whether any fault hits a node.
@@ -191,7 +192,7 @@ impl Plan {
             partition.replicas.iter().map(|id| self.node(*id).filter(|node| node.roles.is_broker()));
         let brokers: Vec<&Node> = brokers.collect::<Option<_>>().ok_or("a replica is on no broker")?;
         let first = brokers.first().ok_or("it has no replicas")?.state;
-        if partition.replicas.iter().collect::<BTreeSet<_>>().len() < brokers.len() {
+        if partition.replicas.iter().collect_tree::<BTreeSet<_>>().len() < brokers.len() {
             return Err("two replicas are on one broker");
         }
         let has_leader = brokers.iter().any(|node| node.state == State::Up);

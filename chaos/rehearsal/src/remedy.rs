@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_core::collect::CollectTree;
+
 use crate::{
     cluster::{Cluster, Fate, Partition},
     effect::Effect,
@@ -70,7 +72,7 @@ pub(crate) struct Advisor<'a> {
 
 impl<'a> Advisor<'a> {
     pub(crate) fn new(cluster: &'a Cluster, partitions: &[Partition], quorum_stops: bool) -> Advisor<'a> {
-        let mut load: BTreeMap<i32, usize> = cluster.nodes.keys().map(|id| (*id, 0)).collect();
+        let mut load: BTreeMap<i32, usize> = cluster.nodes.keys().map(|id| (*id, 0)).collect_tree();
         for (id, _) in partitions.iter().flat_map(|partition| &partition.replicas) {
             *load.entry(*id).or_default() += 1;
         }
@@ -221,7 +223,7 @@ impl<'a> Advisor<'a> {
     /// The broker for a further replica: one in a rack that has none yet, and then the one with the fewest replicas.
     fn best_broker(&self, partition: &Partition) -> Option<i32> {
         let rack = |id: i32| self.cluster.nodes[&id].rack.as_deref();
-        let racks: BTreeSet<Option<&str>> = partition.replicas.iter().map(|(id, _)| rack(*id)).collect();
+        let racks: BTreeSet<Option<&str>> = partition.replicas.iter().map(|(id, _)| rack(*id)).collect_tree();
         let free =
             self.cluster.spared_brokers().filter(|id| partition.replicas.iter().all(|(own, _)| own != id));
         free.min_by_key(|id| (racks.contains(&rack(*id)), self.load[id]))

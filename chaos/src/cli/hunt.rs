@@ -17,7 +17,10 @@ use ottla_chaos::{
     report::report,
     run::{FAULT_NAMES, Spent, run},
 };
-use ottla_core::situations::{FAULTS, Reached, Situation};
+use ottla_core::{
+    collect::CollectTree,
+    situations::{FAULTS, Reached, Situation},
+};
 
 use ottla_sim::world::Counts;
 
@@ -276,7 +279,7 @@ impl Hunt {
             let told = serde_json::json!({
                 "stopped": total.was_stopped, "runs": runs, "skipped": total.skipped, "faults": total.faults,
                 "coverage_columns": self.coverage.then_some(FAULT_NAMES),
-                "coverage": self.coverage.then(|| sentences.zip(counts).collect::<BTreeMap<_, _>>()),
+                "coverage": self.coverage.then(|| sentences.zip(counts).collect_tree::<BTreeMap<_, _>>()),
                 "seeds": total.progress.runs, "failed": total.progress.failed, "acknowledged": acknowledged,
                 "simulated_seconds": simulated, "real_seconds": real, "commit": *COMMIT, "version": VERSION,
                 "faults_missed": total.missed, "faults_softened": total.softened,

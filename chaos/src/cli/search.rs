@@ -14,6 +14,7 @@ use std::{
 use clap::Args;
 use ottla_chaos::{Plan, Verdict, run, search::Corpus};
 use ottla_chaos_scenarios::{Scenario, find};
+use ottla_core::collect::CollectTree;
 
 use super::{
     COMMIT, VERSION, build, exit_code, explain, in_parallel, is_over_after, json, keep_failure, sentence,
@@ -113,7 +114,7 @@ impl Search {
             let told = serde_json::json!({
                 "commit": *COMMIT, "version": VERSION, "runs": runs, "runs_failed": failed, "probes": probes.len(), "new_probes": new,
                 "corpus_runs": corpus.runs(), "simulated_seconds": simulated, "real_seconds": real,
-                "coverage": self.coverage.then(|| probes.iter().copied().collect::<std::collections::BTreeMap<_, _>>()),
+                "coverage": self.coverage.then(|| probes.iter().copied().collect_tree::<std::collections::BTreeMap<_, _>>()),
             });
             println!("{told}");
         } else {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::{
+    collect::CollectTree,
     env::disk::parent,
     group::records::Record as GroupRecord,
     record::{
@@ -225,7 +226,7 @@ fn appends<'a>(journal: &'a [Entry], hosts: &str) -> Vec<Append<'a>> {
         }
     }
     let chain = |head: usize| std::iter::successors(Some(head), |at| all[*at].previous);
-    let kept: BTreeSet<usize> = heads.into_values().flat_map(chain).collect();
+    let kept: BTreeSet<usize> = heads.into_values().flat_map(chain).collect_tree();
     kept.into_iter().for_each(|at| all[at].is_kept = true);
     all
 }

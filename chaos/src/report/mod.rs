@@ -29,6 +29,7 @@ pub use step::{Kind, Step};
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_chaos_run::LOOK;
+use ottla_core::collect::CollectTree;
 use serde::Serialize;
 
 use self::step::{Cause, Story};
@@ -109,7 +110,8 @@ pub fn report(plan: &Plan, replay: &str) -> Page {
     let mut lanes: Vec<&str> = journal.iter().filter(is_lane).map(|entry| &*entry.node).collect();
     lanes.sort_unstable_by_key(|lane| (order(lane), lane.len(), *lane));
     lanes.dedup();
-    let lane_of: BTreeMap<&str, usize> = lanes.iter().enumerate().map(|(at, lane)| (*lane, at)).collect();
+    let lane_of: BTreeMap<&str, usize> =
+        lanes.iter().enumerate().map(|(at, lane)| (*lane, at)).collect_tree();
     let topics: Vec<&str> = observed.moments.keys().map(String::as_str).chain([quorum::TOPIC]).collect();
     let violation = verdict.violation.as_deref().unwrap_or_default();
     let sentence = verdict.violation.as_ref().or(verdict.misplaced.first.as_ref()).map_or("", |text| text);

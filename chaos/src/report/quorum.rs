@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_core::record::varint::read_unsigned;
+use ottla_core::{collect::CollectTree, record::varint::read_unsigned};
 
 use super::{
     copies::{Copy, copies},
@@ -85,7 +85,7 @@ pub(super) fn story(violation: &str, culprit: &Culprit, journal: &[Entry]) -> Op
     life.extend(votes.into_iter().map(|vote| vote.step));
     // Only the steps of the nodes that are involved are shown. Any leader is.
     let guilty = cause.iter().flat_map(|cause| &cause.steps).map(|step| step.node.clone());
-    let involved: BTreeSet<String> = guilty.chain(named_nodes(violation)).collect();
+    let involved: BTreeSet<String> = guilty.chain(named_nodes(violation)).collect_tree();
     life.retain(|step| involved.is_empty() || involved.contains(&step.node));
     life.extend(leaders.into_iter().map(|(_, step)| step));
     Some(Story::new("the quorum", life, cause))

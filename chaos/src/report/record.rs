@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_chaos_run::{TOPIC, record_name};
+use ottla_core::collect::CollectTree;
 
 use super::{
     copies::{Copy, copies},
@@ -103,7 +104,7 @@ impl Record<'_> {
     fn lost(&self) -> Option<Cause> {
         let copies = self.promised();
         // A node that has written the record twice counts with its last copy.
-        let last: BTreeMap<&str, &Copy> = copies.iter().map(|copy| (copy.node(), *copy)).collect();
+        let last: BTreeMap<&str, &Copy> = copies.iter().map(|copy| (copy.node(), *copy)).collect_tree();
         let promise = self.acknowledgement.clone().or(self.commit.clone())?;
         if last.is_empty() || last.values().any(|copy| copy.removal.is_empty()) {
             return None;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{env::ReadFile, properties::decode_text, secret::Secret};
+use crate::{collect::CollectTree, env::ReadFile, properties::decode_text, secret::Secret};
 
 /// The environment variable in which Kafka's scripts pass options to the JVM.
 pub const VARIABLE: &str = "KAFKA_OPTS";
@@ -91,7 +91,7 @@ impl File {
         let properties: BTreeMap<&str, &str> = jvm_options
             .split_whitespace()
             .filter_map(|option| option.strip_prefix("-D")?.split_once('='))
-            .collect();
+            .collect_tree();
         let Some(location) = properties.get(FILE_PROPERTY) else { return Ok(None) };
         // A second `=` only turns off Java's other login files.
         let location = location.trim_start_matches('=');

@@ -4,6 +4,7 @@
 //! rebuild them. `ottla-core` re-exports every module.
 
 pub mod acl;
+pub mod collect;
 pub mod env;
 pub mod errors;
 pub mod jaas;

@@ -1,7 +1,7 @@
 //! Values that a settings file takes from elsewhere: `${env:DATA_DIR}`, with `config.providers=env` (KIP-297).
 
-use crate::env::ReadFile;
 use crate::properties::{decode_text, parse_properties};
+use crate::{collect::CollectTree, env::ReadFile};
 use std::collections::BTreeMap;
 
 /// The providers that a settings file names.
@@ -46,7 +46,7 @@ impl<'a> Providers<'a> {
         let names = value("config.providers").unwrap_or_default().split(',').map(str::trim);
         let class = |name| value(&format!("config.providers.{name}.class")).unwrap_or_default();
         Providers {
-            classes: names.filter(|n| !n.is_empty()).map(|n| (n, class(n))).collect(),
+            classes: names.filter(|n| !n.is_empty()).map(|n| (n, class(n))).collect_tree(),
             environment,
             files,
         }

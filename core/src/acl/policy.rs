@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::index::Requester;
-use crate::types::NodeId;
+use crate::{collect::CollectTree, types::NodeId};
 
 /// The setting that binds node ids to principals.
 pub const NODE_PRINCIPAL: &str = "ottla.node.principal";
@@ -25,7 +25,7 @@ impl Policy {
         Policy {
             is_enforced: !get("authorizer.class.name").is_empty(),
             // Distinguished names contain commas.
-            super_users: get("super.users").split(';').map(|user| user.trim().to_owned()).collect(),
+            super_users: get("super.users").split(';').map(|user| user.trim().to_owned()).collect_tree(),
             allows_without_acl: get("allow.everyone.if.no.acl.found").eq_ignore_ascii_case("true"),
             node_principal: get(NODE_PRINCIPAL).split_once("{id}").map(|(a, b)| (a.into(), b.into())),
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{BrokerConfig, Kind, Setting, broker_setting};
+use crate::collect::CollectTree;
 
 /// The prefix of a listener's settings.
 pub(super) const PREFIX: &str = "listener.name.";
@@ -71,6 +72,6 @@ impl BrokerConfig {
         let own = |(name, value)| {
             Some((Override::parse(name).filter(|found| found.is_for(scope))?.setting.name, value))
         };
-        self.all_given().filter_map(own).collect()
+        self.all_given().filter_map(own).collect_tree()
     }
 }

@@ -12,7 +12,7 @@ use super::{
     slips::slip,
     unknown::{NO_SUCH, is_meant_to_protect, is_near_miss, unknown},
 };
-use crate::env::ReadFile;
+use crate::{collect::CollectTree, env::ReadFile};
 
 /// The prefix of the environment's variables.
 pub const VARIABLE_PREFIX: &str = "OTTLA_";
@@ -58,7 +58,7 @@ impl BrokerConfig {
     ) -> Read {
         let mut config = BrokerConfig::default();
         let (mut warnings, mut mistakes) = (Vec::new(), Vec::new());
-        let environment: BTreeMap<String, String> = environment.into_iter().collect();
+        let environment: BTreeMap<String, String> = environment.into_iter().collect_tree();
         if let Some((file, bytes)) = file {
             config.read_file(file, bytes, &environment, files, &mut warnings, &mut mistakes);
         }
@@ -137,7 +137,7 @@ impl BrokerConfig {
             variable if environment.contains_key(&variable) => variable,
             _ => file.map_or("the environment", |(file, _)| file).to_owned(),
         };
-        let origins = config.all_given().map(|(name, _)| (name.to_owned(), origin(name))).collect();
+        let origins = config.all_given().map(|(name, _)| (name.to_owned(), origin(name))).collect_tree();
         Read { config, warnings, mistakes, origins }
     }
 
@@ -160,7 +160,7 @@ impl BrokerConfig {
         if found.is_empty() {
             warnings.push(format!("--config {file}: it has no settings"));
         }
-        let last: BTreeMap<&str, usize> = found.iter().map(|(name, _)| name.as_str()).zip(0..).collect();
+        let last: BTreeMap<&str, usize> = found.iter().map(|(name, _)| name.as_str()).zip(0..).collect_tree();
         let mut strange = Vec::new();
         let providers = Providers::new(&found, environment, files);
         for (at, (name, value)) in found.iter().enumerate() {
@@ -219,7 +219,7 @@ impl BrokerConfig {
         mistakes: &mut Vec<String>,
     ) {
         let settings = kafka::BROKER.iter().chain(kafka::NEWER_BROKER).chain(OTTLA_BROKER);
-        let names: BTreeMap<String, &str> = settings.map(|s| (variable(s.name), s.name)).collect();
+        let names: BTreeMap<String, &str> = settings.map(|s| (variable(s.name), s.name)).collect_tree();
         for (variable, value) in environment {
             // Images of Kafka read them under these names.
             let of_kafka = variable.strip_prefix("KAFKA_CFG_").or_else(|| variable.strip_prefix("KAFKA_"));

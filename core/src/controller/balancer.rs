@@ -14,6 +14,7 @@ use super::{
     records::Record,
 };
 use crate::{
+    collect::{CollectTree, FromItems},
     health::{
         Condition, Severity,
         directory::DirState,
@@ -275,11 +276,11 @@ impl Balancer {
         let rooms = usage().filter_map(|(node, dirs)| {
             Some((node, dirs.iter().map(|dir| settings.usable_bytes(dir)).max()?))
         });
-        let free = BTreeMap::from_iter(
+        let free = BTreeMap::from_items(
             rooms.filter(|(node, room)| *room > 0 && !is_demoted(*node) && !image.is_cordoned(NodeId(*node))),
         );
-        let racks = image.brokers().map(|broker| (broker.node.0, broker.rack.clone())).collect();
-        let mut plan = Plan::new(racks, free.keys().copied().collect(), planned);
+        let racks = image.brokers().map(|broker| (broker.node.0, broker.rack.clone())).collect_tree();
+        let mut plan = Plan::new(racks, free.keys().copied().collect_tree(), planned);
         plan.free = free;
 
         let mut batch = Batch {

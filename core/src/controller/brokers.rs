@@ -28,6 +28,7 @@ use super::{
     sessions::{PreviousProcess, Sessions},
 };
 use crate::{
+    collect::CollectTree,
     errors::ErrorCode,
     planted,
     types::{BrokerEpoch, Mono, NodeId, Uuid},
@@ -63,7 +64,7 @@ impl Registration {
     /// because there is no other to compare it with.
     fn replica_states(&self) -> impl Fn(&TopicImage, i32) -> Doubt {
         let places = |named: &[(Uuid, Vec<i32>)]| -> BTreeSet<(Uuid, i32)> {
-            named.iter().flat_map(|(id, indexes)| indexes.iter().map(|index| (*id, *index))).collect()
+            named.iter().flat_map(|(id, indexes)| indexes.iter().map(|index| (*id, *index))).collect_tree()
         };
         let (damaged, in_doubt) = (places(&self.damaged), places(&self.in_doubt));
         move |topic, index| {

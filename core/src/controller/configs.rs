@@ -13,6 +13,7 @@ use super::{
     version::{check_share_format, check_topic_setting, finalized},
 };
 use crate::{
+    collect::CollectTree,
     config::{self, BrokerConfig, Kind, Setting},
     errors::ErrorCode,
     limits::STRING_LENGTH_MAX_BYTES,
@@ -151,7 +152,7 @@ pub fn replace_configs(
     configs: &[(String, String)],
 ) -> Result<Vec<Record>, Refusal> {
     let own = subject.configs(image).into_iter().flat_map(BTreeMap::keys);
-    let mut values: Values = own.map(|name| (name.clone(), None)).collect();
+    let mut values: Values = own.map(|name| (name.clone(), None)).collect_tree();
     values.extend(configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))));
     record(image, subject, values)
 }
@@ -269,7 +270,7 @@ fn record_topic(image: &Image, topic: &str, values: Values) -> Result<Vec<Record
         let value = value.map(|value| config::canonical_topic_value(&name, &value));
         (name, value)
     };
-    let values: Values = values.into_iter().map(canonical).collect();
+    let values: Values = values.into_iter().map(canonical).collect_tree();
     for (name, value) in &values {
         // Validate only changed values: an earlier release may have accepted ones that are now invalid, and
         // deleting an unknown setting has no effect.
@@ -335,7 +336,7 @@ fn record_broker(image: &Image, node: Option<NodeId>, values: Values) -> Result<
     }
     let trimmed = values.into_iter().map(|(name, value)| (name, value.map(|value| value.trim().to_owned())));
     let name = node.map_or(String::new(), |node| node.to_string());
-    let records = changed(BROKER, &name, image.broker_configs(node), trimmed.collect());
+    let records = changed(BROKER, &name, image.broker_configs(node), trimmed.collect_tree());
     if records.is_empty() {
         return Ok(records);
     }

@@ -26,6 +26,7 @@ use super::{
     records::Record,
 };
 use crate::{
+    collect::{CollectTree, FromItems},
     health::{
         report::{Latencies, Report},
         verdict::{Action, Suspect, Symptom, Verdict},
@@ -136,7 +137,7 @@ impl Demotions {
             };
             (broker.node.0, evidence)
         });
-        let diagnosis = Diagnosis { brokers: evidence.collect(), limit_ms: settings.limit_ms };
+        let diagnosis = Diagnosis { brokers: evidence.collect_tree(), limit_ms: settings.limit_ms };
         let findings = diagnosis.findings();
         let is_cut_off = health.demotions().any(|(suspect, _)| {
             suspect.is_broker()
@@ -149,7 +150,7 @@ impl Demotions {
             health.epoch_of(suspect) == Some(history.epoch)
         });
         let mut outcome = Outcome { is_cut_off, ..Outcome::default() };
-        for suspect in BTreeSet::from_iter(findings.keys().chain(image.health.verdicts.keys())) {
+        for suspect in BTreeSet::from_items(findings.keys().chain(image.health.verdicts.keys())) {
             let old = image.health.verdicts.get(suspect);
             let new = health.epoch_of(suspect).and_then(|epoch| {
                 let begin =

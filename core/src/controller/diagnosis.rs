@@ -2,10 +2,13 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use crate::health::{
-    meter::Latency,
-    report::{Latencies, PeerLatency},
-    verdict::{Suspect, Symptom},
+use crate::{
+    collect::CollectTree,
+    health::{
+        meter::Latency,
+        report::{Latencies, PeerLatency},
+        verdict::{Suspect, Symptom},
+    },
 };
 
 /// A suspect is an outlier if its delay is at least this multiple of its peers' delay.
@@ -79,7 +82,7 @@ impl Diagnosis<'_> {
                 *compared.entry((suspect.node, suspect.peer)).or_insert_with(|| self.peers_ms(&suspect));
             (suspect, Finding { symptom, delay_ms, peers_ms })
         };
-        found.into_iter().map(finding).collect()
+        found.into_iter().map(finding).collect_tree()
     }
 
     /// Whether `node` is out of contact with the controller but responds to another broker.

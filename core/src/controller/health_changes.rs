@@ -11,6 +11,7 @@ use super::{
     refuse,
 };
 use crate::{
+    collect::CollectTree,
     errors::ErrorCode,
     health::{
         Condition, Severity,
@@ -33,7 +34,7 @@ pub fn store(image: &Image, node: NodeId, report: &Report) -> Vec<Record> {
 fn place(image: &Image, node: NodeId, placement: &Placement) -> Vec<Record> {
     let topics =
         placement.topics.iter().filter_map(|(topic, placed)| Some(((node, topic.parse().ok()?), placed)));
-    let new: BTreeMap<(NodeId, Uuid), _> = topics.collect();
+    let new: BTreeMap<(NodeId, Uuid), _> = topics.collect_tree();
     let old = &image.health.placements;
     let gone =
         old.range((node, Uuid::ZERO)..=(node, Uuid([u8::MAX; 16]))).filter(|(key, _)| !new.contains_key(key));

@@ -9,8 +9,9 @@ use super::{
     links::{Links, is_about_links},
     records::{self, AbsentDirectory, Endpoint, Record, uuid},
 };
-use crate::types::{
-    BrokerEpoch, ClusterId, LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, TopicName, Uuid,
+use crate::{
+    collect::CollectTree,
+    types::{BrokerEpoch, ClusterId, LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, TopicName, Uuid},
 };
 
 /// Kafka's number for a broker as what settings are of.
@@ -375,7 +376,7 @@ impl Image {
             access: self.access.clone(),
             links: self.links.clone(),
             health: self.health.clone(),
-            configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).collect(),
+            configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).collect_tree(),
             ..*self
         }
     }

@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     acl::{Acl, CLUSTER, EVERYONE, Operation, PatternType, Permission, ResourceType, WILDCARD},
+    collect::{CollectTree, FromItems},
     errors::ErrorCode,
     link::Selection,
     quota::{Entity, QuotaKind},
@@ -196,7 +197,7 @@ pub fn changes(
     selections: [&Selection; 2],
     source: &SourceAccess,
 ) -> Vec<(String, Option<String>)> {
-    let (access, mut copied) = (image.access(), BTreeSet::from_iter(image.links().copied_access(link)));
+    let (access, mut copied) = (image.access(), BTreeSet::from_items(image.links().copied_access(link)));
     let only_adds = image.links().topics_of(link).any(|(_, entry)| !entry.is_following());
     let mut changes = Vec::new();
     let concerns_moved = |acl: &Acl| {
@@ -210,7 +211,7 @@ pub fn changes(
         .flatten()
         .flat_map(split_denial)
         .map(|acl| (Entry::Acl(acl.clone()).key(), acl))
-        .collect();
+        .collect_tree();
     let (denials, grants): (Vec<_>, Vec<_>) =
         acls.into_iter().partition(|(_, acl)| acl.permission == Permission::Deny);
     let broad_grants = BroadGrants::of(image, link, selections, source);
@@ -250,12 +251,13 @@ pub fn differences(
     source: &SourceAccess,
 ) -> Vec<String> {
     let changed: BTreeSet<String> =
-        changes(image, link, selections, source).into_iter().map(|(key, _)| key).collect();
+        changes(image, link, selections, source).into_iter().map(|(key, _)| key).collect_tree();
     let (access, mut found) = (image.access(), Vec::new());
     if let Some(acls) = &source.acls {
         let by_key = |acl: Acl| (Entry::Acl(acl.clone()).key(), acl);
-        let theirs: BTreeMap<String, Acl> = acls.iter().flat_map(split_denial).map(by_key).collect();
-        let ours: BTreeMap<String, Acl> = access.acls().iter().flat_map(split_denial).map(by_key).collect();
+        let theirs: BTreeMap<String, Acl> = acls.iter().flat_map(split_denial).map(by_key).collect_tree();
+        let ours: BTreeMap<String, Acl> =
+            access.acls().iter().flat_map(split_denial).map(by_key).collect_tree();
         let broad_grants = BroadGrants::of(image, link, selections, source);
         for (one, other, is_source) in [(&ours, &theirs, false), (&theirs, &ours, true)] {
             let side = if is_source { "only in the source" } else { "only here" };

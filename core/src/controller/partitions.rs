@@ -29,10 +29,10 @@ use super::{
     records::{self, AbsentDirectory, Nodes, Record},
     routing::Routing,
 };
-use crate::planted;
 use crate::situations::{Situation, reached};
 use crate::types::PartitionIndex;
 use crate::types::{NodeId, PartitionId};
+use crate::{collect::CollectTree, planted};
 
 /// How a leader is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -222,7 +222,7 @@ impl<'a> Change<'a> {
             self.replicas.contains(node) && !self.damaged.contains(node) && in_doubt != Some(*node)
         };
         let known = self.now.in_sync.iter().chain(&self.now.eligible).chain(&self.returned);
-        let known: BTreeSet<i32> = known.copied().collect();
+        let known: BTreeSet<i32> = known.copied().collect_tree();
         let candidates: Vec<i32> = known.into_iter().filter(trusted).collect();
         let (leader, in_sync, is_unclean) = self.elect(&candidates);
         let has_min_in_sync = self.min_in_sync() <= in_sync.len();

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{Image, Refusal, refuse};
-use crate::errors::ErrorCode;
+use crate::{collect::CollectTree, errors::ErrorCode};
 
 /// A broker that can hold replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +69,7 @@ fn ring(candidates: &[Candidate]) -> Vec<&Candidate> {
 
 fn spread(candidates: &[Candidate], start: u64, count: usize, factor: usize) -> Vec<Vec<i32>> {
     let ring = ring(candidates);
-    let racks: BTreeSet<Option<&str>> = ring.iter().map(|c| c.rack.as_deref()).collect();
+    let racks: BTreeSet<Option<&str>> = ring.iter().map(|c| c.rack.as_deref()).collect_tree();
     let start = (start % ring.len() as u64) as usize;
     let one = |n: usize| {
         let leader = (start + n) % ring.len();

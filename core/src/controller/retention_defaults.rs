@@ -23,6 +23,7 @@ use super::{
     version::highest_level,
 };
 use crate::{
+    collect::CollectTree,
     config::{BrokerConfig, topic_setting},
     health::Condition,
     types::NodeId,
@@ -228,7 +229,7 @@ pub fn overrides(image: &Image, node: NodeId, file: &BrokerConfig) -> BTreeMap<S
     let unstored = || if statements.are_complete() { RetentionValues::default() } else { own.clone() };
     let values = statements.decide(&stored(image).unwrap_or_else(unstored)).with_cluster_wide(image);
     let differing = values.0.into_iter().filter(|(name, value)| own.get(name) != Some(value));
-    differing.map(|(name, value)| (name.to_owned(), value)).collect()
+    differing.map(|(name, value)| (name.to_owned(), value)).collect_tree()
 }
 
 /// Returns a condition for each broker that states a value which the cluster does not apply. The cluster keeps more than that

@@ -7,7 +7,10 @@ use std::{
 };
 
 use super::{BrokerImage, Image, clocks::ahead_of_median};
-use crate::types::{BrokerEpoch, Mono, NodeId, Timestamp, Uuid};
+use crate::{
+    collect::CollectTree,
+    types::{BrokerEpoch, Mono, NodeId, Timestamp, Uuid},
+};
 
 /// The grace period for a broker's next heartbeat after its connection is lost, in addition to
 /// [`GRACE_ROUND_TRIPS`].
@@ -109,7 +112,7 @@ impl Sessions {
     /// Starts a session for every broker in `image`, with a full `timeout` for its first heartbeat.
     pub fn new(image: &Image, timeout: Duration, now: Mono) -> Sessions {
         let begin = |b: &BrokerImage| (b.node, Session::new(b.epoch, now + timeout));
-        Sessions { timeout, brokers: image.brokers().map(begin).collect() }
+        Sessions { timeout, brokers: image.brokers().map(begin).collect_tree() }
     }
 
     /// Expires the broker session of the previous controller. It needs no grace period, because its
@@ -160,7 +163,11 @@ impl Sessions {
 
     /// The brokers whose registered process has sent nothing to this controller yet, and may have ended.
     pub fn unconfirmed(&self) -> BTreeSet<NodeId> {
-        self.brokers.iter().filter(|(_, session)| session.heard_at.is_none()).map(|(node, _)| *node).collect()
+        self.brokers
+            .iter()
+            .filter(|(_, session)| session.heard_at.is_none())
+            .map(|(node, _)| *node)
+            .collect_tree()
     }
 
     /// Records a heartbeat and returns the renewed session.

@@ -10,6 +10,7 @@ use super::{
     refuse,
 };
 use crate::{
+    collect::CollectTree,
     config,
     errors::ErrorCode,
     limits::{PARTITIONS_MAX, PARTITIONS_PER_REQUEST_MAX, PRODUCER_ID_BLOCK},
@@ -69,7 +70,7 @@ pub fn create_topics_with(
     let decide = |(new, id): &(NewTopic, Uuid)| {
         let topic = create_topic(image, &taken, new, defaults, *id)?;
         let configs = new.configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
-        super::tiering::check_topic(image, &new.name, &configs.collect(), node)?;
+        super::tiering::check_topic(image, &new.name, &configs.collect_tree(), node)?;
         let count = topic.iter().filter(|r| matches!(r, Record::Partition(_))).count();
         check_partition_limit(image, made + count)?;
         made += count;
@@ -116,7 +117,7 @@ fn create_topic(
     let canonical = |(name, value): &(String, Option<String>)| {
         (name.clone(), value.as_ref().map(|value| config::canonical_topic_value(name, value)))
     };
-    let configs: BTreeMap<String, Option<String>> = new.configs.iter().map(canonical).collect();
+    let configs: BTreeMap<String, Option<String>> = new.configs.iter().map(canonical).collect_tree();
     for (key, value) in &configs {
         let Some(value) = value else {
             return refuse(
@@ -129,7 +130,7 @@ fn create_topic(
         check_share_state(&new.name, key, value)?;
     }
     let given = configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
-    let given: BTreeMap<String, String> = given.collect();
+    let given: BTreeMap<String, String> = given.collect_tree();
     config::check_together(&given).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
     let replicas = if new.assignments.is_empty() {
         computed_assignment(image, new, defaults, id)?
@@ -259,7 +260,7 @@ fn given_assignment(image: &Image, new: &NewTopic) -> Result<Vec<Vec<i32>>, Refu
     }
     check_count(image, new.assignments.len())?;
     let assignments: BTreeMap<i32, &Vec<i32>> =
-        new.assignments.iter().map(|(index, nodes)| (*index, nodes)).collect();
+        new.assignments.iter().map(|(index, nodes)| (*index, nodes)).collect_tree();
     if assignments.len() < new.assignments.len() {
         return refuse(
             ErrorCode::InvalidReplicaAssignment,
@@ -292,7 +293,7 @@ fn check_replicas(image: &Image, nodes: &[i32]) -> Result<(), Refusal> {
             "The manual partition assignment includes an empty replica list.",
         );
     }
-    let distinct: BTreeSet<&i32> = nodes.iter().collect();
+    let distinct: BTreeSet<&i32> = nodes.iter().collect_tree();
     if distinct.len() < nodes.len() {
         return refuse(
             ErrorCode::InvalidReplicaAssignment,

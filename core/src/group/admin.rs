@@ -9,7 +9,7 @@ use super::{
     messages::{ConsumerDescription, ConsumerMember, Described, Description, Listed, Refused},
     records::Record,
 };
-use crate::errors::ErrorCode;
+use crate::{collect::CollectTree, errors::ErrorCode};
 
 impl GroupCoordinator {
     pub(super) fn delete(&mut self, name: &str, out: &mut Out<'_>) -> ErrorCode {
@@ -124,7 +124,7 @@ impl GroupCoordinator {
                 id: id.clone(),
                 subscription: subscription.clone(),
                 epoch: current.epoch,
-                held: current.assigned.keys().chain(current.revoking.keys()).copied().collect(),
+                held: current.assigned.keys().chain(current.revoking.keys()).copied().collect_tree(),
                 target: stored.targets.get(id).cloned().unwrap_or_default(),
             }
         });

@@ -6,7 +6,10 @@ use std::{
     sync::Arc,
 };
 
-use crate::types::{PartitionId, PartitionIndex, Uuid};
+use crate::{
+    collect::CollectTree,
+    types::{PartitionId, PartitionIndex, Uuid},
+};
 
 /// A set of partitions, identified by topic id and index.
 pub type Places = BTreeSet<PartitionId>;
@@ -102,7 +105,7 @@ fn pools(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Pool> {
     }
     let pool = |((named, matched), topics): ((Vec<usize>, Vec<usize>), Vec<Uuid>)| {
         let matched = matched.into_iter().flat_map(|at| matching[at].1.iter().copied());
-        let of: BTreeSet<usize> = named.into_iter().chain(matched).collect();
+        let of: BTreeSet<usize> = named.into_iter().chain(matched).collect_tree();
         Pool { of: of.into_iter().collect(), topics }
     };
     alike.into_iter().map(pool).filter(|pool| !pool.of.is_empty()).collect()
@@ -154,7 +157,7 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
     // Assign the pools with the fewest subscribers first. The less constrained pools then even out the load.
     pools.sort_by_key(|pool| pool.of.len());
     for pool in &pools {
-        let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
+        let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect_tree();
         let places = pool.topics.iter().flat_map(|&topic| {
             (0..topics[&topic]).map(move |index| PartitionId { topic, index: PartitionIndex(index) })
         });
@@ -172,8 +175,8 @@ fn uniform(readers: &[Reader], topics: &BTreeMap<Uuid, i32>) -> Vec<Places> {
 /// Moves a pool's partitions from the most loaded to the least loaded members, until no owner of one has two
 /// partitions more than another subscriber. Returns whether any partition moved.
 fn even_out(pool: &Pool, given: &mut [Places]) -> bool {
-    let topics: BTreeSet<&Uuid> = pool.topics.iter().collect();
-    let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect();
+    let topics: BTreeSet<&Uuid> = pool.topics.iter().collect_tree();
+    let mut loads: Loads = pool.of.iter().map(|number| (given[*number].len(), *number)).collect_tree();
     // Each donor's partitions in this pool. They are taken from the end, so the rest stay in order.
     let mut movable: BTreeMap<usize, Vec<PartitionId>> = BTreeMap::new();
     let mut moved = false;

@@ -27,6 +27,7 @@ use super::{
     subscription::topics_of,
 };
 use crate::{
+    collect::CollectTree,
     errors::ErrorCode,
     limits::GROUP_MAX_BYTES,
     planted,
@@ -201,7 +202,7 @@ impl ClassicGroup {
         let protocol = self.protocol.as_deref()?;
         let topics: Option<Vec<BTreeSet<String>>> =
             self.members.values().map(|m| topics_of(&m.metadata(protocol))).collect();
-        Some(topics?.into_iter().flatten().collect())
+        Some(topics?.into_iter().flatten().collect_tree())
     }
 
     /// Returns the group's generation.
@@ -242,7 +243,7 @@ impl ClassicGroup {
     fn protocol_counts(&self) -> BTreeMap<&str, usize> {
         let mut speakers = BTreeMap::new();
         for member in self.members.values() {
-            let names: BTreeSet<&str> = member.protocols.iter().map(|(name, _)| name.as_str()).collect();
+            let names: BTreeSet<&str> = member.protocols.iter().map(|(name, _)| name.as_str()).collect_tree();
             names.into_iter().for_each(|name| *speakers.entry(name).or_default() += 1);
         }
         speakers
@@ -350,7 +351,7 @@ impl ClassicGroup {
         }
         self.protocol = self.select_protocol();
         self.enter(State::CompletingRebalance, now);
-        self.unsynced = self.members.keys().cloned().collect();
+        self.unsynced = self.members.keys().cloned().collect_tree();
         self.sync_until = after(now, self.rebalance_timeout_ms());
         self.arm(self.sync_until);
         let ids: Vec<String> = self.in_order().map(|(id, _)| id.clone()).collect();
@@ -571,7 +572,7 @@ impl ClassicGroup {
             .iter()
             .filter(|(_, member)| member.can_expire() && member.due <= now.mono)
             .map(|(id, _)| id.clone())
-            .collect();
+            .collect_tree();
         if self.sync_until <= now.mono {
             self.sync_until = Mono::NEVER;
             gone.extend(self.unsynced.iter().cloned());

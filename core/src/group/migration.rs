@@ -15,7 +15,7 @@ use super::{
     stored::{self, Change, Classic, Current, Places, Subscription},
     subscription::{read_assignment, read_subscription, write_assignment},
 };
-use crate::{controller::Image, shard::Now, types::Timestamp};
+use crate::{collect::CollectTree, controller::Image, shard::Now, types::Timestamp};
 
 /// A summary of a consumer group before a step that may change its membership.
 #[derive(Clone, Copy)]
@@ -182,7 +182,7 @@ impl consumer::Group<'_> {
             has.retain(|place| taken.insert(*place));
             self.change(Change::Member(id.clone(), Some(subscription)));
             self.change(Change::Target(id.clone(), Some(has.clone())));
-            let assigned = has.into_iter().map(|place| (place, epoch)).collect();
+            let assigned = has.into_iter().map(|place| (place, epoch)).collect_tree();
             let current = Current { epoch, previous_epoch: epoch, assigned, ..Current::default() };
             self.change(Change::Current(id.clone(), Some(current)));
             self.renew_session(&id);

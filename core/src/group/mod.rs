@@ -39,6 +39,7 @@ use stored::Change;
 
 use crate::{
     acl::Requester,
+    collect::CollectTree,
     controller::Image,
     planted,
     shard::{Decided, Decision, Now, Shard, Ticket},
@@ -202,7 +203,7 @@ impl GroupCoordinator {
     /// The topics that offsets are committed for.
     pub fn committed_topics(&self) -> BTreeSet<String> {
         let places = self.offsets.groups().flat_map(|group| self.offsets.of(group).into_iter().flatten());
-        places.map(|((topic, _), _)| topic.clone()).collect()
+        places.map(|((topic, _), _)| topic.clone()).collect_tree()
     }
 
     /// A group of the classic protocol.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::records::{CommittedOffset, OffsetKey, Record};
 use crate::{
+    collect::CollectTree,
     log::retention_clock::Expiry,
     types::{PartitionIndex, ProducerId, Timestamp},
 };
@@ -167,7 +168,7 @@ impl OpenOffsets {
         ends: impl Fn(&OffsetKey, &CommittedOffset) -> bool,
     ) -> Vec<Record> {
         let open = self.offsets.values().flatten().filter(|(key, (_, offset))| ends(key, offset));
-        let keys: BTreeSet<&OffsetKey> = open.map(|(key, _)| key).collect();
+        let keys: BTreeSet<&OffsetKey> = open.map(|(key, _)| key).collect_tree();
         let is_committed = |key: &OffsetKey| {
             committed.of(&key.group).is_some_and(|c| c.contains_key(&(key.topic.clone(), key.partition)))
         };

@@ -6,7 +6,10 @@ use bytes::Bytes;
 
 use super::assignor::Assignor;
 pub use super::assignor::Places;
-use crate::types::{PartitionId, Timestamp};
+use crate::{
+    collect::CollectTree,
+    types::{PartitionId, Timestamp},
+};
 
 /// Partitions, each with the member epoch at which it was assigned.
 pub type Held = BTreeMap<PartitionId, i32>;
@@ -237,7 +240,7 @@ impl Stored {
             return;
         }
         let owners: BTreeMap<PartitionId, String> =
-            last.into_iter().map(|(place, (_, id))| (place, id.to_owned())).collect();
+            last.into_iter().map(|(place, (_, id))| (place, id.to_owned())).collect_tree();
         for (id, current) in &mut self.currents {
             current.assigned.retain(|place, _| owners[place] == *id);
             current.revoking.retain(|place, _| owners[place] == *id);
@@ -274,7 +277,7 @@ impl Stored {
     pub fn topics(&self) -> BTreeSet<String> {
         let named = self.members.values().flat_map(|member| &member.topics);
         let matching = self.regexes.values().flat_map(|resolved| &resolved.topics);
-        named.chain(matching).cloned().collect()
+        named.chain(matching).cloned().collect_tree()
     }
 
     /// Returns the assignor that most members request, or the first of `known` if they request none.

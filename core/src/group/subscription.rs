@@ -6,6 +6,8 @@ use std::collections::BTreeSet;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use crate::collect::CollectTree;
+
 /// Partition indexes, grouped by topic name.
 pub type Named = Vec<(String, Vec<i32>)>;
 
@@ -61,7 +63,7 @@ impl<'a> Rest<'a> {
     }
 
     fn topics(&mut self) -> Option<BTreeSet<String>> {
-        self.many(|rest| rest.text()?).map(|topics| topics.into_iter().collect())
+        self.many(|rest| rest.text()?).map(|topics| topics.into_iter().collect_tree())
     }
 
     fn named(&mut self) -> Option<Named> {

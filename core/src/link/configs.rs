@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use ottla_base::topic_settings::RETENTION;
 pub use ottla_base::topic_settings::is_local;
 
-use crate::config::{canonical_topic_value, check_topic};
+use crate::{
+    collect::CollectTree,
+    config::{canonical_topic_value, check_topic},
+};
 
 /// Like [`RETENTION`], these are copied even where the source topic only inherits them.
 const ALWAYS: [&str; 3] = ["max.compaction.lag.ms", "max.message.bytes", "message.timestamp.type"];
@@ -19,5 +22,5 @@ pub fn copied<'a>(source: impl Iterator<Item = (&'a str, &'a str, bool)>) -> BTr
         })
         .map(|(name, value, _)| (name.to_owned(), canonical_topic_value(name, value)))
         .filter(|(name, value)| check_topic(name, value).is_ok())
-        .collect()
+        .collect_tree()
 }

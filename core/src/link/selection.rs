@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::{pattern::Pattern, types::TopicName};
+use crate::{collect::CollectTree, pattern::Pattern, types::TopicName};
 
 /// The topics or groups that a link copies.
 pub struct Selection {
@@ -24,7 +24,7 @@ impl Selection {
             })
         };
         Ok(Selection {
-            names: names.into_iter().map(str::to_owned).collect(),
+            names: names.into_iter().map(str::to_owned).collect_tree(),
             patterns: patterns.iter().map(pattern).collect::<Result<_, _>>()?,
         })
     }

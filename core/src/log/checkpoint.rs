@@ -10,7 +10,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::{Offset, PartitionIndex};
+use crate::{
+    collect::CollectTree,
+    types::{Offset, PartitionIndex},
+};
 
 /// The recovery points: below them all data and indexes are durable.
 pub const RECOVERY_POINT_FILE: &str = "recovery-point-offset-checkpoint";
@@ -67,7 +70,7 @@ pub fn compare(text: &str) -> Option<Compared> {
     let unmarked = |((topic, partition), offset): ((String, PartitionIndex), Offset)| {
         ((topic.replace(DUPLICATE_MARK, ""), partition), offset)
     };
-    let duplicates: Offsets = duplicates.into_iter().map(unmarked).collect();
+    let duplicates: Offsets = duplicates.into_iter().map(unmarked).collect_tree();
     let mut compared = Compared::default();
     for key in lines.keys().chain(duplicates.keys()) {
         let [line, duplicate] = [&lines, &duplicates].map(|of| of.get(key).copied().unwrap_or(Offset(0)));

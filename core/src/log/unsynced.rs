@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use prost::Message as _;
 
 use crate::{
+    collect::CollectTree,
     env::{Disk, Env},
     framed::{frame, unframe},
     types::{PartitionId, PartitionIndex, Uuid},
@@ -59,7 +60,7 @@ impl Unsynced {
             .iter()
             .filter(|(_, noted)| cache_in_doubt || **noted != cache)
             .map(|(partition, _)| *partition)
-            .collect()
+            .collect_tree()
     }
 
     /// Encodes and frames the file's contents.

@@ -61,6 +61,7 @@ pub use timing::Timing;
 pub use voters::{Membership, ReplicaKey, Voter, VoterEndpoint, VoterSet};
 
 use crate::{
+    collect::CollectTree,
     planted,
     situations::{Situation, reached},
     types::{LeaderEpoch, Mono, NodeId, Offset, Uuid},
@@ -475,7 +476,7 @@ impl Raft {
 
     /// Returns the node's own vote, if it has one: a candidate need not be a voter any more.
     fn own_vote(&self) -> BTreeSet<NodeId> {
-        self.is_voter().then_some(self.me.node).into_iter().collect()
+        self.is_voter().then_some(self.me.node).into_iter().collect_tree()
     }
 
     /// The number of voters needed to elect or commit: a majority, or all of them until the quorum is formed. This
@@ -579,7 +580,7 @@ impl Raft {
     }
 
     fn lead(&mut self, now: Mono, effects: &mut Vec<Effect>) {
-        let voters = self.others().map(|voter| (voter.node, Progress::new(now))).collect();
+        let voters = self.others().map(|voter| (voter.node, Progress::new(now))).collect_tree();
         self.role = Role::Leader { epoch_start: None, voters, is_changing: false };
         self.deadline = self.quorum_deadline();
         effects.push(Effect::Lead(self.state.epoch));

@@ -14,7 +14,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::{NodeId, Offset, Uuid};
+use crate::{
+    collect::CollectTree,
+    types::{NodeId, Offset, Uuid},
+};
 
 /// A node with its log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -125,7 +128,7 @@ impl VoterSet {
 
 impl FromIterator<(NodeId, Voter)> for VoterSet {
     fn from_iter<I: IntoIterator<Item = (NodeId, Voter)>>(voters: I) -> VoterSet {
-        VoterSet(voters.into_iter().collect())
+        VoterSet(voters.into_iter().collect_tree())
     }
 }
 

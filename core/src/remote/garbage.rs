@@ -11,6 +11,7 @@ use super::{
     manifest::Manifest,
 };
 use crate::{
+    collect::CollectTree,
     log::retention_clock::Expiry,
     planted,
     types::{Offset, PartitionId, Timestamp},
@@ -66,7 +67,7 @@ impl Manifest {
         // Ask for every page first, so that the set is built only once.
         self.pages.iter().try_for_each(|page| page.entries(pages).map(drop))?;
         let entries = self.entries(Offset(0)..self.end(), pages)?;
-        let mut objects: BTreeSet<_> = entries.iter().flat_map(objects_of).collect();
+        let mut objects: BTreeSet<_> = entries.iter().flat_map(objects_of).collect_tree();
         objects.extend(self.pages.iter().map(|page| (DataKind::Page, page.id)));
         objects.extend(self.superseded().map(|id| (DataKind::Superseded, id)));
         let held_up_to = self.superseded().map(|id| id.fence).max();

@@ -14,8 +14,11 @@ use ottla_client::{
     messages::generated::{list_groups::response::ListedGroup, metadata::MetadataResponse},
     share::admin::{QueueStatus, ShareOffset},
 };
-use ottla_core::share::config::STATE_TOPIC;
 use ottla_core::share::config::{RETAINED_TOPICS, retained_topics};
+use ottla_core::{
+    collect::{CollectTree, FromItems},
+    share::config::STATE_TOPIC,
+};
 
 use crate::words::counted;
 
@@ -180,7 +183,7 @@ impl Queue {
         let find = |test: fn(QueueTotals) -> bool| {
             self.partitions.iter().filter(move |p| p.totals().is_some_and(test))
         };
-        let idle = BTreeSet::from_iter(
+        let idle = BTreeSet::from_items(
             find(|totals| totals.is_fetched && totals.unfinished == 0).map(|p| &p.place.0),
         );
         let compacted = find(|totals| totals.is_compacted_ahead).next().map(|p| {
@@ -238,7 +241,7 @@ fn is_unsupported(error: &ClientError) -> bool {
 /// The coordinator does not respond.
 pub async fn starts<E: Env>(client: &Client<E>, group: &str) -> Result<Offsets, ClientError> {
     let offsets = client.share_offsets(group).await?;
-    Ok(offsets.into_iter().filter_map(|(place, offset)| Some((place, offset.start?))).collect())
+    Ok(offsets.into_iter().filter_map(|(place, offset)| Some((place, offset.start?))).collect_tree())
 }
 
 /// The topics whose retention waits for a group.

@@ -19,8 +19,11 @@ use ottla_client::{
     },
     share::{ShareConfig, ShareConsumer},
 };
-use ottla_core::share::config::{
-    ACCEPTS_DEAD_LETTERS, ASSIGNS_ALL, MEMBER_RECORDS_MAX, RETAINED_TOPICS, retained_topics,
+use ottla_core::{
+    collect::{CollectTree, FromItems},
+    share::config::{
+        ACCEPTS_DEAD_LETTERS, ASSIGNS_ALL, MEMBER_RECORDS_MAX, RETAINED_TOPICS, retained_topics,
+    },
 };
 
 use crate::{
@@ -114,7 +117,7 @@ impl SafeQueue<'_> {
             DEFAULTS.into_iter().chain([(LETTER_TOPIC, letters.as_str())]).map(|(name, default)| {
                 (name, Some(value_of(&present, name)).filter(|own| !own.is_empty()).unwrap_or(default))
             });
-        let topics = Vec::from_iter(BTreeSet::from_iter(
+        let topics = Vec::from_iter(BTreeSet::from_items(
             retained_topics(value_of(&present, RETAINED_TOPICS)).chain([self.topic]),
         ))
         .join(",");
@@ -133,7 +136,7 @@ impl SafeQueue<'_> {
             .chain(required)
             .chain(given)
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .collect())
+            .collect_tree())
     }
 
     /// Appends the topic, because another command may add one meanwhile. A dead-letter topic that somebody else has chosen is not named

@@ -14,6 +14,7 @@ use ottla_client::{
         },
     },
 };
+use ottla_core::collect::CollectTree;
 
 use crate::nodes::{Nodes, address};
 
@@ -45,7 +46,7 @@ impl Sizes {
     pub async fn ask<E: Env>(client: &Client<E>) -> Result<Sizes, ClientError> {
         let brokers = client.describe_cluster().await?.brokers;
         let active = brokers.iter().filter(|broker| !broker.is_fenced);
-        let active = active.map(|broker| (broker.broker_id, address(broker))).collect();
+        let active = active.map(|broker| (broker.broker_id, address(broker))).collect_tree();
         Ok(Sizes::of(&Nodes::new(client), &active, None).await)
     }
 

@@ -12,6 +12,7 @@ use ottla_client::{
         },
     },
 };
+use ottla_core::collect::FromItems;
 
 use crate::{
     health,
@@ -55,7 +56,7 @@ pub async fn attach<E: Env>(
         problem: Some("no broker leads it now: try again".into()),
         ..Default::default()
     };
-    let mut partitions = BTreeMap::from_iter(
+    let mut partitions = BTreeMap::from_items(
         (0..existing.map_or(0, |topic| topic.partitions.len() as i32)).map(|index| (index, unled(index))),
     );
     let mut brokers = client.describe_cluster().await?.brokers;

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use ottla_base::{
     acl::{ANY, Acl, AclFilter},
+    collect::CollectTree,
     env::Env,
     quota::{Entity, QuotaKind},
     secret::Secret,
@@ -208,9 +209,9 @@ impl<E: Env> Client<E> {
                     .credential_infos
                     .iter()
                     .filter_map(|info| Some((Scram::from_code(info.mechanism)?, info.iterations)));
-                (result.user.to_string(), credentials.collect())
+                (result.user.to_string(), credentials.collect_tree())
             })
-            .collect())
+            .collect_tree())
     }
 
     /// Sets quotas of an entity, and removes those whose rate is `None`.
@@ -260,7 +261,7 @@ impl<E: Env> Client<E> {
                     .values
                     .iter()
                     .filter_map(|value| Some((QuotaKind::from_key(&value.key)?, value.value)));
-                Ok((entity.map_err(|_| ClientError::Decode)?, rates.collect()))
+                Ok((entity.map_err(|_| ClientError::Decode)?, rates.collect_tree()))
             })
             .collect()
     }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::collect::CollectTree;
+
 use crate::ClientError;
 
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -62,7 +64,7 @@ pub(crate) fn unreachable(addresses: &[String], failures: &BTreeMap<String, Clie
         Some(e) => format!("{address}: {e}"),
         None => format!("{address}: no answer"),
     };
-    let whys: BTreeSet<String> = addresses.iter().map(why).collect();
+    let whys: BTreeSet<String> = addresses.iter().map(why).collect_tree();
     match whys.is_empty() {
         true => ClientError::Connect("no address is given".into()),
         false => ClientError::Connect(Vec::from_iter(whys).join("; ")),

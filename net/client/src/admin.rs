@@ -12,7 +12,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::env::Env;
+use ottla_base::{collect::CollectTree, env::Env};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -47,7 +47,7 @@ use ottla_net::{
     wire::Str,
 };
 
-use crate::{Client, ClientError, check, metadata::about};
+use crate::{Client, ClientError, check, metadata::about, outlined::outlined};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Kafka's numbers for what settings are of.
@@ -175,9 +175,13 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// No broker can be reached.
     pub async fn describe_topics(&self, names: Option<&[&str]>) -> Result<MetadataResponse, ClientError> {
-        let every = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
-        let request = names.map_or(every, |names| about(names.iter().copied(), false));
-        self.call(ApiKey::Metadata, &request).await
+        outlined(async move {
+            let every =
+                MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+            let request = names.map_or(every, |names| about(names.iter().copied(), false));
+            self.call(ApiKey::Metadata, &request).await
+        })
+        .await
     }
 
     /// Returns a topic's configuration.
@@ -217,7 +221,7 @@ impl<E: Env> Client<E> {
             DescribeConfigsRequest { resources: names.iter().map(resource).collect(), ..Default::default() };
         let response: DescribeConfigsResponse = self.call(ApiKey::DescribeConfigs, &request).await?;
         let mut results: BTreeMap<_, _> =
-            response.results.into_iter().map(|result| (result.resource_name.clone(), result)).collect();
+            response.results.into_iter().map(|result| (result.resource_name.clone(), result)).collect_tree();
         let configs = |name: &&str| {
             let result = results.remove(*name).ok_or(ClientError::Decode)?;
             check(result.error_code, result.error_message.as_ref()).map(|()| result.configs)
@@ -376,35 +380,38 @@ impl<E: Env> Client<E> {
         resource: &str,
         changes: &[(&str, Option<&str>)],
     ) -> Result<(), ClientError> {
-        // Only the broker itself can check the files of its key stores and trust stores.
-        let own_address =
-            match resource_type == BROKER && changes.iter().any(|(name, _)| name.contains(".ssl.")) {
-                true => {
-                    let brokers = self.ask_metadata(about([].into_iter(), false)).await?.brokers;
-                    let own = brokers.iter().find(|broker| resource.parse() == Ok(broker.node_id));
-                    own.map(|broker| format!("{}:{}", broker.host, broker.port))
-                }
-                false => None,
+        outlined(async move {
+            // Only the broker itself can check the files of its key stores and trust stores.
+            let own_address =
+                match resource_type == BROKER && changes.iter().any(|(name, _)| name.contains(".ssl.")) {
+                    true => {
+                        let brokers = self.ask_metadata(about([].into_iter(), false)).await?.brokers;
+                        let own = brokers.iter().find(|broker| resource.parse() == Ok(broker.node_id));
+                        own.map(|broker| format!("{}:{}", broker.host, broker.port))
+                    }
+                    false => None,
+                };
+            let (set, delete) = (0, 1);
+            let configs = changes.iter().map(|&(name, value)| AlterableConfig {
+                name: Str::from(name),
+                config_operation: if value.is_some() { set } else { delete },
+                value: value.map(Str::from),
+            });
+            let resource = AlterConfigsResource {
+                resource_type,
+                resource_name: Str::from(resource),
+                configs: configs.collect(),
             };
-        let (set, delete) = (0, 1);
-        let configs = changes.iter().map(|&(name, value)| AlterableConfig {
-            name: Str::from(name),
-            config_operation: if value.is_some() { set } else { delete },
-            value: value.map(Str::from),
-        });
-        let resource = AlterConfigsResource {
-            resource_type,
-            resource_name: Str::from(resource),
-            configs: configs.collect(),
-        };
-        let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-        let response: IncrementalAlterConfigsResponse = match own_address {
-            Some(address) => {
-                self.connect(&address).await?.call(ApiKey::IncrementalAlterConfigs, &request).await?
-            }
-            None => self.call(ApiKey::IncrementalAlterConfigs, &request).await?,
-        };
-        response.responses.iter().try_for_each(|r| check(r.error_code, r.error_message.as_ref()))
+            let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+            let response: IncrementalAlterConfigsResponse = match own_address {
+                Some(address) => {
+                    self.connect(&address).await?.call(ApiKey::IncrementalAlterConfigs, &request).await?
+                }
+                None => self.call(ApiKey::IncrementalAlterConfigs, &request).await?,
+            };
+            response.responses.iter().try_for_each(|r| check(r.error_code, r.error_message.as_ref()))
+        })
+        .await
     }
 
     /// Returns the offset of the first record at or after `timestamp`, or -1 if there is none.
@@ -470,9 +477,13 @@ impl<E: Env> Client<E> {
         timestamp: i64,
         is_committed: bool,
     ) -> Result<i64, ClientError> {
-        let (client, asked) = (self.clone(), topic.to_owned());
-        let call = || async move { client.ask_for_offset(&asked, partition, timestamp, is_committed).await };
-        self.0.offsets.ask(self.env(), (topic.to_owned(), partition, timestamp, is_committed), call).await
+        outlined(async move {
+            let (client, asked) = (self.clone(), topic.to_owned());
+            let call =
+                || async move { client.ask_for_offset(&asked, partition, timestamp, is_committed).await };
+            self.0.offsets.ask(self.env(), (topic.to_owned(), partition, timestamp, is_committed), call).await
+        })
+        .await
     }
 
     /// Deletes the records before `offset` and returns the new log start offset.

@@ -16,6 +16,7 @@ mod sticky;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
+use ottla_base::collect::CollectTree;
 use ottla_net::wire::{DecodeError, Reader, Writer};
 
 use crate::ClientError;
@@ -116,7 +117,7 @@ impl Assignor {
     ) -> BTreeMap<String, Partitions> {
         let new =
             |topics: &BTreeSet<String>| Subscription { topics: topics.clone(), ..Subscription::default() };
-        let members = members.iter().map(|(member, topics)| (member.clone(), new(topics))).collect();
+        let members = members.iter().map(|(member, topics)| (member.clone(), new(topics))).collect_tree();
         self.share_out(&members, counts)
     }
 
@@ -130,7 +131,7 @@ impl Assignor {
             return sticky::share_out(members, counts);
         }
         let mut assigned: BTreeMap<String, Partitions> =
-            members.keys().map(|member| (member.clone(), Partitions::new())).collect();
+            members.keys().map(|member| (member.clone(), Partitions::new())).collect_tree();
         let mut give = |member: &str, topic: &str, partition: i32| {
             let partitions = assigned.get_mut(member).expect("every member is there");
             partitions.entry(topic.to_owned()).or_default().push(partition);

@@ -20,6 +20,7 @@ use crate::{
     backoff::{Backoff, end_of_try},
     check,
     connection::{Connection, OpeningSoon},
+    outlined::outlined,
     soon::{answer, soon},
 };
 
@@ -50,12 +51,15 @@ impl<E: Env> Client<E> {
     }
 
     async fn find_coordinator_of(&self, kind: Kind, key: &str) -> Result<String, ClientError> {
-        let request =
-            FindCoordinatorRequest { key: Str::from(key), key_type: kind as i8, ..Default::default() };
-        let found: FindCoordinatorResponse =
-            self.ask_any(UpTo(ApiKey::FindCoordinator, ONE_KEY), &request).await?;
-        check(found.error_code, found.error_message.as_ref())?;
-        Ok(format!("{}:{}", found.host, found.port))
+        outlined(async move {
+            let request =
+                FindCoordinatorRequest { key: Str::from(key), key_type: kind as i8, ..Default::default() };
+            let found: FindCoordinatorResponse =
+                self.ask_any(UpTo(ApiKey::FindCoordinator, ONE_KEY), &request).await?;
+            check(found.error_code, found.error_message.as_ref())?;
+            Ok(format!("{}:{}", found.host, found.port))
+        })
+        .await
     }
 
     /// Asks the coordinator of a group.
@@ -77,8 +81,11 @@ impl<E: Env> Client<E> {
         api: UpTo,
         request: Request<'_>,
     ) -> Result<Response, ClientError> {
-        let connection = self.connect(&self.find_coordinator(group).await?).await?;
-        connection.exchange(api, request, self.config().request_timeout).await
+        outlined(async move {
+            let connection = self.connect(&self.find_coordinator(group).await?).await?;
+            connection.exchange(api, request, self.config().request_timeout).await
+        })
+        .await
     }
 }
 
@@ -149,22 +156,25 @@ impl<E: Env> Coordinator<E> {
         within: Duration,
         read_code: &mut (dyn FnMut(Response) -> Result<i16, ClientError> + Send),
     ) -> Result<(), ClientError> {
-        let client = self.client.clone();
-        let (deadline, mut backoff) = (client.env().now() + within, Backoff::new(client.config()));
-        loop {
-            let code = self
-                .try_ask_before(api, request, end_of_try(client.env(), deadline))
-                .await
-                .and_then(&mut *read_code);
-            self.close_if_lost(code.as_ref().ok().copied());
-            match code.and_then(|code| check(code, None)) {
-                Err(e) if e.is_retriable() && client.env().now() < deadline => {
-                    client.note_retry(&e);
-                    backoff.wait(client.env(), deadline).await;
+        outlined(async move {
+            let client = self.client.clone();
+            let (deadline, mut backoff) = (client.env().now() + within, Backoff::new(client.config()));
+            loop {
+                let code = self
+                    .try_ask_before(api, request, end_of_try(client.env(), deadline))
+                    .await
+                    .and_then(&mut *read_code);
+                self.close_if_lost(code.as_ref().ok().copied());
+                match code.and_then(|code| check(code, None)) {
+                    Err(e) if e.is_retriable() && client.env().now() < deadline => {
+                        client.note_retry(&e);
+                        backoff.wait(client.env(), deadline).await;
+                    }
+                    result => return result,
                 }
-                result => return result,
             }
-        }
+        })
+        .await
     }
 
     /// See [`ask`](Self::ask). If a call of this API was dropped before its answer came, this one waits for that answer instead of asking
@@ -249,18 +259,21 @@ impl<E: Env> Coordinator<E> {
         request: Request<'_>,
         within: Duration,
     ) -> Result<Response, ClientError> {
-        if self.waiting.as_ref().is_none_or(|waiting| waiting.key != api.0) {
-            let (connection, version) = self.connect(api).await?;
-            let answer = connection.send(api.0, version, request)?;
-            let asked_at = self.client.env().now();
-            self.waiting =
-                Some(Waiting { key: api.0, version, asked_at, deadline: asked_at + within, answer });
-        }
-        let waiting = self.waiting.as_mut().expect("it was just made");
-        let connection = self.connection.as_ref().ok_or(ClientError::Disconnected)?;
-        let answered = connection.wait(waiting.deadline, &mut waiting.answer).await;
-        let frame = answered.ok_or(ClientError::Timeout)?.map_err(|_| ClientError::Disconnected)?;
-        Ok(Response { key: waiting.key, version: waiting.version, frame })
+        outlined(async move {
+            if self.waiting.as_ref().is_none_or(|waiting| waiting.key != api.0) {
+                let (connection, version) = self.connect(api).await?;
+                let answer = connection.send(api.0, version, request)?;
+                let asked_at = self.client.env().now();
+                self.waiting =
+                    Some(Waiting { key: api.0, version, asked_at, deadline: asked_at + within, answer });
+            }
+            let waiting = self.waiting.as_mut().expect("it was just made");
+            let connection = self.connection.as_ref().ok_or(ClientError::Disconnected)?;
+            let answered = connection.wait(waiting.deadline, &mut waiting.answer).await;
+            let frame = answered.ok_or(ClientError::Timeout)?.map_err(|_| ClientError::Disconnected)?;
+            Ok(Response { key: waiting.key, version: waiting.version, frame })
+        })
+        .await
     }
 
     async fn try_ask(

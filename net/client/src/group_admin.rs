@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::{env::Env, errors::ErrorCode};
+use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -48,6 +48,7 @@ use crate::{
     api::UpTo,
     assignor::{self, Partitions},
     check,
+    outlined::outlined,
 };
 
 /// Offsets by topic and partition.
@@ -159,26 +160,29 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// The group does not exist, or its coordinator cannot be reached.
     pub async fn describe_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
-        // The API of each protocol knows only its own groups, and a broker may lack the later ones.
-        let is_other = |result: &Result<GroupDescription, ClientError>| {
-            matches!(
-                result,
-                Err(ClientError::Unsupported(_)
-                    | ClientError::Broker(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion, _))
-            )
-        };
-        let classic = self.describe_classic(group).await.map(GroupDescription::from);
-        if !matches!(classic, Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _))) {
-            return classic;
-        }
-        let mut found = self.describe_consumers(group).await.map(GroupDescription::from);
-        if is_other(&found) {
-            found = self.describe_streams(group).await.map(GroupDescription::from);
-        }
-        if is_other(&found) {
-            found = self.describe_share_group(group).await;
-        }
-        if is_other(&found) { classic } else { found }
+        outlined(async move {
+            // The API of each protocol knows only its own groups, and a broker may lack the later ones.
+            let is_other = |result: &Result<GroupDescription, ClientError>| {
+                matches!(
+                    result,
+                    Err(ClientError::Unsupported(_)
+                        | ClientError::Broker(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion, _))
+                )
+            };
+            let classic = self.describe_classic(group).await.map(GroupDescription::from);
+            if !matches!(classic, Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _))) {
+                return classic;
+            }
+            let mut found = self.describe_consumers(group).await.map(GroupDescription::from);
+            if is_other(&found) {
+                found = self.describe_streams(group).await.map(GroupDescription::from);
+            }
+            if is_other(&found) {
+                found = self.describe_share_group(group).await;
+            }
+            if is_other(&found) { classic } else { found }
+        })
+        .await
     }
 
     async fn describe_consumers(&self, group: &str) -> Result<consumers::DescribedGroup, ClientError> {
@@ -310,7 +314,7 @@ impl<E: Env> Client<E> {
 
     async fn fetch_offsets(&self, group: &str, require_stable: bool) -> Result<Offsets, ClientError> {
         let committed = self.committed_with_metadata(group, require_stable).await?;
-        Ok(committed.into_iter().map(|(place, (offset, _))| (place, offset)).collect())
+        Ok(committed.into_iter().map(|(place, (offset, _))| (place, offset)).collect_tree())
     }
 
     /// Returns a group's committed offsets with the text that its consumers stored beside them. With `require_stable` it
@@ -379,7 +383,7 @@ impl<E: Env> Client<E> {
     /// The group has members, a partition does not exist, or the coordinator cannot be reached.
     pub async fn commit_for(&self, group: &str, offsets: &Offsets) -> Result<(), ClientError> {
         let offsets = offsets.iter().map(|(place, offset)| (place.clone(), (*offset, Str::new())));
-        self.commit_with_metadata(group, &offsets.collect()).await
+        self.commit_with_metadata(group, &offsets.collect_tree()).await
     }
 
     /// Works like [`Client::commit_for`], and stores a text beside each offset.
@@ -478,7 +482,7 @@ impl From<consumers::DescribedGroup> for GroupDescription {
             instance: m.instance_id.map(|i| i.to_string()),
             client_id: m.client_id.to_string(),
             client_host: m.client_host.to_string(),
-            assigned: m.assignment.topic_partitions.into_iter().map(topic).collect(),
+            assigned: m.assignment.topic_partitions.into_iter().map(topic).collect_tree(),
         };
         GroupDescription {
             kind: "consumer",
@@ -507,7 +511,7 @@ impl From<streams::DescribedGroup> for GroupDescription {
             instance: m.instance_id.map(|i| i.to_string()),
             client_id: m.client_id.to_string(),
             client_host: m.client_host.to_string(),
-            assigned: m.assignment.active_tasks.iter().flat_map(inputs).collect(),
+            assigned: m.assignment.active_tasks.iter().flat_map(inputs).collect_tree(),
         };
         GroupDescription {
             kind: "streams",

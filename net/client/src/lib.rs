@@ -41,6 +41,8 @@ mod login;
 pub mod member;
 mod metadata;
 pub mod offsets;
+#[doc(hidden)]
+pub mod outlined;
 pub mod partitioner;
 pub mod producer;
 mod reach;

@@ -6,6 +6,7 @@ use std::{
 };
 
 use ottla_base::{
+    collect::CollectTree,
     env::Env,
     errors::ErrorCode,
     types::{Mono, Uuid},
@@ -18,7 +19,7 @@ use ottla_net::{
     wire::Str,
 };
 
-use crate::{Client, ClientError, api::UpTo, check};
+use crate::{Client, ClientError, api::UpTo, check, outlined::outlined};
 
 /// The cached metadata of a topic.
 ///
@@ -258,11 +259,14 @@ impl<E: Env> Client<E> {
         topics: &[&str],
         creates: bool,
     ) -> Result<MetadataResponse, ClientError> {
-        let response = self.ask_metadata(about(topics.iter().copied(), creates)).await?;
-        match response.topics.iter().find(|t| t.error_code != 0) {
-            Some(topic) => check(topic.error_code, topic.name.as_ref()).map(|()| response.clone()),
-            None => Ok(response),
-        }
+        outlined(async move {
+            let response = self.ask_metadata(about(topics.iter().copied(), creates)).await?;
+            match response.topics.iter().find(|t| t.error_code != 0) {
+                Some(topic) => check(topic.error_code, topic.name.as_ref()).map(|()| response.clone()),
+                None => Ok(response),
+            }
+        })
+        .await
     }
 
     /// Returns the name of the topic with this id, or `None` if there is none. Fetches metadata if the id is not
@@ -302,8 +306,11 @@ impl<E: Env> Client<E> {
         &self,
         request: MetadataRequest,
     ) -> Result<MetadataResponse, ClientError> {
-        let (client, asked) = (self.clone(), request.clone());
-        self.0.metadata.ask(&self.0.env, request, || async move { client.ask_now(&asked).await }).await
+        outlined(async move {
+            let (client, asked) = (self.clone(), request.clone());
+            self.0.metadata.ask(&self.0.env, request, || async move { client.ask_now(&asked).await }).await
+        })
+        .await
     }
 
     /// The same within the caller's own task.
@@ -317,7 +324,8 @@ impl<E: Env> Client<E> {
 
     fn take_in(&self, response: &MetadataResponse) -> bool {
         let (now, mut cluster, mut is_unchanged) = (self.0.env.now(), self.cluster(), false);
-        let listed = response.brokers.iter().map(|b| (b.node_id, format!("{}:{}", b.host, b.port))).collect();
+        let listed =
+            response.brokers.iter().map(|b| (b.node_id, format!("{}:{}", b.host, b.port))).collect_tree();
         for (broker, address) in std::mem::replace(&mut cluster.brokers, listed) {
             if cluster.brokers.get(&broker) != Some(&address) {
                 cluster.former.insert(broker, address);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::{env::Env, errors::ErrorCode};
+use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode};
 use ottla_net::messages::{
     ApiKey,
     generated::{
@@ -17,7 +17,7 @@ use ottla_net::messages::{
     },
 };
 
-use crate::{Client, ClientError, check, connection::Connection, topic_partition::Place};
+use crate::{Client, ClientError, check, connection::Connection, outlined::outlined, topic_partition::Place};
 
 /// The timestamp that stands for the high watermark.
 pub const LATEST: i64 = -1;
@@ -34,25 +34,29 @@ impl<E: Env> Client<E> {
         places: &[Place],
         timestamp: i64,
     ) -> Result<BTreeMap<Place, i64>, ClientError> {
-        let mut topics: Vec<&str> = places.iter().map(|place| &*place.0).collect();
-        topics.dedup();
-        self.ask_for(&topics, false).await?;
-        let mut by_leader = BTreeMap::new();
-        for place in places {
-            let (connection, _) = self.leader(&place.0, place.1).await?;
-            by_leader
-                .entry(connection.address().to_owned())
-                .or_insert((connection, Vec::new()))
-                .1
-                .push(place.clone());
-        }
-        let mut offsets = BTreeMap::new();
-        for (connection, places) in by_leader.into_values() {
-            for (offset, place) in list_at(&connection, &places, timestamp).await?.into_iter().zip(places) {
-                offsets.insert(place, offset?);
+        outlined(async move {
+            let mut topics: Vec<&str> = places.iter().map(|place| &*place.0).collect();
+            topics.dedup();
+            self.ask_for(&topics, false).await?;
+            let mut by_leader = BTreeMap::new();
+            for place in places {
+                let (connection, _) = self.leader(&place.0, place.1).await?;
+                by_leader
+                    .entry(connection.address().to_owned())
+                    .or_insert((connection, Vec::new()))
+                    .1
+                    .push(place.clone());
             }
-        }
-        Ok(offsets)
+            let mut offsets = BTreeMap::new();
+            for (connection, places) in by_leader.into_values() {
+                for (offset, place) in list_at(&connection, &places, timestamp).await?.into_iter().zip(places)
+                {
+                    offsets.insert(place, offset?);
+                }
+            }
+            Ok(offsets)
+        })
+        .await
     }
 
     /// Returns the offset at which a leader epoch ends in a partition's log. A reader that has read further in that epoch has
@@ -103,7 +107,7 @@ pub(crate) async fn list_at<E: Env>(
         .flat_map(|topic| {
             topic.partitions.iter().map(|result| ((topic.name.clone(), result.partition_index), result))
         })
-        .collect();
+        .collect_tree();
     let offset = |place: &Place| {
         let result = results.get(place).ok_or(ClientError::Decode)?;
         check(result.error_code, None).map(|()| result.offset)

@@ -24,6 +24,7 @@ use crate::{
     connection::{Connection, OpeningSoon, Untaken},
     login,
     metadata::about,
+    outlined::outlined,
     soon::{answer, soon},
     watch::{SUSPECT_AFTER, given_up},
 };
@@ -71,7 +72,10 @@ impl<E: Env> Client<E> {
         };
         if is_first {
             let opening = self.open_while(address.to_owned(), Client::is_awaited);
-            self.0.env.spawn("client-connected", tell(Arc::downgrade(&self.0), address.to_owned(), opening));
+            self.0.env.spawn(
+                "client-connected",
+                outlined(tell(Arc::downgrade(&self.0), address.to_owned(), opening)),
+            );
         }
         connected.await.unwrap_or(Err(ClientError::Disconnected))
     }
@@ -82,6 +86,7 @@ impl<E: Env> Client<E> {
     }
 
     /// The same; other brokers are asked about one that hangs only while `is_wanted`.
+    #[inline(never)]
     fn open_while(&self, address: String, is_wanted: fn(&Client<E>, &str) -> bool) -> OpeningSoon<E> {
         let (client, env, config) = (Arc::downgrade(&self.0), self.env().clone(), self.config().clone());
         let security = self.security().clone();
@@ -126,41 +131,44 @@ impl<E: Env> Client<E> {
 
     /// A connection to any broker that can be reached.
     pub(crate) async fn any(&self) -> Result<Arc<Connection<E>>, ClientError> {
-        let mut addresses = self.addresses();
-        // Any will do, and not always the same: one that is cut off from the others knows nothing new. Those that are
-        // connected come first.
-        let start = (self.0.env.random_u64() % addresses.len().max(1) as u64) as usize;
-        addresses.rotate_left(start);
-        {
-            let (mut cluster, connections) = (self.cluster(), self.0.connections.lock().expect(NO_PANIC));
-            let wants_other = std::mem::take(&mut cluster.wants_other);
-            // A broker that hangs comes last, connected or not.
-            addresses.sort_by_key(|address| match connections.get(address).filter(|c| !c.is_closed()) {
-                _ if cluster.has_given_up(address) => 3,
-                Some(c) if c.is_silent(NEXT_AFTER) => 3,
-                Some(_) => u8::from(wants_other && *address == cluster.last_asked),
-                None => 2,
-            });
-            cluster.last_asked = addresses.first().cloned().unwrap_or_default();
-        }
-        let (mut failed, mut late) = (BTreeMap::new(), Vec::new());
-        for address in &addresses {
-            // A broker that hangs takes connections, and answers nothing.
-            match until(self.0.env.sleep(NEXT_AFTER), self.connect(address)).await {
-                Some(Ok(connection)) => return Ok(connection),
-                Some(Err(e)) => drop(failed.insert(address.clone(), e)),
-                None => late.push(Box::pin(async move { (address, self.connect(address).await) })),
+        outlined(async move {
+            let mut addresses = self.addresses();
+            // Any will do, and not always the same: one that is cut off from the others knows nothing new. Those that are
+            // connected come first.
+            let start = (self.0.env.random_u64() % addresses.len().max(1) as u64) as usize;
+            addresses.rotate_left(start);
+            {
+                let (mut cluster, connections) = (self.cluster(), self.0.connections.lock().expect(NO_PANIC));
+                let wants_other = std::mem::take(&mut cluster.wants_other);
+                // A broker that hangs comes last, connected or not.
+                addresses.sort_by_key(|address| match connections.get(address).filter(|c| !c.is_closed()) {
+                    _ if cluster.has_given_up(address) => 3,
+                    Some(c) if c.is_silent(NEXT_AFTER) => 3,
+                    Some(_) => u8::from(wants_other && *address == cluster.last_asked),
+                    None => 2,
+                });
+                cluster.last_asked = addresses.first().cloned().unwrap_or_default();
             }
-        }
-        while !late.is_empty() {
-            let ((address, connected), _, rest) = select_all(late).await;
-            match connected {
-                Ok(connection) => return Ok(connection),
-                Err(e) => drop(failed.insert(address.clone(), e)),
+            let (mut failed, mut late) = (BTreeMap::new(), Vec::new());
+            for address in &addresses {
+                // A broker that hangs takes connections, and answers nothing.
+                match until(self.0.env.sleep(NEXT_AFTER), self.connect(address)).await {
+                    Some(Ok(connection)) => return Ok(connection),
+                    Some(Err(e)) => drop(failed.insert(address.clone(), e)),
+                    None => late.push(Box::pin(async move { (address, self.connect(address).await) })),
+                }
             }
-            late = rest;
-        }
-        Err(address::unreachable(&addresses, &failed))
+            while !late.is_empty() {
+                let ((address, connected), _, rest) = select_all(late).await;
+                match connected {
+                    Ok(connection) => return Ok(connection),
+                    Err(e) => drop(failed.insert(address.clone(), e)),
+                }
+                late = rest;
+            }
+            Err(address::unreachable(&addresses, &failed))
+        })
+        .await
     }
 
     /// Prefers another broker for the next question, and connects to one in the background unless there are enough connections.
@@ -194,19 +202,22 @@ impl<E: Env> Client<E> {
     }
 
     async fn exchange_with_any(&self, api: UpTo, request: Request<'_>) -> Result<Response, ClientError> {
-        let first = self.any().await?;
-        let beside = async {
-            self.env().sleep(NEXT_AFTER).await;
-            let other = match self.any().await {
-                // A firewall may have forgotten the connection to the only broker.
-                Ok(same) if Arc::ptr_eq(&first, &same) => {
-                    answer(&mut self.open(first.address().to_owned())).await
-                }
-                other => return self.ask_beside(other.ok().as_deref(), api, request).await,
+        outlined(async move {
+            let first = self.any().await?;
+            let beside = async {
+                self.env().sleep(NEXT_AFTER).await;
+                let other = match self.any().await {
+                    // A firewall may have forgotten the connection to the only broker.
+                    Ok(same) if Arc::ptr_eq(&first, &same) => {
+                        answer(&mut self.open(first.address().to_owned())).await
+                    }
+                    other => return self.ask_beside(other.ok().as_deref(), api, request).await,
+                };
+                self.ask_beside(other.as_ref().ok().map(Untaken::connection), api, request).await
             };
-            self.ask_beside(other.as_ref().ok().map(Untaken::connection), api, request).await
-        };
-        select(pin!(self.ask_at(&first, api, request)), Box::pin(beside)).await.factor_first().0
+            select(pin!(self.ask_at(&first, api, request)), Box::pin(beside)).await.factor_first().0
+        })
+        .await
     }
 
     /// Returns nothing but a success: the failure of the first connection is the one to be told.
@@ -267,7 +278,7 @@ impl<E: Env> Client<E> {
         if self.cluster().has_given_up(connection.address()) {
             return error;
         }
-        Box::pin(login::explain(self, connection, error)).await
+        outlined(login::explain(self, connection, error)).await
     }
 
     /// The level of a feature of the cluster.
@@ -282,21 +293,24 @@ impl<E: Env> Client<E> {
         topic: &str,
         partition: i32,
     ) -> Result<(Arc<Connection<E>>, TopicInfo), ClientError> {
-        let mut leader = self.leader_of(topic, partition, (Uuid::ZERO, -1)).await?;
-        // A broker that is not listed or closes a connection may lead no more; with acks=0 that is all that it says.
-        if self.address_of(leader).map_or(true, |address| self.takes_closed(&address)) {
-            self.forget(topic);
-            leader = self.leader_of(topic, partition, (Uuid::ZERO, -1)).await?;
-        }
-        let info = self.look_up(topic).await?;
-        let connected = match self.address_of(leader) {
-            Ok(address) => self.connect_told(&address).await,
-            Err(e) => Err(e),
-        };
-        if connected.is_err() {
-            self.forget(topic);
-        }
-        Ok((connected?, info))
+        outlined(async move {
+            let mut leader = self.leader_of(topic, partition, (Uuid::ZERO, -1)).await?;
+            // A broker that is not listed or closes a connection may lead no more; with acks=0 that is all that it says.
+            if self.address_of(leader).map_or(true, |address| self.takes_closed(&address)) {
+                self.forget(topic);
+                leader = self.leader_of(topic, partition, (Uuid::ZERO, -1)).await?;
+            }
+            let info = self.look_up(topic).await?;
+            let connected = match self.address_of(leader) {
+                Ok(address) => self.connect_told(&address).await,
+                Err(e) => Err(e),
+            };
+            if connected.is_err() {
+                self.forget(topic);
+            }
+            Ok((connected?, info))
+        })
+        .await
     }
 
     /// Connects to an address that brokers have told. Where that is none of those that were given, the message says so.
@@ -332,12 +346,15 @@ impl<E: Env> Client<E> {
     }
 
     async fn exchange_with_all(&self, api: UpTo, request: Request<'_>) -> Result<Vec<Response>, ClientError> {
-        let metadata = self.ask_metadata(about([].into_iter(), false)).await?;
-        let mut responses = Vec::new();
-        for broker in &metadata.brokers {
-            let connection = self.connect(&format!("{}:{}", broker.host, broker.port)).await?;
-            responses.push(connection.exchange(api, request, self.config().request_timeout).await?);
-        }
-        Ok(responses)
+        outlined(async move {
+            let metadata = self.ask_metadata(about([].into_iter(), false)).await?;
+            let mut responses = Vec::new();
+            for broker in &metadata.brokers {
+                let connection = self.connect(&format!("{}:{}", broker.host, broker.port)).await?;
+                responses.push(connection.exchange(api, request, self.config().request_timeout).await?);
+            }
+            Ok(responses)
+        })
+        .await
     }
 }

@@ -65,6 +65,7 @@ use crate::{
     api::UpTo,
     coordinator::{Coordinator, Kind},
     group::{Commits, Membership},
+    outlined::outlined,
     producer::{Producer, ProducerConfig, ProducerRecord, Receipt},
     transactional_id::{Identified, classic},
 };
@@ -529,23 +530,28 @@ impl<E: Env> TransactionalProducer<E> {
     }
 
     async fn end(&mut self, commits: bool) -> Result<(), TransactionError> {
-        let (producer, epoch) = self.identified.producer();
-        if self.identified.was_used() {
-            self.ending = Some(commits);
-            let ended = self.request_end(commits).await;
-            self.ending = None;
-            let ended = ended.map_err(|why| match judged(why) {
-                // An earlier try may have committed it; and nobody else can abort it.
-                TransactionError::Abort(why) if !commits || why.is_retriable() => TransactionError::End(why),
-                why => why,
-            })?;
-            self.identified.goes_on_as(ended);
-        } else {
-            // The coordinator does not know of the transaction: it had no record, or one that was refused.
-            self.identified.goes_on_as((producer, epoch));
-        }
-        (self.is_open, self.lacks_offsets) = (false, false);
-        Ok(())
+        outlined(async move {
+            let (producer, epoch) = self.identified.producer();
+            if self.identified.was_used() {
+                self.ending = Some(commits);
+                let ended = self.request_end(commits).await;
+                self.ending = None;
+                let ended = ended.map_err(|why| match judged(why) {
+                    // An earlier try may have committed it; and nobody else can abort it.
+                    TransactionError::Abort(why) if !commits || why.is_retriable() => {
+                        TransactionError::End(why)
+                    }
+                    why => why,
+                })?;
+                self.identified.goes_on_as(ended);
+            } else {
+                // The coordinator does not know of the transaction: it had no record, or one that was refused.
+                self.identified.goes_on_as((producer, epoch));
+            }
+            (self.is_open, self.lacks_offsets) = (false, false);
+            Ok(())
+        })
+        .await
     }
 }
 

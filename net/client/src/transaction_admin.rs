@@ -13,7 +13,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::{env::Env, errors::ErrorCode};
+use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -220,7 +220,7 @@ impl<E: Env> Client<E> {
         if open.is_empty() {
             return Ok(Vec::new());
         }
-        let ids: BTreeSet<i64> = open.iter().map(|producer| producer.producer_id).collect();
+        let ids: BTreeSet<i64> = open.iter().map(|producer| producer.producer_id).collect_tree();
         let mut known = BTreeMap::new();
         for listed in self.list_transactions().await? {
             let is_open = matches!(&*listed.transaction_state, "Ongoing" | "PrepareCommit" | "PrepareAbort");

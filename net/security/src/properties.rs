@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
-use ottla_base::secret::Secret;
+use ottla_base::{collect::CollectTree, secret::Secret};
 
 /// Settings by Kafka's keys. Some are passwords, so the type cannot be printed.
 #[derive(Clone, Default, PartialEq)]
@@ -36,7 +36,7 @@ impl Properties {
     pub(crate) fn with(&self, other: &Properties, is_taken: fn(&str) -> bool) -> Properties {
         let kept = self.0.iter().filter(|(key, _)| !is_taken(key));
         let taken = other.0.iter().filter(|(key, _)| is_taken(key));
-        Properties(kept.chain(taken).map(|(key, value)| (key.clone(), value.clone())).collect())
+        Properties(kept.chain(taken).map(|(key, value)| (key.clone(), value.clone())).collect_tree())
     }
 
     /// Sets a value.

@@ -6,6 +6,8 @@ use std::{
     sync::Arc,
 };
 
+use ottla_base::collect::CollectTree;
+
 use crate::engine::{Graph, TopicName};
 
 /// The processing of an application, as [`Builder::build`](crate::Builder::build) returns it. Cloning is cheap.
@@ -22,12 +24,12 @@ impl Topology {
 
     /// The topics of other applications that it reads by name.
     pub fn input_topics(&self) -> BTreeSet<&str> {
-        self.0.sources.iter().filter_map(|source| external(&source.topic)).collect()
+        self.0.sources.iter().filter_map(|source| external(&source.topic)).collect_tree()
     }
 
     /// The topics that it writes for other applications.
     pub fn output_topics(&self) -> BTreeSet<&str> {
-        self.0.sinks.iter().filter_map(|sink| external(&sink.topic)).collect()
+        self.0.sinks.iter().filter_map(|sink| external(&sink.topic)).collect_tree()
     }
 
     /// The topics whose offsets an application with this id commits: its inputs without global tables, and its repartition topics.
@@ -37,7 +39,7 @@ impl Topology {
             .iter()
             .filter(|source| source.global.is_none())
             .map(|source| source.topic.of(application_id))
-            .collect()
+            .collect_tree()
     }
 
     /// A diagram in Mermaid's notation, which GitHub and GitLab render in Markdown.

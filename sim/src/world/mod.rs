@@ -22,6 +22,7 @@ use madsim::{
     runtime::{Handle, NodeHandle, Runtime},
     time::TimeHandle,
 };
+use ottla_base::collect::CollectTree;
 
 use self::{
     links::{LinkFaults, NetState},
@@ -676,7 +677,7 @@ impl World {
 
     /// The names of all nodes that were ever up.
     pub fn nodes(&self) -> BTreeSet<String> {
-        self.state().nodes.keys().cloned().collect()
+        self.state().nodes.keys().cloned().collect_tree()
     }
 
     /// Ends every node, so that their tasks are freed with the run.

@@ -5,6 +5,8 @@ use std::{
     time::Duration,
 };
 
+use ottla_base::collect::FromItems;
+
 use crate::{
     history::{History, Moment, Name, Operation, Read, Request, Status, TopicPartition},
     report::{Outage, Service, Time},
@@ -159,7 +161,7 @@ fn merge(history: &History, mut periods: Vec<Period>) -> Vec<Outage> {
                 affected.insert(period.affected);
             }
             _ => {
-                let affected = BTreeSet::from([period.affected.clone()]);
+                let affected = BTreeSet::from_items([period.affected.clone()]);
                 merged.push((period, affected));
             }
         }

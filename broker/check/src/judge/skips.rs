@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::collect::CollectTree;
+
 use super::findings::{Findings, Subject, fact, read_fact, stored_fact};
 use crate::{
     history::{Name, Operation, Read, Request, Scan, TopicPartition},
@@ -95,7 +97,7 @@ impl Skips<'_, '_> {
         let Some(&highest) = reads.last() else { return };
         let history = self.findings.history;
         let readers: BTreeSet<(Name, u32)> =
-            reads.iter().map(|read| (read.client, read.assignment)).collect();
+            reads.iter().map(|read| (read.client, read.assignment)).collect_tree();
         // A later commit may take the group back. `lowest` is as far as it stays.
         let (mut lowest, mut found) = (i64::MAX, None);
         for commit in commits.iter().rev() {

@@ -5,7 +5,10 @@ use std::{
     time::Duration,
 };
 
-use ottla_base::env::{Env, until};
+use ottla_base::{
+    collect::CollectTree,
+    env::{Env, until},
+};
 use ottla_net::messages::generated::metadata::MetadataResponse;
 
 use super::{RETRY_AFTER, Run};
@@ -37,7 +40,7 @@ pub(super) async fn gaps<E: Env>(run: &Run<'_, E>) -> Option<String> {
     };
     until(run.operator.give_up.cancelled(), until(run.env().sleep(CATCH_UP_WITHIN), in_sync)).await;
     let Some(metadata) = latest else { return Some("it is unknown whether all replicas are in sync".into()) };
-    let live: BTreeSet<i32> = metadata.brokers.iter().map(|broker| broker.node_id).collect();
+    let live: BTreeSet<i32> = metadata.brokers.iter().map(|broker| broker.node_id).collect_tree();
     let mut gaps = Vec::new();
     for (broker, count) in lagging(&metadata) {
         let state = if live.contains(&broker) { "has not caught up" } else { "has not returned" };
@@ -45,7 +48,7 @@ pub(super) async fn gaps<E: Env>(run: &Run<'_, E>) -> Option<String> {
     }
     let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
     let used: BTreeSet<i32> =
-        partitions.flat_map(|partition| partition.replica_nodes.iter().copied()).collect();
+        partitions.flat_map(|partition| partition.replica_nodes.iter().copied()).collect_tree();
     gaps.extend(
         live.difference(&used).map(|broker| format!("broker {broker} has no replica of the check's topics")),
     );

@@ -14,7 +14,10 @@ mod startup;
 use std::{cell::RefCell, collections::BTreeMap, io::Write, time::Duration};
 
 use futures_util::future::{join, join3};
-use ottla_base::env::{Env, until};
+use ottla_base::{
+    collect::CollectTree,
+    env::{Env, until},
+};
 use ottla_client::{Client, ClientConfig, Uuid, group::Commits};
 use tokio_util::sync::CancellationToken;
 
@@ -234,7 +237,7 @@ impl<E: Env> Run<'_, E> {
             return BTreeMap::new();
         };
         let known = metadata.topics.into_iter().filter(|topic| topic.topic_id != Uuid::ZERO);
-        known.filter_map(|topic| Some((topic.name?.to_string(), topic.topic_id))).collect()
+        known.filter_map(|topic| Some((topic.name?.to_string(), topic.topic_id))).collect_tree()
     }
 
     /// Finds a topic that was deleted and created again, as the producers do if the cluster creates topics on first use.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::env::Env;
+use ottla_base::{collect::CollectTree, env::Env};
 use ottla_client::{ClientError, ErrorCode, producer::ProducerConfig, transaction::TransactionalProducer};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
@@ -168,8 +168,8 @@ impl<E: Env> Api<E> {
         let mut stored = instances::source_offsets(&self.worker, name, config).await?;
         let survives = self.connector_of(config)?.survives_reset;
         stored.retain(|partition, _| !survives(&partition.parse().unwrap_or_default()));
-        let offsets =
-            offsets.unwrap_or_else(|| stored.into_keys().map(|partition| (partition, Json::Null)).collect());
+        let offsets = offsets
+            .unwrap_or_else(|| stored.into_keys().map(|partition| (partition, Json::Null)).collect_tree());
         // A reader of the store waits for open transactions, so nothing here may wait for it within this one.
         let mut records = Vec::new();
         for store in self.worker.offset_stores(config).await? {
@@ -204,7 +204,7 @@ impl<E: Env> Api<E> {
                 let set: BTreeMap<_, _> = offsets
                     .iter()
                     .filter_map(|(partition, offset)| Some((partition.clone(), (*offset)?)))
-                    .collect();
+                    .collect_tree();
                 if !set.is_empty() {
                     client.commit_for(&group, &set).await?;
                 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_base::env::Env;
+use ottla_base::{collect::CollectTree, env::Env};
 use serde_json::{Value as Json, json};
 
 use super::{
@@ -127,7 +127,7 @@ impl<E: Env> Api<E> {
             json!({"definition": setting.definition(), "value": value})
         };
         let groups: BTreeSet<_> =
-            verdict.settings.iter().filter_map(|(setting, _)| setting.group()).collect();
+            verdict.settings.iter().filter_map(|(setting, _)| setting.group()).collect_tree();
         ok(
             json!({"name": config.text(CLASS), "error_count": verdict.errors().count(), "groups": groups, "configs": verdict.settings.iter().map(entry).collect::<Json>()}),
         )

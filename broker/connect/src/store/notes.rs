@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
+use ottla_base::collect::CollectTree;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value as Json, json};
@@ -87,7 +88,7 @@ impl Notes {
             .range(self.key(N::KIND, "")..)
             .take_while(|([connector, kind, _], _)| *connector == self.connector && kind == N::KIND)
             .filter_map(|([.., subject], note)| Some((subject.clone(), N::deserialize(note).ok()?)))
-            .collect()
+            .collect_tree()
     }
 
     /// Replaces or removes a note. A task's changes are stored before its offsets are committed.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::env::Env;
+use ottla_base::{collect::FromItems, env::Env};
 use ottla_client::{Client, Str, offsets::EARLIEST};
 
 use super::topic_info::{ASK_WITHIN, look_up};
@@ -39,7 +39,7 @@ impl<E: Env> Continuity<E> {
 
     /// Looks the topics of these partitions up, and returns those that have another id than before.
     pub(super) async fn identify(&mut self, partitions: &[Partition]) -> Result<Vec<String>> {
-        let names = Vec::from_iter(BTreeSet::from_iter(partitions.iter().map(|(topic, _)| &**topic)));
+        let names = Vec::from_iter(BTreeSet::from_items(partitions.iter().map(|(topic, _)| &**topic)));
         let mut changed = Vec::new();
         for (name, info) in look_up(&self.client, &names).await? {
             let id = info.id.clone();

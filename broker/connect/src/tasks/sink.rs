@@ -9,6 +9,7 @@ use std::{
 use async_trait::async_trait;
 use fancy_regex::Regex;
 use ottla_base::{
+    collect::CollectTree,
     env::{Env, until},
     planted,
     types::Mono,
@@ -371,7 +372,7 @@ impl<E: Env> Reader<'_, E> {
             rejecter.settle(receipt, original).await?;
         }
         let runs = || consumed[..done].chunk_by(|a, b| (&a.topic, a.partition) == (&b.topic, b.partition));
-        let ends: Commits = runs().filter_map(|run| Some(run.last()?.done())).collect();
+        let ends: Commits = runs().filter_map(|run| Some(run.last()?.done())).collect_tree();
         if !ends.is_empty() {
             self.attempt.report.used(runs().map(|run| &run[0].topic));
             let origins = rejecter.originals.clone();
@@ -462,7 +463,7 @@ impl<E: Env> Rejections for Rejecter<'_, E> {
     }
 
     fn ends_before(&self, index: usize) -> Option<BTreeMap<Partition, i64>> {
-        Some(self.originals.iter().take(index).map(|record| record.done()).collect())
+        Some(self.originals.iter().take(index).map(|record| record.done()).collect_tree())
     }
 
     async fn reject(&mut self, index: usize, why: String) -> Result<()> {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_base::env::Env;
+use ottla_base::{collect::FromItems, env::Env};
 
 use super::Worker;
 use crate::{Error, Result, VERSION};
@@ -11,7 +11,7 @@ use crate::{Error, Result, VERSION};
 /// Fails if a member of another Connect group has written a status. Groups that cannot be described are not
 /// checked.
 pub(super) async fn check<E: Env>(worker: &Worker<E>) -> Result<()> {
-    let authors = BTreeSet::from_iter(
+    let authors = BTreeSet::from_items(
         worker
             .statuses
             .last

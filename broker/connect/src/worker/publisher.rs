@@ -4,7 +4,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::env::{Env, until};
+use ottla_base::{
+    collect::CollectTree,
+    env::{Env, until},
+};
 
 use super::Worker;
 use crate::store::copies;
@@ -32,7 +35,7 @@ impl<E: Env> Worker<E> {
         for ((name, _), report) in reports.iter().filter(|((_, task), _)| *task == Some(0)) {
             report.set_lasting(&copies::warnings(&self.notes(name), name));
         }
-        reports.iter().map(|(unit, report)| (unit.clone(), status(report.status()))).collect()
+        reports.iter().map(|(unit, report)| (unit.clone(), status(report.status()))).collect_tree()
     }
 }
 

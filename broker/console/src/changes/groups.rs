@@ -6,6 +6,7 @@ use ottla_admin::{
     queues,
     reset::{self, Reset, Target},
 };
+use ottla_base::collect::CollectTree;
 use ottla_client::{Env, cluster_admin::Place, group_admin::Offsets};
 
 use super::{Dialog, Plan};
@@ -144,7 +145,7 @@ pub(super) async fn reset<E: Env>(visit: &Visit<E>) -> Result<Plan, Failure> {
     let mut consequence =
         format!("the group will read {} again, and skip {}. {overwritten}", moved(-1), moved(1));
     let (group, offsets): (String, Offsets) =
-        (name.into(), resets.iter().map(|reset| (reset.place.clone(), reset.to)).collect());
+        (name.into(), resets.iter().map(|reset| (reset.place.clone(), reset.to)).collect_tree());
     if is_share && let Some(risk) = visit.ask(|| queues::reset_risk(visit.client(), name, &offsets)).await? {
         consequence = format!("{risk}, and {consequence}");
     }

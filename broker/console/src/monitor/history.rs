@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use ottla_base::types::is_internal;
+use ottla_base::{collect::CollectTree, types::is_internal};
 use ottla_client::{cluster_admin::Place, group_admin::Offsets};
 
 use super::Snapshot;
@@ -93,7 +93,7 @@ impl GroupHistory {
             let unmoved = self.waiting.get(place).filter(|(earlier, _)| earlier == offset);
             (place.clone(), unmoved.copied().unwrap_or((*offset, now.at_ms)))
         };
-        self.waiting = behind.map(since).collect();
+        self.waiting = behind.map(since).collect_tree();
     }
 }
 
@@ -118,7 +118,8 @@ impl History {
             (self.topics, self.idle) = Default::default();
             return;
         };
-        let mut written: BTreeMap<String, i64> = self.topics.keys().map(|topic| (topic.clone(), 0)).collect();
+        let mut written: BTreeMap<String, i64> =
+            self.topics.keys().map(|topic| (topic.clone(), 0)).collect_tree();
         for (place, records) in now.ends.keys().map(|place| (place, advance(&before.ends, &now.ends, place)))
         {
             if 0 < records {

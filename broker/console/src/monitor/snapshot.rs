@@ -12,7 +12,7 @@ use ottla_admin::{
     sizes::Sizes,
     status::{Minimums, Survey, being_reassigned},
 };
-use ottla_base::env::until;
+use ottla_base::{collect::CollectTree, env::until};
 use ottla_client::{
     Client, ClientError, Env,
     cluster_admin::Place,
@@ -100,7 +100,7 @@ async fn sample_groups<E: Env>(
     let sample = |listed: ListedGroup| {
         (listed.group_id.to_string(), GroupSample { listed, committed: offsets.next().flatten() })
     };
-    listed.into_iter().map(sample).collect()
+    listed.into_iter().map(sample).collect_tree()
 }
 
 impl Snapshot {
@@ -127,7 +127,7 @@ impl Snapshot {
                 .iter()
                 .map(|p| (topic.name.as_deref().unwrap_or_default().to_owned(), p.partition_index))
         });
-        let unavailable = places.filter(|place| !ends.contains_key(place)).collect();
+        let unavailable = places.filter(|place| !ends.contains_key(place)).collect_tree();
         Ok(Snapshot { at_ms, survey, starts, ends, unavailable, sizes, groups })
     }
 

@@ -7,6 +7,7 @@ use std::{
 
 use futures_util::future::join;
 use ottla_admin::queues::SHARE;
+use ottla_base::collect::CollectTree;
 use ottla_client::{
     Env,
     cluster_admin::Place,
@@ -39,14 +40,14 @@ async fn progress<E: Env>(
     committed: &Offsets,
 ) -> Result<Vec<Progress>, Failure> {
     let mut members: BTreeMap<Place, Option<String>> =
-        committed.keys().map(|place| (place.clone(), None)).collect();
+        committed.keys().map(|place| (place.clone(), None)).collect_tree();
     for member in &group.members {
         for (topic, partitions) in &member.assigned {
             members.extend(partitions.iter().map(|index| ((topic.clone(), *index), Some(name_of(member)))));
         }
     }
     let names: Vec<&str> =
-        members.keys().map(|(topic, _)| topic.as_str()).collect::<BTreeSet<_>>().into_iter().collect();
+        members.keys().map(|(topic, _)| topic.as_str()).collect_tree::<BTreeSet<_>>().into_iter().collect();
     let metadata = visit.ask(|| visit.client().describe_topics(Some(&names))).await?;
     let brokers = visit.responding(&metadata);
     let leaders = Leaders { nodes: visit.nodes(), brokers: &brokers, topics: &metadata.topics };
@@ -56,7 +57,7 @@ async fn progress<E: Env>(
         .iter()
         .filter(|t| !t.partitions.is_empty())
         .filter_map(|t| t.name.as_deref())
-        .collect();
+        .collect_tree();
     let one = |(place, member): (Place, Option<String>)| {
         let [committed, start, last_stable, end] =
             [committed, &starts, &stable, &ends].map(|offsets| offsets.get(&place).copied());

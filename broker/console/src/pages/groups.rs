@@ -2,6 +2,7 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
+use ottla_base::collect::CollectTree;
 use ottla_client::Env;
 
 use super::figures;
@@ -39,8 +40,11 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
     }
     let topics = |name: &str| {
         let committed = snapshot.as_ref().and_then(|snapshot| snapshot.groups.get(name)?.committed.as_ref());
-        let all: BTreeSet<&str> =
-            committed.iter().flat_map(|offsets| offsets.keys()).map(|(topic, _)| topic.as_str()).collect();
+        let all: BTreeSet<&str> = committed
+            .iter()
+            .flat_map(|offsets| offsets.keys())
+            .map(|(topic, _)| topic.as_str())
+            .collect_tree();
         if all.len() <= TOPICS_NAMED_MAX {
             Vec::from_iter(all).join(", ")
         } else {

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, ops::Range};
 use askama::Template;
 use futures_util::future::join;
 use ottla_admin::sizes::Sizes;
+use ottla_base::collect::CollectTree;
 use ottla_client::{Env, group_admin::Offsets, messages::generated::metadata::MetadataResponse};
 use ottla_http::{StatusCode, text};
 use ottla_serde::Part;
@@ -155,7 +156,7 @@ async fn select<E: Env>(
 /// The position of each partition on a later page, as in `0:120.1:95`.
 fn cursor(params: &Params) -> BTreeMap<i32, i64> {
     let pairs = params.get("cursor").split('.').filter_map(|pair| pair.split_once(':'));
-    pairs.filter_map(|(index, offset)| Some((index.parse().ok()?, offset.parse().ok()?))).collect()
+    pairs.filter_map(|(index, offset)| Some((index.parse().ok()?, offset.parse().ok()?))).collect_tree()
 }
 
 async fn browse<E: Env>(

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_base::types::Mono;
+use ottla_base::{collect::CollectTree, types::Mono};
 use ottla_client::Env;
 
 use super::{Excerpt, Reader};
@@ -57,7 +57,7 @@ pub(crate) async fn read<E: Env>(
     let queues = ranges
         .iter()
         .map(|(index, range)| (*index, Queue { unread: range.clone(), ..Queue::default() }))
-        .collect();
+        .collect_tree();
     let deadline = reader.client.env().now() + READ_WITHIN;
     let mut reading = Reading { reader, queues, quota, deadline, read_bytes: 0 };
     // Markers and compaction leave offsets without a record, so the steps grow until there are enough records.

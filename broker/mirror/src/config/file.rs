@@ -7,6 +7,8 @@ use std::{
     time::Duration,
 };
 
+use ottla_base::collect::CollectTree;
+
 use super::filter::Filter;
 
 pub(super) struct File<'a> {
@@ -67,7 +69,7 @@ impl<'a> Scope<'a> {
         let names =
             keys.flat_map(|key| self.prefixes.iter().filter_map(|prefix| key.strip_prefix(prefix.as_str())));
         let wanted = names.filter(|name| starts.iter().any(|start| name.starts_with(start)));
-        wanted.filter_map(|name| Some((name.to_owned(), self.get(name)?.to_owned()))).collect()
+        wanted.filter_map(|name| Some((name.to_owned(), self.get(name)?.to_owned()))).collect_tree()
     }
 
     pub(super) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, String> {

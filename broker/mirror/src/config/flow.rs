@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use ottla_base::env::ReadFile;
+use ottla_base::{collect::CollectTree, env::ReadFile};
 use ottla_client::{ClientConfig, Security};
 
 use super::{
@@ -156,7 +156,7 @@ impl FlowConfig {
             _ => Start::Earliest,
         };
         let names = |setting| {
-            flow.get(setting).unwrap_or_default().split(',').map(|name| name.trim().to_owned()).collect()
+            flow.get(setting).unwrap_or_default().split(',').map(|name| name.trim().to_owned()).collect_tree()
         };
         let has_way_back = file.scope([&format!("{target}->{source}.")]).flag("enabled", false)?;
         Ok(Some(FlowConfig {

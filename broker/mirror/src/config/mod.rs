@@ -8,7 +8,11 @@ mod unsupported;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::{env::ReadFile, types::TopicName};
+use ottla_base::{
+    collect::{CollectTree, FromItems},
+    env::ReadFile,
+    types::TopicName,
+};
 
 use self::file::File;
 pub use self::flow::FlowConfig;
@@ -46,7 +50,7 @@ impl Config {
             .get("clusters")
             .ok_or("clusters is missing: name them, as in `clusters = A, B`")?;
         let aliases: BTreeSet<&str> =
-            listed.split(',').map(str::trim).filter(|alias| !alias.is_empty()).collect();
+            listed.split(',').map(str::trim).filter(|alias| !alias.is_empty()).collect_tree();
         if let Some(alias) = aliases.iter().find(|alias| TopicName::new(alias).is_err()) {
             return Err(format!(
                 "clusters: '{alias}' becomes part of topic names: use letters, digits, dashes and underscores"
@@ -96,13 +100,13 @@ impl Config {
         if self.flows.iter().all(|flow| !flow.policy.is_identity && flow.policy == first.policy) {
             return None;
         }
-        let mut copies = BTreeSet::from([(&first.target.alias, first.copy_of(topic)?)]);
+        let mut copies = BTreeSet::from_items([(&first.target.alias, first.copy_of(topic)?)]);
         for _ in 0..2 * self.flows.len() + 2 {
             let onwards = copies.iter().flat_map(|(cluster, name)| {
                 let leaving = self.flows.iter().filter(move |flow| flow.source.alias == **cluster);
                 leaving.filter_map(move |flow| Some((&flow.target.alias, flow.copy_of(name)?)))
             });
-            copies = onwards.collect();
+            copies = onwards.collect_tree();
         }
         (!copies.is_empty()).then(|| {
             format!(

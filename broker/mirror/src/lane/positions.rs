@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use bytes::BytesMut;
 use ottla_base::{
+    collect::CollectTree,
     env::Env,
     record::{BatchBuilder, Codec},
 };
@@ -40,7 +41,7 @@ impl<E: Env> Stored<E> {
     /// The next offset to copy from each partition of a topic, as of the last read.
     pub(crate) fn next_offsets(&self, topic: &str) -> BTreeMap<i32, i64> {
         let own = self.view.positions.range((topic.into(), 0)..=(topic.into(), i32::MAX));
-        own.filter_map(|((_, index), position)| Some((*index, position.as_ref()?.next))).collect()
+        own.filter_map(|((_, index), position)| Some((*index, position.as_ref()?.next))).collect_tree()
     }
 
     pub(crate) fn new(flow: &Flow<E>) -> Stored<E> {
@@ -143,15 +144,16 @@ impl Positions {
         let offsets = writer.write(barriers).await.map_err(|failure| failure.error)?;
         writer.commit().await?;
         let Stored { reader, view } = &mut *stored.lock().await;
-        let ends: BTreeMap<i32, i64> = self.0.iter().map(|(_, index)| *index).zip(offsets.concat()).collect();
-        ottla_base::planted!("mirror/reads-stale-positions": ends = ends.into_iter().filter(|(index, _)| reader.position(*index).is_none()).collect());
+        let ends: BTreeMap<i32, i64> =
+            self.0.iter().map(|(_, index)| *index).zip(offsets.concat()).collect_tree();
+        ottla_base::planted!("mirror/reads-stale-positions": ends = ends.into_iter().filter(|(index, _)| reader.position(*index).is_none()).collect_tree());
         reader.read_to(&ends, view).await?;
         Ok(view
             .positions
             .iter()
             .filter(|(place, _)| wanted(place))
             .map(|(place, position)| (place.clone(), *position))
-            .collect())
+            .collect_tree())
     }
 
     /// The batches that store these positions, each in the partition that Kafka Connect would choose.

@@ -9,7 +9,10 @@ use std::{
     path::Path,
 };
 
-use ottla_core::config::{decode_text, parse_properties, print_property, resolve_providers};
+use ottla_core::{
+    collect::CollectTree,
+    config::{decode_text, parse_properties, print_property, resolve_providers},
+};
 use ottla_net::env::read_config_file;
 
 /// Replaces a file in one durable step, with one that only its owner can read.
@@ -106,7 +109,7 @@ pub fn resolve_references(
 ) -> Result<BTreeMap<String, String>, String> {
     let variables = env::vars_os()
         .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
-        .collect();
+        .collect_tree();
     resolve_providers(properties, &variables, &read_config_file)
         .map_err(|why| format!("{}: {why}", path.display()))
 }

@@ -17,6 +17,7 @@ use clap::Args;
 use ottla_broker::{Broker, StartError};
 use ottla_broker_real as real;
 use ottla_core::{
+    collect::CollectTree,
     config::{BrokerConfig, ConfigFile, FILE_MAX_BYTES, Read, printable},
     env::{Env, net::is_loopback, until},
 };
@@ -246,7 +247,7 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
     // The warnings follow the long list, so that a terminal still shows them.
     if arguments.check && checked.is_ok() {
         let given: BTreeMap<&str, &str> =
-            config.all_given().map(|(name, value)| (name, printable(name, value))).collect();
+            config.all_given().map(|(name, value)| (name, printable(name, value))).collect_tree();
         log.say(To::Output, if is_json { format!("{}\n", json!(given)) } else { config.listed(&origins) });
     }
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));

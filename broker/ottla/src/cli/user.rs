@@ -12,6 +12,7 @@ use ottla_client::{
     acl::AclFilter,
     security::{Scram, Secret},
 };
+use ottla_core::collect::CollectTree;
 use ottla_security::sasl::{ITERATIONS, Jaas, random_text};
 use serde_json::{Value, json};
 
@@ -112,7 +113,7 @@ pub(super) async fn main(env: TokioEnv, arguments: UserArguments, output: Output
         UserCommand::List if output == Output::Json => {
             let one = |(name, credentials): (&String, &BTreeMap<Scram, i32>)| {
                 let iterations: BTreeMap<_, _> =
-                    credentials.iter().map(|(scram, count)| (scram.name(), count)).collect();
+                    credentials.iter().map(|(scram, count)| (scram.name(), count)).collect_tree();
                 json!({ "name": name, "iterations": iterations })
             };
             Ok(writeln!(stdout(), "{}", users.iter().map(one).collect::<Value>())?)
@@ -177,7 +178,7 @@ impl NewPassword {
             ["ssl.truststore.", "ssl.ca.", "ssl.endpoint."].iter().any(|prefix| key.starts_with(prefix))
         };
         let mut properties: BTreeMap<String, String> =
-            own.clone().into_iter().filter(|(key, _)| is_shared(key)).collect();
+            own.clone().into_iter().filter(|(key, _)| is_shared(key)).collect_tree();
         let scram =
             self.mechanism.or_else(|| own.get("sasl.mechanism")?.parse().ok()).unwrap_or(Scram::Sha512);
         let protocol = own

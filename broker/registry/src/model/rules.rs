@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use md5::{Digest, Md5};
+use ottla_base::collect::CollectTree;
 use serde::{Deserialize, Serialize};
 
 use super::{is_unset, nullable, word};
@@ -77,7 +78,7 @@ impl RuleSet {
     pub(crate) fn merged<const N: usize>(layers: [&Option<Box<RuleSet>>; N]) -> Option<Box<RuleSet>> {
         layers.into_iter().flatten().cloned().reduce(|mut all, mut later| {
             for (rules, more) in all.groups().into_iter().zip(later.groups()) {
-                let replaced: BTreeSet<&String> = more.iter().map(|rule| &rule.name).collect();
+                let replaced: BTreeSet<&String> = more.iter().map(|rule| &rule.name).collect_tree();
                 rules.retain(|rule| !replaced.contains(&rule.name));
                 rules.append(more);
             }

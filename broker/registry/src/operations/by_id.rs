@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ottla_base::collect::CollectTree;
 use ottla_client::acl::Operation;
 use serde_json::json;
 use uuid::Uuid;
@@ -88,7 +89,7 @@ pub(super) fn schema(call: &Call<'_>, id: i32, shape: Shape) -> Result<Outcome> 
 }
 
 pub(super) fn subjects(call: &Call<'_>, id: i32) -> Result<Outcome> {
-    call.page(uses(call, id)?.map(|version| &version.subject).collect::<BTreeSet<_>>())
+    call.page(uses(call, id)?.map(|version| &version.subject).collect_tree::<BTreeSet<_>>())
 }
 
 pub(super) fn versions(call: &Call<'_>, id: i32) -> Result<Outcome> {
@@ -109,7 +110,7 @@ pub(super) fn ids_of_guid(call: &Call<'_>, guid: Option<Uuid>) -> Outcome {
     let ids: BTreeSet<_> = with_guid(call, guid)
         .filter(|version| call.sees(&version.subject))
         .map(|version| (version.context(), version.id))
-        .collect();
+        .collect_tree();
     Outcome::json(
         &ids.iter().map(|(context, id)| json!({ "context": context, "id": id })).collect::<Vec<_>>(),
     )

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ottla_base::collect::CollectTree;
 use ottla_schema::{Policy, Problem, SchemaType, abridged};
 use serde_json::json;
 
@@ -33,7 +34,7 @@ fn reserved(content: &Content) -> BTreeSet<&str> {
         .split(',')
         .map(str::trim)
         .filter(|name| !name.is_empty())
-        .collect()
+        .collect_tree()
 }
 
 /// The checks of `validateFields`.

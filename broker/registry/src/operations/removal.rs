@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ottla_base::collect::CollectTree;
 use ottla_client::table::Change;
 
 use super::Call;
@@ -41,7 +42,7 @@ pub(super) fn check_unreferenced(
 
 /// The records that remove versions for good, and keep their ids from being given again.
 pub(super) fn purge(state: &State, versions: &[&Version]) -> Vec<Change> {
-    let contexts: BTreeSet<&str> = versions.iter().map(|version| version.context()).collect();
+    let contexts: BTreeSet<&str> = versions.iter().map(|version| version.context()).collect_tree();
     let ids = contexts.into_iter().map(|context| records::highest_id(context, state.highest_id(context)));
     ids.chain(versions.iter().rev().copied().map(records::tombstone)).collect()
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::collect::CollectTree;
 use ottla_schema::{
     Schema,
     tags::{Entity, EntityType},
@@ -28,7 +29,7 @@ fn find(call: &Call<'_>, version: &Version, is_wanted: impl Fn(&str) -> bool) ->
 
 /// The tags that the parameter `findTags` asks for.
 pub(super) fn requested(call: &Call<'_>, version: &Version) -> Result<Vec<Tags>> {
-    let wanted: BTreeSet<&str> = call.query.all("findTags").collect();
+    let wanted: BTreeSet<&str> = call.query.all("findTags").collect_tree();
     if wanted.is_empty() {
         Ok(Vec::new())
     } else {
@@ -66,7 +67,7 @@ pub(super) fn apply(
     let text = draft.schema.retagged(&mut |entity, tags| {
         let key = key(&entity);
         tags.extend(inherited.remove(&key).into_iter().chain(added.remove(&key)).flatten());
-        let mut excluded: BTreeSet<String> = removed.remove(&key).into_iter().flatten().collect();
+        let mut excluded: BTreeSet<String> = removed.remove(&key).into_iter().flatten().collect_tree();
         tags.retain(|tag| excluded.insert(tag.clone()));
     })?;
     if let Some((_, path)) = added.keys().chain(removed.keys()).next() {

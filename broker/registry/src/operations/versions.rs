@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use ottla_base::collect::CollectTree;
+
 use super::{Call, Outcome, draft::Draft, settings, views};
 use crate::{
     error::{Code, Error, Result, refuse},
@@ -70,7 +72,7 @@ pub(super) fn referrers(call: &Call<'_>, subject: &str, wanted: Wanted) -> Resul
     call.page(
         all.filter(|version| is_listed(version.is_deleted) && call.sees(&version.subject))
             .map(|version| version.id)
-            .collect::<BTreeSet<_>>(),
+            .collect_tree::<BTreeSet<_>>(),
     )
 }
 

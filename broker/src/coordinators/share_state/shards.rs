@@ -11,6 +11,7 @@ use std::{
 
 use futures_util::future::join_all;
 use ottla_core::{
+    collect::CollectTree,
     controller::records::Feature,
     env::Env,
     errors::ErrorCode,
@@ -116,7 +117,7 @@ impl<E: Env> StateShards<E> {
         }
         let proofs = join_all(proofs).await;
         let proofs: BTreeMap<PartitionIndex, Result<(), ShardError>> =
-            unproven.keys().copied().zip(proofs).collect();
+            unproven.keys().copied().zip(proofs).collect_tree();
         let mut asked = Vec::with_capacity(calls.len());
         for ((key, call), driver) in calls.into_iter().zip(drivers) {
             let proven = driver.and_then(|driver| match proofs.get(&driver.partition().index) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::{
+    collect::CollectTree,
     controller::{self, Refusal, refuse},
     env::Env,
     errors::ErrorCode,
@@ -124,7 +125,7 @@ impl<E: Env> AccessApis<'_, E> {
     ) -> DescribeUserScramCredentialsResponse {
         let (image, asked) = (self.caller.image(), request.users.iter().flatten().map(|user| &user.name));
         let (users, twice) = (image.access().users(), repeated(asked.clone()));
-        let mut names: BTreeSet<Str> = asked.cloned().collect();
+        let mut names: BTreeSet<Str> = asked.cloned().collect_tree();
         if names.is_empty() {
             names.extend(users.keys().map(|name| Str::from(name.as_str())));
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ottla_core::{
+    collect::CollectTree,
     config::{BrokerConfig, TOPIC_NOT_HONOURED},
     controller::{self, ConfigChange, Image, Refusal, Subject, records::Record, refuse},
     env::Env,
@@ -108,8 +109,11 @@ impl<E: Env> ConfigApis<'_, E> {
         decide: impl Fn(&Image, Subject<'_>, &[T]) -> Result<Vec<Record>, Refusal>,
     ) -> Vec<Outcome> {
         let mut seen = BTreeSet::new();
-        let twice: BTreeSet<(i8, &Str)> =
-            asked.iter().map(|(kind, name, ..)| (*kind, *name)).filter(|one| !seen.insert(*one)).collect();
+        let twice: BTreeSet<(i8, &Str)> = asked
+            .iter()
+            .map(|(kind, name, ..)| (*kind, *name))
+            .filter(|one| !seen.insert(*one))
+            .collect_tree();
         let settings = self.settings.latest();
         let one = |image: &Image, (kind, name, well_formed, configs): &Asked<'_, T>| {
             if twice.contains(&(*kind, *name)) {

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use ottla_core::{acl::Operation, config::is_listener_store, env::Env, errors::ErrorCode};
+use ottla_core::{
+    acl::Operation, collect::CollectTree, config::is_listener_store, env::Env, errors::ErrorCode,
+};
 use ottla_net::messages::{
     ApiId,
     generated::{
@@ -122,7 +124,7 @@ async fn check_one<E: Env>(broker: &Broker<E>, asked: &Asked, names: Vec<String>
     broker.env.spawn_beside("check-stores", async move {
         // The stores of a listener are checked once, however many of its settings change.
         let by_listener: BTreeMap<&str, &String> =
-            names.iter().map(|name| (name.rsplit_once(".ssl.").unwrap_or_default().0, name)).collect();
+            names.iter().map(|name| (name.rsplit_once(".ssl.").unwrap_or_default().0, name)).collect_tree();
         let check = |name: &&String| {
             security.check_stores(&config, name, &|path| env.read_config_file(path), env.wall())
         };

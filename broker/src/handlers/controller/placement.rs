@@ -6,6 +6,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::CollectTree,
     controller::{Image, Refusal, TopicImage, partitions::Election, reassign::current},
     env::Env,
     errors::ErrorCode,
@@ -175,7 +176,7 @@ impl<E: Env> ControllerApis<'_, E> {
             );
             Some(((topic, index), node))
         };
-        ends.into_iter().filter_map(longest).collect()
+        ends.into_iter().filter_map(longest).collect_tree()
     }
 
     pub(in crate::handlers) async fn alter_partition_reassignments(
@@ -233,7 +234,7 @@ impl<E: Env> ControllerApis<'_, E> {
         let topics = request.topics.iter().flatten();
         let named: BTreeSet<(&str, PartitionIndex)> = topics
             .flat_map(|t| t.partition_indexes.iter().map(|index| (&*t.name, PartitionIndex(*index))))
-            .collect();
+            .collect_tree();
         let is_asked = |topic: &str, index: i32| {
             request.topics.is_none() || named.contains(&(topic, PartitionIndex(index)))
         };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_core::{controller::Image, env::Env, errors::ErrorCode};
+use ottla_core::{collect::CollectTree, controller::Image, env::Env, errors::ErrorCode};
 use ottla_net::{header::encode_response_header, messages::ApiKey, wire::Writer};
 
 use crate::{
@@ -64,7 +64,7 @@ pub(super) fn encode<E: Env>(
     if v < 16 || is_from_replica(request) {
         w.no_tags();
     } else {
-        let leaders: BTreeSet<i32> = answers.iter().filter_map(|a| Some(a.leader?.0)).collect();
+        let leaders: BTreeSet<i32> = answers.iter().filter_map(|a| Some(a.leader?.0)).collect_tree();
         encode_endpoints(&mut w, leaders.iter(), image, listener);
     }
     reply.seal(start, in_files);

@@ -6,6 +6,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::CollectTree,
     controller::Image,
     env::Env,
     errors::ErrorCode,
@@ -91,9 +92,9 @@ impl<E: Env> GroupApis<'_, E> {
                 let id = topic.topic_id;
                 topic.partitions.iter().map(move |&index| PartitionId { topic: id, index: PartitionIndex(index) }).collect::<Vec<_>>()
             };
-            topic_partitions.iter().flat_map(of).collect()
+            topic_partitions.iter().flat_map(of).collect_tree()
         };
-        let names = |names: &Vec<Str>| names.iter().map(Str::to_string).collect::<BTreeSet<_>>();
+        let names = |names: &Vec<Str>| names.iter().map(Str::to_string).collect_tree::<BTreeSet<_>>();
         let mut beat = Box::new(Heartbeat {
             member,
             epoch: request.member_epoch,

@@ -7,6 +7,7 @@ use std::{
 
 use ottla_core::{
     acl::{Operation, ResourceType},
+    collect::CollectTree,
     controller::NewTopic,
     env::Env,
     errors::ErrorCode,
@@ -285,7 +286,7 @@ fn heartbeat_of(request: &StreamsGroupHeartbeatRequest, client: &Client<'_>) -> 
             .flat_map(|ids| {
                 ids.partitions.iter().map(|partition| (ids.subtopology_id.to_string(), *partition))
             })
-            .collect()
+            .collect_tree()
     };
     let roles = request.active_tasks.as_ref().zip(request.standby_tasks.as_ref());
     // Each task gets a copy of its subtopology's id.
@@ -296,7 +297,7 @@ fn heartbeat_of(request: &StreamsGroupHeartbeatRequest, client: &Client<'_>) -> 
         return refused(ErrorCode::InvalidRequest, "The request names more tasks than a topology can have.");
     }
     let tags = |tags: &Vec<request::KeyValue>| {
-        tags.iter().map(|tag| (tag.key.to_string(), tag.value.to_string())).collect()
+        tags.iter().map(|tag| (tag.key.to_string(), tag.value.to_string())).collect_tree()
     };
     Ok(Heartbeat {
         member: request.member_id.to_string(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ottla_core::{
+    collect::CollectTree,
     env::Env,
     errors::ErrorCode,
     group::{
@@ -82,7 +83,7 @@ fn pair((key, value): (&String, &String)) -> response::KeyValue {
 
 fn topology(topology: &Topology, layout: Option<&Layout>) -> response::Topology {
     let names = |names: &[String]| {
-        names.iter().collect::<BTreeSet<_>>().into_iter().map(|name| name.as_str().into()).collect()
+        names.iter().collect_tree::<BTreeSet<_>>().into_iter().map(|name| name.as_str().into()).collect()
     };
     let topics = |topics: &[InternalTopic]| {
         let one = |topic: &InternalTopic| response::TopicInfo {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use ottla_core::{
     acl::{Operation, ResourceType},
+    collect::CollectTree,
     controller::{PartitionImage, TopicImage},
     env::Env,
     errors::ErrorCode,
@@ -36,7 +37,7 @@ impl<E: Env> MetadataApis<'_, E> {
         let cursor = request.cursor.as_ref();
         let begins_at = cursor.map_or("", |cursor| &*cursor.topic_name);
         let named: BTreeSet<&str> =
-            request.topics.iter().map(|topic| &*topic.name).filter(|name| begins_at <= *name).collect();
+            request.topics.iter().map(|topic| &*topic.name).filter(|name| begins_at <= *name).collect_tree();
         let is_misplaced = cursor.is_some_and(|cursor| {
             cursor.partition_index < 0 || !request.topics.is_empty() && !named.contains(&*cursor.topic_name)
         });

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_core::{acl::Operation::*, errors::ErrorCode};
+use ottla_core::{acl::Operation::*, collect::CollectTree, errors::ErrorCode};
 use ottla_net::{
     messages::generated::{
         self as m,
@@ -136,7 +136,7 @@ impl Refusable for AlterUserScramCredentialsRequest {
             .iter()
             .map(|one| &one.name)
             .chain(self.upsertions.iter().map(|one| &one.name))
-            .collect();
+            .collect_tree();
         let results = users
             .into_iter()
             .map(|user| AlterUserScramCredentialsResult {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ottla_core::{
     acl::{Operation::*, ResourceType::*},
+    collect::CollectTree,
     errors::ErrorCode,
     types::{TopicName, Uuid},
 };
@@ -128,7 +129,7 @@ impl Rule for CreatePartitionsRequest {
 
     fn complete(&self, caller: &Caller<'_>, denied: Self::Response, response: &mut Self::Response) {
         let counts: BTreeMap<&Str, i32> =
-            self.topics.iter().map(|topic| (&topic.name, topic.count)).collect();
+            self.topics.iter().map(|topic| (&topic.name, topic.count)).collect_tree();
         for result in response
             .results
             .iter()

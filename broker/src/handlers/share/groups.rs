@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use ottla_core::{
+    collect::CollectTree,
     controller::{Image, version::check_share_groups},
     env::Env,
     errors::ErrorCode,
@@ -134,8 +135,10 @@ impl<'a, E: Env> ShareGroupApis<'a, E> {
         beat.rack = kept(&request.rack_id);
         beat.client_id = kept(&client.header.client_id).unwrap_or_default();
         beat.client_host = format!("/{}", client.host);
-        beat.topics =
-            request.subscribed_topic_names.as_ref().map(|names| names.iter().map(Str::to_string).collect());
+        beat.topics = request
+            .subscribed_topic_names
+            .as_ref()
+            .map(|names| names.iter().map(Str::to_string).collect_tree());
         let asked = Request::Heartbeat(group.to_owned(), Box::new(beat));
         let Answer::Heartbeat(result, has_work) = self.ask(ApiKey::ShareGroupHeartbeat, group, asked).await?
         else {

@@ -6,6 +6,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::CollectTree,
     controller::Image,
     env::Env,
     errors::ErrorCode,
@@ -121,7 +122,7 @@ impl<E: Env> ShareGroupApis<'_, E> {
             known.iter().map(|id| ShareKey { group: group.clone(), partition: *id }).collect();
         let positions = self.share_groups.positions(&keys).await;
         let positions: BTreeMap<PartitionId, Result<Position, ErrorCode>> =
-            known.into_iter().zip(positions).collect();
+            known.into_iter().zip(positions).collect_tree();
         for topic in &mut topics {
             for partition in &mut topic.partitions {
                 let id =
@@ -193,7 +194,7 @@ impl<E: Env> ShareGroupApis<'_, E> {
     ) -> DeleteShareGroupOffsetsResponse {
         let (group, image) = (&*request.group_id, self.quorum.image());
         let ids: BTreeSet<Uuid> =
-            request.topics.iter().filter_map(|topic| Some(image.topic(&topic.topic_name)?.id)).collect();
+            request.topics.iter().filter_map(|topic| Some(image.topic(&topic.topic_name)?.id)).collect_tree();
         let asked = Request::DeleteOffsets(group.to_owned(), ids.clone());
         let is_done = |work: &Work| !work.delete.iter().any(|(topic, _)| ids.contains(topic));
         let mut response = DeleteShareGroupOffsetsResponse::default();

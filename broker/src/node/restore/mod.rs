@@ -20,7 +20,7 @@ pub mod replay;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::BytesMut;
-use ottla_core::{config::is_tiered, controller::store::Binding, health::Condition};
+use ottla_core::{collect::CollectTree, config::is_tiered, controller::store::Binding, health::Condition};
 use ottla_core::{
     config::{BrokerConfig, print_property},
     controller::{
@@ -168,7 +168,7 @@ pub async fn restore_all<E: Env>(
     for source in &sources {
         notes.extend(check_journal(source, accepts_loss)?);
     }
-    let nodes: BTreeSet<i32> = sources.iter().map(|source| source.node.0).collect();
+    let nodes: BTreeSet<i32> = sources.iter().map(|source| source.node.0).collect_tree();
     let (mut metadata, mut seen): (Option<Metadata>, _) = (None, Vec::new());
     for source in sources.iter_mut().filter(|source| source.secondary.is_none()) {
         match read_metadata(env, config, source) {
@@ -423,7 +423,7 @@ fn check_missing(
     let more = if missing.len() <= NAMED_MAX { "" } else { ", …" };
     let named = format!("{} partitions ({}{more})", missing.len(), named.join(", "));
     let elsewhere: BTreeSet<i32> =
-        missing.iter().flat_map(holders).filter(|node| !nodes.contains(node)).collect();
+        missing.iter().flat_map(holders).filter(|node| !nodes.contains(node)).collect_tree();
     if !elsewhere.is_empty() && !accepts_loss {
         let elsewhere: Vec<String> = elsewhere.iter().map(i32::to_string).collect();
         return refused(format!(

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ottla_core::{
+    collect::FromItems,
     env::Env,
     remote::{
         Lookup, Manifest, ObjectId, Page, PageRef, Pages,
@@ -69,7 +70,7 @@ impl<E: Env> Bucket<E> {
         let entry = manifest.entry_at(offset, &Pages::new()).unwrap_or_else(|wanted| {
             let page =
                 self.pages.lock().get(&keys::data(manifest.partition(), DataKind::Page, wanted.id))?.clone();
-            manifest.entry_at(offset, &Pages::from([(wanted.id, page)])).ok()?
+            manifest.entry_at(offset, &Pages::from_items([(wanted.id, page)])).ok()?
         });
         entry.filter(|entry| entry.bytes <= self.block_bytes() as u64)
     }

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use futures_util::future::join_all;
 use ottla_core::{
+    collect::CollectTree,
     env::Env,
     remote::{
         Entry, Manifest, Page,
@@ -47,7 +48,7 @@ impl<E: Env> Bucket<E> {
         let objects = self.list(&keys::data_folder(partition)).await?;
         Ok(Listing {
             partition,
-            sizes: objects.into_iter().map(|object| (object.key, object.size)).collect(),
+            sizes: objects.into_iter().map(|object| (object.key, object.size)).collect_tree(),
         })
     }
 

@@ -7,6 +7,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::CollectTree,
     env::{Env, until},
     group::GroupCoordinator,
     types::{NodeId, PartitionIndex},
@@ -45,7 +46,7 @@ struct GroupOffsets {
 
 fn groups_of(coordinator: &GroupCoordinator) -> Vec<GroupOffsets> {
     let (stored, offsets) = coordinator.durable();
-    let names: BTreeSet<&str> = stored.keys().map(String::as_str).chain(offsets.groups()).collect();
+    let names: BTreeSet<&str> = stored.keys().map(String::as_str).chain(offsets.groups()).collect_tree();
     let one = |name: &str| {
         let classic = coordinator.classic(name).map(|group| group.members().count());
         let members = classic.or_else(|| Some(coordinator.consumers(name)?.members.len()));

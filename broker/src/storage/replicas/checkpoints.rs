@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, io};
 
 use ottla_core::{
+    collect::CollectTree,
     controller::METADATA_TOPIC,
     env::{Disk, OpenMode, disk::read_file},
     log::{
@@ -281,7 +282,7 @@ impl Checkpoints {
 
     pub(super) fn names(&self) -> BTreeSet<(String, PartitionIndex)> {
         let files = [&self.recovery_points, &self.log_starts, &self.high_watermarks, &self.compacted];
-        files.into_iter().flat_map(Offsets::keys).cloned().collect()
+        files.into_iter().flat_map(Offsets::keys).cloned().collect_tree()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use ottla_core::{
+    collect::CollectTree,
     controller::{Image, TopicImage},
     env::Env,
     log::Log,
@@ -80,7 +81,7 @@ impl<E: Env> ReplicaManager<E> {
         let all = self.all_in(dir);
         let is_rewritten = dir.rewrite_checkpoints().await;
         if is_rewritten {
-            *dir.checkpointed.lock() = all.iter().map(|p| (p.topic.to_string(), p.index)).collect();
+            *dir.checkpointed.lock() = all.iter().map(|p| (p.topic.to_string(), p.index)).collect_tree();
         }
         is_rewritten
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::{
+    collect::CollectTree,
     controller::{
         Image,
         records::{Record, uuid},
@@ -59,7 +60,7 @@ impl Delta {
     /// Returns all differences between two images. `here` has the ids of the topics that this broker holds.
     pub(crate) fn whole(here: Vec<Uuid>, before: &Image, after: &Image) -> Delta {
         let mut delta = Delta::default();
-        let known: BTreeSet<Uuid> = before.topics().map(|topic| topic.id).chain(here).collect();
+        let known: BTreeSet<Uuid> = before.topics().map(|topic| topic.id).chain(here).collect_tree();
         delta.removed.extend(known.into_iter().filter(|id| after.topic_by_id(*id).is_none()));
         ottla_core::planted!("controller/snapshot-keeps-deleted-topics", delta.removed.clear(););
         delta.touch_all(after);

@@ -6,6 +6,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::FromItems,
     env::{Disk, Env},
     health::{
         Condition, Severity,
@@ -70,7 +71,7 @@ impl<E: Env> ReplicaManager<E> {
             self.dirs.iter().map(|dir| entry(reported_id(dir.id), &dir.path, state_of(dir, &offline))),
         );
         let mut unopened =
-            BTreeSet::from_iter(offline.iter().filter_map(|partition| self.unopened_dir(partition)));
+            BTreeSet::from_items(offline.iter().filter_map(|partition| self.unopened_dir(partition)));
         for dir in &self.unusable {
             let id = dir.id.or_else(|| unopened.iter().copied().find(|id| self.path_of(*id) == dir.name));
             unopened.retain(|other| Some(*other) != id);

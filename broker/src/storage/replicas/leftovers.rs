@@ -11,6 +11,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::CollectTree,
     controller::{
         Image, METADATA_TOPIC,
         records::{Record, uuid},
@@ -115,7 +116,7 @@ pub(super) fn leftover_matcher<'a>(
     names: impl Iterator<Item = &'a String>,
 ) -> impl Fn(&str, PartitionIndex) -> bool {
     let place = |name: &str| name.rsplit_once('.').map(|(place, _)| place.to_owned());
-    let places: BTreeSet<_> = names.map(|name| place(name)).collect();
+    let places: BTreeSet<_> = names.map(|name| place(name)).collect_tree();
     move |topic, index| {
         !places.is_empty() && places.contains(&place(&leftover_name(topic, index, Uuid::ZERO, DELETED)))
     }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::{
+    collect::CollectTree,
     controller::{Image, TopicImage, health_view::HealthView},
     env::{
         Disk, Env,
@@ -185,7 +186,7 @@ impl<E: Env> ReplicaManager<E> {
 /// The names in a directory. A secondary directory that cannot be listed goes offline.
 fn list<E: Env>(dir: &LogDir<E>) -> Result<BTreeSet<String>, StartError> {
     match dir.disk.list("") {
-        Ok(names) => Ok(names.into_iter().collect()),
+        Ok(names) => Ok(names.into_iter().collect_tree()),
         Err(e) if dir.is_primary() => Err(StartError::disk("listing the log directory", e)),
         Err(e) => {
             dir.set_health(Health::Failed(format!("it cannot be listed: {e}")));

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, io, sync::Arc};
 
 use ottla_core::{
+    collect::CollectTree,
     config::is_tiered,
     controller::{Image, METADATA_TOPIC, PartitionImage, TopicImage},
     env::{
@@ -303,7 +304,7 @@ impl<E: Env> ReplicaManager<E> {
         let sets: Vec<_> = sealed.into_iter().map(|log| log.and_then(Log::sync_set)).collect();
         let files: Vec<_> = sets.iter().flatten().flat_map(|s| s.files.iter().cloned()).collect();
         let dirs: BTreeSet<&str> =
-            sets.iter().flatten().flat_map(|s| s.dirs.iter().map(String::as_str)).collect();
+            sets.iter().flatten().flat_map(|s| s.dirs.iter().map(String::as_str)).collect_tree();
         let dirs: Vec<&str> = dirs.into_iter().collect();
         let synced = dir.flusher.sync_opened(&files, &dirs).await;
         let mut sets = sets.into_iter();

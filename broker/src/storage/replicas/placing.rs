@@ -13,6 +13,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::CollectTree,
     controller::records::Feature,
     env::{Disk, Env, disk::replace_file},
     planted,
@@ -170,7 +171,7 @@ impl<E: Env> ReplicaManager<E> {
             let volume = dir.disk.volume().ok().filter(|_| dir.room().check(0).is_ok());
             (dir.index, Load { free_bytes: volume.map_or(0, |volume| volume.free_bytes), ..Load::default() })
         };
-        let mut loads: BTreeMap<_, _> = dirs.into_iter().map(load).collect();
+        let mut loads: BTreeMap<_, _> = dirs.into_iter().map(load).collect_tree();
         for (dir, bytes) in self.filter_map(|partition| Some((partition.dir()?, partition.size_bytes()))) {
             loads.entry(dir).and_modify(|load| load.add(bytes));
         }

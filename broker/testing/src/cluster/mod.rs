@@ -17,7 +17,10 @@ use std::{
 };
 
 use futures_util::future::try_join_all;
-use ottla_base::env::{Env, until};
+use ottla_base::{
+    collect::CollectTree,
+    env::{Env, until},
+};
 use ottla_client::{Client, ClientConfig};
 use ottla_net::env::TokioEnv;
 use parking_lot::Mutex;
@@ -107,7 +110,7 @@ impl Cluster {
             })
             .collect::<Result<BTreeMap<_, _>, _>>()?;
         let directory = Directory::create(env.random_u64())?;
-        let nodes = addresses.keys().map(|node| (*node, Node::default())).collect();
+        let nodes = addresses.keys().map(|node| (*node, Node::default())).collect_tree();
         let state = Mutex::new(State { nodes, ..State::default() });
         Ok(Cluster(Arc::new(Shared { env: env.clone(), options, proxy, directory, addresses, state })))
     }

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_base::errors::ErrorCode;
+use ottla_base::{collect::CollectTree, errors::ErrorCode};
 use ottla_net::messages::ApiKey;
 use rand_chacha::{
     ChaCha8Rng,
@@ -85,7 +85,7 @@ struct Sequence {
 
 impl Sequence {
     fn new(seed: u64, nodes: &[i32]) -> Sequence {
-        let recovered_at_ms = nodes.iter().map(|node| (*node, 0)).collect();
+        let recovered_at_ms = nodes.iter().map(|node| (*node, 0)).collect_tree();
         Sequence { random: ChaCha8Rng::seed_from_u64(seed), now_ms: 0, recovered_at_ms }
     }
 

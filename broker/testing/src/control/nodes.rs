@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
+use ottla_base::collect::CollectTree;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -50,7 +51,7 @@ pub(super) struct Turn<'a> {
 
 impl Nodes {
     pub(super) fn new(cluster: Cluster) -> Nodes {
-        let by_id = cluster.nodes().into_iter().map(|node| (node, Node::default())).collect();
+        let by_id = cluster.nodes().into_iter().map(|node| (node, Node::default())).collect_tree();
         Nodes { cluster, by_id }
     }
 

@@ -6,6 +6,8 @@ use std::{
     time::Duration,
 };
 
+use ottla_base::collect::CollectTree;
+
 use super::{Delivery, Kind, Place, Rules};
 
 /// A record that the group must not skip.
@@ -81,7 +83,7 @@ pub(super) fn check(
 ) -> Vec<String> {
     let mut by_place: BTreeMap<Place, Vec<&Delivery>> = BTreeMap::new();
     deliveries.iter().for_each(|delivery| by_place.entry(delivery.place).or_default().push(delivery));
-    let lettered = ending.letters.iter().map(|letter| letter.place).collect();
+    let lettered = ending.letters.iter().map(|letter| letter.place).collect_tree();
     let checker = Checker { by_place, lettered, evidence, ending, rules };
     let mut found = Vec::from_iter(checker.skipped());
     if !rules.may_lose {

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use ottla_core::{
+    collect::CollectTree,
     errors::ErrorCode,
     shard::{Decision, Now, Shard, Ticket},
     transaction::{
@@ -156,7 +157,7 @@ struct Transactions<const VERSION: i16> {
 
 fn partitions(bits: u8) -> Partitions {
     let indexes = (0..8).filter(|index| bits & (1_u8 << *index) != 0).map(PartitionIndex);
-    (bits != 0).then(|| (TOPIC.to_owned(), indexes.collect())).into_iter().collect()
+    (bits != 0).then(|| (TOPIC.to_owned(), indexes.collect_tree())).into_iter().collect_tree()
 }
 
 fn sender(identity: Option<Identity>) -> Speaker {

@@ -5,7 +5,7 @@ mod text;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_admin::shape::Shape;
-use ottla_core::{group::partition_of, types::INTERNAL_TOPICS};
+use ottla_core::{collect::CollectTree, group::partition_of, types::INTERNAL_TOPICS};
 use serde::Serialize;
 
 use crate::{
@@ -90,11 +90,11 @@ impl Report {
     ) -> Report {
         let topics_where = |is_stop: bool| -> BTreeSet<String> {
             let findings = findings.iter().filter(|finding| finding.effect.is_stop() == is_stop);
-            findings.flat_map(|finding| finding.topics.keys().cloned()).collect()
+            findings.flat_map(|finding| finding.topics.keys().cloned()).collect_tree()
         };
         let (stopped, can_lose) = (topics_where(true), topics_where(false));
         let partition_counts: BTreeMap<String, usize> =
-            shape.topics.iter().map(|topic| (topic.name.clone(), topic.partitions.len())).collect();
+            shape.topics.iter().map(|topic| (topic.name.clone(), topic.partitions.len())).collect_tree();
         let is_lost = simulated.quorum.contains_key(&Effect::QuorumLost);
         let others =
             partition_counts.keys().filter(|name| !stopped.contains(*name) && !can_lose.contains(*name));
@@ -103,7 +103,7 @@ impl Report {
             .partition(|name| is_lost || setup.unknown.concerns_all || setup.unknown.topics.contains(name));
         let stops = findings.iter().filter(|finding| finding.effect.is_stop());
         let coordinators: BTreeSet<i32> =
-            stops.filter_map(|finding| finding.topics.get(OFFSETS_TOPIC)).flatten().copied().collect();
+            stops.filter_map(|finding| finding.topics.get(OFFSETS_TOPIC)).flatten().copied().collect_tree();
         let count = partition_counts.get(OFFSETS_TOPIC).map_or(1, |count| (*count).max(1) as i32);
         let groups = shape.groups.iter().filter(|group| coordinators.contains(&partition_of(group, count)));
         let answer = match (findings.is_empty(), setup.unknown.sentences.is_empty()) {

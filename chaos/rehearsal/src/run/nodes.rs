@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
 use ottla_broker::{Running, inspect::QuorumView};
 use ottla_chaos_run::{start_broker, stop_broker};
-use ottla_core::{config::BrokerConfig, controller::Image, env::Env};
+use ottla_core::{collect::CollectTree, config::BrokerConfig, controller::Image, env::Env};
 use ottla_sim::{Crash, SimEnv, World};
 use parking_lot::Mutex;
 
@@ -42,7 +42,7 @@ pub(super) fn address(id: i32) -> String {
 impl<'a> Nodes<'a> {
     pub(super) fn new(world: &'a World, plan: &'a Plan) -> Nodes<'a> {
         let processes = plan.nodes.iter().map(|node| (node.id, Arc::new(Mutex::new(Process::Absent))));
-        Nodes { world, plan, processes: processes.collect(), are_lagging: false }
+        Nodes { world, plan, processes: processes.collect_tree(), are_lagging: false }
     }
 
     fn config(&self, node: &Node) -> BrokerConfig {

@@ -12,6 +12,7 @@ use ottla_client::{
         },
     },
 };
+use ottla_core::collect::CollectTree;
 use ottla_sim::{Crash, SimEnv, World};
 use parking_lot::Mutex;
 
@@ -133,7 +134,7 @@ impl Stage<'_> {
                     true => leader.is_none(),
                     false => {
                         leader == planned.replicas.first().copied()
-                            && in_sync == found.in_sync.iter().copied().collect::<BTreeSet<i32>>()
+                            && in_sync == found.in_sync.iter().copied().collect_tree::<BTreeSet<i32>>()
                     }
                 }
             };

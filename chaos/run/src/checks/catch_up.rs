@@ -7,7 +7,10 @@ use std::{
 
 use ottla_broker::inspect::ReplicaState;
 use ottla_chaos_check::log::Clock;
-use ottla_core::types::{Offset, PartitionIndex, Uuid};
+use ottla_core::{
+    collect::CollectTree,
+    types::{Offset, PartitionIndex, Uuid},
+};
 
 use super::Checker;
 use crate::{
@@ -72,7 +75,7 @@ impl Checker<'_> {
             partitions,
             overdue: logs
                 .map(|(index, log)| (index, (log.obsolete(since.elapsed), log.expired(since))))
-                .collect(),
+                .collect_tree(),
             files: files.collect(),
         }
     }

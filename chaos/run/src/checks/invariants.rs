@@ -10,6 +10,7 @@ use ottla_broker::{
     inspect::{QuorumView, ReplicaState},
 };
 use ottla_core::{
+    collect::CollectTree,
     config::is_tiered,
     controller::Image,
     record::BatchView,
@@ -211,7 +212,7 @@ impl Invariants {
         if replicas().eq(self.logs.iter().map(|(replica, _)| *replica)) {
             return;
         }
-        let mut known: BTreeMap<_, _> = self.logs.drain(..).collect();
+        let mut known: BTreeMap<_, _> = self.logs.drain(..).collect_tree();
         for replica @ (_, place) in replicas() {
             let partition = *self.numbers.entry(place).or_insert(self.partitions.len());
             self.partitions.resize_with(self.numbers.len(), Seen::default);

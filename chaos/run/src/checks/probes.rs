@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
-use ottla_core::controller::PartitionImage;
+use ottla_core::{collect::CollectTree, controller::PartitionImage};
 
 use crate::plan::{Api, Fate, Harm, Point, Step};
 
@@ -91,6 +91,6 @@ impl Probes {
     }
 
     pub(crate) fn named(&self) -> BTreeMap<String, Duration> {
-        self.0.iter().map(|(probe, at)| (probe.to_string(), *at)).collect()
+        self.0.iter().map(|(probe, at)| (probe.to_string(), *at)).collect_tree()
     }
 }

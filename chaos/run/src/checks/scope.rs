@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_broker::inspect::ReplicaState;
-use ottla_core::share::config::STATE_TOPIC;
+use ottla_core::{collect::CollectTree, share::config::STATE_TOPIC};
 
 use crate::plan::{Plan, Topic};
 
@@ -35,7 +35,7 @@ impl Scope {
             has_scenario: plan.scenario().is_some(),
             is_off: false,
 
-            topics: own.map(|topic| (topic.to_owned(), TopicChecks::Log)).collect(),
+            topics: own.map(|topic| (topic.to_owned(), TopicChecks::Log)).collect_tree(),
         }
     }
 

@@ -7,6 +7,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::CollectTree,
     controller::{Image, TopicImage},
     types::PartitionIndex,
 };
@@ -218,7 +219,7 @@ impl Checker<'_> {
                 && !watch.excuses.disks.is_ailing(*node)
                 && !is_cut_off(*node)
         };
-        let healthy: BTreeSet<usize> = views.iter().map(|(node, _)| *node).filter(is_healthy).collect();
+        let healthy: BTreeSet<usize> = views.iter().map(|(node, _)| *node).filter(is_healthy).collect_tree();
         let is_impaired =
             |end: &String| nodes.clone().any(|node| !healthy.contains(&node) && name(node) == *end);
         let are_connected = cluster

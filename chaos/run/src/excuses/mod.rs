@@ -10,6 +10,8 @@ mod store;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use ottla_core::collect::CollectTree;
+
 use crate::plan::Plan;
 
 pub(crate) use self::{
@@ -35,7 +37,7 @@ pub(crate) struct Excuses {
 
 impl Excuses {
     pub(crate) fn new(plan: &Plan) -> Excuses {
-        let relaxed = Relaxed::by_plan(plan).map(|relaxed| (relaxed, Duration::ZERO)).collect();
+        let relaxed = Relaxed::by_plan(plan).map(|relaxed| (relaxed, Duration::ZERO)).collect_tree();
         Excuses { elections: Elections::new(plan.unclean), relaxed, ..Excuses::default() }
     }
 

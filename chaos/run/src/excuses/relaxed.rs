@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use ottla_core::collect::CollectTree;
+
 use crate::{
     common::settings::producer_expiry,
     history::{ClientHistory, Outcome, Sent},
@@ -77,5 +79,5 @@ pub(crate) fn sent_while_forgotten(plan: &Plan, history: &ClientHistory) -> BTre
         accepted.map(flight).filter(|time| time.end.saturating_sub(time.start) >= expiry).collect();
     let overlaps =
         |sent: &&Sent| long.iter().any(|time| sent.sent <= time.end && flight(sent).end >= time.start);
-    history.records.iter().filter(overlaps).map(|sent| sent.value.clone()).collect()
+    history.records.iter().filter(overlaps).map(|sent| sent.value.clone()).collect_tree()
 }

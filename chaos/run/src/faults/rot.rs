@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ottla_core::{
+    collect::CollectTree,
     env::disk::parent,
     log::{
         checkpoint,
@@ -205,6 +206,6 @@ impl Nemesis<'_, '_> {
             .rotten
             .iter()
             .map(|rotten| (rotten.node, parent(&rotten.path).to_owned()))
-            .collect();
+            .collect_tree();
     }
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use ottla_chaos_check::log::Response;
-use ottla_core::{log::checkpoint, types::PartitionIndex};
+use ottla_core::{collect::CollectTree, log::checkpoint, types::PartitionIndex};
 use ottla_sim::World;
 use parking_lot::{Mutex, MutexGuard};
 
@@ -101,7 +101,7 @@ impl Notebook {
             let starts = checkpoint::parse(&String::from_utf8(file).ok()?)?;
             Some((node, starts.get(&(topic.clone(), PartitionIndex(*index)))?.0))
         };
-        let checkpointed_starts = (1..=NODES_MAX).filter_map(start_of).collect();
+        let checkpointed_starts = (1..=NODES_MAX).filter_map(start_of).collect_tree();
         self.notes().confirmations.push(Confirmation { asked, confirmed, effect, checkpointed_starts });
     }
 

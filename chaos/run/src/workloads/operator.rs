@@ -8,7 +8,7 @@ use ottla_client::{
     cluster_admin::Place,
     producer::{Producer, ProducerConfig, ProducerRecord},
 };
-use ottla_core::{controller::TopicImage, env::Env, record::Codec, types::Mono};
+use ottla_core::{collect::CollectTree, controller::TopicImage, env::Env, record::Codec, types::Mono};
 use parking_lot::Mutex;
 
 use super::{effect::Effect, read_back::read_partition, target::TOPIC};
@@ -35,7 +35,7 @@ impl Trimmed {
     /// The offsets for the partitions of a topic.
     pub(crate) fn of(&self, topic: &str) -> BTreeMap<i32, i64> {
         let all = self.0.lock();
-        all.iter().filter(|((name, _), _)| name == topic).map(|((_, index), to)| (*index, *to)).collect()
+        all.iter().filter(|((name, _), _)| name == topic).map(|((_, index), to)| (*index, *to)).collect_tree()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::{Client, producer::ProducerRecord};
+use ottla_core::collect::FromItems;
 use ottla_sim::SimEnv;
 
 use crate::{cluster::eventually, logs::read};
@@ -55,7 +56,7 @@ async fn consume(client: &Client<SimEnv>, (topic, index): Place) -> Result<Vec<(
 }
 
 fn table(records: impl IntoIterator<Item = (u64, Option<u64>)>) -> Vec<(u64, Option<u64>)> {
-    BTreeMap::from_iter(records).into_iter().filter(|(_, value)| value.is_some()).collect()
+    BTreeMap::from_items(records).into_iter().filter(|(_, value)| value.is_some()).collect()
 }
 
 impl Model {
@@ -97,7 +98,7 @@ impl Model {
                 consume(client, place).await?.iter().filter_map(|(_, value)| *value).max().unwrap_or(0),
             );
         }
-        let lost = BTreeSet::from_iter(
+        let lost = BTreeSet::from_items(
             self.writes.extract_if(.., |write| write.number > ends[&write.place]).map(|write| write.number),
         );
         if let Some(number) = lost.first().filter(|number| **number <= safe) {

@@ -14,8 +14,8 @@ use ottla_client::{
     producer::{Producer, ProducerConfig},
     transaction::{TransactionError, TransactionalProducer},
 };
-use ottla_core::env::Env;
 use ottla_core::health::Condition;
+use ottla_core::{collect::FromItems, env::Env};
 use ottla_sim::{
     SimEnv,
     objects::{Outage, StoreFaults},
@@ -141,7 +141,7 @@ impl Operator {
             return Err("BACKUP-3: health does not report the old disks".into());
         }
         let client = self.site.client();
-        for id in BTreeSet::from_iter(losses.iter().map(|loss| &loss.id)) {
+        for id in BTreeSet::from_items(losses.iter().map(|loss| &loss.id)) {
             insist(self.run.env(), "acknowledging", || health::acknowledge(&client, id, None)).await?;
         }
         Ok(())
@@ -235,7 +235,7 @@ impl Operator {
     async fn lose_objects(&mut self) -> Result<(), String> {
         let bucket = self.site.bucket.clone();
         let client = self.site.client();
-        let keys = || BTreeSet::from_iter(bucket.objects("topics/").into_iter().map(|(key, _)| key));
+        let keys = || BTreeSet::from_items(bucket.objects("topics/").into_iter().map(|(key, _)| key));
         self.configure("local.retention.ms", "-1").await?;
         let before = keys();
         self.write().await?;

@@ -16,7 +16,7 @@ use ottla_client::{
     transaction::{TransactionError, TransactionalProducer},
 };
 use ottla_connect::{Plugins, connectors::s3_sink};
-use ottla_core::env::Env;
+use ottla_core::{collect::FromItems, env::Env};
 use ottla_sim::{
     SimEnv,
     objects::{Outage, SimBucket, StoreFaults},
@@ -152,7 +152,7 @@ async fn check(
     admin: &Client<SimEnv>,
     bucket: &SimBucket,
 ) -> Result<Result<u64, String>, String> {
-    let (objects, mut homes) = (BTreeMap::from_iter(bucket.objects(FOLDER)), BTreeMap::new());
+    let (objects, mut homes) = (BTreeMap::from_items(bucket.objects(FOLDER)), BTreeMap::new());
     let mut missing = None;
     for (key, body) in objects.iter().filter(|(key, _)| !key.ends_with(KEYS)) {
         homes.extend(numbers(body).into_iter().map(|number| (number, key)));

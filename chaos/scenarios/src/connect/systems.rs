@@ -8,7 +8,7 @@ use ottla_connect::{
     Connector, Context, Error, Partition, Plugins, Result, Sink, SinkBatch, Source, SourceBatch, async_trait,
     data::{Data, Record, Value},
 };
-use ottla_core::env::Env;
+use ottla_core::{collect::CollectTree, env::Env};
 use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 use serde_json::json;
@@ -101,7 +101,7 @@ pub(super) fn plugins(run: &Control, env: &SimEnv, systems: &Shared) -> Plugins 
             )
         };
         let next: BTreeMap<usize, i64> =
-            (0..SHARDS).filter(|shard| shard % context.tasks == context.task).map(resumed).collect();
+            (0..SHARDS).filter(|shard| shard % context.tasks == context.task).map(resumed).collect_tree();
         for (shard, next) in next.iter().filter(|_| context.name == "in") {
             run.note(
                 &format!("task in-{}", context.task),

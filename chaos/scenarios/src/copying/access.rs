@@ -7,6 +7,7 @@ use ottla_client::{
     acl::{Acl, AclFilter, CLUSTER, Operation, PatternType, Permission, ResourceType},
     quota::{Entity, QuotaKind, Selector},
 };
+use ottla_core::collect::{CollectTree, FromItems};
 
 use super::{
     ledger::{EVENTS, GROUP, OTHER_GROUP, OTHER_TOPIC},
@@ -47,7 +48,7 @@ pub(super) async fn change(pair: &Pair, copier: &impl Copier) -> Result<(), Stri
     let mirrored = [allow(Operation::Read, ResourceType::Topic, &copy), deny(&copy)];
     let own = [allow(Operation::DescribeConfigs, ResourceType::Topic, &copy)];
     let copied = if pair.promise.is_link { &linked[..] } else { &mirrored[..] };
-    let mut expected: BTreeSet<Acl> = copied.iter().chain(&own).cloned().collect();
+    let mut expected: BTreeSet<Acl> = copied.iter().chain(&own).cloned().collect_tree();
     let all = [&linked[..], &left_out[..]].concat();
     let entity = Entity { user: Selector::Named(user.clone()), ..Default::default() };
 
@@ -86,7 +87,7 @@ async fn check(
 ) -> Result<(), String> {
     let (env, target) = (pair.env(), &pair.target.client);
     let filter = AclFilter { principal: Some(format!("User:{user}")), ..Default::default() };
-    let present = BTreeSet::from_iter(insist(env, "listing ACLs", || target.describe_acls(&filter)).await?);
+    let present = BTreeSet::from_items(insist(env, "listing ACLs", || target.describe_acls(&filter)).await?);
     let quotas = insist(env, "listing quotas", || target.list_quotas()).await?.remove(entity);
     let quotas = Vec::from_iter(quotas.unwrap_or_default());
     let why = match acls.symmetric_difference(&present).next() {

@@ -1,6 +1,7 @@
 //! What an operator, or the passing of time, does to a source and its copy.
 
 use ottla_client::{ClientError, ErrorCode, group_admin::Offsets};
+use ottla_core::collect::CollectTree;
 
 use super::{
     comparison::LOCAL_SETTING,
@@ -88,7 +89,7 @@ pub(super) fn new_topic(pair: &Pair) -> String {
 
 /// Leaves a selected group at the start of [`EVENTS`].
 pub(super) async fn hold_group_back(pair: &Pair) -> Result<(), String> {
-    let offsets = pair.places_of(EVENTS).into_iter().map(|place| (place, 0)).collect();
+    let offsets = pair.places_of(EVENTS).into_iter().map(|place| (place, 0)).collect_tree();
     pair.source.commit(&format!("{GROUP}-slow"), &offsets).await
 }
 

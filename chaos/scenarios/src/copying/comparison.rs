@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::{Bytes, consumer::ConsumerRecord, group_admin::Offsets};
+use ottla_core::collect::CollectTree;
 
 use super::{
     ledger::{EVENTS, OTHER_TOPIC, TABLE, id_of, in_words},
@@ -34,7 +35,7 @@ pub(super) struct Logs {
 
 /// The latest record of each key that has a value.
 fn table(log: &Log) -> BTreeMap<&Option<Bytes>, &ConsumerRecord> {
-    let mut table: BTreeMap<_, _> = log.records.iter().map(|record| (&record.key, record)).collect();
+    let mut table: BTreeMap<_, _> = log.records.iter().map(|record| (&record.key, record)).collect_tree();
     table.retain(|_, record| record.value.is_some());
     table
 }
@@ -55,7 +56,7 @@ impl Logs {
     /// includes what a forgotten producer has written to the target alone.
     pub(super) fn skipped(&self, pair: &Pair, offset: i64, resumes_at: i64) -> Option<&ConsumerRecord> {
         let later = self.copy.records.iter().filter(|record| resumes_at <= record.offset);
-        let received: BTreeSet<_> = later.map(id_of).collect();
+        let received: BTreeSet<_> = later.map(id_of).collect_tree();
         // A new leader of the source may have records again that a link has seen it delete.
         let first = if pair.promise.is_link { offset.max(self.copy.offsets.start) } else { offset };
         let unread = self.lasting(&self.source).into_iter().filter(|record| first <= record.offset);
@@ -73,7 +74,7 @@ impl Logs {
             return Err(format!("the copy lacks {}", in_words(record)));
         }
         let theirs: BTreeMap<_, _> =
-            self.source.records.iter().map(|record| (id_of(record), record)).collect();
+            self.source.records.iter().map(|record| (id_of(record), record)).collect_tree();
         // On the way back, a mirror writes to a topic that may set timestamps itself.
         let has_same_times = pair.promise.is_link || pair.reversals == 0;
         for record in self.copy.records.iter().filter(|record| id_of(record).is_some()) {
@@ -113,7 +114,7 @@ impl Logs {
             return Ok(());
         }
         let theirs: BTreeMap<_, _> =
-            self.source.records.iter().map(|record| (id_of(record), record.offset)).collect();
+            self.source.records.iter().map(|record| (id_of(record), record.offset)).collect_tree();
         let (mut seen, mut last) = (BTreeSet::new(), -1);
         for record in &self.copy.records {
             let why = match theirs.get(&id_of(record)) {

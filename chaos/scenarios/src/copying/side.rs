@@ -9,7 +9,7 @@ use ottla_client::{
     group_admin::Offsets,
     offsets::{EARLIEST, LATEST},
 };
-use ottla_core::env::Env;
+use ottla_core::{collect::CollectTree, env::Env};
 use ottla_sim::SimEnv;
 
 use crate::cluster::{client_of, eventually, insist};
@@ -83,7 +83,7 @@ impl Side {
     pub(super) async fn commit(&self, group: &str, offsets: &Offsets) -> Result<(), String> {
         let described =
             |(place, offset): (&Place, &i64)| (place.clone(), (*offset, metadata(*offset).into()));
-        let offsets = offsets.iter().map(described).collect();
+        let offsets = offsets.iter().map(described).collect_tree();
         let commit = || self.client.commit_with_metadata(group, &offsets);
         insist(self.client.env(), &format!("committing for {group}"), commit).await
     }

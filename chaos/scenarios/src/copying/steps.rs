@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use ottla_chaos_run::run::scenario::TopicChecks;
-use ottla_core::env::Env;
+use ottla_core::{collect::CollectTree, env::Env};
 use ottla_sim::Crash;
 
 use super::{
@@ -37,7 +37,7 @@ pub(super) async fn prepare(pair: &Pair, has_table: bool) -> Result<(), String> 
     pair.run.check_topic(OTHER_TOPIC, TopicChecks::None);
     create_topic(&pair.source.client, OTHER_TOPIC, (1, 1), &[]).await?;
     write(pair, KEYS, 500).await?;
-    pair.source.commit(OTHER_GROUP, &pair.places().into_iter().map(|place| (place, 0)).collect()).await
+    pair.source.commit(OTHER_GROUP, &pair.places().into_iter().map(|place| (place, 0)).collect_tree()).await
 }
 
 /// Takes the step that a feature's value names, and checks the copy.

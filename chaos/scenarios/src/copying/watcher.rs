@@ -7,7 +7,7 @@ use ottla_client::{
     consumer::{ConsumerRecord, Position},
     producer::{Producer, ProducerConfig, ProducerRecord},
 };
-use ottla_core::env::until;
+use ottla_core::{collect::CollectTree, env::until};
 
 use super::{
     ledger::{EVENTS, GROUP, id_of, in_words},
@@ -56,7 +56,7 @@ struct Watcher<'a> {
 
 /// Watches the target during some work, which must not delete a topic.
 pub(super) async fn watch<T>(pair: &Pair, work: impl Future<Output = T>) -> T {
-    let places = pair.places().into_iter().map(|place| (pair.copy_of(&place), place)).collect();
+    let places = pair.places().into_iter().map(|place| (pair.copy_of(&place), place)).collect_tree();
     let first_id = pair.ledger.borrow().records.len();
     let watcher = Watcher { pair, places, first_id, seen: RefCell::default() };
     let checks = async {

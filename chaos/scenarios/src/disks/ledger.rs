@@ -14,7 +14,7 @@ use ottla_client::{
     cluster_admin::Place,
     producer::{Producer, ProducerConfig, ProducerRecord},
 };
-use ottla_core::env::Env;
+use ottla_core::{collect::FromItems, env::Env};
 use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 
@@ -159,11 +159,11 @@ impl Ledger {
                     first.offset
                 ));
             }
-            if BTreeSet::from_iter(records.iter().map(|record| &record.value)).len() < records.len() {
+            if BTreeSet::from_items(records.iter().map(|record| &record.value)).len() < records.len() {
                 return Err(format!("DIRS-3: {topic}-{index} has a record twice"));
             }
             let values =
-                BTreeMap::from_iter(records.iter().map(|record| (record.offset, record.value.as_deref())));
+                BTreeMap::from_items(records.iter().map(|record| (record.offset, record.value.as_deref())));
             for (offset, number) in acknowledged.range(may_start..) {
                 if values.get(offset) != Some(&Some(value(*number).as_bytes())) {
                     return Err(format!(

@@ -5,6 +5,7 @@ use std::{cell::Cell, collections::BTreeSet, convert::Infallible, time::Duration
 use futures_util::future::{Either, select};
 use ottla_admin::health::Condition;
 use ottla_chaos_plan::Fault;
+use ottla_core::collect::{CollectTree, FromItems};
 use ottla_sim::{disk::DiskFaults, draw::Stream};
 
 use super::{DIRS, PAIRS, REPLICATED, SINGLE, judge::Judge};
@@ -40,7 +41,7 @@ pub(super) async fn strike(judge: &Judge<'_>, draws: &mut Stream) -> Result<(), 
     let sickness = Sickness {
         judge,
         kind,
-        victims: if course == "uniform" { run.brokers().collect() } else { [victim].into() },
+        victims: if course == "uniform" { run.brokers().collect_tree() } else { [victim].into() },
         peer: (victim + draws.below(plan.nodes as u64 - 1) as usize) % plan.nodes + 1,
         dir: DIRS[if kind == "full_disk" { 1 } else { draws.below(2) as usize }],
         is_on: false.into(),
@@ -131,7 +132,7 @@ impl Sickness<'_> {
     /// HEALTH-5: only what is sick is demoted, and a flapping broker is not demoted again and again. Returns the violation.
     async fn watch_demotions(&self) -> String {
         let run = self.judge.run;
-        let mut guilty = BTreeSet::from_iter(self.victims.iter().map(ToString::to_string));
+        let mut guilty = BTreeSet::from_items(self.victims.iter().map(ToString::to_string));
         // Either end of a bad link may be blamed for it.
         guilty.extend(["cut", "lossy_link"].contains(&self.kind).then(|| self.peer.to_string()));
         guilty.retain(|_| self.victims.len() == 1 && run.plan().is_on("demotion"));

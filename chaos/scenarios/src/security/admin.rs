@@ -14,6 +14,7 @@ use ottla_client::{
     security::Secret,
 };
 use ottla_core::{
+    collect::CollectTree,
     env::Env,
     types::{Mono, Timestamp},
 };
@@ -173,7 +174,7 @@ pub(super) async fn effects(admin: &Client<SimEnv>, tenants: &[Arc<Tenant>]) -> 
             .topics
             .iter()
             .filter_map(|topic| Some(topic.name.as_ref()?.to_string()))
-            .collect();
+            .collect_tree();
         ids.extend(admin.list_groups().await?.iter().map(|group| group.group_id.to_string()));
         let (end, mut consumer) =
             (admin.list_offset(TOPIC, 0, -1).await?, Consumer::new(admin.clone(), ConsumerConfig::default()));
@@ -193,7 +194,7 @@ pub(super) async fn effects(admin: &Client<SimEnv>, tenants: &[Arc<Tenant>]) -> 
             Ending::PasswordChanged => has_first_password(tenant),
             _ => false,
         });
-        Ok(Effects { ids, restored: restored.map(|tenant| tenant.name.clone()).collect() })
+        Ok(Effects { ids, restored: restored.map(|tenant| tenant.name.clone()).collect_tree() })
     })
     .await
 }

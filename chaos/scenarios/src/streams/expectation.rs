@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Debug, sync::Arc};
 
+use ottla_core::collect::CollectTree;
 use ottla_streams::{TestRecord, Topic};
 
 use crate::logs::Record;
@@ -41,7 +42,7 @@ impl Expectation {
         if self.is_table {
             found = found
                 .into_iter()
-                .collect::<BTreeMap<_, _>>()
+                .collect_tree::<BTreeMap<_, _>>()
                 .into_iter()
                 .filter(|(_, value)| value.is_some())
                 .collect();

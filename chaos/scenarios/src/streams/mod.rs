@@ -21,7 +21,7 @@ use ottla_client::{
     partitioner::partition_of,
     producer::{Producer, ProducerConfig, ProducerRecord},
 };
-use ottla_core::env::Env;
+use ottla_core::{collect::FromItems, env::Env};
 use ottla_sim::SimEnv;
 use ottla_streams::{Config, Streams, TestRecord, Topic, Topology};
 
@@ -231,7 +231,7 @@ impl Simulation {
     async fn run(self, run: Control) -> Result<(), String> {
         self.mistake.clone().map_or(Ok(()), Err)?;
         let written_topics =
-            BTreeSet::from_iter(self.input.iter().chain(&self.preloaded).map(|record| &*record.topic));
+            BTreeSet::from_items(self.input.iter().chain(&self.preloaded).map(|record| &*record.topic));
         if let Some(topic) = written_topics.iter().find(|topic| !self.topology.reads(topic)) {
             return Err(format!("the topology does not read {topic}"));
         }

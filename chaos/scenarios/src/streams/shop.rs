@@ -6,6 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use ottla_chaos_plan::{File, Plan, Step};
 use ottla_chaos_run::run::scenario::Control;
 use ottla_client::{messages::ApiKey, partitioner::partition_of};
+use ottla_core::collect::CollectTree;
 use ottla_streams::{
     BoxError, Builder, Calls, Guarantee, JoinWindow, OnBadRecord, Streams, Topology, Windows,
 };
@@ -262,9 +263,9 @@ fn simulation(run: &Control) -> Simulation {
         .collect();
     let stock: Vec<(i64, i64, i64)> =
         orders.iter().step_by(7).map(|(_, order, time)| (order % PRODUCTS, *order, *time)).collect();
-    let left: BTreeMap<i64, i64> = stock.iter().map(|(product, left, _)| (*product, *left)).collect();
+    let left: BTreeMap<i64, i64> = stock.iter().map(|(product, left, _)| (*product, *left)).collect_tree();
     let liked: BTreeMap<&String, i64> =
-        favourites.iter().map(|(customer, product, _)| (customer, *product)).collect();
+        favourites.iter().map(|(customer, product, _)| (customer, *product)).collect_tree();
     let offers: Vec<_> = liked
         .into_iter()
         .filter_map(|(customer, product)| Some((customer.clone(), (product, *left.get(&product)?))))

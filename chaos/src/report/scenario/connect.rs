@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_core::collect::CollectTree;
 use serde_json::Value as Json;
 
 use crate::{
@@ -92,7 +93,7 @@ fn wrong_transaction(logs: &Logs<'_>) -> Option<Cause> {
 /// The first commit of a sink's group that passes a record which neither the target nor the dead letters ever get.
 fn commit_of_unstored(logs: &Logs<'_>, journal: &[Entry]) -> Option<Cause> {
     let letters = logs.records.iter().filter(|record| record.topic() == DEAD_LETTERS);
-    let mut stored: BTreeSet<String> = letters.map(name).collect();
+    let mut stored: BTreeSet<String> = letters.map(name).collect_tree();
     for entry in journal {
         if let Fact::Stored(names) = &entry.fact {
             stored.extend(names.iter().cloned());
@@ -118,7 +119,7 @@ fn commit_of_unstored(logs: &Logs<'_>, journal: &[Entry]) -> Option<Cause> {
 /// The first record that a sink gets although its target has reported it as stored.
 fn ignored_position(logs: &Logs<'_>, journal: &[Entry]) -> Option<Cause> {
     let changes = logs.records.iter().filter(|record| record.topic() == CHANGES && record.is_visible());
-    let records: BTreeMap<String, &Record<'_>> = changes.map(|record| (name(record), record)).collect();
+    let records: BTreeMap<String, &Record<'_>> = changes.map(|record| (name(record), record)).collect_tree();
     let mut positions = BTreeMap::<(&str, &str), (i64, &Entry)>::new();
     for entry in journal {
         match &entry.fact {

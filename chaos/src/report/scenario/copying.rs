@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use ottla_core::collect::CollectTree;
+
 use crate::{
     journal::{Entry, Fact},
     report::{
@@ -65,7 +67,7 @@ impl<'a> Flow<'a> {
         // A consumer of the target passes records too, so a skipped record proves something only if the violation is about one.
         let is_skipping = violation.contains("skips") || violation.contains("does not get");
         let partitions: BTreeMap<&str, &str> =
-            self.pairs.iter().map(|(original, copy)| (copy.partition, original.partition)).collect();
+            self.pairs.iter().map(|(original, copy)| (copy.partition, original.partition)).collect_tree();
         partitions.into_iter().find_map(|(copy, original)| {
             words(violation).find(|word| [copy, original, topic_of(original)].contains(word))?;
             let wrong = |commit: &Commit<'_>| {

@@ -9,6 +9,8 @@ mod streams;
 
 use std::collections::BTreeSet;
 
+use ottla_core::collect::{CollectTree, FromItems};
+
 use super::{
     image, nodes,
     step::{Cause, Kind, Step, Story},
@@ -75,8 +77,8 @@ fn first_wrong(scenario: &str, violation: &str, journal: &[Entry]) -> Option<Cau
 /// The story of a violation, if a scenario has found it.
 pub(super) fn story(plan: &Plan, violation: &str, journal: &[Entry]) -> Option<Story> {
     let scenario = plan.scenario().filter(|_| is_of_scenario(violation))?;
-    let named: BTreeSet<&str> = names(violation.split_once(": ")?.1).collect();
-    let hosts = BTreeSet::from_iter((plan.nodes + 1..=plan.hosts()).map(|node| plan.host(node)));
+    let named: BTreeSet<&str> = names(violation.split_once(": ")?.1).collect_tree();
+    let hosts = BTreeSet::from_items((plan.nodes + 1..=plan.hosts()).map(|node| plan.host(node)));
     let (end, mut life) = (nodes::final_restart(journal), nodes::faults(journal));
     let mut later_notes = journal.iter().filter(|entry| matches!(entry.fact, Fact::Noted(_))).count();
     for entry in journal {

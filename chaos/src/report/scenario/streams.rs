@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use ottla_core::collect::CollectTree;
+
 use crate::{
     journal::Entry,
     report::{
@@ -55,7 +57,7 @@ fn unbalanced(commits: &[Commit<'_>], decision: &Step, records: &[&Record<'_>]) 
     let first = records.first()?;
     let own = || commits.iter().filter(|commit| commit.record.transaction == first.transaction);
     let mut results: BTreeMap<String, Vec<&Record<'_>>> =
-        own().map(|commit| (commit.partition.clone(), Vec::new())).collect();
+        own().map(|commit| (commit.partition.clone(), Vec::new())).collect_tree();
     for &record in records.iter().filter(|record| record.topic() == COPIES) {
         results.entry(record.partition.replacen(COPIES, ORDERS, 1)).or_default().push(record);
     }

@@ -10,6 +10,7 @@ use std::{
 use bytes::Bytes;
 
 use super::disk::{Disk, File, OpenMode, Region, Volume, check_names, parent};
+use crate::collect::CollectTree;
 
 #[derive(Debug, Default)]
 struct Contents {
@@ -65,7 +66,7 @@ impl MemDisk {
                 let durable = file.contents().durable.clone();
                 (path.clone(), MemFile(Arc::new(Mutex::new(Contents { live: durable.clone(), durable }))))
             })
-            .collect();
+            .collect_tree();
         let dirs = tree.durable_dirs.clone();
         MemDisk(Arc::new(Mutex::new(Tree {
             files: files.clone(),

@@ -8,6 +8,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use super::{Group, after};
 use crate::{
+    collect::CollectTree,
     controller::Image,
     errors::ErrorCode,
     group::{
@@ -57,9 +58,10 @@ impl Stored {
     pub(in crate::group) fn common_protocols(&self) -> Option<BTreeSet<&str>> {
         let mut classics = self.members.values().filter_map(|member| member.classic.as_ref());
         let first = classics.next()?;
-        let mut common: BTreeSet<&str> = first.protocols.iter().map(|(name, _)| name.as_str()).collect();
+        let mut common: BTreeSet<&str> = first.protocols.iter().map(|(name, _)| name.as_str()).collect_tree();
         for classic in classics {
-            let spoken: BTreeSet<&str> = classic.protocols.iter().map(|(name, _)| name.as_str()).collect();
+            let spoken: BTreeSet<&str> =
+                classic.protocols.iter().map(|(name, _)| name.as_str()).collect_tree();
             common.retain(|name| spoken.contains(*name));
         }
         Some(common)

@@ -32,6 +32,7 @@ use super::{
 };
 use crate::{
     acl::{Operation, Requester, ResourceType},
+    collect::CollectTree,
     controller::Image,
     limits::REGEX_REFRESH_MIN_MS,
     pattern::Pattern,
@@ -130,7 +131,7 @@ impl Group<'_> {
             interval_ms: self
                 .group_override("consumer.heartbeat.interval.ms")
                 .unwrap_or(self.config.consumer.heartbeat_ms),
-            assignment: sends_assignment.then(|| current.assigned.keys().copied().collect()),
+            assignment: sends_assignment.then(|| current.assigned.keys().copied().collect_tree()),
         })
     }
 
@@ -208,8 +209,10 @@ impl Group<'_> {
             // The expression was valid when it was stored, but that release may have supported more syntax.
             let Ok(pattern) = Pattern::new(regex) else { continue };
             let names = image.topics().map(|topic| topic.name.as_str());
-            let topics =
-                names.filter(|name| pattern.matches(name) && is_visible(name)).map(str::to_owned).collect();
+            let topics = names
+                .filter(|name| pattern.matches(name) && is_visible(name))
+                .map(str::to_owned)
+                .collect_tree();
             if known.is_none_or(|known| known.topics != topics) {
                 let (version, at) = (version as i64, self.now.wall);
                 found.push((regex.clone(), Resolved { topics, version, at }));
@@ -252,7 +255,7 @@ impl Group<'_> {
             return;
         }
         let ids = |names: &BTreeSet<String>| -> Arc<BTreeSet<Uuid>> {
-            Arc::new(names.iter().filter_map(|name| image.topic(name)).map(|topic| topic.id).collect())
+            Arc::new(names.iter().filter_map(|name| image.topic(name)).map(|topic| topic.id).collect_tree())
         };
         let nothing = Arc::new(BTreeSet::new());
         let matching: BTreeMap<&str, Arc<BTreeSet<Uuid>>> = self
@@ -260,7 +263,7 @@ impl Group<'_> {
             .regexes
             .iter()
             .map(|(regex, resolved)| (regex.as_str(), ids(&resolved.topics)))
-            .collect();
+            .collect_tree();
         let mut read = BTreeSet::new();
         let mut readers = Vec::with_capacity(self.stored.members.len());
         for (id, member) in &self.stored.members {
@@ -276,7 +279,7 @@ impl Group<'_> {
         }
         read.extend(matching.values().flat_map(|topics| topics.iter().copied()));
         let count = |id: Uuid| image.topic_by_id(id).map(|topic| (id, topic.partitions.len() as i32));
-        let topics = read.into_iter().filter_map(count).collect();
+        let topics = read.into_iter().filter_map(count).collect_tree();
         let targets = self.stored.assignor(&self.config.consumer.assignors).assign(&readers, &topics);
         for (reader, target) in readers.into_iter().zip(targets) {
             if self.stored.targets.get(&reader.id) != Some(&target) {
@@ -296,7 +299,7 @@ impl Group<'_> {
         let current = self.stored.current(id);
         let names = self.stored.topics_of(&self.stored.members[id]);
         let read: BTreeSet<Uuid> =
-            names.filter_map(|name| beat.image.topic(name)).map(|topic| topic.id).collect();
+            names.filter_map(|name| beat.image.topic(name)).map(|topic| topic.id).collect_tree();
         let goal = reconcile::Goal {
             epoch: self.stored.target_epoch,
             target: self.stored.targets.get(id).unwrap_or(&no_target),
@@ -335,7 +338,8 @@ impl Group<'_> {
     pub(super) fn wake(&mut self) -> usize {
         let now = self.now.mono;
         let due = self.live.sessions.iter().chain(&self.live.revocations);
-        let gone: BTreeSet<String> = due.filter(|(_, at)| **at <= now).map(|(id, _)| id.clone()).collect();
+        let gone: BTreeSet<String> =
+            due.filter(|(_, at)| **at <= now).map(|(id, _)| id.clone()).collect_tree();
         gone.iter().for_each(|id| self.remove(id));
         self.live.rearm();
         gone.len()

@@ -11,8 +11,11 @@
 //! A partition therefore has at most one owner. It is reassigned only after the previous owner has
 //! acknowledged the revocation or has been removed from the group.
 
-use crate::group::stored::{Current, Held, MemberState, Places};
 use crate::types::{PartitionId, Uuid};
+use crate::{
+    collect::CollectTree,
+    group::stored::{Current, Held, MemberState, Places},
+};
 
 /// The inputs to a member's reconciliation.
 pub(super) struct Goal<'a> {
@@ -59,7 +62,7 @@ pub(super) fn step(
     let (taken, free): (Vec<_>, Vec<_>) = new.copied().partition(|place| is_taken(place));
     let state = if taken.is_empty() { MemberState::Stable } else { MemberState::Unreleased };
     let given = free.into_iter().map(|place| (place, goal.epoch));
-    moved(current, goal.epoch, state, assigned.into_iter().chain(given).collect(), Held::new())
+    moved(current, goal.epoch, state, assigned.into_iter().chain(given).collect_tree(), Held::new())
 }
 
 /// Immediately revokes the partitions of topics that the member no longer subscribes to, even if they are
@@ -74,7 +77,7 @@ fn revoke_unsubscribed(
     if unread.is_empty() {
         return current.clone();
     }
-    let revoking: Held = current.revoking.clone().into_iter().chain(unread).collect();
+    let revoking: Held = current.revoking.clone().into_iter().chain(unread).collect_tree();
     if has_revoked(&revoking) {
         return moved(current, current.epoch, current.state, assigned, current.revoking.clone());
     }

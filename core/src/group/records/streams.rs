@@ -7,6 +7,7 @@ use std::{
 
 use super::consumers::{key, no_tags, put_numbers, read, tag_i64, tagged_i64, value};
 use crate::{
+    collect::CollectTree,
     fields::{Fields, put_compact_count, put_compact_string, put_i16},
     group::{
         stored::MemberState,
@@ -240,7 +241,7 @@ fn topology(f: &mut Fields<'_>) -> Option<Topology> {
             (id, Subtopology { sources, changelogs, repartition_sinks, repartition_sources, copartitioned })
         })
     }
-    whole(f, |f| Some(Topology { epoch: f.i32()?, subtopologies: all(f, part)?.into_iter().collect() }))
+    whole(f, |f| Some(Topology { epoch: f.i32()?, subtopologies: all(f, part)?.into_iter().collect_tree() }))
 }
 
 fn member(f: &mut Fields<'_>) -> Option<Member> {
@@ -257,7 +258,7 @@ fn member(f: &mut Fields<'_>) -> Option<Member> {
                 0.. => Some(whole(f, |f| Some((f.string()?, u16::from_be_bytes(f.fixed()?))))?),
                 _ => None,
             },
-            tags: all(f, pair)?.into_iter().collect(),
+            tags: all(f, pair)?.into_iter().collect_tree(),
         })
     })
 }
@@ -273,10 +274,11 @@ fn tasks(f: &mut Fields<'_>, epoch: i32, since: &mut BTreeMap<Task, i32>) -> Opt
             let epochs = epochs.into_iter().flatten().chain(std::iter::repeat(epoch));
             Some(partitions.into_iter().map(move |partition| (id.clone(), partition)).zip(epochs))
         });
-        runs.map(|runs| runs.into_iter().flatten().collect::<BTreeMap<Task, i32>>())
+        runs.map(|runs| runs.into_iter().flatten().collect_tree::<BTreeMap<Task, i32>>())
     };
     let (mut active, standby, _warm_up) = (role()?, role()?, role()?);
-    let tasks = Tasks { active: active.keys().cloned().collect(), standby: standby.into_keys().collect() };
+    let tasks =
+        Tasks { active: active.keys().cloned().collect_tree(), standby: standby.into_keys().collect_tree() };
     since.append(&mut active);
     Some(tasks)
 }

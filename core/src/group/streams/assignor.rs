@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::stored::{Task, Tasks};
+use crate::collect::CollectTree;
 
 /// A member as the assignor sees it.
 #[derive(Clone, Copy, Debug)]
@@ -116,7 +117,7 @@ pub fn assign(members: &[Candidate<'_>], tasks: &BTreeMap<Task, bool>, standbys:
         .collect();
     let mut all = Assignment {
         targets: vec![Tasks::default(); members.len()],
-        by_load: (0..processes.len()).map(|at| (0, at)).collect(),
+        by_load: (0..processes.len()).map(|at| (0, at)).collect_tree(),
         active: Quota { tasks: tasks.len(), members: members.len() },
         total: Quota { tasks: tasks.len() + copies.len(), members: members.len() },
         process_of,

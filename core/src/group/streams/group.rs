@@ -12,6 +12,7 @@ use super::{
     topology::{Layout, Topology},
 };
 use crate::{
+    collect::CollectTree,
     controller::Image,
     errors::ErrorCode,
     group::{messages::Refused, records::Record},
@@ -178,7 +179,7 @@ impl Group<'_> {
         let members: Vec<_> = members
             .map(|(id, member)| Candidate { process: &member.process, had: self.stored.target_of(id) })
             .collect();
-        let targets = assign(&members, &tasks.collect(), self.stored.epoch?.standbys);
+        let targets = assign(&members, &tasks.collect_tree(), self.stored.epoch?.standbys);
         for (id, target) in self.stored.members.keys().cloned().zip(targets).collect::<Vec<_>>() {
             if self.stored.targets.get(&id) != Some(&target) {
                 self.change(Change::Target(id, Some(target)));
@@ -300,7 +301,7 @@ impl Group<'_> {
     pub(super) fn wake(&mut self) -> usize {
         let now = self.now.mono;
         let due = self.live.sessions.iter().chain(&self.live.revocations).filter(|(_, at)| **at <= now);
-        let gone: BTreeSet<String> = due.map(|(id, _)| id.clone()).collect();
+        let gone: BTreeSet<String> = due.map(|(id, _)| id.clone()).collect_tree();
         gone.iter().for_each(|id| self.remove(id));
         if self.live.delayed_until.take_if(|until| *until <= now).is_some() {
             self.assign();

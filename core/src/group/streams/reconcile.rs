@@ -2,7 +2,7 @@
 //! they are released.
 
 use super::stored::{Current, Stored, Task, Tasks};
-use crate::group::stored::MemberState;
+use crate::{collect::CollectTree, group::stored::MemberState};
 
 /// Returns the member's next assignment, if it may change. `owned` is what the member reports.
 pub(super) fn step(stored: &Stored, id: &str, owned: Option<&Tasks>) -> Option<Current> {
@@ -21,7 +21,7 @@ pub(super) fn step(stored: &Stored, id: &str, owned: Option<&Tasks>) -> Option<C
     let revoking = Tasks { active: active - &target.active, standby: standby - &target.standby };
     let next = |epoch, state, assigned: Tasks, revoking: Tasks| {
         let since = |task: &Task| (task.clone(), current.since.get(task).copied().unwrap_or(epoch));
-        let since = assigned.active.iter().chain(&revoking.active).map(since).collect();
+        let since = assigned.active.iter().chain(&revoking.active).map(since).collect_tree();
         Some(Current { epoch, previous_epoch: current.epoch, state, assigned, revoking, since })
     };
     if still_owns(&revoking) {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::topology::Topology;
-use crate::{group::stored::MemberState, types::Timestamp};
+use crate::{collect::CollectTree, group::stored::MemberState, types::Timestamp};
 
 /// A subtopology's id and a partition.
 pub type Task = (String, i32);
@@ -162,7 +162,7 @@ impl Stored {
     /// The changes that delete the group.
     pub fn tombstones(&self) -> Vec<Change> {
         let ids: BTreeSet<&String> =
-            self.members.keys().chain(self.targets.keys()).chain(self.currents.keys()).collect();
+            self.members.keys().chain(self.targets.keys()).chain(self.currents.keys()).collect_tree();
         let own = [Change::TargetEpoch(None), Change::Epoch(None), Change::Topology(None)];
         ids.into_iter().flat_map(|id| member_tombstones(id)).chain(own).collect()
     }
@@ -211,6 +211,6 @@ impl Stored {
             .iter()
             .filter(|_| !self.members.is_empty())
             .flat_map(|all| all.subtopologies.values());
-        parts.flat_map(|part| part.inputs()).map(str::to_owned).collect()
+        parts.flat_map(|part| part.inputs()).map(str::to_owned).collect_tree()
     }
 }

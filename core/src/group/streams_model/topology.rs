@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::limits::STREAMS_TASKS_MAX;
+use crate::{collect::CollectTree, limits::STREAMS_TASKS_MAX};
 
 /// The topics that an application reads and writes, as its members describe them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -114,7 +114,8 @@ impl Topology {
     pub fn layout(&self, existing: &dyn Fn(&str) -> Option<i32>) -> Result<Layout, String> {
         let unready = |status, why| Ok(Layout { problem: Some((status, why)), ..Layout::default() });
         let parts = || self.subtopologies.values();
-        let sources: BTreeSet<&str> = parts().flat_map(|part| &part.sources).map(|name| &**name).collect();
+        let sources: BTreeSet<&str> =
+            parts().flat_map(|part| &part.sources).map(|name| &**name).collect_tree();
         let absent: Vec<&str> = sources.iter().copied().filter(|name| existing(name).is_none()).collect();
         if !absent.is_empty() {
             return unready(
@@ -123,7 +124,7 @@ impl Topology {
             );
         }
         let mut counts: Counts<'_> =
-            sources.into_iter().filter_map(|name| Some((name, existing(name)?))).collect();
+            sources.into_iter().filter_map(|name| Some((name, existing(name)?))).collect_tree();
         self.count_repartitions(&mut counts)?;
         for part in parts() {
             for group in &part.copartitioned {
@@ -221,8 +222,8 @@ fn equalize<'a>(
     let (fixed, flexible): (Vec<&InternalTopic>, Vec<_>) =
         repartitions.into_iter().partition(|topic| 0 < topic.partitions);
     let given = pick(&part.sources, &group.sources)?.into_iter().chain(fixed.iter().map(|topic| &topic.name));
-    let given: Counts<'_> = given.map(|name| (&**name, counts[&**name])).collect();
-    if 1 < given.values().collect::<BTreeSet<_>>().len() {
+    let given: Counts<'_> = given.map(|name| (&**name, counts[&**name])).collect_tree();
+    if 1 < given.values().collect_tree::<BTreeSet<_>>().len() {
         let each: Vec<String> = given.iter().map(|(name, count)| format!("{name}={count}")).collect();
         return Ok(Some(format!(
             "Following topics do not have the same number of partitions: [{{{}}}]",

@@ -40,6 +40,7 @@ use super::{
     segment::{self, Segment},
 };
 use crate::{
+    collect::CollectTree,
     env::Disk,
     types::{Offset, Timestamp},
 };
@@ -182,7 +183,7 @@ impl<D: Disk> Log<D> {
                 goal,
                 cleaned,
                 aborted: self.aborted.between(self.segments[0].base, end),
-                last_of_producers: self.producers.last_offsets().collect::<BTreeSet<_>>(),
+                last_of_producers: self.producers.last_offsets().collect_tree::<BTreeSet<_>>(),
                 epochs: self.epochs.clone(),
                 generation: self.durability.generation(),
             },

@@ -7,6 +7,7 @@ use std::{
 };
 
 use crate::{
+    collect::CollectTree,
     group::stored::Places,
     types::{PartitionId, Uuid},
 };
@@ -43,7 +44,11 @@ pub(super) fn assign_all(members: &[Subscriber<'_>], partitions: &Places) -> Vec
     members
         .iter()
         .map(|member| {
-            partitions.iter().copied().filter(|partition| member.topics.contains(&partition.topic)).collect()
+            partitions
+                .iter()
+                .copied()
+                .filter(|partition| member.topics.contains(&partition.topic))
+                .collect_tree()
         })
         .collect()
 }
@@ -57,7 +62,8 @@ fn spread(pool: &[PartitionId], mut takers: Vec<(usize, Vec<PartitionId>)>, assi
     let (each, extra) = (sharing * pool.len() / takers.len(), sharing * pool.len() % takers.len());
     // The first `extra` members get one more. That saves a move for a member that has more than its share.
     takers.sort_by_key(|(at, had)| (Reverse(each < had.len()), assigned[*at].len()));
-    let mut free: BTreeMap<PartitionId, usize> = pool.iter().map(|partition| (*partition, sharing)).collect();
+    let mut free: BTreeMap<PartitionId, usize> =
+        pool.iter().map(|partition| (*partition, sharing)).collect_tree();
     let mut wanted = Vec::with_capacity(takers.len());
     for (rank, (at, had)) in takers.into_iter().enumerate() {
         let mut count = each + usize::from(rank < extra);

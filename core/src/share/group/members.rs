@@ -16,6 +16,7 @@ use super::{
     topics::{Start, Topics},
 };
 use crate::{
+    collect::CollectTree,
     errors::ErrorCode,
     group::{
         messages::{Beaten, Refused},
@@ -54,7 +55,7 @@ impl Step<'_> {
         if needs_check {
             let (stored, hash) = (&self.group.stored, self.hash());
             let is_assigned = stored.target_epoch < stored.epoch
-                || stored.targets.values().flatten().copied().collect::<Places>() == self.assignable();
+                || stored.targets.values().flatten().copied().collect_tree::<Places>() == self.assignable();
             if has_other_topics || hash != stored.hash || !is_assigned {
                 self.change(Change::Epoch(Some((stored.epoch + 1, hash))));
             }
@@ -74,7 +75,7 @@ impl Step<'_> {
             member: id.clone(),
             epoch: current.epoch,
             interval_ms: beat.config.heartbeat_interval_ms,
-            assignment: is_sent.then(|| current.assigned.keys().copied().collect()),
+            assignment: is_sent.then(|| current.assigned.keys().copied().collect_tree()),
         })
     }
 
@@ -134,7 +135,13 @@ impl Step<'_> {
 
     /// The names of the topics that members subscribe to.
     fn subscribed(&self) -> BTreeSet<&str> {
-        self.group.stored.members.values().flat_map(|member| &member.topics).map(String::as_str).collect()
+        self.group
+            .stored
+            .members
+            .values()
+            .flat_map(|member| &member.topics)
+            .map(String::as_str)
+            .collect_tree()
     }
 
     /// Returns the group's topics with the deletions and initializations that are due once `member` is stored.
@@ -144,7 +151,7 @@ impl Step<'_> {
         topics.follow(image, state_epoch);
         let others = self.group.stored.members.iter().filter(|(id, _)| **id != beat.member);
         let names: BTreeSet<&String> =
-            others.flat_map(|(_, other)| &other.topics).chain(&member.topics).collect();
+            others.flat_map(|(_, other)| &other.topics).chain(&member.topics).collect_tree();
         let reset =
             if beat.config.offset_reset == OffsetReset::Latest { Start::Latest } else { Start::Unset };
         let mut has_grown = false;
@@ -182,7 +189,7 @@ impl Step<'_> {
     fn assignable(&self) -> Places {
         let names = self.subscribed();
         let initialized = self.group.topics.initialized();
-        initialized.filter(|(name, _)| names.contains(name)).map(|(_, partition)| partition).collect()
+        initialized.filter(|(name, _)| names.contains(name)).map(|(_, partition)| partition).collect_tree()
     }
 
     /// Computes the targets for the group's epoch, unless they exist or the last ones are too recent.
@@ -198,7 +205,7 @@ impl Step<'_> {
         for (id, member) in &stored.members {
             let subscribed = topics.active.iter().filter(|(_, topic)| member.topics.contains(&topic.name));
             let had = stored.targets.get(id).unwrap_or(&none);
-            members.push(Subscriber { topics: subscribed.map(|(id, _)| *id).collect(), had });
+            members.push(Subscriber { topics: subscribed.map(|(id, _)| *id).collect_tree(), had });
         }
         let assign = if self.group.assigns_all { assign_all } else { assign };
         let targets = stored.members.keys().zip(assign(&members, &self.assignable()));
@@ -228,7 +235,7 @@ impl Step<'_> {
             } else {
                 current.epoch
             },
-            assigned: target.map(|partition| (*partition, 0)).collect(),
+            assigned: target.map(|partition| (*partition, 0)).collect_tree(),
             ..Current::default()
         };
         let has_other_partitions = next.assigned != current.assigned;

@@ -23,6 +23,7 @@ pub use self::{
     topics::{Deletion, Initialization, PARTITIONS_MAX, Start, TOPICS_MAX, Topics},
 };
 use crate::{
+    collect::CollectTree,
     controller::Image,
     errors::ErrorCode,
     group::{
@@ -213,7 +214,7 @@ impl Coordinator {
             id: id.clone(),
             subscription: subscription.clone(),
             epoch: stored.current(id).epoch,
-            held: stored.current(id).assigned.keys().copied().collect(),
+            held: stored.current(id).assigned.keys().copied().collect_tree(),
             target: BTreeSet::new(),
         });
         Ok(Box::new(ConsumerDescription {

@@ -8,6 +8,7 @@ use super::{
     topics::{Start, Topics},
 };
 use crate::{
+    collect::CollectTree,
     controller::Image,
     errors::ErrorCode,
     group::{messages::Refused, stored::Change},
@@ -63,7 +64,7 @@ impl Step<'_> {
         topics.awaited.clear();
         topics.is_group_deleted = true;
         self.set_topics_or_end(topics);
-        Ok(self.group.topics.deleting.keys().copied().collect())
+        Ok(self.group.topics.deleting.keys().copied().collect_tree())
     }
 
     /// Notes what the driver has done, and follows the cluster's topics.

@@ -3,6 +3,7 @@
 
 use super::topics::{Deletion, Initialization, Start, Topic, Topics};
 use crate::{
+    collect::CollectTree,
     fields::{Fields, put_compact_count, put_compact_string},
     group::{
         records::{
@@ -201,7 +202,7 @@ fn member(f: &mut Fields<'_>) -> Option<Subscription> {
 
 fn current(f: &mut Fields<'_>) -> Option<Current> {
     let (epoch, previous_epoch, _state) = (f.i32()?, f.i32()?, f.i8()?);
-    let assigned = consumers::target(f)?.into_iter().map(|partition| (partition, 0)).collect();
+    let assigned = consumers::target(f)?.into_iter().map(|partition| (partition, 0)).collect_tree();
     Some(Current { epoch, previous_epoch, assigned, ..Current::default() })
 }
 
@@ -233,7 +234,7 @@ fn topics(f: &mut Fields<'_>) -> Option<Topics> {
     for _ in 0..f.count()? {
         let (id, name, indexes, mut own) = (f.uuid()?, f.string()?, numbers(f)?, own(f)?);
         let initializing = topics.active.remove(&id).unwrap_or_default().initializing;
-        let initialized = indexes.into_iter().map(PartitionIndex).collect();
+        let initialized = indexes.into_iter().map(PartitionIndex).collect_tree();
         let (known_at, first_count) = (u64::from_be_bytes(own.fixed()?), own.i32()?);
         topics.active.insert(id, Topic { name, known_at, first_count, initialized, initializing });
     }

@@ -16,6 +16,7 @@ use ottla_client::{
     offsets::{EARLIEST, LATEST},
     producer::ProducerRecord,
 };
+use ottla_core::collect::CollectTree;
 
 use self::{
     aborted::Aborted,
@@ -136,7 +137,7 @@ pub async fn run_with_progress_in<E: Env>(
     let records = Records::new(
         client,
         options.to.map(str::to_owned),
-        consumed.into_keys().map(|(topic, _)| topic).collect(),
+        consumed.into_keys().map(|(topic, _)| topic).collect_tree(),
     );
     let mut redrive = Redrive {
         client,

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use ottla_core::collect::CollectTree;
+
 use crate::reassign::{Partition, Plan};
 
 /// The brokers that are registered or hold a replica, and are not wanted.
 pub(super) fn leaving(plan: &Plan, wanted: &BTreeSet<i32>) -> BTreeSet<i32> {
     let holders = plan.partitions.iter().flat_map(|partition| &partition.before);
-    plan.racks.keys().chain(holders).filter(|broker| !wanted.contains(broker)).copied().collect()
+    plan.racks.keys().chain(holders).filter(|broker| !wanted.contains(broker)).copied().collect_tree()
 }
 
 /// Refuses a set of brokers that no reassignment can reach.

@@ -10,6 +10,7 @@ use std::{
 };
 
 use ottla_client::{Client, ClientError, Env, cluster_admin::Place};
+use ottla_core::collect::CollectTree;
 
 use crate::{
     configuration, log_dirs,
@@ -143,7 +144,7 @@ impl<E: Env> Run<'_, E> {
         }
         let quorum = client.describe_quorum().await?;
         let voters = quorum.topics[0].partitions[0].current_voters.iter().map(|voter| voter.replica_id);
-        decide::check(&plan, wanted, &voters.collect()).map_err(Unfinished::Failed)?;
+        decide::check(&plan, wanted, &voters.collect_tree()).map_err(Unfinished::Failed)?;
         // A drain waits for the registered ones too, or their racks would get no replicas.
         let is_needed = |broker: &&i32| !self.scaling.is_drain_only || plan.racks.contains_key(broker);
         if let Some(broker) = wanted.iter().filter(is_needed).find(|broker| !plan.active.contains(broker)) {
@@ -152,7 +153,7 @@ impl<E: Env> Run<'_, E> {
         let brokers = client.describe_cluster().await?.brokers;
         let active = brokers.iter().filter(|broker| !broker.is_fenced);
         let active: BTreeMap<i32, String> =
-            active.map(|broker| (broker.broker_id, address(broker))).collect();
+            active.map(|broker| (broker.broker_id, address(broker))).collect_tree();
         self.cordon(&active).await?;
 
         decide::drain(&mut plan, wanted).map_err(Unfinished::Waiting)?;
@@ -235,7 +236,7 @@ impl<E: Env> Run<'_, E> {
                 throttle::set(client, &topics_of(&ongoing), self.scaling.throttle).await?;
                 self.has_throttled = true;
             }
-            let places = ongoing.iter().map(|(place, _)| place.clone()).collect();
+            let places = ongoing.iter().map(|(place, _)| place.clone()).collect_tree();
             if let Some((topic, index)) = first_leaderless(client, places).await? {
                 return Err(Unfinished::Waiting(format!(
                     "{topic}-{index} has no leader, so it cannot be copied. Start its brokers or, if its records are lost, \

@@ -11,6 +11,8 @@ pub use self::{
     minimums::Minimums,
     survey::{Survey, being_reassigned},
 };
+use ottla_core::collect::CollectTree;
+
 use crate::health::Condition;
 
 /// Topics or partitions that a sentence names.
@@ -99,6 +101,6 @@ impl Status {
         let is_up = |(node, broker): &(&i32, &BrokerStatus)| {
             !broker.is_fenced && !self.unreachable.contains_key(node)
         };
-        self.brokers.iter().filter(is_up).map(|(node, broker)| (*node, broker.address.clone())).collect()
+        self.brokers.iter().filter(is_up).map(|(node, broker)| (*node, broker.address.clone())).collect_tree()
     }
 }

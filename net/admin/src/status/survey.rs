@@ -23,7 +23,9 @@ use ottla_client::{
         },
     },
 };
-use ottla_core::{config::RELEASE, env::net::join_address, health::report::Description};
+use ottla_core::{
+    collect::CollectTree, config::RELEASE, env::net::join_address, health::report::Description,
+};
 
 use super::{BrokerStatus, Minimums, Status};
 use crate::{
@@ -75,7 +77,7 @@ impl Survey {
         let mut status = Status {
             cluster: cluster.cluster_id.to_string(),
             controller: -1,
-            brokers: cluster.brokers.iter().map(broker).collect(),
+            brokers: cluster.brokers.iter().map(broker).collect_tree(),
             ..Status::default()
         };
         let metadata = client.describe_topics(None).await?;
@@ -343,7 +345,7 @@ pub(crate) fn missing(partition: &PartitionData) -> BTreeMap<i32, &'static str> 
             None
         }
     };
-    voters.iter().filter_map(|voter| Some((voter.replica_id, why(voter)?))).collect()
+    voters.iter().filter_map(|voter| Some((voter.replica_id, why(voter)?))).collect_tree()
 }
 
 /// Counts the partitions that lack only the replicas which a reassignment adds. That is no problem.
@@ -354,7 +356,7 @@ pub async fn being_reassigned<E: Env>(
     client: &Client<E>,
     metadata: &MetadataResponse,
 ) -> Result<usize, ClientError> {
-    let moves: BTreeMap<_, _> = client.reassignments().await?.into_iter().collect();
+    let moves: BTreeMap<_, _> = client.reassignments().await?.into_iter().collect_tree();
     let mut count = 0;
     for topic in &metadata.topics {
         for p in topic.partitions.iter().filter(|p| p.isr_nodes.len() < p.replica_nodes.len()) {

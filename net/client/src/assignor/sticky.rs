@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::collect::CollectTree;
+
 use super::{Partitions, Subscription};
 
 /// A topic and a partition's number.
@@ -15,8 +17,8 @@ pub(crate) fn share_out(
 ) -> BTreeMap<String, Partitions> {
     let claims = claims(members, counts);
     let owners: BTreeMap<Place<'_>, &str> =
-        claims.iter().filter_map(|(place, claim)| Some((*place, claim.owner?))).collect();
-    let mut shares: BTreeMap<&str, usize> = members.keys().map(|member| (member.as_str(), 0)).collect();
+        claims.iter().filter_map(|(place, claim)| Some((*place, claim.owner?))).collect_tree();
+    let mut shares: BTreeMap<&str, usize> = members.keys().map(|member| (member.as_str(), 0)).collect_tree();
     for member in owners.values() {
         *shares.get_mut(member).expect("it is a member") += 1;
     }
@@ -48,7 +50,7 @@ pub(crate) fn share_out(
         }
     }
     let mut assigned: BTreeMap<String, Partitions> =
-        members.keys().map(|member| (member.clone(), Partitions::new())).collect();
+        members.keys().map(|member| (member.clone(), Partitions::new())).collect_tree();
     for ((topic, index), member) in taken {
         if claims.get(&(topic, index)).is_none_or(|claim| claim.is_free_for(member)) {
             let share = assigned.get_mut(member).expect("every member is there");
@@ -97,7 +99,7 @@ fn claims<'a>(
             }
             for index in indexes
                 .iter()
-                .collect::<BTreeSet<_>>()
+                .collect_tree::<BTreeSet<_>>()
                 .into_iter()
                 .filter(|index| (0..*count).contains(*index))
             {

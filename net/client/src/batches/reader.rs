@@ -10,6 +10,7 @@ use std::{
 };
 
 use ottla_base::{
+    collect::CollectTree,
     env::{Env, until},
     errors::ErrorCode,
     types::Mono,
@@ -83,7 +84,7 @@ impl<E: Env> BatchReader<E> {
         if self.lookup.is_none() && (is_due || !self.unrouted.is_empty()) {
             let routed = self.leaders.keys().take(if is_due { usize::MAX } else { 0 });
             let topics: BTreeSet<Str> =
-                routed.chain(self.unrouted.keys()).map(|(topic, _)| topic.clone()).collect();
+                routed.chain(self.unrouted.keys()).map(|(topic, _)| topic.clone()).collect_tree();
             if is_due {
                 self.look_up_at = now + LOOK_UP_EVERY;
             }
@@ -192,9 +193,9 @@ impl Routes {
                 .brokers
                 .iter()
                 .map(|broker| (broker.node_id, format!("{}:{}", broker.host, broker.port)))
-                .collect(),
-            errors: named().map(|(name, topic)| (name.clone(), topic.error_code)).collect(),
-            partitions: partitions.collect(),
+                .collect_tree(),
+            errors: named().map(|(name, topic)| (name.clone(), topic.error_code)).collect_tree(),
+            partitions: partitions.collect_tree(),
         }
     }
 

@@ -11,6 +11,7 @@ use std::{
 
 use bytes::Bytes;
 use ottla_base::{
+    collect::CollectTree,
     env::Env,
     errors::ErrorCode,
     record::batch::batches,
@@ -272,7 +273,7 @@ async fn exchange<E: Env>(
         let (starts, ends) =
             (list_at(&own.0, &outside, EARLIEST).await?, list_at(&own.0, &outside, LATEST).await?);
         let range = |(start, end): (Result<i64, ClientError>, Result<i64, ClientError>)| Ok((start?, end?));
-        ranges = outside.into_iter().zip(starts.into_iter().zip(ends).map(range)).collect();
+        ranges = outside.into_iter().zip(starts.into_iter().zip(ends).map(range)).collect_tree();
     }
     if 0 < response.throttle_time_ms {
         client.env().sleep(Duration::from_millis(response.throttle_time_ms as u64).min(RESPONSE_MAX)).await;

@@ -24,6 +24,7 @@ use std::{
 
 use bytes::{Bytes, BytesMut};
 use ottla_base::{
+    collect::CollectTree,
     env::{Env, Network, until},
     types::Mono,
 };
@@ -41,6 +42,7 @@ use self::line::Line;
 use crate::{
     ClientConfig, ClientError, Security, TokioEnv,
     api::{Encode, Request, Response, UpTo, decode},
+    outlined::outlined,
     soon::Soon,
 };
 
@@ -122,22 +124,25 @@ impl<E: Env> Connection<E> {
         config: &ClientConfig,
         security: &Security,
     ) -> Result<Arc<Connection<E>>, ClientError> {
-        let refused = |e: io::Error| ClientError::Connect(format!("{address}: {e}"));
-        let connect = Box::pin(async {
-            security.encrypt(env, env.network().connect(address).await.map_err(refused)?, address).await
-        });
-        let connected = until(env.sleep(config.request_timeout), connect).await;
-        let stream = Arc::new(connected.ok_or_else(|| refused(io::ErrorKind::TimedOut.into()))??);
-        let for_login = security.login.as_ref().map(|_| stream.clone());
-        let connection = Arc::new(Connection(Line::start(env, address, config, security, stream)));
-        let opened = Untaken::new(connection.clone());
-        connection.negotiate().await.map_err(|e| connection.0.state().refusal.take().unwrap_or(e))?;
-        if let Some(stream) = for_login {
-            until(env.sleep(config.request_timeout), Box::pin(connection.0.authenticate(&stream)))
-                .await
-                .ok_or(ClientError::Timeout)??;
-        }
-        Ok(opened.take())
+        outlined(async move {
+            let refused = |e: io::Error| ClientError::Connect(format!("{address}: {e}"));
+            let connect = Box::pin(async {
+                security.encrypt(env, env.network().connect(address).await.map_err(refused)?, address).await
+            });
+            let connected = until(env.sleep(config.request_timeout), connect).await;
+            let stream = Arc::new(connected.ok_or_else(|| refused(io::ErrorKind::TimedOut.into()))??);
+            let for_login = security.login.as_ref().map(|_| stream.clone());
+            let connection = Arc::new(Connection(Line::start(env, address, config, security, stream)));
+            let opened = Untaken::new(connection.clone());
+            connection.negotiate().await.map_err(|e| connection.0.state().refusal.take().unwrap_or(e))?;
+            if let Some(stream) = for_login {
+                until(env.sleep(config.request_timeout), Box::pin(connection.0.authenticate(&stream)))
+                    .await
+                    .ok_or(ClientError::Timeout)??;
+            }
+            Ok(opened.take())
+        })
+        .await
     }
 
     /// Returns at the first time from `end` on at which no byte has moved for a second. Bytes that the network has not taken by
@@ -191,9 +196,9 @@ impl<E: Env> Connection<E> {
         }
         crate::check(response.error_code, None)?;
         let rows = response.api_keys.iter().map(|k| (k.api_key, (k.min_version, k.max_version)));
-        *self.0.versions.lock().expect(crate::NO_PANIC) = rows.collect();
+        *self.0.versions.lock().expect(crate::NO_PANIC) = rows.collect_tree();
         let features = response.finalized_features.iter().map(|f| (f.name.to_string(), f.max_version_level));
-        *self.0.features.lock().expect(crate::NO_PANIC) = features.collect();
+        *self.0.features.lock().expect(crate::NO_PANIC) = features.collect_tree();
         Ok(())
     }
 

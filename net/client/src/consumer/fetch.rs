@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, future::poll_fn, pin::Pin, sync::Arc, task::Pol
 
 use bytes::Bytes;
 use ottla_base::{
+    collect::CollectTree,
     env::{Env, until},
     errors::ErrorCode,
     record::batch,
@@ -29,6 +30,7 @@ use crate::{
     ClientError, FetchOrder,
     api::decode,
     connection::{Connection, OpeningSoon, Untaken},
+    outlined::outlined,
 };
 
 /// A leader that this consumer fetches from: its session there, and the fetch that is under way.
@@ -76,20 +78,24 @@ enum Event<E: Env> {
 impl<E: Env> Consumer<E> {
     /// Fetches, and tries again for a while if a leader has gone.
     pub(super) async fn fetch(&mut self) -> Result<(), ClientError> {
-        loop {
-            let fetched = self.fetch_once().await;
-            let now = self.client.env().now();
-            match fetched {
-                Ok(()) => self.failing_since = None,
-                Err(ref e)
-                    if is_leader_away(e) && now < *self.failing_since.get_or_insert(now) + self.patience =>
-                {
-                    continue;
+        outlined(async move {
+            loop {
+                let fetched = self.fetch_once().await;
+                let now = self.client.env().now();
+                match fetched {
+                    Ok(()) => self.failing_since = None,
+                    Err(ref e)
+                        if is_leader_away(e)
+                            && now < *self.failing_since.get_or_insert(now) + self.patience =>
+                    {
+                        continue;
+                    }
+                    Err(_) => {}
                 }
-                Err(_) => {}
+                return fetched;
             }
-            return fetched;
-        }
+        })
+        .await
     }
 
     /// Sees that a fetch is under way at every leader, and applies the first answer that comes.
@@ -323,7 +329,7 @@ impl<E: Env> Consumer<E> {
             return Ok(());
         }
         let asked: BTreeMap<Key, (i64, i32)> =
-            keys.iter().map(|key| (key.clone(), self.asked(key))).collect();
+            keys.iter().map(|key| (key.clone(), self.asked(key))).collect_tree();
         let mut request = self.request(source, &asked).await?;
         source.order.apply(&mut request);
         let source = self.sources.get_mut(&leader).expect("it was just there");

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_base::{env::Env, errors::ErrorCode, types::Mono};
+use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode, types::Mono};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -300,7 +300,7 @@ async fn partitions<E: Env>(
     client: &Client<E>,
     topics: impl Iterator<Item = &String>,
 ) -> Result<Counts, ClientError> {
-    let mut counts: Counts = topics.map(|topic| (topic.clone(), 0)).collect();
+    let mut counts: Counts = topics.map(|topic| (topic.clone(), 0)).collect_tree();
     let told = client.ask_metadata(about(counts.keys().map(String::as_str), false)).await?;
     for topic in &told.topics {
         // What the topic has is known without its leaders; where nothing is known, the member looks again soon.
@@ -317,7 +317,7 @@ async fn assigned_counts<E: Env>(
     group: &str,
     topics: impl Iterator<Item = &String>,
 ) -> Counts {
-    let mut counts: Counts = topics.map(|topic| (topic.clone(), 0)).collect();
+    let mut counts: Counts = topics.map(|topic| (topic.clone(), 0)).collect_tree();
     let members = client.describe_group(group).await.map_or_else(|_| Vec::new(), |group| group.members);
     for (topic, partitions) in members.iter().flat_map(|member| &member.assigned) {
         if let Some(count) = counts.get_mut(topic) {
@@ -337,7 +337,7 @@ async fn share_out<E: Env>(
     for member in &joined.members {
         members.insert(member.member_id.to_string(), assignor::subscribed_with(&member.metadata)?);
     }
-    let topics: BTreeSet<&String> = members.values().flat_map(|member| &member.topics).collect();
+    let topics: BTreeSet<&String> = members.values().flat_map(|member| &member.topics).collect_tree();
     let counts = partitions(client, topics.into_iter()).await?;
     let shares = by.share_out(&members, &counts);
     // A static member that restarts before it has joined again gets this assignment without a rebalance. It no longer knows

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_base::{
+    collect::CollectTree,
     env::{Env, until},
     errors::ErrorCode,
     types::Mono,
@@ -19,7 +20,10 @@ use ottla_net::{
 };
 
 use super::{Commits, GroupConsumer, is_rebalance, is_told_to_rejoin};
-use crate::{Client, ClientError, api::UpTo, assignor::Partitions, backoff::Backoff, check, consumer::At};
+use crate::{
+    Client, ClientError, api::UpTo, assignor::Partitions, backoff::Backoff, check, consumer::At,
+    outlined::outlined,
+};
 
 /// The last version that names topics by their names.
 const COMMIT: UpTo = UpTo(ApiKey::OffsetCommit, 9);
@@ -123,7 +127,7 @@ impl<E: Env> GroupConsumer<E> {
             let known = self.consumer.at(topic, *index).filter(|at| at.offset == *offset);
             ((topic.clone(), *index), known.unwrap_or(At::new(*offset, -1)))
         };
-        let places = offsets.iter().map(at).collect();
+        let places = offsets.iter().map(at).collect_tree();
         self.commit_at_places(places).await
     }
 
@@ -192,75 +196,80 @@ impl<E: Env> GroupConsumer<E> {
         let pairs =
             self.assigned.iter().flat_map(|(t, indexes)| indexes.iter().map(move |i| (t.clone(), *i)));
         let at = |place: (String, i32)| Some((place.clone(), self.consumer.at(&place.0, place.1)?));
-        let places = pairs.filter_map(at).collect();
+        let places = pairs.filter_map(at).collect_tree();
         self.commit_at_places(places).await
     }
 
     async fn commit_at_places(&mut self, places: BTreeMap<(String, i32), At>) -> Result<(), ClientError> {
-        if places.is_empty() {
-            return Ok(());
-        }
-        let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
-        let mut moved = Vec::new();
-        for (key, At { offset, epoch, topic_id, .. }) in places {
-            if self.committed.get(&key) == Some(&(offset, topic_id)) {
-                continue;
+        outlined(async move {
+            if places.is_empty() {
+                return Ok(());
             }
-            if topics.last().is_none_or(|topic| *topic.name != *key.0) {
-                topics
-                    .push(OffsetCommitRequestTopic { name: Str::from(key.0.as_str()), ..Default::default() });
+            let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
+            let mut moved = Vec::new();
+            for (key, At { offset, epoch, topic_id, .. }) in places {
+                if self.committed.get(&key) == Some(&(offset, topic_id)) {
+                    continue;
+                }
+                if topics.last().is_none_or(|topic| *topic.name != *key.0) {
+                    topics.push(OffsetCommitRequestTopic {
+                        name: Str::from(key.0.as_str()),
+                        ..Default::default()
+                    });
+                }
+                topics.last_mut().expect("it was just made").partitions.push(OffsetCommitRequestPartition {
+                    partition_index: key.1,
+                    committed_offset: offset,
+                    committed_leader_epoch: epoch,
+                    committed_metadata: Some(Str::new()),
+                });
+                moved.push((key, (offset, topic_id)));
             }
-            topics.last_mut().expect("it was just made").partitions.push(OffsetCommitRequestPartition {
-                partition_index: key.1,
-                committed_offset: offset,
-                committed_leader_epoch: epoch,
-                committed_metadata: Some(Str::new()),
-            });
-            moved.push((key, (offset, topic_id)));
-        }
-        if !self.is_in && !topics.is_empty() {
-            return Err(ClientError::Broker(
-                ErrorCode::RebalanceInProgress,
-                "the group is rebalancing".into(),
-            ));
-        }
-        if let Some(every) = self.config.auto_commit {
-            self.commit_at = self.client.env().now() + every;
-        }
-        if topics.is_empty() {
-            return Ok(());
-        }
-        let request = OffsetCommitRequest {
-            group_id: Str::from(self.config.group.as_str()),
-            generation_id_or_member_epoch: self.keeper.generation(),
-            member_id: Str::from(self.member.as_str()),
-            group_instance_id: self.config.instance.as_deref().map(Str::from),
-            topics,
-            ..Default::default()
-        };
-        let within = self.client.config().request_timeout;
-        let first = |answer: &OffsetCommitResponse| {
-            let mut codes = answer.topics.iter().flat_map(|t| &t.partitions).map(|p| p.error_code);
-            codes.find(|code| *code != 0).unwrap_or(0)
-        };
-        if self.committing.as_ref() != Some(&request) {
-            self.coordinator.forget_answer();
-        }
-        let request = self.committing.insert(request);
-        let answer = self.coordinator.ask_once(COMMIT, request, within, first).await;
-        self.committing = None;
-        let answer = answer?;
-        self.lost(ErrorCode::from_code(first(&answer)));
-        if first(&answer) == ErrorCode::UnknownTopicOrPartition.code() {
-            let refused =
-                answer.topics.iter().find(|topic| topic.partitions.iter().any(|p| p.error_code != 0));
-            check(first(&answer), refused.map(|topic| &topic.name))?;
-        }
-        check(first(&answer), None)?;
-        if answer.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>() < moved.len() {
-            return Err(ClientError::Decode);
-        }
-        self.committed.extend(moved);
-        Ok(())
+            if !self.is_in && !topics.is_empty() {
+                return Err(ClientError::Broker(
+                    ErrorCode::RebalanceInProgress,
+                    "the group is rebalancing".into(),
+                ));
+            }
+            if let Some(every) = self.config.auto_commit {
+                self.commit_at = self.client.env().now() + every;
+            }
+            if topics.is_empty() {
+                return Ok(());
+            }
+            let request = OffsetCommitRequest {
+                group_id: Str::from(self.config.group.as_str()),
+                generation_id_or_member_epoch: self.keeper.generation(),
+                member_id: Str::from(self.member.as_str()),
+                group_instance_id: self.config.instance.as_deref().map(Str::from),
+                topics,
+                ..Default::default()
+            };
+            let within = self.client.config().request_timeout;
+            let first = |answer: &OffsetCommitResponse| {
+                let mut codes = answer.topics.iter().flat_map(|t| &t.partitions).map(|p| p.error_code);
+                codes.find(|code| *code != 0).unwrap_or(0)
+            };
+            if self.committing.as_ref() != Some(&request) {
+                self.coordinator.forget_answer();
+            }
+            let request = self.committing.insert(request);
+            let answer = self.coordinator.ask_once(COMMIT, request, within, first).await;
+            self.committing = None;
+            let answer = answer?;
+            self.lost(ErrorCode::from_code(first(&answer)));
+            if first(&answer) == ErrorCode::UnknownTopicOrPartition.code() {
+                let refused =
+                    answer.topics.iter().find(|topic| topic.partitions.iter().any(|p| p.error_code != 0));
+                check(first(&answer), refused.map(|topic| &topic.name))?;
+            }
+            check(first(&answer), None)?;
+            if answer.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>() < moved.len() {
+                return Err(ClientError::Decode);
+            }
+            self.committed.extend(moved);
+            Ok(())
+        })
+        .await
     }
 }

@@ -19,7 +19,7 @@ use ottla_base::{
 use tokio::sync::Notify;
 
 use super::{GroupConfig, Protocol, classic, committing::Tries, incremental, leaving, standing::Standing};
-use crate::{Client, ClientError, coordinator::Coordinator};
+use crate::{Client, ClientError, coordinator::Coordinator, outlined::outlined};
 
 /// The state that a member and its task share.
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl Keeper {
         self.shared.standing().polled_at = client.env().now();
         if !std::mem::replace(&mut self.has_begun, true) {
             let task = run(client.clone(), config.clone(), self.shared.clone());
-            client.env().spawn("keep-member", task);
+            client.env().spawn("keep-member", outlined(task));
         }
         self.shared.is_asked.swap(false, Ordering::Relaxed).then(|| self.generation())
     }

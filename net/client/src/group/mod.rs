@@ -54,6 +54,7 @@ use crate::{
     consumer::{Consumer, ConsumerRecord},
     coordinator::Coordinator,
     metadata::about,
+    outlined::outlined,
 };
 
 /// A member of a consumer group.
@@ -619,27 +620,34 @@ impl<E: Env> GroupConsumer<E> {
 
     /// Does what the group needs of it: heartbeats, commits, positions.
     async fn keep_up(&mut self) -> Result<(), ClientError> {
-        if let Some(generation) = self.keeper.polls(&self.client, &self.config) {
-            (self.beat_at, self.news) = (Mono(0), incremental::News::All);
-            // The answer to an earlier heartbeat says nothing of that.
-            if self.config.protocol == Protocol::Consumer {
-                self.coordinator.forget_answer();
+        outlined(async move {
+            if let Some(generation) = self.keeper.polls(&self.client, &self.config) {
+                (self.beat_at, self.news) = (Mono(0), incremental::News::All);
+                // The answer to an earlier heartbeat says nothing of that.
+                if self.config.protocol == Protocol::Consumer {
+                    self.coordinator.forget_answer();
+                }
+                if self.is_in {
+                    self.generation = generation;
+                }
             }
-            if self.is_in {
-                self.generation = generation;
+            match self.config.protocol {
+                Protocol::Classic => self.keep_up_classic().await?,
+                Protocol::Consumer => self.keep_up_incremental().await?,
             }
-        }
-        match self.config.protocol {
-            Protocol::Classic => self.keep_up_classic().await?,
-            Protocol::Consumer => self.keep_up_incremental().await?,
-        }
-        // A commit that fails again and again silences nobody.
-        if self.is_in && self.commit_at <= self.client.env().now() {
-            self.commit_once().await?;
-        }
-        // Tried again by itself: a leader that joined again would make all others do so.
-        let is_due = |(_, at): &(ClientError, Mono)| *at <= self.client.env().now();
-        if self.has_begun && !self.unset.as_ref().is_some_and(is_due) { Ok(()) } else { self.begin().await }
+            // A commit that fails again and again silences nobody.
+            if self.is_in && self.commit_at <= self.client.env().now() {
+                self.commit_once().await?;
+            }
+            // Tried again by itself: a leader that joined again would make all others do so.
+            let is_due = |(_, at): &(ClientError, Mono)| *at <= self.client.env().now();
+            if self.has_begun && !self.unset.as_ref().is_some_and(is_due) {
+                Ok(())
+            } else {
+                self.begin().await
+            }
+        })
+        .await
     }
 
     /// The coordinator knows it no more, or in another generation: others may have its partitions.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use ottla_base::{env::Env, errors::ErrorCode, types::Uuid};
+use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode, types::Uuid};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -218,7 +218,7 @@ impl<E: Env> GroupConsumer<E> {
     async fn count_partitions(&mut self) -> Result<(), ClientError> {
         let named = self.config.topics.iter().chain(self.assigned.keys());
         let new: BTreeSet<String> =
-            named.filter(|topic| !self.counts.contains_key(*topic)).cloned().collect();
+            named.filter(|topic| !self.counts.contains_key(*topic)).cloned().collect_tree();
         for topic in new {
             let count = match self.client.partitions(&topic).await {
                 // A topic that comes later has no record that is older than the member.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::{ops::Range, str::FromStr, time::Duration};
 
 use bytes::Bytes;
-use ottla_base::{env::Env, errors::ErrorCode, types::Uuid};
+use ottla_base::{collect::FromItems, env::Env, errors::ErrorCode, types::Uuid};
 use ottla_net::messages::{
     ApiKey,
     generated::probe_link::{
@@ -237,7 +237,7 @@ impl<E: Env> Client<E> {
     ) -> Result<BTreeSet<crate::Str>, ClientError> {
         let mut linked = BTreeSet::new();
         for link in self.links().await? {
-            let topics = BTreeSet::from_iter(link.partitions.into_keys().map(|(topic, _)| topic));
+            let topics = BTreeSet::from_items(link.partitions.into_keys().map(|(topic, _)| topic));
             let Some((topic, id)) = topics.iter().find_map(|topic| Some((topic, *ids.get(&**topic)?))) else {
                 continue;
             };

@@ -5,7 +5,11 @@ use std::{
     time::Duration,
 };
 
-use ottla_base::{env::Env, errors::ErrorCode};
+use ottla_base::{
+    collect::{CollectTree, FromItems},
+    env::Env,
+    errors::ErrorCode,
+};
 use ottla_net::messages::generated::alter_link::{AlterLinkRequest, request::LinkTopic};
 
 use super::{
@@ -32,7 +36,7 @@ pub struct Promotion {
 }
 
 fn names<'a>(places: impl Iterator<Item = &'a Place>) -> Vec<String> {
-    Vec::from_iter(places.map(|(topic, _)| topic.to_string()).collect::<BTreeSet<_>>())
+    Vec::from_iter(places.map(|(topic, _)| topic.to_string()).collect_tree::<BTreeSet<_>>())
 }
 
 impl<E: Env> Link<E> {
@@ -138,7 +142,7 @@ impl<E: Env> Link<E> {
         let is_known = |state| matches!(state, State::Following | State::Stalled | State::Overtaken);
         let copied =
             status.partitions.iter().filter(|(_, p)| 0 <= p.source_end_offset && is_known(State::of(p)));
-        let ends = copied.map(|(place, partition)| (place.clone(), partition.end_offset)).collect();
+        let ends = copied.map(|(place, partition)| (place.clone(), partition.end_offset)).collect_tree();
         // A selected topic that cannot follow must still be reported afterwards.
         let hides_problem = status.problems.iter().any(|why| why.contains("--topics"));
         self.send_promotion(topics, &ends, hides_problem).await
@@ -160,7 +164,7 @@ impl<E: Env> Link<E> {
             }
             LinkTopic { name: name.as_str().into(), end_offsets, ..Default::default() }
         };
-        let settings = Settings::from_iter(is_partial.then(|| (PARTIAL.into(), "true".into())));
+        let settings = Settings::from_items(is_partial.then(|| (PARTIAL.into(), "true".into())));
         let request = self.with_settings(Operation::Promote, &settings);
         self.send(&AlterLinkRequest { topics: topics.iter().map(topic).collect(), ..request }).await
     }
@@ -179,7 +183,7 @@ impl<E: Env> Link<E> {
         let mut ends = Ends::new();
         for chunk in topics.chunks(TOPICS_AT_ONCE) {
             ends.extend(
-                self.selected_ends(&Settings::from([(TOPICS.into(), chunk.join(",").into())])).await?,
+                self.selected_ends(&Settings::from_items([(TOPICS.into(), chunk.join(",").into())])).await?,
             );
         }
         Ok(ends)

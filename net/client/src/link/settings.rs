@@ -3,7 +3,7 @@
 use std::{cell::RefCell, collections::BTreeMap, io};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use ottla_base::{env::ReadFile, secret::Secret};
+use ottla_base::{collect::CollectTree, env::ReadFile, secret::Secret};
 use ottla_security::Properties;
 
 use crate::{ClientError, Security};
@@ -56,7 +56,7 @@ pub fn add_security(
             .keys()
             .filter(is_relevant)
             .map(|name| (name.clone(), properties[name].clone()))
-            .collect::<BTreeMap<_, _>>(),
+            .collect_tree::<BTreeMap<_, _>>(),
     );
     let keep = |path: &str| {
         files(path)

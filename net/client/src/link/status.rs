@@ -3,7 +3,10 @@
 use std::{cmp::Ordering, collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
-use ottla_base::env::{Env, until};
+use ottla_base::{
+    collect::CollectTree,
+    env::{Env, until},
+};
 use ottla_net::messages::{
     ApiKey,
     generated::{
@@ -144,7 +147,7 @@ impl LinkStatus {
         status.promoted = topics()
             .filter(|topic| topic.is_promoted)
             .map(|topic| (topic.name.to_string(), topic.partition_count))
-            .collect();
+            .collect_tree();
         for topic in topics().filter(|topic| !status.promoted.contains_key(&*topic.name)) {
             for index in 0..topic.partition_count {
                 let unreported = DescribedLinkPartition {

@@ -16,7 +16,7 @@ use super::{
     reports::Reports,
     unplaced::{Taken, Unplaced, Waiting},
 };
-use crate::{ClientError, backoff::end_of_try, partitioner::partition_of};
+use crate::{ClientError, backoff::end_of_try, outlined::outlined, partitioner::partition_of};
 
 /// A broker closes the connection on which a larger request comes (`socket.request.max.bytes`).
 const RECORD_MAX_BYTES: usize = REQUEST_SIZE_MAX_BYTES - 64 * 1024;
@@ -169,7 +169,7 @@ impl<E: Env> Inner<E> {
     /// Starts the tasks that send for these partitions.
     fn start(self: &Arc<Self>, idle: impl IntoIterator<Item = (String, i32)>) {
         for (topic, partition) in idle {
-            self.client.env().spawn("producer", self.clone().run(topic, partition));
+            self.client.env().spawn("producer", outlined(self.clone().run(topic, partition)));
         }
     }
 
@@ -185,7 +185,7 @@ impl<E: Env> Inner<E> {
         unplaced.records.push(Waiting { number, record, sender });
         drop(state);
         if is_first {
-            self.client.env().spawn("producer-topic", self.clone().look_for(topic));
+            self.client.env().spawn("producer-topic", outlined(self.clone().look_for(topic)));
         }
         report
     }

@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use ottla_base::env::Env;
+use ottla_base::{collect::CollectTree, env::Env};
 use ottla_net::messages::generated::count_queues::{
     CountQueuesRequest, CountQueuesResponse, request::CountedPartition, response::QueueCounts,
 };
@@ -188,7 +188,7 @@ impl<E: Env> Client<E> {
                 .topic_partitions
                 .into_iter()
                 .map(|t| (t.topic_name.to_string(), t.partitions))
-                .collect(),
+                .collect_tree(),
         };
         Ok(GroupDescription {
             kind: "share",
@@ -341,7 +341,7 @@ async fn describe_at<E: Env>(
     let response = response.and_then(|r| check(r.error_code, r.error_message.as_ref()).map(|()| r));
     let missing = response.as_ref().err().cloned().unwrap_or(ClientError::Decode);
     let mut statuses: QueueStatuses =
-        partitions.iter().map(|partition| (partition.clone(), Err(missing.clone()))).collect();
+        partitions.iter().map(|partition| (partition.clone(), Err(missing.clone()))).collect_tree();
     let described = Vec::from_iter(
         response
             .iter()

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_base::env::Env;
+use ottla_base::{collect::CollectTree, env::Env};
 use ottla_net::messages::ApiId;
 use ottla_net::messages::{
     ApiKey,
@@ -112,7 +112,7 @@ impl<E: Env> Channel<E> {
         spans: &[Span],
     ) -> Result<ShareFetchResponse, ClientError> {
         let mut named: BTreeMap<Partition, Vec<fetch::AcknowledgementBatch>> =
-            wanted.partitions.difference(&self.partitions).map(|added| (*added, Vec::new())).collect();
+            wanted.partitions.difference(&self.partitions).map(|added| (*added, Vec::new())).collect_tree();
         for span in spans {
             named.entry(span.partition).or_default().push(fetch::AcknowledgementBatch {
                 first_offset: span.first,

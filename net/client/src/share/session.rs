@@ -5,6 +5,7 @@
 use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 
 use ottla_base::{
+    collect::CollectTree,
     env::{Env, until},
     errors::ErrorCode,
     types::Mono,
@@ -184,8 +185,11 @@ impl<E: Env> Session<E> {
         } else {
             demand.until.since(requested_at).min(FETCH_WAIT_MAX)
         };
-        let wanted =
-            Fetch { partitions: topics.keys().copied().collect(), records_max: demand.records_max, wait };
+        let wanted = Fetch {
+            partitions: topics.keys().copied().collect_tree(),
+            records_max: demand.records_max,
+            wait,
+        };
         self.poll_id = demand.poll_id;
         let response = channel.fetch(&shared, wanted, &spans).await;
         if let Some(outgoing) = outgoing {

@@ -7,6 +7,7 @@ use std::{
 };
 
 use ottla_base::{
+    collect::CollectTree,
     env::Env,
     types::{Mono, Uuid},
 };
@@ -113,7 +114,7 @@ impl State {
     /// The partitions to fetch from a leader, with the names of their topics.
     pub(super) fn routed_to(&self, leader: i32) -> BTreeMap<Partition, Str> {
         let own = self.routes.iter().filter(|(_, route)| route.leader == leader);
-        own.map(|(partition, route)| (*partition, route.topic.clone())).collect()
+        own.map(|(partition, route)| (*partition, route.topic.clone())).collect_tree()
     }
 
     pub(super) fn has_route_to(&self, leader: i32) -> bool {

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_base::{
+    collect::CollectTree,
     env::Env,
     errors::ErrorCode,
     types::{Mono, Uuid},
@@ -110,8 +111,12 @@ impl<E: Env> TopicReader<E> {
         let partitions: Vec<_> =
             (0..described.partitions).map(|index| (self.topic.as_str().into(), index)).collect();
         let ends = self.client.list_offsets(&partitions, LATEST).await?;
-        self.catch_up(&described, &ends.into_iter().map(|((_, index), end)| (index, end)).collect(), state)
-            .await
+        self.catch_up(
+            &described,
+            &ends.into_iter().map(|((_, index), end)| (index, end)).collect_tree(),
+            state,
+        )
+        .await
     }
 
     /// Reads each partition at least up to an offset, which should be its current end.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::{env::Env, errors::ErrorCode};
+use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode};
 
 use crate::{Client, ClientError, check};
 
@@ -123,7 +123,7 @@ async fn settings<E: Env>(client: &Client<E>, topic: &str) -> Result<BTreeMap<St
     Ok(configs
         .iter()
         .filter_map(|config| Some((config.name.to_string(), config.value.as_deref()?.into())))
-        .collect())
+        .collect_tree())
 }
 
 /// How long compaction leaves a tombstone for readers to see.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_base::{env::ReadFile, secret::Secret};
+use ottla_base::{collect::CollectTree, env::ReadFile, secret::Secret};
 
 use super::{
     keytab::{self, Key},
@@ -74,7 +74,7 @@ impl Settings {
             Some(realm) if !principal.contains('@') => format!("{principal}@{realm}"),
             _ => principal.clone(),
         };
-        let found: BTreeSet<&str> = keys.iter().map(|key| key.principal.as_str()).collect();
+        let found: BTreeSet<&str> = keys.iter().map(|key| key.principal.as_str()).collect_tree();
         if !found.contains(principal.as_str()) {
             return Err(format!("{JAAS}: the keytab {path} has no key for {principal}, only for {found:?}"));
         }

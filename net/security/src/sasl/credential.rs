@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use base64::prelude::*;
-use ottla_base::secret::Secret;
+use ottla_base::{collect::CollectTree, secret::Secret};
 
 use super::mechanism::Scram;
 
@@ -41,7 +41,9 @@ impl Credential {
 
     /// Reads what [`encode`](Self::encode) has written.
     pub fn decode(text: &Secret) -> Option<Credential> {
-        Credential::of_fields(&text.expose().split(',').filter_map(|field| field.split_once('=')).collect())
+        Credential::of_fields(
+            &text.expose().split(',').filter_map(|field| field.split_once('=')).collect_tree(),
+        )
     }
 
     fn of_fields(fields: &BTreeMap<&str, &str>) -> Option<Credential> {

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, str::FromStr};
 
 use ottla_base::{
+    collect::CollectTree,
     jaas::{Module, is_at_end},
     secret::Secret,
 };
@@ -30,7 +31,7 @@ impl Jaas {
         self.0
             .iter()
             .filter_map(|(name, value)| Some((name.strip_prefix(prefix)?.to_owned(), value.clone())))
-            .collect()
+            .collect_tree()
     }
 
     /// The value with which a client authenticates by SCRAM.

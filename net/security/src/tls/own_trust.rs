@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::env::ReadFile;
+use ottla_base::{collect::CollectTree, env::ReadFile};
 use x509_parser::parse_x509_certificate;
 
 use super::stores::Source;
@@ -42,5 +42,5 @@ pub fn own_trust(server: &Properties, files: ReadFile<'_>) -> Result<BTreeMap<St
     Ok(renamed
         .iter()
         .filter_map(|(from, to)| Some(((*to).to_owned(), server.get(from)?.to_owned())))
-        .collect())
+        .collect_tree())
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use ottla_base::collect::CollectTree;
+
 use super::Builder;
 use crate::{
     Partitioner,
@@ -26,8 +28,9 @@ impl Builder {
     pub(super) fn form_key_groups(&self) {
         let (mut graph, keyed) = (self.graph.borrow_mut(), self.keyed.borrow());
         let with_state: BTreeSet<usize> =
-            (0..graph.stores.len()).flat_map(|store| graph.sources_of(store)).collect();
-        let of_processors: BTreeSet<usize> = self.store_users.borrow().values().flatten().copied().collect();
+            (0..graph.stores.len()).flat_map(|store| graph.sources_of(store)).collect_tree();
+        let of_processors: BTreeSet<usize> =
+            self.store_users.borrow().values().flatten().copied().collect_tree();
         let alone = keyed.union(&of_processors).filter(|source| {
             with_state.contains(source) && graph.copartitioned.iter().all(|group| !group.contains(source))
         });

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use ottla_base::collect::CollectTree;
+
 use super::{Graph, Layout, NodeId, SinkId, StoreId};
 
 /// A repartition topic, as the task that writes it sees it.
@@ -87,7 +89,7 @@ impl Flow {
                     .extend(calls_among(graph, &table).into_iter().map(|calls| (*stream, calls)));
             }
         }
-        flow.suppliers = flow.waits.iter().flat_map(|(_, link)| flow.dependencies(*link)).collect();
+        flow.suppliers = flow.waits.iter().flat_map(|(_, link)| flow.dependencies(*link)).collect_tree();
         flow
     }
 

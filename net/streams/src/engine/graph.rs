@@ -5,6 +5,8 @@ use std::{
     time::Duration,
 };
 
+use ottla_base::collect::CollectTree;
+
 use super::{AsyncOperator, Buffer, Cx, Flow, Input, KeyGroup, LastRow, Step, WriteOrder};
 use crate::{Partitioner, Result};
 
@@ -182,7 +184,7 @@ impl Graph {
         nodes: impl IntoIterator<Item = NodeId>,
         avoided: Option<NodeId>,
     ) -> BTreeSet<NodeId> {
-        let mut upstream: BTreeSet<NodeId> = nodes.into_iter().collect();
+        let mut upstream: BTreeSet<NodeId> = nodes.into_iter().collect_tree();
         // An operator comes after its parents.
         for (id, node) in self.nodes.iter().enumerate().rev() {
             if upstream.contains(&id) && Some(id) != avoided {
@@ -193,7 +195,7 @@ impl Graph {
     }
 
     pub(crate) fn sources_among(&self, nodes: &BTreeSet<NodeId>) -> BTreeSet<usize> {
-        (0..self.sources.len()).filter(|at| nodes.contains(&self.sources[*at].node)).collect()
+        (0..self.sources.len()).filter(|at| nodes.contains(&self.sources[*at].node)).collect_tree()
     }
 
     /// The sources whose records reach a store, and whose partitions it therefore has.

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use ottla_base::collect::CollectTree;
+
 use super::{Graph, StoreId, Subtopology};
 
 /// That of one subtopology.
@@ -26,7 +28,8 @@ impl WriteOrder {
         }
         let mut left = part.stores.clone();
         while !left.is_empty() {
-            let feeding: BTreeSet<StoreId> = left.iter().flat_map(|store| feeders(graph, *store)).collect();
+            let feeding: BTreeSet<StoreId> =
+                left.iter().flat_map(|store| feeders(graph, *store)).collect_tree();
             let (later, round): (Vec<StoreId>, Vec<StoreId>) =
                 left.into_iter().partition(|store| feeding.contains(store));
             if round.is_empty() {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ottla_base::{
+    collect::CollectTree,
     env::{Env, until},
     planted,
     types::Mono,
@@ -116,7 +117,7 @@ impl<E: Env> Worker<E> {
                 .values()
                 .filter(|task| task.id != TaskId::Global && (task.phase == Phase::Standby) == is_standby)
                 .map(|task| task.id)
-                .collect()
+                .collect_tree()
         };
         Tasks { active: of(false), standby: of(true) }
     }

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join;
 use ottla_base::{
+    collect::CollectTree,
     env::{Env, until},
     planted,
     record::BatchView,
@@ -119,7 +120,7 @@ impl Task {
             (hash(feed.backlog.place.0.as_bytes()), (hash(&feed.topic_id.0), end))
         });
         let mut progress =
-            Progress { stream_time: self.times.stream_time, is_exact, entries: changelogs.collect() };
+            Progress { stream_time: self.times.stream_time, is_exact, entries: changelogs.collect_tree() };
         progress.set(Note::Task, definitions::summary(graph, self.id), self.times.latest);
         if !is_exact {
             progress.set(Note::Commit, 0, self.last_commit + 1);
@@ -223,7 +224,7 @@ impl<E: Env> Worker<E> {
                 let end = bases[bases.len() - 1] + counts[counts.len() - 1];
                 (place, Written { start: bases[0], end, records: counts.iter().sum() })
             })
-            .collect())
+            .collect_tree())
     }
 
     pub(super) async fn flush(&mut self) -> Result<(), Setback> {
@@ -323,7 +324,7 @@ impl<E: Env> Worker<E> {
             }
         }
         let ends: BTreeMap<Place, i64> =
-            written.into_iter().map(|(place, written)| (place, written.end)).collect();
+            written.into_iter().map(|(place, written)| (place, written.end)).collect_tree();
         let mut offsets = Vec::new();
         for task in self.tasks.values_mut().filter(|task| ids.contains(&task.id)) {
             let mut progress = task.progress(graph, &ends, is_exact)?;

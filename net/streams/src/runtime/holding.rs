@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::collect::CollectTree;
 use ottla_client::batches::Place;
 
 use super::{
@@ -56,7 +57,7 @@ impl Holding {
             (link.sink, Released { positions, next: None })
         };
         Holding {
-            released: links(graph, inputs).map(released).collect(),
+            released: links(graph, inputs).map(released).collect_tree(),
             upstream_limits: (vec![i64::MAX; graph.stores.len()], i64::MAX),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::{env::Env, planted};
+use ottla_base::{collect::CollectTree, env::Env, planted};
 use ottla_client::{ClientError, ErrorCode, Str, check};
 
 use super::{
@@ -127,7 +127,8 @@ impl<E: Env> Worker<E> {
         let width = |store| {
             graph.sources_of(store).iter().map(|at| count(&graph.sources[*at].topic)).max().unwrap_or(1)
         };
-        shared.standing.lock().widths = (0..graph.stores.len()).map(|store| (store, width(store))).collect();
+        shared.standing.lock().widths =
+            (0..graph.stores.len()).map(|store| (store, width(store))).collect_tree();
         planted!(
             "streams/rollback-keeps-the-outbox",
             if 0 < self.outbox.bytes {

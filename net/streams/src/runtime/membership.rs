@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use ottla_base::env::{Env, until};
+use ottla_base::{
+    collect::CollectTree,
+    env::{Env, until},
+};
 use ottla_client::{
     Client, ClientError, ErrorCode, Str,
     backoff::Backoff,
@@ -320,7 +323,7 @@ impl<E: Env> Member<E> {
                 .flat_map(|(id, partitions)| {
                     partitions.into_iter().map(move |partition| TaskId::Of(id, partition))
                 })
-                .collect()
+                .collect_tree()
         };
         let mut standing = self.shared.standing.lock();
         standing.epoch = response.member_epoch;

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_base::{
+    collect::CollectTree,
     env::{Env, until},
     types::Mono,
 };
@@ -120,5 +121,7 @@ pub(super) async fn partition_counts<E: Env>(
     let names: Vec<&str> = topics.iter().map(String::as_str).collect();
     let response = until(client.env().sleep(COUNT_TIMEOUT), client.describe_topics(Some(&names))).await;
     let topics = response.and_then(Result::ok).into_iter().flat_map(|response| response.topics);
-    topics.map(|topic| (topic.name.unwrap_or_default().to_string(), topic.partitions.len() as i32)).collect()
+    topics
+        .map(|topic| (topic.name.unwrap_or_default().to_string(), topic.partitions.len() as i32))
+        .collect_tree()
 }

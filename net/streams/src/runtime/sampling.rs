@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::env::{Env, until};
+use ottla_base::{
+    collect::CollectTree,
+    env::{Env, until},
+};
 use ottla_client::{
     Client,
     batches::{BatchReader, Event, Place, ReaderConfig},
@@ -31,8 +34,10 @@ pub(super) async fn sample<E: Env>(
         (true, false, Duration::ZERO, 32 << 10);
     let (mut reader, deadline) = (BatchReader::new(client.clone(), config), client.env().now() + TIMEOUT);
     starts.iter().for_each(|(place, offset)| reader.assign(place, *offset));
-    let mut open: BTreeMap<_, _> =
-        starts.into_iter().map(|(place, offset)| (place.clone(), (Backlog::new(place, offset), 0))).collect();
+    let mut open: BTreeMap<_, _> = starts
+        .into_iter()
+        .map(|(place, offset)| (place.clone(), (Backlog::new(place, offset), 0)))
+        .collect_tree();
     let mut samples = BTreeMap::<Place, Sample>::new();
     while !open.is_empty()
         && let Some(events) = until(client.env().sleep_until(deadline), reader.poll()).await

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::{env::Env, types::Mono};
+use ottla_base::{collect::CollectTree, env::Env, types::Mono};
 use ottla_client::{Client, ClientError, batches::Place, offsets::LATEST};
 use tokio::sync::oneshot;
 
@@ -68,7 +68,7 @@ impl Report {
                 )
             },
         );
-        let (committed, at) = (committed.collect(), client.env().now());
+        let (committed, at) = (committed.collect_tree(), client.env().now());
         Ok(Report { committed, at, ends: client.list_offsets(places, LATEST).await? })
     }
 }

@@ -17,7 +17,7 @@ mod writer;
 
 use std::collections::BTreeSet;
 
-use ottla_base::env::Env;
+use ottla_base::{collect::FromItems, env::Env};
 use ottla_connect::comparison::Notes;
 use ottla_connect::{Connector, Context, Error, Partition, Result, Sink, SinkBatch, async_trait};
 
@@ -90,7 +90,7 @@ impl PostgresSink {
                 read => read?,
             }
         }
-        let names = Vec::from_iter(BTreeSet::from_iter(changes.iter().map(|(_, change)| &*change.table)));
+        let names = Vec::from_iter(BTreeSet::from_items(changes.iter().map(|(_, change)| &*change.table)));
         for run in changes
             .chunk_by(|(a, one), (b, next)| {
                 one.table == next.table && batch.original_topic(*a) == batch.original_topic(*b)

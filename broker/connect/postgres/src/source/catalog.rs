@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::env::Env;
+use ottla_base::{collect::CollectTree, env::Env};
 use ottla_connect::{Context, Error, Result};
 use parking_lot::Mutex;
 use tokio_postgres::types::Type;
@@ -149,8 +149,10 @@ impl Catalog {
             return Ok(Vec::new());
         }
         let columns = self.columns(&[owner]).await?.remove(&owner).unwrap_or_default();
-        let present =
-            columns.into_iter().map(|column| (column.definition.number, column.definition.name)).collect();
+        let present = columns
+            .into_iter()
+            .map(|column| (column.definition.number, column.definition.name))
+            .collect_tree();
         let sent = Vec::from_iter(relation.columns.iter().map(|column| &*column.name));
         let withheld = self.exclusions.lock().withheld(owner, &sent, &present);
         let is_guess = |name: &&&str| {

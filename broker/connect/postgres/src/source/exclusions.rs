@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::collect::CollectTree;
 use ottla_connect::{Context, Error, Result, SourceBatch};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -95,7 +96,7 @@ impl Exclusions {
 
     /// The oids of the excluded tables, also of dropped ones.
     pub(super) fn tables(&self) -> BTreeSet<u32> {
-        self.by_oid.iter().filter(|(_, excluded)| excluded.name.is_some()).map(|(oid, _)| *oid).collect()
+        self.by_oid.iter().filter(|(_, excluded)| excluded.name.is_some()).map(|(oid, _)| *oid).collect_tree()
     }
 
     /// The offset that lets a renamed table be captured, without the columns that were excluded under its

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::collect::CollectTree;
 use ottla_connect::Result;
 
 use super::catalog::Catalog;
@@ -80,7 +81,13 @@ impl Hierarchy {
             inherits: row.get(14),
         };
         Ok(Hierarchy(
-            catalog.session.query(TABLES, &[]).await?.iter().map(|row| (row.get(0), node(row))).collect(),
+            catalog
+                .session
+                .query(TABLES, &[])
+                .await?
+                .iter()
+                .map(|row| (row.get(0), node(row)))
+                .collect_tree(),
         ))
     }
 

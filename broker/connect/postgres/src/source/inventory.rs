@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::collect::CollectTree;
 use ottla_connect::{Error, Result};
 use postgres_protocol::escape::escape_literal;
 
@@ -391,7 +392,7 @@ impl Inventory {
         {
             return Ok((inventory, Ok(())));
         }
-        let names = inventory.unpublished.iter().map(|oid| inventory.tables.0[oid].quoted()).collect();
+        let names = inventory.unpublished.iter().map(|oid| inventory.tables.0[oid].quoted()).collect_tree();
         Ok(match catalog.publish(&names).await {
             Ok(()) => (Inventory::take(catalog, owners).await?, Ok(())),
             Err(e) => (inventory, Err(e)),
@@ -416,6 +417,6 @@ impl Inventory {
     pub(super) fn topics_of(&self, table: &Node) -> BTreeSet<String> {
         let is_part =
             |oid: &u32| self.tables.lineage(&self.tables.0[oid]).iter().any(|own| own.oid == table.oid);
-        self.topics.iter().filter(|(oid, _)| is_part(oid)).map(|(_, topic)| topic.clone()).collect()
+        self.topics.iter().filter(|(oid, _)| is_part(oid)).map(|(_, topic)| topic.clone()).collect_tree()
     }
 }

@@ -1,6 +1,6 @@
 //! The source's tables, as comparisons and repairs need them.
 
-use ottla_base::env::Env;
+use ottla_base::{collect::FromItems, env::Env};
 use ottla_connect::Context;
 use ottla_connect::{Error, Instance, Result, data::Record};
 use serde::Deserialize;
@@ -57,7 +57,7 @@ impl Originals {
             (Catalog::connect(env, &source.context).await?, Tracker::new(&source.context)?);
         let inventory = Inventory::take(&catalog, &|topic| tracker.owner(topic)).await?;
         let schemas = inventory.captured.values().flat_map(|captured| &captured.key_schemas);
-        let path = std::collections::BTreeSet::from_iter(schemas.map(|schema| format!(", {schema}")));
+        let path = std::collections::BTreeSet::from_items(schemas.map(|schema| format!(", {schema}")));
         catalog
             .session
             .run(&format!(

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::collect::CollectTree;
 use ottla_connect::{Error, Result};
 use serde_json::Value as Json;
 
@@ -67,8 +68,8 @@ impl Catalog {
                 .filter(|(name, letter)| options[format!("pub{name}")] == false && !skipped.contains(letter))
                 .map(|(name, _)| name.into())
                 .collect(),
-            entries: self.session.query(ENTRIES, &[&oid]).await?.iter().map(entry).collect(),
-            schemas: schemas.iter().map(|row| (row.get(0), row.get(1))).collect(),
+            entries: self.session.query(ENTRIES, &[&oid]).await?.iter().map(entry).collect_tree(),
+            schemas: schemas.iter().map(|row| (row.get(0), row.get(1))).collect_tree(),
         }))
     }
 

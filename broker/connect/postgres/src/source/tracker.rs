@@ -5,6 +5,7 @@ use std::{
     sync::LazyLock,
 };
 
+use ottla_base::collect::{CollectTree, FromItems};
 use ottla_connect::{Context, Error, Result, SourceBatch};
 use serde::Deserialize;
 use serde_json::json;
@@ -81,7 +82,7 @@ impl Tracker {
                 .iter()
                 .filter(|(_, state)| state.snapshot.is_some())
                 .map(|(topic, _)| topic.clone())
-                .collect(),
+                .collect_tree(),
             states,
             changed: BTreeSet::new(),
             rewritten: BTreeSet::new(),
@@ -317,7 +318,7 @@ impl Tracker {
         let state = self.edit(topic);
         (state.is_gone, state.snapshot, state.planned) = (true, None, lsn);
         state.queued.clear();
-        state.notices = is_included.then_some(Notice::Gone).into_iter().collect();
+        state.notices = is_included.then_some(Notice::Gone).into_iter().collect_tree();
         self.pending.remove(topic);
         let gone = || self.states.iter().filter(|(_, state)| state.is_gone);
         if let Some((oldest, _)) =
@@ -369,7 +370,7 @@ impl Tracker {
                 (topic.clone(), filters.allow(&[&state.table.schema, &state.table.name]))
             }));
         // A schema may have joined the publication after its tables were filled.
-        let entries = BTreeSet::from_iter(self.states.values().map(|state| state.table.publication));
+        let entries = BTreeSet::from_items(self.states.values().map(|state| state.table.publication));
         for (topic, captured) in &mut different {
             let publication = captured.definition.publication;
             captured.is_published_implicitly &= publication[1] == 0 || entries.contains(&publication);

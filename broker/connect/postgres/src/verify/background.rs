@@ -8,6 +8,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use ottla_base::{
+    collect::FromItems,
     env::{Env, until},
     types::Mono,
 };
@@ -118,7 +119,7 @@ impl<E: Env> Comparer<E> {
             }
         }
         let listed =
-            BTreeSet::from_iter(entries.iter().map(|entry| (&*entry.table.label, &*entry.event.topic)));
+            BTreeSet::from_items(entries.iter().map(|entry| (&*entry.table.label, &*entry.event.topic)));
         for (subject, state) in self.notes.all::<CopyState>() {
             if state.source == originals.source.context.name
                 && !listed.contains(&(&*state.table, &*state.topic))

@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use ottla_base::env::{Env, until};
+use ottla_base::{
+    collect::CollectTree,
+    env::{Env, until},
+};
 use ottla_client::{batches::Place, offsets::LATEST};
 
 use super::Copier;
@@ -117,7 +120,8 @@ impl<E: Env> Copier<'_, E> {
             until(self.flow.env().sleep(ENDS_WITHIN), self.flow.target.list_offsets(&copies, LATEST)).await;
         let Some(Ok(ends)) = listed else { return Ok(()) };
         let short = lasts.iter().filter(|(_, copy, last)| ends.get(copy).is_some_and(|end| end <= last));
-        let before = std::mem::replace(&mut self.short, short.map(|(place, ..)| (*place).clone()).collect());
+        let before =
+            std::mem::replace(&mut self.short, short.map(|(place, ..)| (*place).clone()).collect_tree());
         self.lane.shortened.extend(before.intersection(&self.short).cloned());
         match before.intersection(&self.short).next() {
             Some((topic, index)) => {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ottla_core::acl::Hosts;
 use ottla_core::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use ottla_core::{acl::Hosts, collect::CollectTree};
 
 use super::resources::misfit;
 use crate::cli::Failure;
@@ -22,7 +22,7 @@ pub(in crate::cli) struct Grant<'a> {
 impl Grant<'_> {
     /// For errors, `for_prefix` and `for_several` say how the user asks for a prefix and for several topics.
     pub(in crate::cli) fn acls(&self, for_prefix: &str, for_several: &str) -> Result<Vec<Acl>, Failure> {
-        let mut operations: BTreeSet<Operation> = self.operations.iter().copied().collect();
+        let mut operations: BTreeSet<Operation> = self.operations.iter().copied().collect_tree();
         operations.extend(self.producer.then_some(Operation::Write));
         operations.extend(self.consumer.then_some(Operation::Read));
         let host = self.host.map_or(WILDCARD.into(), |hosts| hosts.to_string());

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_client::acl::{Acl, Operation, PatternType, Permission, WILDCARD};
+use ottla_core::collect::CollectTree;
 use serde_json::{Value, json};
 
 use super::{
@@ -27,7 +28,7 @@ impl Export {
                 topic.replicas.first().filter(|first| topic.replicas.iter().all(|count| count == *first));
             item.extend(factor.map(|factor| ("replicationFactor", json!(factor))));
             let config: BTreeMap<_, _> =
-                topic.overrides.iter().filter(|(key, _)| !is_throttle(key)).collect();
+                topic.overrides.iter().filter(|(key, _)| !is_throttle(key)).collect_tree();
             item.extend((!config.is_empty()).then(|| ("config", json!(config))));
             topics.push(item);
         }

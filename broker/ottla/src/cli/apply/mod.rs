@@ -25,6 +25,7 @@ use std::{
 
 use clap::Args;
 use ottla_client::{Client, Env, TokioEnv};
+use ottla_core::collect::CollectTree;
 
 use self::{
     change::Change,
@@ -249,7 +250,7 @@ impl Run<'_> {
     fn scope(&self) -> Scope<'_> {
         let (file, deletes) = (&self.file, |kind: Kind| self.options.delete.contains(&kind));
         Scope {
-            topics: file.topics.keys().map(String::as_str).collect(),
+            topics: file.topics.keys().map(String::as_str).collect_tree(),
             all_topics: deletes(Kind::Topics),
             links: deletes(Kind::Topics) || deletes(Kind::Configs),
             users: deletes(Kind::Users) || !file.users.is_empty() || !self.options.previous.users.is_empty(),

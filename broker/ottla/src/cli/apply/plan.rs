@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::ValueEnum;
 use ottla_client::{acl::Permission, security::Scram};
+use ottla_core::collect::{CollectTree, FromItems};
 use ottla_security::sasl::ITERATIONS;
 
 use super::file::normalized;
@@ -283,7 +284,7 @@ impl Planner<'_> {
         let (file, state) = (self.file, self.state);
         // An IPv6 address has several spellings.
         let [wanted, found, previous] = [&file.acls, &state.acls, &self.options.previous.acls]
-            .map(|acls| BTreeSet::from_iter(acls.iter().map(normalized)));
+            .map(|acls| BTreeSet::from_items(acls.iter().map(normalized)));
         let is_rollback = self.options.is_rollback;
         for acl in file.acls.iter().filter(|acl| !found.contains(&normalized(acl))) {
             let is_generated =
@@ -315,7 +316,7 @@ impl Planner<'_> {
 
     fn quotas(&mut self) {
         let (file, state, none) = (self.file, self.state, BTreeMap::new());
-        for entity in file.quotas.keys().chain(state.quotas.keys()).collect::<BTreeSet<_>>() {
+        for entity in file.quotas.keys().chain(state.quotas.keys()).collect_tree::<BTreeSet<_>>() {
             let [wanted, found] = [&file.quotas, &state.quotas].map(|all| all.get(entity).unwrap_or(&none));
             let (mut edits, is_protected) =
                 (differences(wanted, found), self.protection.covers_quota(entity));
@@ -364,7 +365,7 @@ fn differences<K: Ord + Clone, V: PartialEq + Clone>(
     found: &BTreeMap<K, V>,
 ) -> Edits<K, V> {
     let differing = wanted.keys().chain(found.keys()).filter(|key| wanted.get(*key) != found.get(*key));
-    differing.map(|key| (key.clone(), (found.get(key).cloned(), wanted.get(key).cloned()))).collect()
+    differing.map(|key| (key.clone(), (found.get(key).cloned(), wanted.get(key).cloned()))).collect_tree()
 }
 
 /// A side without a value has the broker's default, which could be anything.

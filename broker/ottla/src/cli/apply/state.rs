@@ -10,7 +10,7 @@ use ottla_client::{
     quota::{Entity, QuotaKind},
     security::Scram,
 };
-use ottla_core::config::canonical_topic_value;
+use ottla_core::{collect::CollectTree, config::canonical_topic_value};
 
 use super::refusal::Refusal;
 
@@ -91,7 +91,7 @@ impl State {
 
     async fn read_topics(&mut self, client: &Client) -> Result<(), ClientError> {
         let moving: BTreeMap<_, _> = match client.reassignments().await {
-            Ok(moving) => moving.into_iter().collect(),
+            Ok(moving) => moving.into_iter().collect_tree(),
             // Such a caller cannot change a replication factor either, and is told if the file asks for that.
             Err(
                 ClientError::Broker(ErrorCode::ClusterAuthorizationFailed, _) | ClientError::Unsupported(_),

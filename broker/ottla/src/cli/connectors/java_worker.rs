@@ -8,6 +8,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use ottla_client::TokioEnv;
+use ottla_core::collect::{CollectTree, FromItems};
 use serde_json::json;
 
 use super::api::with_scheme;
@@ -134,7 +135,10 @@ async fn registry(
     if own.keys().any(|name| name.ends_with("basic.auth.user.info")) {
         own.insert("basic.auth.credentials.source".into(), "USER_INFO".into());
     }
-    Ok(prefixed("schema.registry.", security).filter(|(name, _)| name.contains(".ssl.")).chain(own).collect())
+    Ok(prefixed("schema.registry.", security)
+        .filter(|(name, _)| name.contains(".ssl."))
+        .chain(own)
+        .collect_tree())
 }
 
 pub(super) async fn write(
@@ -151,7 +155,7 @@ pub(super) async fn write(
         .map_err(|why| format!("--group: {why}"))?;
     let brokers = connect.client(env).await?.describe_topics(Some(&[])).await?.brokers.len();
     let url = with_scheme(listen);
-    let mut settings = Settings::from([
+    let mut settings = Settings::from_items([
         ("bootstrap.servers".into(), ottla_client::ClientConfig::new(&connect.bootstrap).bootstrap.join(",")),
         ("group.id".into(), group.clone()),
         ("listeners".into(), url.clone()),

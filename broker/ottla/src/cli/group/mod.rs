@@ -14,7 +14,7 @@ use ottla_admin::{
     reset::{self, Reset},
 };
 use ottla_client::{Client, ClientError, Env, group_admin::Offsets};
-use ottla_core::errors::ErrorCode;
+use ottla_core::{collect::CollectTree, errors::ErrorCode};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
@@ -165,7 +165,7 @@ pub(super) async fn main(env: TokioEnv, arguments: GroupArguments, output: Outpu
             if rows.is_empty() {
                 return Err(format!("{name} has no committed offsets: specify topics with --topic").into());
             }
-            let offsets: Offsets = rows.iter().map(|row| (row.place.clone(), row.to)).collect();
+            let offsets: Offsets = rows.iter().map(|row| (row.place.clone(), row.to)).collect_tree();
             if is_share
                 && !committed.is_empty()
                 && let Some(risk) = queues::reset_risk(&client, &name, &offsets).await?
@@ -254,7 +254,7 @@ async fn describe(client: &Client<TokioEnv>, name: &str, output: Output) -> Resu
             }
         }
     }
-    let places: BTreeSet<(String, i32)> = committed.keys().chain(owners.keys()).cloned().collect();
+    let places: BTreeSet<(String, i32)> = committed.keys().chain(owners.keys()).cloned().collect_tree();
     let mut rows = Vec::new();
     for place in places {
         // A partition without a leader has no end that is known.
@@ -331,7 +331,7 @@ async fn targets(
         places.extend(committed.keys().cloned());
     }
     let mut named: BTreeMap<&String, Vec<i32>> =
-        topics.iter().map(|topic| (topic, partitions.to_vec())).collect();
+        topics.iter().map(|topic| (topic, partitions.to_vec())).collect_tree();
     listed
         .iter()
         .flat_map(Offsets::keys)

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_core::collect::CollectTree;
 use serde_json::Value;
 
 use super::{
@@ -24,7 +25,7 @@ impl Installed {
             sets.iter().find(|set| set["metadata"]["name"] == format!("{}-{role}", release.name))
         };
         let count = |role: &str| Some((role.to_owned(), set(role)?["spec"]["replicas"].as_u64()?));
-        let replicas: BTreeMap<_, _> = ["broker", "controller"].into_iter().filter_map(count).collect();
+        let replicas: BTreeMap<_, _> = ["broker", "controller"].into_iter().filter_map(count).collect_tree();
         let formed = api.get(&release.object("configmaps", "formed")).await?.unwrap_or_default();
         let stored = set("broker")
             .map_or(&formed["data"]["layout"], |set| &set["metadata"]["annotations"]["ottla/layout"]);

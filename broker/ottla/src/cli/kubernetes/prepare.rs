@@ -11,7 +11,10 @@ use std::{
 
 use clap::Args;
 use ottla_client::{Client, ClientConfig};
-use ottla_core::env::Env;
+use ottla_core::{
+    collect::{CollectTree, FromItems},
+    env::Env,
+};
 use ottla_http::Method;
 use ottla_net::{env::TokioEnv, platform};
 use serde_json::{Value, json};
@@ -103,7 +106,7 @@ fn access_of(files: [&Value; 2]) -> Value {
     let all = |section: &'static str| {
         files.into_iter().flat_map(move |file| file[section].as_array().into_iter().flatten())
     };
-    let users = BTreeSet::from_iter(all("users").filter_map(|user| user["name"].as_str()));
+    let users = BTreeSet::from_items(all("users").filter_map(|user| user["name"].as_str()));
     let users = Vec::from_iter(users.into_iter().map(|name| json!({ "name": name })));
     json!({ "users": users, "acls": Vec::from_iter(all("acls")) })
 }
@@ -171,7 +174,7 @@ impl Hook<'_> {
         let applied = self.api.get(&self.release.object("configmaps", "applied")).await?.unwrap_or_default();
         let previous = access_of([&installed, &stored_json(&applied, "access.json")?]);
         let applied: BTreeSet<&str> =
-            applied["data"]["topics"].as_str().unwrap_or_default().split(',').collect();
+            applied["data"]["topics"].as_str().unwrap_or_default().split(',').collect_tree();
         let names =
             installed["topics"].as_array().into_iter().flatten().filter_map(|topic| topic["name"].as_str());
         let removed: Vec<&str> =

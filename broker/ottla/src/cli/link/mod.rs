@@ -19,6 +19,7 @@ use ottla_client::{
     },
     messages::ApiKey,
 };
+use ottla_core::collect::CollectTree;
 use ottla_net::env::read_config_file;
 use serde_json::json;
 
@@ -179,7 +180,7 @@ impl Source {
 impl Topics {
     /// The chosen ones among the link's topics.
     fn among<'a>(&self, link: &str, all: impl Iterator<Item = &'a str>) -> Result<Vec<String>, Failure> {
-        let all: std::collections::BTreeSet<&str> = all.collect();
+        let all: std::collections::BTreeSet<&str> = all.collect_tree();
         if let Some(unknown) = self.topics.iter().find(|topic| !all.contains(topic.as_str())) {
             return Err(
                 format!("the link {link} has no topic {unknown}: see `ottla link status {link}`").into()

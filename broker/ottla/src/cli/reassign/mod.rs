@@ -16,7 +16,7 @@ use ottla_admin::{
     reassign::{Partition, Plan, throttle, topics_of},
 };
 use ottla_client::{Client, cluster_admin::Place};
-use ottla_core::env::until;
+use ottla_core::{collect::FromItems, env::until};
 use ottla_net::env::TokioEnv;
 
 use super::{
@@ -182,7 +182,7 @@ async fn confirm_shrinking(
     moves: &[Move],
     is_confirmed: bool,
 ) -> Result<(), Failure> {
-    let before = BTreeMap::from_iter(plan.partitions.iter().map(|p| (&p.place, p.before.len())));
+    let before = BTreeMap::from_items(plan.partitions.iter().map(|p| (&p.place, p.before.len())));
     let mut fewest = BTreeMap::<&str, usize>::new();
     for (place, count) in moves.iter().filter_map(|(place, replicas)| Some((place, replicas.as_ref()?.len())))
     {

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::Path, sync::Arc};
 use futures_util::future::BoxFuture;
 use ottla_broker::{HttpGate, HttpUser, Running, SharedSecurity};
 use ottla_client::{ClientConfig, Security, TokioEnv};
-use ottla_core::config::BrokerConfig;
+use ottla_core::{collect::CollectTree, config::BrokerConfig};
 use ottla_http::{Parts, Peer};
 use ottla_net::env::read_config_file;
 use ottla_registry::access::{Authenticated, Permission, User, Users};
@@ -133,7 +133,7 @@ fn credentials(
         };
         let security = shared.client.clone().map_err(why)?;
         let mut settings: BTreeMap<String, String> =
-            config.all_given().map(|(name, value)| (name.into(), value.into())).collect();
+            config.all_given().map(|(name, value)| (name.into(), value.into())).collect_tree();
         if security.tls().is_some() {
             settings.extend(missing_trust(config, &shared.inter_broker)?);
         }

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use clap::Args;
 use ottla_client::{Security, TokioEnv};
+use ottla_core::collect::CollectTree;
 use ottla_http::exposure::{Endpoint, Exposure};
 use ottla_net::env::read_config_file;
 use ottla_security::{
@@ -97,7 +98,7 @@ impl RegistryArguments {
         let mut own: BTreeMap<String, String> = settings
             .iter()
             .filter_map(|(key, value)| Some((key.strip_prefix("kafkastore.")?.into(), value.clone())))
-            .collect();
+            .collect_tree();
         let mut connect = self.connect.clone();
         if let Some(servers) = own.remove("bootstrap.servers") {
             if let Some((protocol, _)) = servers.split_once("://") {

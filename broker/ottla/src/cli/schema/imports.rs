@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use ottla_core::collect::CollectTree;
 use ottla_schema::{
     Import, Schema,
     limits::{REFERENCE_DEPTH_MAX, REFERENCES_MAX, TEXT_MAX_BYTES},
@@ -120,7 +121,7 @@ impl Files {
         let imports = finder.follow(&name, &names)?;
         let (imported, mut definition) = (finder.found, root.definition.clone());
         let indirect: BTreeSet<&Reference> =
-            imported.iter().flat_map(|file| &file.definition.references).collect();
+            imported.iter().flat_map(|file| &file.definition.references).collect_tree();
         definition.references.retain(|one| names.contains(&one.name) || !indirect.contains(one));
         Ok(Files { imported, root: File { name, subject: source.subject.clone(), definition, imports } })
     }
@@ -128,7 +129,7 @@ impl Files {
     /// Parses and validates a file with all that it imports. Only the schemas of `--reference` are fetched.
     pub(super) async fn parse(&self, registry: &RegistryClient, file: &File) -> Result<Schema, Failure> {
         let (mut needed, mut texts): (BTreeSet<&String>, BTreeMap<String, Arc<str>>) =
-            (file.imports.iter().collect(), BTreeMap::new());
+            (file.imports.iter().collect_tree(), BTreeMap::new());
         let mut given = Definition::new(SchemaType::Protobuf, r#"syntax = "proto3";"#);
         given.references = file.definition.references.clone();
         for other in self.imported.iter().rev() {

@@ -6,6 +6,7 @@ use std::{
     path::Path,
 };
 
+use ottla_core::collect::CollectTree;
 use ottla_serde::{Error, Method, Registered, RegistryClient, escaped};
 use serde_json::{Value, json};
 
@@ -118,7 +119,7 @@ impl Export {
     /// The versions that the target lacks, each after those that it refers to. Fails if any would conflict.
     fn missing_in(&self, target: &Versions) -> Result<Vec<&Registered>, String> {
         let mut ids: BTreeMap<_, _> =
-            target.values().map(|version| ((version.context(), version.id), version)).collect();
+            target.values().map(|version| ((version.context(), version.id), version)).collect_tree();
         let mut waiting = Vec::new();
         for (place, new) in &self.versions {
             let same_id = *ids.entry((new.context(), new.id)).or_insert(new);
@@ -134,7 +135,8 @@ impl Export {
             }
             waiting.extend((!target.contains_key(place)).then_some(new));
         }
-        let (mut ordered, mut present): (_, BTreeSet<_>) = (Vec::new(), target.keys().cloned().collect());
+        let (mut ordered, mut present): (_, BTreeSet<_>) =
+            (Vec::new(), target.keys().cloned().collect_tree());
         while let Some(&first) = waiting.first() {
             let is_ready = |new: &mut &Registered| {
                 new.references().all(|one| present.contains(&(one.subject, one.version)))
@@ -155,8 +157,9 @@ impl Export {
     /// Settings are left alone where they would affect schemas that are not part of the export.
     async fn restore_settings(&self, registry: &RegistryClient, target: &Versions) -> Result<(), Error> {
         let others = target.iter().filter(|(place, _)| !self.versions.contains_key(place));
-        let shared: BTreeSet<&str> =
-            others.flat_map(|(_, version)| [&version.subject, version.context(), ":.__GLOBAL:"]).collect();
+        let shared: BTreeSet<&str> = others
+            .flat_map(|(_, version)| [&version.subject, version.context(), ":.__GLOBAL:"])
+            .collect_tree();
         // Modes come last, since they can forbid changes.
         for (what, (scope, line)) in
             ["config", "mode"].into_iter().flat_map(|what| self.settings.iter().map(move |line| (what, line)))
@@ -235,7 +238,7 @@ pub(super) async fn import(session: &Session, file: &Path, context: Option<&str>
         .keys()
         .filter(|place| target.contains_key(place))
         .map(|(subject, _)| subject)
-        .collect::<BTreeSet<_>>()
+        .collect_tree::<BTreeSet<_>>()
     {
         import_versions(registry, subject, &[]).await?;
     }

@@ -15,7 +15,7 @@ use std::{
 
 use clap::{Args, Subcommand};
 use ottla_client::{Env, TokioEnv};
-use ottla_core::secret::Secret;
+use ottla_core::{collect::CollectTree, secret::Secret};
 use ottla_security::{
     authority::Distrust,
     sasl::{Credential, ITERATIONS, Jaas, Scram, random_text},
@@ -333,7 +333,7 @@ impl Issuer {
         settings: &[(&str, Secret)],
         new_link_secret: Option<Secret>,
     ) -> Result<(), Failure> {
-        if nodes.iter().map(|node| node.id).collect::<BTreeSet<_>>().len() < nodes.len() {
+        if nodes.iter().map(|node| node.id).collect_tree::<BTreeSet<_>>().len() < nodes.len() {
             return Err("two files have the same node.id".into());
         }
         let link_secret = self.link_secret(nodes).or(new_link_secret);

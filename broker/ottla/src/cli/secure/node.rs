@@ -5,6 +5,7 @@
 use std::{collections::BTreeSet, path::Path};
 
 use ottla_core::{
+    collect::CollectTree,
     config::{BrokerConfig, print_property},
     env::net::{is_loopback, join_address},
     secret::Secret,
@@ -185,7 +186,7 @@ impl Node {
         let (listeners, advertised, id) =
             (parse("listeners")?, parse("advertised.listeners")?, config.number("node.id"));
         let mut internal: BTreeSet<String> =
-            config.list("controller.listener.names").iter().map(|name| name.to_uppercase()).collect();
+            config.list("controller.listener.names").iter().map(|name| name.to_uppercase()).collect_tree();
         if 1 < listeners.iter().filter(|listener| !internal.contains(&listener.name)).count() {
             internal.extend(config.given("inter.broker.listener.name").map(str::to_uppercase));
         }
@@ -209,7 +210,7 @@ impl Node {
             .chain(&as_voter)
             .map(|listener| listener.host.clone())
             .chain(["localhost".into(), "127.0.0.1".into()])
-            .collect();
+            .collect_tree();
         let client_address = known
             .iter()
             .find(|listener| !internal.contains(&listener.name))

@@ -5,10 +5,13 @@ use std::{collections::BTreeSet, future::ready, io, path::Path, time::Duration};
 use bytes::{Bytes, BytesMut};
 use futures_util::future::join_all;
 use ottla_client::TokioEnv;
-use ottla_core::env::{
-    Chunk, Env, Network, OutQueue, Stream,
-    net::{is_loopback, join_address},
-    until,
+use ottla_core::{
+    collect::CollectTree,
+    env::{
+        Chunk, Env, Network, OutQueue, Stream,
+        net::{is_loopback, join_address},
+        until,
+    },
 };
 use ottla_net::env::read_config_file;
 use ottla_security::{
@@ -101,7 +104,7 @@ impl<'a> Probe<'a> {
             None => Tls::load_unverified(&properties, &read_config_file)?,
         };
         let stems = [directory.stems(".pem")?, directory.stems(".properties")?].concat();
-        let ids: BTreeSet<u32> = stems.iter().filter_map(|stem| node_id(stem)).collect();
+        let ids: BTreeSet<u32> = stems.iter().filter_map(|stem| node_id(stem)).collect_tree();
         let targets = ids.into_iter().map(|id| Target::read(directory, id)).collect::<Result<_, _>>()?;
         Ok(Probe { env, targets, tls, checks_certificates: issuers.is_some() })
     }

@@ -16,6 +16,7 @@ use ottla_admin::queues::topic_deletion_risk;
 use ottla_client::ClientError;
 use ottla_core::env::{Env, until};
 use ottla_core::{
+    collect::CollectTree,
     config::{self, Setting},
     errors::ErrorCode,
     types::is_internal,
@@ -303,7 +304,7 @@ pub(super) fn changes<'a>(
     }
     let set = configs.iter().map(|(name, value)| (name.as_str(), Some(value.as_str())));
     let all = set.chain(deleted.iter().map(|name| (name.as_str(), None)));
-    Ok(all.collect::<BTreeMap<_, _>>().into_iter().collect())
+    Ok(all.collect_tree::<BTreeMap<_, _>>().into_iter().collect())
 }
 
 /// Asks before something happens to a topic of the cluster's own that cannot be taken back.

@@ -7,6 +7,7 @@ use ottla_admin::{
     tiers::{self, TierStatus, Tiers, TopicTiers},
 };
 use ottla_client::{Client, Env};
+use ottla_core::collect::CollectTree;
 use serde_json::{Value, json};
 
 use crate::cli::{
@@ -34,7 +35,7 @@ impl TierReport {
         let (all, mut problems) = match client.describe_cluster().await {
             Ok(cluster) => {
                 let active = cluster.brokers.iter().filter(|broker| !broker.is_fenced);
-                let active = active.map(|broker| (broker.broker_id, address(broker))).collect();
+                let active = active.map(|broker| (broker.broker_id, address(broker))).collect_tree();
                 (tiers::ask(&Nodes::new(client), &active, Some(topic)).await, Vec::new())
             }
             Err(e) => (Tiers::default(), vec![format!("the brokers cannot be listed: {e}")]),

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use ottla_core::collect::CollectTree;
+
 /// Where spans go, and how many.
 #[derive(Debug)]
 pub(super) struct Exporter {
@@ -100,7 +102,7 @@ fn pairs(list: Option<String>) -> BTreeMap<String, String> {
     list.split(',')
         .filter_map(|pair| pair.split_once('='))
         .map(|(name, value)| (plain(name), plain(value)))
-        .collect()
+        .collect_tree()
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, future::poll_fn, io};
 use bytes::{Bytes, BytesMut};
 use ottla_core::record::batch::batches;
 use ottla_core::{
+    collect::CollectTree,
     config::{BrokerConfig, is_tiered, print_property},
     controller::{
         TopicImage,
@@ -175,7 +176,7 @@ impl<D: Disk> Locked<D> {
             }
         }
         let new = NewCluster { id: self.cluster.clone(), founder: self.founder, epoch: MARK };
-        let (restored, _) = restore(&image, &new, &plan.nodes.iter().copied().collect(), &copies);
+        let (restored, _) = restore(&image, &new, &plan.nodes.iter().copied().collect_tree(), &copies);
         let bytes = snapshot::write(&restored, &Membership::default(), FIRST_SNAPSHOT, env.wall());
         for node in &self.nodes {
             step("writing the metadata", &node.path, node.give_metadata(FIRST_SNAPSHOT, &bytes, MARK).await)?;
@@ -229,7 +230,7 @@ fn contents<'a>(
     now: Timestamp,
 ) -> Result<BTreeMap<PartitionId, Content<'a>>, StartError> {
     let all = plan.image.topics().flat_map(partitions_of);
-    let mut contents: BTreeMap<_, _> = all.map(|id| (id, Content::default())).collect();
+    let mut contents: BTreeMap<_, _> = all.map(|id| (id, Content::default())).collect_tree();
     for (id, start) in starts.iter().filter(|(_, start)| Offset(0) < start.offset) {
         let content = contents.entry(*id).or_default();
         if start.log_start == start.offset

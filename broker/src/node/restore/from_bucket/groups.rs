@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use ottla_core::{
+    collect::CollectTree,
     controller::Image,
     group::{
         partition_of,
@@ -125,7 +126,8 @@ impl Groups {
             let index = PartitionIndex(partition_of(name, topic.partitions.len() as i32));
             let records = by_partition.entry(PartitionId { topic: topic.id, index }).or_default();
             if group.is_share_group {
-                let starts = group.offsets.iter().map(|(id, (offset, _))| (*id, Some(*offset))).collect();
+                let starts =
+                    group.offsets.iter().map(|(id, (offset, _))| (*id, Some(*offset))).collect_tree();
                 let now = Now { mono: Mono(0), wall: now, expiry: Expiry::by(now) };
                 records.extend(restored_records(name, &starts, image, now).map_err(|e| refused(&e.why))?);
                 continue;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::controller::{ConfigChange, Subject, alter_configs};
 use ottla_core::{
+    collect::{CollectTree, FromItems},
     controller::{
         Image, TopicImage,
         records::{Partition, Record, uuid},
@@ -19,13 +20,15 @@ pub(super) fn partitions_of(topic: &TopicImage) -> impl Iterator<Item = Partitio
 /// The nodes that have replicas, or will once their reassignments have finished.
 fn nodes_of(image: &Image) -> BTreeSet<i32> {
     let partitions = image.topics().flat_map(|topic| &topic.partitions);
-    partitions.flat_map(|p| p.replicas.iter().copied().filter(|node| !p.removing.contains(node))).collect()
+    partitions
+        .flat_map(|p| p.replicas.iter().copied().filter(|node| !p.removing.contains(node)))
+        .collect_tree()
 }
 
 /// The ids of `count` new nodes: the original's if it had as many nodes or brokers.
 pub(super) fn default_nodes(image: &Image, catalog: &Catalog, count: usize) -> Vec<i32> {
-    let brokers = BTreeSet::from_iter(catalog.brokers.iter().copied());
-    let all = brokers.iter().chain(&catalog.controllers).copied().collect();
+    let brokers = BTreeSet::from_items(catalog.brokers.iter().copied());
+    let all = brokers.iter().chain(&catalog.controllers).copied().collect_tree();
     let original = [all, brokers, nodes_of(image)].into_iter().find(|nodes| nodes.len() == count);
     original.map_or_else(|| (1..).take(count).collect(), Vec::from_iter)
 }
@@ -78,7 +81,7 @@ pub(super) fn add_partitions(image: &mut Image, last: PartitionId) {
 /// Places every partition on `nodes`, without a leader, and in an epoch that is later than its own and the one in `used`.
 /// Partitions stay where they were if the nodes are the same, which preserves their spread over racks.
 pub(super) fn place(image: &Image, nodes: &[i32], used: &BTreeMap<PartitionId, LeaderEpoch>) -> Image {
-    let are_same = nodes_of(image) == nodes.iter().copied().collect::<BTreeSet<_>>();
+    let are_same = nodes_of(image) == nodes.iter().copied().collect_tree::<BTreeSet<_>>();
     let (mut placed, mut turn) = (Image::default(), 0);
     for mut record in image.snapshot() {
         if let Record::Partition(partition) = &mut record {

@@ -22,6 +22,7 @@ use std::collections::BTreeSet;
 
 use ottla_core::controller::store::{self, Binding};
 use ottla_core::{
+    collect::CollectTree,
     config::BrokerConfig,
     env::{Env, objects::StoreConfig},
     remote::Owner,
@@ -81,10 +82,10 @@ impl Options {
 
     fn check(&self) -> Result<(), StartError> {
         let (dirs, nodes) = (self.dirs.len(), self.nodes.len());
-        if dirs == 0 || self.dirs.iter().collect::<BTreeSet<_>>().len() < dirs {
+        if dirs == 0 || self.dirs.iter().collect_tree::<BTreeSet<_>>().len() < dirs {
             return refused("--dir: specify a different directory for each node".to_owned());
         }
-        let valid = self.nodes.iter().filter(|node| 0 <= **node).collect::<BTreeSet<_>>().len();
+        let valid = self.nodes.iter().filter(|node| 0 <= **node).collect_tree::<BTreeSet<_>>().len();
         if 0 < nodes && (nodes != dirs || valid < nodes) {
             return refused("--node-ids: specify a different id, from 0 on, for each --dir".to_owned());
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ottla_core::{
+    collect::CollectTree,
     controller::Image,
     errors::ErrorCode,
     group::{
@@ -166,7 +167,7 @@ impl Client {
             topics: is_full.then(|| [TOPIC.to_owned()].into()),
             regex: None,
             assignor: None,
-            owned: (is_full || self.reported != self.owned).then(|| partitions.collect()),
+            owned: (is_full || self.reported != self.owned).then(|| partitions.collect_tree()),
             classic: None,
             image: image.clone(),
         };

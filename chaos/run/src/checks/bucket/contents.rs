@@ -7,6 +7,7 @@ use std::{
 
 use bytes::Bytes;
 use ottla_core::{
+    collect::CollectTree,
     log::local_start::LocalStart,
     remote::{
         Entry, Lookup, Manifest, ObjectId, Page, Pages,
@@ -291,7 +292,8 @@ impl Folder {
             .iter()
             .flat_map(|entry| [(DataKind::Log, entry.log), (DataKind::Index, entry.index)]);
         let copies = manifest.superseded().map(|id| (DataKind::Superseded, id));
-        self.listed = segments.chain(pages.keys().map(|id| (DataKind::Page, *id))).chain(copies).collect();
+        self.listed =
+            segments.chain(pages.keys().map(|id| (DataKind::Page, *id))).chain(copies).collect_tree();
         if let Some(name) = self.listed.iter().find(|name| !self.objects.contains_key(name)) {
             return Err(missing(*name));
         }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ottla_broker::restore::from_bucket::Options;
 use ottla_chaos_check::transactions::Written;
 use ottla_client::cluster_admin::Place;
-use ottla_core::{env::objects::StoreConfig, types::Timestamp};
+use ottla_core::{collect::CollectTree, env::objects::StoreConfig, types::Timestamp};
 use ottla_sim::World;
 
 use super::contents::{Contents, POINTS};
@@ -40,7 +40,7 @@ impl Backup {
         let at = Timestamp(world.true_wall_ms());
         let written = objects.iter().filter_map(|(key, _)| contents.points.get(key)).min();
         let age = Duration::from_millis(written.map_or(0, |written| at.0 - written) as u64);
-        Backup { at, objects, ends: ends.collect(), oldest_point: world.elapsed().saturating_sub(age) }
+        Backup { at, objects, ends: ends.collect_tree(), oldest_point: world.elapsed().saturating_sub(age) }
     }
 
     /// Whether a partition with transactions had records at the oldest restore point that were not uploaded.

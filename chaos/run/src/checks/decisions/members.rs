@@ -6,6 +6,7 @@ use std::{
 };
 
 use ottla_core::{
+    collect::CollectTree,
     errors::ErrorCode,
     types::{LeaderEpoch, PartitionId, PartitionIndex, Uuid},
 };
@@ -82,7 +83,7 @@ fn partitions<'a>(topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>) -> BTreeSe
     let of_topic = |(topic, indexes): (Uuid, &'a Vec<i32>)| {
         indexes.iter().map(move |index| PartitionId { topic, index: PartitionIndex(*index) })
     };
-    topics.flat_map(of_topic).collect()
+    topics.flat_map(of_topic).collect_tree()
 }
 
 /// The assignment in a response, if it has one.

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::{record::batch::batches, types::NodeId};
+use ottla_core::{collect::CollectTree, record::batch::batches, types::NodeId};
 use ottla_net::messages::generated::{
     begin_quorum_epoch::BeginQuorumEpochRequest,
     vote::{VoteRequest, VoteResponse},
@@ -123,7 +123,7 @@ impl Votes {
         };
         let (leader, epoch) = (announcement.leader_id, announcement.leader_epoch);
         let granted = self.granted.range((epoch, leader, 0)..=(epoch, leader, i32::MAX));
-        let granted: BTreeSet<i32> = granted.map(|(.., voter)| *voter).chain([leader]).collect();
+        let granted: BTreeSet<i32> = granted.map(|(.., voter)| *voter).chain([leader]).collect_tree();
         if voters.is_majority(|node, _| granted.contains(&node.0)) {
             return Ok(());
         }

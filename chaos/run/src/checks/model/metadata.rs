@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use ottla_broker::inspect::ReplicaState;
 use ottla_core::{
+    collect::CollectTree,
     controller::{Image, PartitionImage, records::Record, snapshot},
     raft::control::{Control, controls_of},
     record::batch::records,
@@ -134,7 +135,7 @@ impl Metadata {
         if batch.is_control() {
             for (_, control) in controls_of(&batch).map_err(unreadable)? {
                 if let Control::Voters(set) = control {
-                    voters = set.nodes().map(|node| node.0).collect();
+                    voters = set.nodes().map(|node| node.0).collect_tree();
                 }
             }
         } else {

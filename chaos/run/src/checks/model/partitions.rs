@@ -7,7 +7,9 @@ use std::{
 
 use ottla_broker::inspect::ReplicaState;
 use ottla_chaos_check::log::{CommittedLog, Response, Rules};
-use ottla_core::{controller::TopicImage, record::batch::batches, share::config::STATE_TOPIC};
+use ottla_core::{
+    collect::CollectTree, controller::TopicImage, record::batch::batches, share::config::STATE_TOPIC,
+};
 use ottla_sim::World;
 
 use super::{
@@ -99,7 +101,7 @@ impl Models {
                     misled: Vec::new(),
                 };
                 self.partitions
-                    .insert(topic.name.to_string(), names.map(|(at, name)| (at, new(name))).collect());
+                    .insert(topic.name.to_string(), names.map(|(at, name)| (at, new(name))).collect_tree());
             }
         }
         self.partitions

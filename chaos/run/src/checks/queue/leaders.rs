@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_chaos_check::queue::{Delivery, Origin};
+use ottla_core::collect::CollectTree;
 
 use crate::{cluster::look::Look, workloads::queue::TOPIC};
 
@@ -45,7 +46,7 @@ impl Leaders {
                 log_end: highest.log_end.max(state.log_end.0),
             };
         }
-        let mut seen: BTreeMap<_, _> = self.changes.keys().map(|key| (*key, UNKNOWN)).collect();
+        let mut seen: BTreeMap<_, _> = self.changes.keys().map(|key| (*key, UNKNOWN)).collect_tree();
         for ((node, incarnation, running), state) in replicas() {
             let next = self.memories.len() as u64;
             let origin = Origin {

@@ -5,6 +5,7 @@ mod hosts;
 
 use std::{collections::BTreeMap, pin::Pin, time::Duration};
 
+use ottla_core::collect::CollectTree;
 use ottla_sim::{Crash, disk::DiskFaults};
 
 use self::{
@@ -107,7 +108,7 @@ impl ScenarioRun {
         let (state, scenario) = (self.control.state(), self.control.plan().scenario().unwrap_or_default());
         let counts = state.counts.iter().map(|(what, (count, _))| (*what, *count));
         let probes = state.counts.iter().map(|(what, (_, at))| (format!("{scenario}: {what}"), *at));
-        (counts.collect(), probes.collect())
+        (counts.collect_tree(), probes.collect_tree())
     }
 
     /// The hosts that an isolated node cannot reach, beside the brokers and their clients.

@@ -1,6 +1,7 @@
 //! An operator who sets and deletes a group's offset, and reads it back.
 
 use ottla_client::{Client, ClientError, group_admin::Offsets};
+use ottla_core::collect::FromItems;
 use ottla_sim::SimEnv;
 
 use super::{GROUP, draw, pause};
@@ -21,7 +22,7 @@ pub(super) async fn run(client: Client<SimEnv>, notebook: Notebook) {
 
 async fn left_after_deletion(client: &Client<SimEnv>, group: &str) -> Result<Option<i64>, ClientError> {
     let place = (TOPIC.to_owned(), 0);
-    client.commit_for(group, &Offsets::from([(place.clone(), 0)])).await?;
+    client.commit_for(group, &Offsets::from_items([(place.clone(), 0)])).await?;
     pause(client.env()).await;
     match draw(client.env(), 2) {
         0 => client.delete_group(group).await?,

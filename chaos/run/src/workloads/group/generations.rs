@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ottla_chaos_check::group::REMOVED;
 use ottla_core::{
+    collect::CollectTree,
     group::{records::Record, stored::Change},
     record::{BatchView, batch::records, retain::plain},
 };
@@ -55,7 +56,7 @@ pub(crate) fn written_in_batch(bytes: &[u8]) -> GroupLog {
         let at = view.base_offset().0 + record.offset_delta;
         Some((at, written.expect("coordinators wrote it")?))
     };
-    records(&plain).filter_map(of_group).collect()
+    records(&plain).filter_map(of_group).collect_tree()
 }
 
 /// The generations in `log`, and the tombstones after which they may start again. A group with offsets must not be removed,

@@ -10,7 +10,10 @@ use ottla_client::{
     group::{Change, GroupConfig, GroupConsumer, Protocol},
     group_admin::Offsets,
 };
-use ottla_core::env::{Env, until};
+use ottla_core::{
+    collect::CollectTree,
+    env::{Env, until},
+};
 use parking_lot::Mutex;
 
 use super::{
@@ -157,8 +160,9 @@ async fn run_member<E: Env>(
             continue;
         }
         let places = owned.1.iter().flat_map(|(t, indexes)| indexes.iter().map(move |i| (t.clone(), *i)));
-        let offsets: Offsets =
-            places.filter_map(|place| Some((place.clone(), consumer.position(&place.0, place.1)?))).collect();
+        let offsets: Offsets = places
+            .filter_map(|place| Some((place.clone(), consumer.position(&place.0, place.1)?)))
+            .collect_tree();
         commits += 1;
         let places: Vec<String> =
             offsets.iter().map(|((topic, index), at)| format!("{topic}-{index} at {at}")).collect();

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use ottla_chaos_check::queue::{Ending, Letter, Owed, Place, Position};
 use ottla_client::{Client, ClientError, ErrorCode, consumer::ConsumerRecord};
+use ottla_core::collect::CollectTree;
 use ottla_sim::SimEnv;
 
 use super::{DEAD_LETTER_TOPIC, GROUP, IDLE_GROUP, Queue, TOPIC, contents_of, digest_of, header};
@@ -94,7 +95,7 @@ async fn removed(client: &Client<SimEnv>, partition: i32) -> Result<i64, ClientE
 
 /// Returns the records that no earlier leader can have withheld, or lacked after a compaction of its own.
 fn deliverable(records: &[ConsumerRecord], is_compacted: bool, is_read_committed: bool) -> Vec<Owed> {
-    let last: BTreeMap<_, _> = records.iter().map(|record| (&record.key, record.offset)).collect();
+    let last: BTreeMap<_, _> = records.iter().map(|record| (&record.key, record.offset)).collect_tree();
     let is_kept = |record: &ConsumerRecord| record.value.is_some() && last[&record.key] == record.offset;
     // The names of transactional producers begin with another letter.
     let is_plain = |record: &ConsumerRecord| header(record, "id").is_some_and(|id| id.starts_with('s'));

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_client::{Client, ClientError, ErrorCode, group_admin::Offsets};
-use ottla_core::env::Env;
+use ottla_core::{collect::CollectTree, env::Env};
 use ottla_sim::SimEnv;
 
 use super::{DEAD_LETTER_TOPIC, DUE_HEADER, GROUP, IDLE_GROUP, PAUSE, Queue, TOPIC};
@@ -122,7 +122,7 @@ impl Operator {
         for (partition, target) in &mut targets {
             *target -= (env.random_u64() % ((*target - starts[partition]).max(0) as u64 + 1)) as i64;
         }
-        let offsets: Offsets = targets.iter().map(|(at, to)| ((TOPIC.to_owned(), *at), *to)).collect();
+        let offsets: Offsets = targets.iter().map(|(at, to)| ((TOPIC.to_owned(), *at), *to)).collect_tree();
         let alter = || async {
             let asked = self.now();
             let altered = self.client.alter_share_offsets(GROUP, &offsets).await;

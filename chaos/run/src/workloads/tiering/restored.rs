@@ -11,7 +11,7 @@ use ottla_client::{
     cluster_admin::Place,
     consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
 };
-use ottla_core::config::BrokerConfig;
+use ottla_core::{collect::CollectTree, config::BrokerConfig};
 use ottla_sim::SimEnv;
 
 use super::reader::digest_of;
@@ -109,8 +109,8 @@ async fn read(client: &Client<SimEnv>, report: &Report, restored: &mut Restored)
             let value = |record: ConsumerRecord| {
                 (record.offset, String::from_utf8_lossy(&record.value.unwrap_or_default()).into_owned())
             };
-            let all = all.iter().map(|record| (record.offset, digest_of(record))).collect();
-            let committed = committed.into_iter().map(value).collect();
+            let all = all.iter().map(|record| (record.offset, digest_of(record))).collect_tree();
+            let committed = committed.into_iter().map(value).collect_tree();
             restored.logs.insert(place, RestoredLog { start, end, log_end, all, committed });
         }
     }
@@ -124,7 +124,7 @@ async fn read(client: &Client<SimEnv>, report: &Report, restored: &mut Restored)
             offsets => offsets?,
         };
         let starts = offsets.into_iter().filter_map(|(place, offset)| Some((place, offset.start?)));
-        restored.offsets.insert(queue::GROUP, starts.collect());
+        restored.offsets.insert(queue::GROUP, starts.collect_tree());
     }
     Ok(())
 }

@@ -19,7 +19,7 @@ use ottla_client::{
     producer::{ProducerConfig, ProducerRecord},
     transaction::{TransactionError, TransactionalProducer},
 };
-use ottla_core::env::Env;
+use ottla_core::{collect::CollectTree, env::Env};
 use ottla_sim::World;
 use parking_lot::Mutex;
 
@@ -193,7 +193,7 @@ async fn copy_some<E: Env>(
             let at = consumer.position(TOPICS[0], partition)?;
             Some(((TOPICS[0].to_owned(), partition), at))
         };
-        let offsets: Commits = (0..PARTITIONS).filter_map(position).collect();
+        let offsets: Commits = (0..PARTITIONS).filter_map(position).collect_tree();
         env.race("records are copied, and the offsets behind them are not committed").await;
         let copied = match producer.send_offsets(&Membership::alone(COPIER), &offsets).await {
             Ok(()) => producer.commit().await,

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join;
 use ottla_client::group_admin::Offsets;
+use ottla_core::collect::FromItems;
 
 use super::standby::{Standby, create_link, link_of, remove_link};
 use crate::{
@@ -147,7 +148,7 @@ pub(super) async fn forced(pair: &mut Pair, standby: &Standby) -> Result<(), Str
     }
 
     // The old cluster goes on, and a group reads it to its end that never runs on the other.
-    let mut uncopied = BTreeSet::from_iter(open.iter().flat_map(|open| open.ids.clone()));
+    let mut uncopied = BTreeSet::from_items(open.iter().flat_map(|open| open.ids.clone()));
     let first = pair.ledger.borrow().records.len();
     if let Some(open) = open {
         open.end(pair).await?;
@@ -224,7 +225,7 @@ async fn check_prefix(pair: &Pair, uncopied: &BTreeSet<usize>) -> Result<(), Str
         pair.within(READABLE_WITHIN_S, async || Snapshot::of(pair, without_table(pair), false).await).await?;
     let mut ends = Offsets::new();
     for logs in &snapshot.0 {
-        let theirs = BTreeSet::from_iter(logs.source.records.iter().map(id_of));
+        let theirs = BTreeSet::from_items(logs.source.records.iter().map(id_of));
         let last = logs.copy.records.iter().rfind(|record| theirs.contains(&id_of(record)));
         ends.insert(logs.place.clone(), last.map_or(0, |record| record.offset + 1));
     }

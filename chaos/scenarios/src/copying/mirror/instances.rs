@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use ottla_core::collect::CollectTree;
 use ottla_mirror::{Config, FlowStatus, Mirror, flows_into};
 use ottla_sim::{Crash, SimEnv};
 use parking_lot::Mutex;
@@ -70,7 +71,7 @@ fn file(pair: &Pair, is_way_back: bool) -> File {
         ),
     ];
     file.extend(optional.into_iter().filter(|(is_set, _)| *is_set).map(|(_, setting)| setting));
-    file.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    file.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree()
 }
 
 async fn instance(env: SimEnv, file: File, stopping: CancellationToken) -> Result<(), String> {

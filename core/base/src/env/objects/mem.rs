@@ -13,6 +13,7 @@ use super::{
     ObjectInfo, ObjectStore, Page, Pending, StoreError, StoreErrorKind, Upload, check_key, clip_range,
     folder_prefix,
 };
+use crate::collect::CollectTree;
 
 /// Small, so that tests need several parts and several pages.
 const PART_BYTES: usize = 4096;
@@ -150,7 +151,7 @@ impl ObjectStore for MemStore {
             let names: BTreeSet<&str> = state
                 .below(&prefix)
                 .filter_map(|(key, _)| Some(key[prefix.len()..].split_once('/')?.0))
-                .collect();
+                .collect_tree();
             Ok(names.into_iter().map(str::to_owned).collect())
         })
     }

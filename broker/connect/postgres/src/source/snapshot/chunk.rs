@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::collect::CollectTree;
 use ottla_connect::{Result, data::Record};
 
 use crate::source::{
@@ -80,7 +81,7 @@ impl Chunk {
         };
         let entry = |(at, row): (usize, &Option<Vec<Cell>>)| Some((table.key_in(row.as_ref()?)?, at));
         let by_key =
-            self.by_key.get_or_insert_with(|| self.rows.iter().enumerate().filter_map(entry).collect());
+            self.by_key.get_or_insert_with(|| self.rows.iter().enumerate().filter_map(entry).collect_tree());
         let found = Vec::from_iter(keys.iter().filter_map(|key| by_key.get(key).copied()));
         found.into_iter().try_for_each(|at| self.send(at, table, events, out))
     }

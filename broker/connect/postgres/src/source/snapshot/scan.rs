@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use ottla_base::types::Mono;
+use ottla_base::{collect::FromItems, types::Mono};
 use ottla_connect::{Error, Result, data::Record};
 use tokio_postgres::SimpleQueryMessage;
 
@@ -128,7 +128,7 @@ impl Scan {
         if parts.now < *next_at {
             return Ok(Pace::Waiting);
         }
-        let present = BTreeSet::from_iter(
+        let present = BTreeSet::from_items(
             reader.rows(&self.queries.writers(), parts.link).await?.into_iter().flatten(),
         );
         let writers = writers.get_or_insert_with(|| present.clone());

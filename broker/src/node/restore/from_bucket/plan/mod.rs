@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use futures_util::future::try_join_all;
 use ottla_core::{
+    collect::{CollectTree, FromItems},
     controller::Image,
     env::Env,
     planted,
@@ -83,8 +84,12 @@ struct Positions {
 
 impl Positions {
     fn of(point: &RestorePoint) -> Positions {
-        let known =
-            point.positions.partitions.iter().map(|position| (position.id(), position.clone())).collect();
+        let known = point
+            .positions
+            .partitions
+            .iter()
+            .map(|position| (position.id(), position.clone()))
+            .collect_tree();
         Positions { known, empty: PartitionPosition::default() }
     }
 
@@ -121,7 +126,7 @@ impl Plan {
             .ok_or_else(|| StartError::Refused(format!("no restore point can be read: {}", named(&notes))))?;
         let (catalog, mut original) = read_catalog(bucket, &newest).await?;
         let positions = Positions::of(&newest);
-        let topics = BTreeSet::from_iter(positions.known.keys().map(|id| id.topic));
+        let topics = BTreeSet::from_items(positions.known.keys().map(|id| id.topic));
         for topic in topics.iter().filter(|_| until.is_none()) {
             add_later_partitions(bucket, &mut original, *topic, name).await?;
         }
@@ -166,7 +171,8 @@ impl Plan {
         };
         let controllers = metadata::controllers(&catalog, &nodes, !options.nodes.is_empty());
         let brokers = Vec::from_iter(nodes.iter().copied().filter(|node| !controllers.contains(node)));
-        let mut image = metadata::place(&original, &brokers, &partitions.iter().map(used_epoch).collect());
+        let mut image =
+            metadata::place(&original, &brokers, &partitions.iter().map(used_epoch).collect_tree());
         let settings = metadata::apply_settings(&mut image, &catalog);
         let groups = Groups::new(
             chosen.as_ref().map_or(&[][..], |point| &point.positions.groups),
