@@ -315,11 +315,14 @@ impl<E: Env> Client<E> {
 
     /// The same within the caller's own task.
     pub(crate) async fn ask_now(&self, request: &MetadataRequest) -> Result<MetadataResponse, ClientError> {
-        let response = self.ask_any(UpTo::latest(ApiKey::Metadata), request).await?;
-        if self.take_in(&response) {
-            self.ask_elsewhere_next();
-        }
-        Ok(response)
+        outlined(async move {
+            let response = self.ask_any(UpTo::latest(ApiKey::Metadata), request).await?;
+            if self.take_in(&response) {
+                self.ask_elsewhere_next();
+            }
+            Ok(response)
+        })
+        .await
     }
 
     fn take_in(&self, response: &MetadataResponse) -> bool {

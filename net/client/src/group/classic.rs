@@ -30,6 +30,7 @@ use crate::{
     check,
     coordinator::Coordinator,
     metadata::about,
+    outlined::outlined,
 };
 
 const JOIN: UpTo = UpTo(ApiKey::JoinGroup, 9);
@@ -117,32 +118,35 @@ impl<E: Env> GroupConsumer<E> {
 
     /// Joins, shares out if it leads, and learns what it has. A poll that was dropped on the way is taken up where it was.
     pub(super) async fn take_place(&mut self) -> Result<(), ClientError> {
-        let joined = match self.joined.take() {
-            Some(joined) => joined,
-            None => self.ask_to_join().await?,
-        };
-        self.joined = Some(joined.clone());
-        // The assignment is computed only once, because a poll that was dropped may have sent it already.
-        if joined.leader == joined.member_id && self.shared.is_none() {
-            let chosen = joined.protocol_name.as_deref().and_then(Assignor::by_name);
-            let shared = share_out(&self.client, chosen.unwrap_or(self.config.assignor), &joined).await;
-            let (mut assignments, mut counts) = shared.inspect_err(|_| self.joined = None)?;
-            let mut pause = look_again(&counts);
-            // A static leader that came back leaves the assignment as it is (KIP-814). Partitions may have been added meanwhile.
-            if joined.skip_assignment {
-                assignments.clear();
-                let assigned = assigned_counts(&self.client, &self.config.group, counts.keys()).await;
-                if assigned != counts {
-                    (counts, pause) = (assigned, Duration::ZERO);
+        outlined(async move {
+            let joined = match self.joined.take() {
+                Some(joined) => joined,
+                None => self.ask_to_join().await?,
+            };
+            self.joined = Some(joined.clone());
+            // The assignment is computed only once, because a poll that was dropped may have sent it already.
+            if joined.leader == joined.member_id && self.shared.is_none() {
+                let chosen = joined.protocol_name.as_deref().and_then(Assignor::by_name);
+                let shared = share_out(&self.client, chosen.unwrap_or(self.config.assignor), &joined).await;
+                let (mut assignments, mut counts) = shared.inspect_err(|_| self.joined = None)?;
+                let mut pause = look_again(&counts);
+                // A static leader that came back leaves the assignment as it is (KIP-814). Partitions may have been added meanwhile.
+                if joined.skip_assignment {
+                    assignments.clear();
+                    let assigned = assigned_counts(&self.client, &self.config.group, counts.keys()).await;
+                    if assigned != counts {
+                        (counts, pause) = (assigned, Duration::ZERO);
+                    }
                 }
+                let look_at = self.client.env().now() + pause;
+                self.shared = Some(Shared { counts, assignments, look_at });
             }
-            let look_at = self.client.env().now() + pause;
-            self.shared = Some(Shared { counts, assignments, look_at });
-        }
-        let assignments = self.shared.as_ref().map_or_else(Vec::new, |shared| shared.assignments.clone());
-        let synced = self.sync(&joined, assignments).await;
-        self.joined = None;
-        synced
+            let assignments = self.shared.as_ref().map_or_else(Vec::new, |shared| shared.assignments.clone());
+            let synced = self.sync(&joined, assignments).await;
+            self.joined = None;
+            synced
+        })
+        .await
     }
 
     pub(super) fn is_cooperative(&self) -> bool {
