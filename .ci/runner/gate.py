@@ -31,7 +31,7 @@ CHECKS = [
     Step(
         "tests",
         "The README's test command",
-        # Many tests wait for real processes, so two threads would leave two cores idle for much of the time.
+        # Fewer threads than in .cargo/config.toml, because other steps run beside this one.
         "RUST_TEST_THREADS=4 cargo test --workspace --no-fail-fast",
         needs=("build",),
         budget=19,
