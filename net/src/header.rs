@@ -61,6 +61,7 @@ impl RequestHeader {
     }
 
     /// Writes the header.
+    #[inline]
     pub fn encode(&self, w: &mut Writer<'_>, flexible: bool) {
         w.set_flexible(false);
         w.i16(self.api_key);

@@ -82,6 +82,7 @@ impl ReceiveBuffer {
     ///
     /// # Errors
     /// The length is not positive, or too large.
+    #[inline]
     pub fn take_frame(&mut self) -> Result<Option<BytesMut>, BadLength> {
         let frame = split_frame(&mut self.bytes, self.frame_max_bytes)?;
         if let Some(frame) = &frame {

@@ -101,6 +101,7 @@ pub struct Reader {
 macro_rules! integers {
     ($($name:ident),*) => {$(
         #[doc = concat!("Reads a big-endian `", stringify!($name), "`.\n\n# Errors\nThe bytes end before it does.")]
+        #[inline]
         pub fn $name(&mut self) -> Result<$name, DecodeError> {
             Ok($name::from_be_bytes(self.chunk()?))
         }
@@ -166,6 +167,7 @@ impl Reader {
     ///
     /// # Errors
     /// The varint is longer, or the bytes end.
+    #[inline]
     pub fn uvarint(&mut self) -> Result<u32, DecodeError> {
         let mut value = 0u64;
         for shift in (0..35).step_by(7) {
@@ -339,6 +341,7 @@ pub struct Writer<'a> {
 macro_rules! puts {
     ($($name:ident $put:ident),*) => {$(
         #[doc = concat!("Writes a big-endian `", stringify!($name), "`.")]
+        #[inline]
         pub fn $name(&mut self, value: $name) {
             self.out.$put(value);
         }
@@ -388,6 +391,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes a length in the form of this message; `None` is null.
+    #[inline]
     fn length(&mut self, length: Option<usize>, short: bool) {
         match (self.flexible, short) {
             (true, _) => self.uvarint(length.map_or(0, |n| n as u32 + 1)),
@@ -413,6 +417,7 @@ impl<'a> Writer<'a> {
     ///
     /// # Panics
     /// As [`Writer::nullable_string`].
+    #[inline]
     pub fn string(&mut self, value: &str) {
         self.nullable_string(Some(value));
     }
@@ -434,6 +439,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes the count of an array whose elements follow; `None` is null.
+    #[inline]
     pub fn array_length(&mut self, count: Option<usize>) {
         self.length(count, false);
     }
@@ -475,6 +481,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Ends a struct that has no tagged field to write.
+    #[inline]
     pub fn no_tags(&mut self) {
         if self.flexible {
             self.uvarint(0);

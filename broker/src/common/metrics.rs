@@ -198,6 +198,7 @@ impl Requests {
     }
 
     /// A request was answered after so long.
+    #[inline]
     pub(crate) fn answered(&self, key: ApiId, took: Duration) {
         let labels = || ApiLabels { api: key.spec().name };
         let durations = self.by_key[slot(key)].get_or_init(|| self.durations.get_or_create_owned(&labels()));

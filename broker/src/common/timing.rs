@@ -56,6 +56,7 @@ struct Lap {
 
 impl Stopwatch {
     /// Begins to time a request if it is its turn; says whether it is.
+    #[inline]
     pub(crate) fn begin(&mut self, key: ApiKey, correlation_id: i32, throttle_ms: i32, now: Mono) -> bool {
         let is_frequent = matches!(key, ApiKey::Produce | ApiKey::Fetch);
         if is_frequent && now < self.next_sample || self.lap.is_some() {

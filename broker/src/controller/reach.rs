@@ -83,6 +83,7 @@ impl Connectivity {
     }
 
     /// Whether other brokers have taken over the partitions that the local metadata assigns to this leader.
+    #[inline]
     pub(crate) fn is_deposed(&self) -> bool {
         self.is_deposed.load(Ordering::Relaxed) || self.is_stuck()
     }

@@ -112,6 +112,7 @@ impl Api {
     }
 
     /// Whether a request is of this API, in a version that the schema has.
+    #[inline]
     pub(crate) fn decodes(&self, key: i16, version: i16) -> bool {
         let (first, last) = self.key.spec().versions;
         key == self.key as i16 && (first..=last).contains(&version)

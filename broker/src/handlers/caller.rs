@@ -65,6 +65,7 @@ impl<'a> Caller<'a> {
     }
 
     /// Whether an operation is allowed. Use this to filter a listing or to try an alternative: it records no denial.
+    #[inline]
     pub(crate) fn may(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
         // A fetch may have been waiting since before its user was deleted.
         if self.origin.lease.as_ref().is_some_and(|lease| lease.is_revoked()) {
@@ -100,6 +101,7 @@ impl<'a> Caller<'a> {
 
     /// Requires an operation on a topic that is named by `id` if there is one. A topic that the caller may not see gets the error
     /// of an unknown id.
+    #[inline]
     pub(super) fn require_on_topic(
         &self,
         operation: Operation,

@@ -318,6 +318,7 @@ impl fmt::Display for TopicName {
 pub const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 /// Whether a topic is one of [`INTERNAL_TOPICS`].
+#[inline]
 pub fn is_internal(topic: &str) -> bool {
     INTERNAL_TOPICS.contains(&topic)
 }

@@ -296,6 +296,7 @@ impl Image {
     }
 
     /// A broker.
+    #[inline]
     pub fn broker(&self, node: NodeId) -> Option<&BrokerImage> {
         self.brokers.get(&node)
     }

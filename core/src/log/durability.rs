@@ -137,6 +137,7 @@ impl Durability {
         self.durable_end = offset;
     }
 
+    #[inline]
     pub(super) fn check(&self, completed_end: Offset) {
         assert!(self.durable_end <= completed_end, "LOG-1");
         assert!(self.synced_end <= self.durable_end, "LOG-1");

@@ -46,6 +46,7 @@ impl LeaderEpochs {
     }
 
     /// Records that `epoch` begins at `start`, replacing any epoch without records. Returns whether the epoch is new.
+    #[inline]
     pub fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> bool {
         if self.latest().is_some_and(|latest| epoch <= latest) {
             return false;

@@ -155,6 +155,7 @@ impl LogConfig {
 
     /// Returns the roll limits of the segment at `base` in `dir`. The jitter is a hash of both, so that a restart does
     /// not change it.
+    #[inline]
     fn roll_limits(&self, dir: &str, base: Offset) -> RollLimits {
         // Only sealed segments are compacted, so a segment must roll within `max.compaction.lag.ms`.
         let ms = if self.compact { self.segment_ms.min(self.max_compaction_lag_ms) } else { self.segment_ms };

@@ -26,6 +26,7 @@ pub struct Placed {
 
 impl Placed {
     /// Describes a batch of `size` bytes at `position`.
+    #[inline]
     pub(super) fn of(view: &BatchView<'_>, position: u64, size: usize) -> Placed {
         Placed {
             position,

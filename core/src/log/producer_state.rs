@@ -269,6 +269,7 @@ impl ProducerState {
 
     /// Checks a batch's producer epoch and sequence numbers. An unknown producer may start at any sequence number
     /// (KIP-360). As in Kafka, so may a producer whose last batch had no epoch.
+    #[inline]
     pub fn judge(&self, batch: &BatchView<'_>) -> Verdict {
         let Some(producer) = batch.producer_id().and_then(|id| self.producers.get(&id)) else {
             return Verdict::Append;

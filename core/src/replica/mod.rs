@@ -269,6 +269,7 @@ impl Leader {
 
     /// Returns the offset below which records are committed, given that the leader has stored its log up to
     /// `local_end`. Returns `None` if too few replicas are in sync.
+    #[inline]
     pub fn committed(&self, local_end: Offset) -> Option<Offset> {
         self.has_min_in_sync().then(|| self.ends_of(self.maximal_in_sync()).fold(local_end, Offset::min))
     }

@@ -52,6 +52,7 @@ impl Held {
     }
 
     /// Fills the reserve up; says whether it is full.
+    #[inline]
     fn fill(&mut self) -> bool {
         while self.descriptors.len() < self.wanted {
             // Further names of one open file: they take no memory but their place in the table.

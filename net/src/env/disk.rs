@@ -339,6 +339,7 @@ impl Disk for TokioDisk {
         removed.await.unwrap_or_else(|_| Err(io::Error::other("the file deletion thread has exited")))
     }
 
+    #[inline]
     fn submit(&self, file: &TokioFile, at: u64, slices: &mut Vec<Bytes>) -> TokioTicket {
         let is_queued =
             self.is_isolated && file.2 == Kind::Segment || 0 < file.0.queued.load(Ordering::Acquire);
@@ -359,6 +360,7 @@ impl Disk for TokioDisk {
         TokioTicket::Done(Some(result))
     }
 
+    #[inline]
     fn has_room(&self, bytes: u64) -> bool {
         self.room.has(bytes)
     }
@@ -426,6 +428,7 @@ impl Disk for TokioDisk {
     }
 }
 
+#[inline]
 fn write_all(file: &fs::File, mut at: u64, slices: &[Bytes]) -> io::Result<()> {
     for part in slices.chunks(SLICES_MAX) {
         let mut buffers = [io::IoSlice::new(&[]); SLICES_MAX];

@@ -125,6 +125,7 @@ impl Home {
     }
 
     /// Checks that the path still leads to the directory that was locked.
+    #[inline]
     pub(super) fn check(&self) -> io::Result<()> {
         let Some(opened) = self.opened.get() else { return Ok(()) };
         match fs::metadata(&self.root) {

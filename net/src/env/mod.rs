@@ -205,6 +205,7 @@ impl Env for TokioEnv {
     type Network = TokioNetwork;
     type Sleep = tokio::time::Sleep;
 
+    #[inline]
     fn now(&self) -> Mono {
         Mono(self.start.elapsed().as_nanos() as u64)
     }

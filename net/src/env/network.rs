@@ -140,6 +140,7 @@ impl TokioStream {
     }
 
     /// Sends the chunks before the first region; where there is one, the kernel is told that more follows.
+    #[inline]
     fn send_memory(&self, queue: &mut OutQueue<TokioRegion>) -> io::Result<u64> {
         let mut slices = [IoSlice::new(&[]); SLICES_MAX];
         let mut count = 0;
@@ -192,6 +193,7 @@ fn watch(socket: std::net::TcpStream, interest: Interest) -> io::Result<AsyncFd<
 
 /// Receives at most `room` bytes behind those of `buf`.
 #[allow(unsafe_code)]
+#[inline]
 fn receive(socket: &std::net::TcpStream, buf: &mut BytesMut, room: usize) -> io::Result<usize> {
     let (written, _) = rustix::net::recv(socket, &mut buf.spare_capacity_mut()[..room], RecvFlags::empty())?;
     let count = written.0.len();

@@ -19,10 +19,12 @@ impl Decoder {
         Ok(bytes)
     }
 
+    #[inline]
     pub(super) fn i16(&mut self) -> Result<i16, DecodeError> {
         self.take().map(i16::from_be_bytes)
     }
 
+    #[inline]
     pub(super) fn i32(&mut self) -> Result<i32, DecodeError> {
         self.take().map(i32::from_be_bytes)
     }
@@ -39,6 +41,7 @@ impl Decoder {
         Err(DecodeError::Varint)
     }
 
+    #[inline]
     pub(super) fn length(&mut self, short: bool, compact: bool) -> Result<Option<usize>, DecodeError> {
         if compact {
             return match (self.uvarint()? as usize).checked_sub(1) {
@@ -54,6 +57,7 @@ impl Decoder {
     }
 
     /// Takes `length` bytes off the front.
+    #[inline]
     pub(super) fn split(&mut self, length: usize) -> Result<BytesMut, DecodeError> {
         if self.frame.len() < length {
             return Err(DecodeError::Length(length as i64));
@@ -61,11 +65,13 @@ impl Decoder {
         Ok(self.frame.split_to(length))
     }
 
+    #[inline]
     pub(super) fn count(&mut self) -> Result<usize, DecodeError> {
         let count = self.length(false, self.flexible)?.ok_or(DecodeError::Length(-1))?;
         if self.frame.len() < count { Err(DecodeError::Length(count as i64)) } else { Ok(count) }
     }
 
+    #[inline]
     pub(super) fn skip_tags(&mut self) -> Result<(), DecodeError> {
         if !self.flexible {
             return Ok(());

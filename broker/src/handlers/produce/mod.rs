@@ -661,6 +661,7 @@ fn verification_error_code(code: ErrorCode, version: i16) -> ErrorCode {
 const REPLACED: usize = usize::MAX;
 
 /// Decodes the topics of a request without validating their batches.
+#[inline]
 fn read_topics<E: Env>(
     decoder: &mut Decoder,
     head: &Head,

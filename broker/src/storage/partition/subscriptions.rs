@@ -74,6 +74,7 @@ impl Subscription {
     }
 
     /// Reports a change, and returns whether the subscription remains active.
+    #[inline]
     fn report(&mut self, wakes: bool) -> bool {
         let Some(changes) = self.changes.upgrade() else { return false };
         if !std::mem::replace(&mut self.is_reported, true) {
@@ -92,6 +93,7 @@ pub(super) struct Subscriptions(Vec<Subscription>);
 
 impl Subscriptions {
     /// Adds a subscription, or renews that of the same session.
+    #[inline]
     pub(super) fn renew(&mut self, new: Subscription) {
         self.0.retain(|old| 0 < old.changes.strong_count() && !old.changes.ptr_eq(&new.changes));
         // Avoid spare capacity, because a broker has many partitions with few readers each.

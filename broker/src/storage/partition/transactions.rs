@@ -79,6 +79,7 @@ impl VerificationGuards {
 
     /// Whether a batch may be appended. A transactional batch needs an open transaction or a valid guard. A
     /// non-transactional batch is rejected while its producer has an open transaction.
+    #[inline]
     pub(super) fn may_append(
         &self,
         batch: &BatchView<'_>,

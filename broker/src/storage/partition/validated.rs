@@ -20,6 +20,7 @@ impl ValidatedFields {
     }
 
     /// Whether keys are validated, and whether values are.
+    #[inline]
     pub(crate) fn get(&self) -> [bool; 2] {
         self.0.each_ref().map(|field| field.load(Relaxed))
     }

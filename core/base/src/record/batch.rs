@@ -54,6 +54,7 @@ pub struct BatchView<'a>(&'a [u8]);
 macro_rules! fields {
     ($($(#[$doc:meta])* $name:ident: $ty:ident @ $at:literal;)*) => {$(
         $(#[$doc])*
+        #[inline]
         pub fn $name(&self) -> $ty {
             $ty::from_be_bytes(*self.0[$at..].first_chunk().expect("the header is complete"))
         }
@@ -62,6 +63,7 @@ macro_rules! fields {
 
 impl<'a> BatchView<'a> {
     /// Looks at `bytes`, which begin with a batch; `None` if they are shorter than a header.
+    #[inline]
     pub fn new(bytes: &'a [u8]) -> Option<BatchView<'a>> {
         (HEADER_BYTES <= bytes.len()).then_some(BatchView(bytes))
     }
@@ -90,43 +92,51 @@ impl<'a> BatchView<'a> {
     }
 
     /// The first record's offset.
+    #[inline]
     pub fn base_offset(&self) -> Offset {
         Offset(i64::from_be_bytes(*self.0.first_chunk().expect("the header is complete")))
     }
 
     /// The last record's offset.
+    #[inline]
     pub fn last_offset(&self) -> Offset {
         self.base_offset() + i64::from(self.last_offset_delta())
     }
 
     /// The epoch of the leader that appended it.
+    #[inline]
     pub fn leader_epoch(&self) -> LeaderEpoch {
         LeaderEpoch(i32::from_be_bytes(*self.0[12..].first_chunk().expect("the header is complete")))
     }
 
     /// The producer, unless the batch has none.
+    #[inline]
     pub fn producer_id(&self) -> Option<ProducerId> {
         let id = i64::from_be_bytes(*self.0[43..].first_chunk().expect("the header is complete"));
         (0 <= id).then_some(ProducerId(id))
     }
 
     /// The whole batch's size in bytes as the header claims; `None` if it claims less than a header.
+    #[inline]
     pub fn size(&self) -> Option<usize> {
         let size = usize::try_from(self.batch_length()).ok()?.checked_add(LENGTH_OVERHEAD_BYTES)?;
         (HEADER_BYTES <= size).then_some(size)
     }
 
     /// The codec, unless its number is unknown.
+    #[inline]
     pub fn codec(&self) -> Option<Codec> {
         Codec::ALL.get(usize::from(self.attributes() as u16 & attributes::CODEC as u16)).copied()
     }
 
     /// Whether it is part of a transaction.
+    #[inline]
     pub fn is_transactional(&self) -> bool {
         self.attributes() & attributes::TRANSACTIONAL != 0
     }
 
     /// Whether it is a marker.
+    #[inline]
     pub fn is_control(&self) -> bool {
         self.attributes() & attributes::CONTROL != 0
     }
@@ -138,11 +148,13 @@ impl<'a> BatchView<'a> {
     }
 
     /// The last record's sequence number: numbers go from `i32::MAX` on to 0 (KIP-98).
+    #[inline]
     pub fn last_sequence(&self) -> i32 {
         sequence_after(self.base_sequence(), self.last_offset_delta())
     }
 
     /// Whether all of the batch is there and its checksum holds.
+    #[inline]
     pub fn is_intact(&self) -> bool {
         self.size().is_some_and(|size| {
             size <= self.0.len() && super::crc32c(&self.0[SUMMED_FROM..size]) == self.crc()
@@ -150,6 +162,7 @@ impl<'a> BatchView<'a> {
     }
 
     /// The bytes after the header, as far as the batch reaches.
+    #[inline]
     pub fn payload(&self) -> &'a [u8] {
         let end = self.size().unwrap_or(HEADER_BYTES).min(self.0.len());
         &self.0[HEADER_BYTES..end]

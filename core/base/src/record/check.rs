@@ -162,6 +162,7 @@ pub fn first_batch(records: &[u8]) -> Result<Option<BatchView<'_>>, BatchError> 
 ///
 /// # Errors
 /// [`BatchError::Invalid`] for no batch, several, or an old format; or the errors of [`first_batch`].
+#[inline]
 pub fn single_batch(records: &[u8]) -> Result<BatchView<'_>, BatchError> {
     let invalid = |why: &str| Err(BatchError::Invalid(why.to_owned()));
     match first_batch(records)? {
@@ -222,6 +223,7 @@ pub fn check_each(
 }
 
 /// Checks all but the records.
+#[inline]
 fn check_envelope<'a>(batch: &'a [u8], rules: &Rules) -> Result<(BatchView<'a>, Codec), BatchError> {
     let view = BatchView::new(batch).ok_or(BatchError::Corrupt)?;
     if view.base_offset().0 != 0 {

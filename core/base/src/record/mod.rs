@@ -63,6 +63,7 @@ impl Crc32c {
 }
 
 /// The CRC-32C of `bytes` (Castagnoli's polynomial, as iSCSI's), by the processor's own instructions.
+#[inline]
 pub fn crc32c(bytes: &[u8]) -> u32 {
     crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, bytes) as u32
 }
