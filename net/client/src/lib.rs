@@ -29,6 +29,8 @@ pub mod assignor;
 pub mod backoff;
 pub mod batches;
 pub mod cluster_admin;
+#[doc(hidden)]
+pub mod compiled;
 pub mod connection;
 pub mod consumer;
 mod coordinator;
@@ -41,8 +43,7 @@ mod login;
 pub mod member;
 mod metadata;
 pub mod offsets;
-#[doc(hidden)]
-pub mod outlined;
+mod outlined;
 pub mod partitioner;
 pub mod producer;
 mod reach;
