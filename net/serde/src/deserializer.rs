@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 
 use crate::{
     Error, RegistryClient, Result,
+    aliases::Aliases,
     codec::{Codec, Style},
     wire::{self, SchemaId},
 };
@@ -36,12 +37,13 @@ impl Part {
 }
 
 /// The topic is part of the key, since it selects the context of an id.
-type Codecs = LruCache<(Str, Part, SchemaId), Arc<Codec>>;
+type Cache<T> = Mutex<LruCache<(Str, Part, SchemaId), Arc<T>>>;
 
 /// Decodes records of any topic and format. It fetches each schema once. A null key or value gives `None`.
 pub struct Deserializer<E: Env = TokioEnv> {
     registry: RegistryClient<E>,
-    codecs: Mutex<Codecs>,
+    codecs: Cache<Codec>,
+    aliases: Cache<Aliases>,
 }
 
 struct Opened<'a> {
@@ -54,7 +56,11 @@ struct Opened<'a> {
 impl<E: Env> Deserializer<E> {
     /// Creates a deserializer that knows no schema yet.
     pub fn new(registry: RegistryClient<E>) -> Deserializer<E> {
-        Deserializer { registry, codecs: LruCache::new(CACHED_MAX).into() }
+        Deserializer {
+            registry,
+            codecs: LruCache::new(CACHED_MAX).into(),
+            aliases: LruCache::new(CACHED_MAX).into(),
+        }
     }
 
     /// Decodes a record's value.
@@ -68,10 +74,34 @@ impl<E: Env> Deserializer<E> {
     }
 
     async fn typed<T: DeserializeOwned>(&self, record: &ConsumerRecord, part: Part) -> Result<Option<T>> {
-        let Some(Opened { codec, message, payload, .. }) = self.open(record, part).await? else {
-            return Ok(None);
+        let Some(opened) = self.open(record, part).await? else { return Ok(None) };
+        self.decode(&record.topic, part, opened).await.map(Some)
+    }
+
+    async fn decode<T: DeserializeOwned>(&self, topic: &Str, part: Part, opened: Opened<'_>) -> Result<T> {
+        let Opened { id, codec, message, payload } = opened;
+        let Codec::Avro(avro) = &*codec else { return codec.to_typed(&message, payload) };
+        let key = (topic.clone(), part, id);
+        let known = self.aliases.lock().get(&key).cloned();
+        let aliases = match known {
+            Some(known) => known,
+            None => {
+                let latest = match self.registry.latest(&part.subject(topic)).await {
+                    Ok(latest) => Some(self.registry.resolve(&latest).await?),
+                    // The schema may be registered under another subject, or the user may read only ids.
+                    Err(e @ Error::Registry(..)) if !e.is_retriable() => None,
+                    Err(e) => return Err(e),
+                };
+                let aliases =
+                    Arc::new(Aliases::new(avro.types(), latest.as_ref().and_then(|own| own.as_avro())));
+                self.aliases.lock().insert(key, aliases.clone());
+                aliases
+            }
         };
-        codec.to_typed(&message, payload).map(Some)
+        if aliases.is_empty() {
+            return codec.to_typed(&message, payload);
+        }
+        T::deserialize(aliases.apply(codec.to_typed(&message, payload)?)).map_err(Error::data)
     }
 
     /// Decodes the bytes of a key or value of this topic, which begin with their schema's id.
@@ -79,8 +109,7 @@ impl<E: Env> Deserializer<E> {
     /// # Errors
     /// The schema cannot be fetched, or the bytes do not match it or `T`.
     pub async fn bytes<T: DeserializeOwned>(&self, topic: &Str, part: Part, bytes: &[u8]) -> Result<T> {
-        let Opened { codec, message, payload, .. } = self.open_bytes(topic, part, bytes, None).await?;
-        codec.to_typed(&message, payload)
+        self.decode(topic, part, self.open_bytes(topic, part, bytes, None).await?).await
     }
 
     /// Decodes to one line of JSON, with the fields in the schema's order. [`Serializer::serialize_text`](crate::Serializer::serialize_text)

@@ -23,6 +23,7 @@
 //! Values pass through serde's JSON data model, so one Rust type serves all three formats. A record is decoded by the schema that
 //! it was written with; `#[serde(default)]` and `#[serde(alias)]` adapt a type to older versions.
 
+mod aliases;
 mod client;
 mod codec;
 mod connection;

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Avro, Field, Kind, Type, TypeId};
+use super::{Avro, Field, Kind, Type, TypeId, print::logical_keys};
 use crate::{
     Result,
     comparison::{Findings, Walk},
     invalid,
+    json::Json,
 };
 
 struct Checker<'a> {
@@ -31,6 +32,13 @@ fn names_differ(reader: &Type, writer: &Type) -> bool {
     matches!((&reader.name, &writer.name), (Some(own), Some(other)) if own.short != other.short && !reader.aliases.contains(other))
 }
 
+/// A valid logical type, with its scale.
+fn meaning(of: &Type) -> Option<String> {
+    let name = of.properties.get(*logical_keys(of).first()?)?.as_str()?;
+    let scale = of.properties.get("scale").and_then(Json::number::<u32>).unwrap_or(0);
+    Some(if name == "decimal" { format!("decimal with scale {scale}") } else { name.into() })
+}
+
 impl Checker<'_> {
     fn compare(&mut self, reader: TypeId, writer: TypeId) -> Result<Findings> {
         let pair = (reader.0, writer.0);
@@ -47,6 +55,10 @@ impl Checker<'_> {
         let is_same_kind = reader.kind.keyword() == writer.kind.keyword();
         if is_same_kind && names_differ(reader, writer) {
             findings.add(Findings::one("NAME_MISMATCH", reader.label(), writer.label()).at("name"));
+        }
+        // Resolution passes the number on as it is, so another scale or unit would change its value.
+        if let Some((own, other)) = meaning(reader).zip(meaning(writer)).filter(|(own, other)| own != other) {
+            return Ok(Findings::one("TYPE_MISMATCH", own, other));
         }
         match (&reader.kind, &writer.kind) {
             (_, Kind::Union(branches)) => {
@@ -134,5 +146,28 @@ impl Checker<'_> {
             findings.add(found.at(format_args!("fields/{at}")).in_field(&field.name));
         }
         Ok(findings)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Direction, Policy, Schema, SchemaType};
+
+    #[test]
+    fn logical_types_must_agree_in_scale_and_unit() {
+        let decimal = |precision: u8, scale: u8| {
+            format!(r#"{{"type":"bytes","logicalType":"decimal","precision":{precision},"scale":{scale}}}"#)
+        };
+        let long = |name: &str| format!(r#"["null",{{"type":"long","logicalType":"{name}"}}]"#);
+        for (old, new, is_compatible) in [
+            (decimal(10, 2), decimal(12, 2), true),
+            (decimal(10, 2), decimal(10, 4), false),
+            (long("timestamp-millis"), long("timestamp-micros"), false),
+            (long("unknown"), long("timestamp-micros"), true),
+        ] {
+            let [old, new] = [old, new].map(|text| Schema::parse(SchemaType::Avro, &text, &[]).unwrap());
+            let problems = new.check(&old, Direction::Backward, Policy::Strict);
+            assert_eq!(problems.is_empty(), is_compatible, "{}", new.text());
+        }
     }
 }

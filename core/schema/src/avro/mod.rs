@@ -114,6 +114,14 @@ impl Kind {
 }
 
 impl Type {
+    /// Whether this named type is a version of `other`: it has that name, or an alias with it.
+    pub fn stands_for(&self, other: &Type) -> bool {
+        self.name
+            .as_ref()
+            .zip(other.name.as_ref())
+            .is_some_and(|(own, other)| own.short == other.short || self.aliases.contains(other))
+    }
+
     /// The name that tells it from the other branches of a union.
     pub fn label(&self) -> String {
         self.name.as_ref().map_or_else(|| self.kind.keyword().into(), Name::to_string)

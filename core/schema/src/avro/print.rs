@@ -61,7 +61,7 @@ fn record<const N: usize>(name: String, fields: [(&str, Json); N]) -> Json {
 }
 
 /// The properties of a valid logical type, which normalization puts first. Confluent's does not know `duration`.
-fn logical_keys(of: &super::Type) -> &'static [&'static str] {
+pub(super) fn logical_keys(of: &super::Type) -> &'static [&'static str] {
     let number = |key: &str| of.properties.get(key).map_or(Some(0), Json::number::<u32>);
     let digits_max = if let Kind::Fixed(size) = of.kind {
         ((8.0 * size as f64 - 1.0) * 2f64.log10()) as u32

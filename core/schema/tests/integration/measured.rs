@@ -61,7 +61,11 @@ fn all_measured_answers_match() {
         }?;
         Some(format!("{case}\n  ours: {ours}\n"))
     };
-    let differences: Vec<String> = cases().filter_map(difference).collect();
+    let (units, differences): (Vec<String>, Vec<String>) = cases()
+        .filter_map(difference)
+        .partition(|text| text.contains("logicalType") && text.contains("TYPE_MISMATCH"));
     assert!(differences.is_empty(), "{} differ:\n{}", differences.len(), differences.concat());
+    // Confluent's registry accepts another decimal scale and another unit of time, which give old bytes a new meaning.
+    assert_eq!(units.len(), 2, "{}", units.concat());
     assert_eq!(cases().count(), 1_572);
 }

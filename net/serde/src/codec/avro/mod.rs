@@ -51,6 +51,10 @@ impl AvroCodec {
         AvroCodec { types: types.clone(), step_bytes: 2 * longest_name(types) + 32 }
     }
 
+    pub(crate) fn types(&self) -> &Avro {
+        &self.types
+    }
+
     pub(super) fn columns(&self) -> BTreeMap<String, Column> {
         let column = |of: &TypeId, is_alias| {
             let branches = if let Kind::Union(branches) = &self.types[*of].kind {
