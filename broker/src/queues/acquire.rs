@@ -302,7 +302,7 @@ impl<E: Env> Queue<E> {
         active.counts.add_due_times(invalid, beyond_retention);
         if 0 < invalid {
             self.context.warn(&format!(
-                "{self} delivers records at once because their delay header holds no time: write \
+                "{self} has records whose delay header holds no time, and gives them dead letters: write \
                  milliseconds since 1970, or RFC 3339"
             ));
         }

@@ -2,6 +2,7 @@
 
 use ottla_core::{
     record::{BatchView, batch::records, retain::plain},
+    share::partition::INVALID_DUE_TIME,
     types::{Offset, Timestamp},
 };
 
@@ -37,7 +38,7 @@ impl<'a> DueTimes<'a> {
         }
     }
 
-    /// Returns the records of a batch that are not due yet. One without a valid time is due at once.
+    /// Returns the records of a batch that are not due yet, or have no valid time.
     pub(super) fn of(&mut self, batch: &BatchView<'_>) -> Vec<(Offset, Timestamp)> {
         let mut waiting = Vec::new();
         let Ok(plain) = plain(batch) else {
@@ -64,7 +65,10 @@ impl<'a> DueTimes<'a> {
                     self.beyond_retention.extend((expiry < due.0).then_some(offset));
                 }
                 Some(_) => {}
-                None => self.invalid.push(offset),
+                None => {
+                    waiting.push((offset, INVALID_DUE_TIME));
+                    self.invalid.push(offset);
+                }
             }
         }
         waiting

@@ -18,7 +18,7 @@ use ottla_core::{
     planted,
     share::{
         Refusal,
-        config::{BackoffMode, ShareGroupConfig},
+        config::{BackoffMode, ShareGroupConfig, leaves_letters_to_broker},
         partition::{Acknowledgement, SharePartition, Time, WriteId},
         state::{EpochHistory, ShareKey},
     },
@@ -129,6 +129,7 @@ impl ConfigSource {
     fn config(&self) -> Arc<ShareGroupConfig> {
         let mut config = ShareGroupConfig::with_overrides(&self.settings.share, &self.overrides);
         config.packs_ranges = self.packs_ranges;
+        config.has_default_letters = leaves_letters_to_broker(&self.overrides);
         Arc::new(config)
     }
 }

@@ -47,6 +47,11 @@ impl ShareBrokerConfig {
         }
     }
 
+    /// The topic for the letters of a group that has named none.
+    pub fn default_dead_letter_topic(&self, group: &str) -> String {
+        default_dead_letter_topic(self.config.get(DEAD_LETTER_PREFIX).unwrap_or_default(), group)
+    }
+
     /// Checks that dead letters may be written to the topic `name`, and returns it unless it is missing.
     ///
     /// # Errors
@@ -72,6 +77,19 @@ impl Default for ShareBrokerConfig {
     fn default() -> ShareBrokerConfig {
         ShareBrokerConfig::new(&BrokerConfig::default())
     }
+}
+
+/// The prefix and the group's name, as far as a topic's name can hold that.
+pub fn default_dead_letter_topic(prefix: &str, group: &str) -> String {
+    // Otherwise a client could have any topic created, by the name of its group.
+    let prefix = if prefix.is_empty() { "dlq." } else { prefix };
+    let plain = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '_' };
+    prefix.chars().chain(group.chars()).map(plain).take(249).collect()
+}
+
+/// Whether a group's own settings leave the choice of a dead-letter topic to the broker. An empty name turns letters off.
+pub fn leaves_letters_to_broker(own: &BTreeMap<String, String>) -> bool {
+    !own.contains_key(DEAD_LETTER_TOPIC)
 }
 
 /// The setting that a dead-letter topic must have at `true`.
@@ -170,6 +188,9 @@ pub struct ShareGroupConfig {
     pub is_read_committed: bool,
     /// The topic for rejected and exhausted records.
     pub dead_letter_topic: Option<String>,
+    /// Without that topic, whether records that no member has rejected get letters in the
+    /// [default one](default_dead_letter_topic).
+    pub has_default_letters: bool,
     /// Whether a dead letter has the record's key and value.
     pub copies_dead_records: bool,
     /// How released records wait.
@@ -230,6 +251,7 @@ impl ShareGroupConfig {
             },
             is_read_committed: text("share.isolation.level") == "read_committed",
             dead_letter_topic: optional(DEAD_LETTER_TOPIC),
+            has_default_letters: false,
             copies_dead_records: is_true("errors.deadletterqueue.copy.record.enable"),
             backoff_mode: match text("share.release.backoff.mode").as_str() {
                 "fixed" => BackoffMode::Fixed,

@@ -111,7 +111,7 @@ impl QueuePartition {
             ),
             (
                 status.invalid_due_times,
-                "no delay applies to",
+                "workers do not get",
                 "whose delay header holds no time in milliseconds since 1970 or in RFC 3339",
             ),
             (status.due_beyond_retention, "retention may remove", "before the due time"),

@@ -12,7 +12,7 @@ use std::{sync::Arc, time::Duration};
 use ottla_core::{
     acl::{Operation, ResourceType},
     record::{Codec, recompression::recompress},
-    share::{config::ShareGroupConfig, partition::LetterEnd},
+    share::{config::ShareGroupConfig, limits::RANGES_MAX, partition::LetterEnd},
 };
 use ottla_core::{
     env::Env,
@@ -83,8 +83,12 @@ async fn pass<E: Env>(queue: &Queue<E>) -> Result<Option<String>, Refusal> {
         let (runs, config) = queue.with(|active, _| {
             (active.machine.dead_letters(from, count_max), active.machine.config().clone())
         })?;
-        let Some(topic) = config.dead_letter_topic.as_deref().filter(|_| !runs.is_empty()) else { break };
-        match write(queue, &runs, topic, &config).await {
+        if runs.is_empty() {
+            break;
+        }
+        let default =
+            || queue.context.common.settings.latest().share.default_dead_letter_topic(&queue.key.group);
+        match write(queue, &runs, &config.dead_letter_topic.clone().unwrap_or_else(default), &config).await {
             Outcome::Written(end, missing) => {
                 queue.with(|active, _| {
                     for (offsets, how) in missing {
@@ -98,7 +102,15 @@ async fn pass<E: Env>(queue: &Queue<E>) -> Result<Option<String>, Refusal> {
             }
             Outcome::Split(count) => count_max = count / 2,
             Outcome::Passed(end, why) => (from, failure) = (end, failure.or(Some(why))),
-            Outcome::Failed(why) => return Ok(Some(why)),
+            Outcome::Failed(why) => {
+                queue.with(|active, _| {
+                    // Letters that the group has not asked for must not stop its deliveries.
+                    if config.dead_letter_topic.is_none() && active.machine.size() > RANGES_MAX / 2 {
+                        active.machine.end_dead_letters(from, end + -1, LetterEnd::Dropped);
+                    }
+                })?;
+                return Ok(Some(why));
+            }
         }
     }
     Ok(failure)
@@ -120,14 +132,16 @@ async fn write<E: Env>(
         let end = runs[runs.len() - 1].last + 1;
         return Outcome::Written(end, vec![(runs[0].first..end, LetterEnd::Dropped)]);
     }
-    if let Some(why) = denial(queue, topic, config) {
+    // Letters in the default topic have no copies, because its readers may not be those of the queue.
+    let is_chosen = config.dead_letter_topic.is_some();
+    if is_chosen && let Some(why) = denial(queue, topic, config) {
         return Outcome::Failed(why);
     }
-    let target = match Target::find(common, topic, queue.log.index).await {
+    let target = match Target::find(common, topic, queue.log.index, !is_chosen).await {
         Ok(target) => target,
         Err(why) => return Outcome::Failed(why),
     };
-    let mut letters = match compose(queue, runs, config.copies_dead_records).await {
+    let mut letters = match compose(queue, runs, is_chosen && config.copies_dead_records).await {
         Ok(letters) => letters,
         Err(code) => {
             let why = format!("The record at offset {} cannot be read: {code}.", runs[0].first);

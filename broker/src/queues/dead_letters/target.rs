@@ -43,7 +43,8 @@ pub(super) struct Target<'a> {
 }
 
 impl<'a> Target<'a> {
-    /// Finds the partition of the topic `name` for the letters of the partition `source`. Creates the topic if that is allowed.
+    /// Finds the partition of the topic `name` for the letters of the partition `source`. Creates the topic if that is allowed,
+    /// or if it is a group's default one.
     ///
     /// # Errors
     /// A sentence with the cause and the remedy.
@@ -51,10 +52,11 @@ impl<'a> Target<'a> {
         common: &Common<E>,
         name: &'a str,
         source: PartitionIndex,
+        is_default: bool,
     ) -> Result<Target<'a>, String> {
         let (settings, quorum) = (common.settings.latest(), &common.channel.quorum);
         let is_missing = settings.share.dead_letter_topic(&quorum.image(), name)?.is_none();
-        if is_missing && settings.share.creates_dead_letter_topics {
+        if is_missing && (is_default || settings.share.creates_dead_letter_topics) {
             create(common, name).await?;
         }
         let image = quorum.image();

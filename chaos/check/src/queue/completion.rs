@@ -65,6 +65,8 @@ pub struct Ending {
     pub letters: Vec<Letter>,
     /// Whether the group's offsets were reset.
     pub was_reset: bool,
+    /// The digests of the records whose due time is unreadable, each with that of its key and value.
+    pub unreadable_due_times: BTreeMap<u64, u64>,
 }
 
 struct Checker<'a> {
@@ -112,7 +114,10 @@ impl Checker<'_> {
         let may_have = |kind| self.deliveries(owed.place).filter(counts).any(|d| d.may_have(kind));
         if may_have(Kind::Accept) || self.lettered.contains(&owed.place) {
             None
-        } else if may_have(Kind::Reject) || self.may_be_exhausted(owed.place) {
+        } else if may_have(Kind::Reject)
+            || self.may_be_exhausted(owed.place)
+            || self.ending.unreadable_due_times.contains_key(&owed.digest)
+        {
             (self.rules.has_dead_letters && !self.rules.may_lose).then_some("it has no dead letter")
         } else if self.deliveries(owed.place).any(|delivery| counts(&delivery)) {
             Some("no worker has accepted or rejected it, and it had deliveries left")
@@ -144,7 +149,10 @@ impl Checker<'_> {
     fn wrong_letter(&self, letter: &Letter) -> Option<String> {
         let mut deliveries = self.deliveries(letter.place);
         let is_rejected = deliveries.clone().any(|delivery| delivery.may_have(Kind::Reject));
-        let why = if !is_rejected && !self.may_be_exhausted(letter.place) {
+        let mut unreadable = self.ending.unreadable_due_times.values();
+        let may_lack_time = unreadable.any(|own| letter.contents.is_none_or(|copy| copy == *own));
+        let is_refused = may_lack_time && (self.ending.was_reset || deliveries.clone().next().is_none());
+        let why = if !is_rejected && !is_refused && !self.may_be_exhausted(letter.place) {
             "which nobody has rejected, and which had deliveries left"
         } else if deliveries.any(|delivery| letter.contents.is_some_and(|copy| copy != delivery.contents)) {
             "with another key or value than was delivered"

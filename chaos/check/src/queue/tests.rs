@@ -107,6 +107,20 @@ fn a_finished_record_needs_an_acceptance_a_letter_or_its_limit() {
 }
 
 #[test]
+fn a_record_without_a_readable_due_time_needs_only_its_letter() {
+    let evidence = Evidence { started: [(0, ms(0))].into(), finished: [OWED].into(), ..Evidence::default() };
+    let check = |contents: Option<u64>| {
+        let letters =
+            Vec::from_iter(contents.map(|contents| Letter { place: OWED.place, contents: Some(contents) }));
+        let ending = Ending { letters, unreadable_due_times: [(OWED.digest, 7)].into(), ..Ending::default() };
+        completion::check(&[], &evidence, &ending, &RULES).concat()
+    };
+    assert_eq!(check(Some(7)), "");
+    assert!(check(Some(8)).starts_with("WRONG LETTER"));
+    assert!(check(None).starts_with("UNPROCESSED"));
+}
+
+#[test]
 fn the_final_position_is_recounted() {
     let second = Owed { place: Place { partition: 0, offset: 1 }, digest: 0 };
     let history = [delivery(0, 1, &[(Kind::Accept, 50)])];
@@ -119,7 +133,13 @@ fn the_final_position_is_recounted() {
         };
         let position = Position { start: Some(start), lag, end: 2..=2, removed: removed.unwrap_or(0) };
         let records = if gone.is_some() { Vec::new() } else { vec![OWED, second] };
-        let ending = Ending { positions: [(0, position)].into(), records, letters: Vec::new(), was_reset };
+        let ending = Ending {
+            unreadable_due_times: Default::default(),
+            positions: [(0, position)].into(),
+            records,
+            letters: Vec::new(),
+            was_reset,
+        };
         ids(check_completion(&history, &evidence, &ending, &RULES))
     };
     assert_eq!(check(0, Some(1), None, false), "");

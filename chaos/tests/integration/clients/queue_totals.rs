@@ -51,7 +51,7 @@ fn totals_survive_a_failover_and_a_drop_is_reported_once() {
     simulate(1, 0, |world| async move {
         let setup = Setup {
             broker: &[("group.share.min.delivery.count.limit", "1")],
-            group: &[("share.delivery.count.limit", "1")],
+            group: &[("share.delivery.count.limit", "1"), ("errors.deadletterqueue.topic.name", "")],
             ..Setup::default()
         };
         let site = Site::start(world, setup).await;
@@ -152,12 +152,39 @@ fn a_delivery_counts_only_if_it_may_have_reached_the_application() {
 }
 
 #[test]
+fn a_group_without_a_letter_topic_drops_only_what_is_rejected() {
+    simulate(1, 0, |world| async move {
+        let setup = Setup {
+            broker: &[("group.share.min.delivery.count.limit", "1")],
+            group: &[("share.delivery.count.limit", "1"), ("ottla.share.delay.header", "due")],
+            ..Setup::default()
+        };
+        let site = Site::start(world, setup).await;
+        site.produce(2).await;
+        produce(&site, &["1798761599"]).await;
+        for (offset, kind) in (0..).zip([REJECT, RELEASE]) {
+            let (mut worker, _) = site.fetched("one", 10).await;
+            assert_eq!(worker.acknowledge(&[(offset, offset, kind)]).await, 0);
+        }
+        site.sleep(10).await;
+        site.status().await;
+        site.sleep(10).await;
+        let totals = site.status().await.totals.unwrap();
+        assert_eq!(
+            [totals.rejected, totals.dead_lettered, totals.exhausted, totals.unfinished],
+            [1, 2, 0, 0]
+        );
+        assert_eq!(causes(&site, "queue-dropped").await, "");
+    });
+}
+
+#[test]
 fn a_delayed_job_hides_no_backlog_and_a_duration_is_reported() {
     simulate(6, 0, |world| async move {
         let site =
             Site::start(world, Setup { group: &[("ottla.share.delay.header", "due")], ..Setup::default() })
                 .await;
-        produce(&site, &["2999-01-01T00:00:00Z", "60000"]).await;
+        produce(&site, &["2999-01-01T00:00:00Z", "0", "60000"]).await;
         site.sleep(15).await;
         let status = site.status().await;
         assert!(

@@ -301,7 +301,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Topics, "Whether topics can be deleted. With `false`, every request to delete one is rejected."),
     row("early.start.listeners", List, None, Any, false),
     row("errors.deadletterqueue.auto.create.topics.enable", Boolean, Some("false"), Any, true)
-        .effect(Queues, "Whether the broker creates a share group's dead-letter topic if it is missing."),
+        .effect(Queues, "Whether the broker creates the dead-letter topic that a share group names, if it is missing."),
     row("errors.deadletterqueue.topic.name.prefix", String, Some("dlq."), Any, true)
         .effect(Queues, "The prefix that the name of a share group's dead-letter topic must have. If it is empty, any name is \
             allowed."),
@@ -360,7 +360,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
     row("group.share.assignors", List, Some("simple"), Any, false),
     row("group.share.delivery.count.limit", Int, Some("5"), Between(2, 10), false)
         .effect(Queues, "The maximum number of deliveries of a record. After the last one, the record is archived, with a dead \
-            letter if the group has a topic for them."),
+            letter unless those are turned off."),
     row("group.share.heartbeat.interval.ms", Int, Some("5000"), AtLeast(1), false)
         .effect(Queues, "How often the members of a share group send a heartbeat."),
     row("group.share.max.assignment.interval.ms", Int, Some("15000"), AtLeast(0), false)

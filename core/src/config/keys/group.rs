@@ -19,8 +19,9 @@ pub(in crate::config) const KAFKA: &[Key] = &[
             where the record is."),
     topic("errors.deadletterqueue.topic.name", String, "", Any, &[])
         .effect(Queues, "The topic that gets a dead letter for each record that was rejected or has reached the delivery \
-            limit. The name must begin with the broker's `errors.deadletterqueue.topic.name.prefix`. If it is empty, there are no \
-            dead letters."),
+            limit. The name must begin with the broker's `errors.deadletterqueue.topic.name.prefix`. Without the setting, a \
+            record that was not rejected gets a letter without a copy in the topic with that prefix and the group's name. If it is set \
+            to be empty, there are no dead letters."),
     topic("share.assignment.interval.ms", Int, "1000", AtLeast(0), &["group.share.assignment.interval.ms"])
         .effect(Queues, "In a share group, the minimum time between two computations of the assignment."),
     topic("share.auto.offset.reset", String, "latest", Any, &[])
@@ -28,7 +29,7 @@ pub(in crate::config) const KAFKA: &[Key] = &[
             such as `by_duration:PT12H`."),
     topic("share.delivery.count.limit", Int, "5", AtLeast(1), &["group.share.delivery.count.limit"])
         .effect(Queues, "The maximum number of deliveries of a record. After the last one, the record is archived, with a dead \
-            letter if the group has a topic for them. The brokers allow 2 to 10, unless `group.share.min.delivery.count.limit` \
+            letter unless those are turned off. The brokers allow 2 to 10, unless `group.share.min.delivery.count.limit` \
             and `group.share.max.delivery.count.limit` say otherwise."),
     topic("share.heartbeat.interval.ms", Int, "5000", AtLeast(1), &["group.share.heartbeat.interval.ms"])
         .effect(Queues, "How often the members of a share group send a heartbeat."),

@@ -31,7 +31,8 @@ impl Admission {
         let locks = locks_max - window.index().locked_records;
         let may_wait = config.delay_header.is_some()
             || config.backoff_mode != BackoffMode::Off
-            || config.dead_letter_topic.is_some();
+            || config.dead_letter_topic.is_some()
+            || !window.index().letters.is_empty();
         let (records, new_below) = if may_wait {
             // A record that waits pins the start, so a bound on the window would stop all others.
             (locks, Offset(i64::MAX))

@@ -16,7 +16,7 @@ pub struct DeadLetters {
     pub last: Offset,
     /// How often each was delivered.
     pub delivery_count: i16,
-    /// The cause is not stored. After a load it is `Exhausted` if the count has reached the limit.
+    /// The cause is not stored. After a load it follows from the count.
     pub cause: Cause,
 }
 
@@ -81,7 +81,7 @@ impl SharePartition {
 
     /// Archives the records that wait for a dead letter, if the group no longer has a dead-letter topic.
     pub(super) fn drop_unwanted_dead_letters(&mut self) {
-        if self.config.dead_letter_topic.is_none() {
+        if self.config.dead_letter_topic.is_none() && !self.config.has_default_letters {
             for letters in self.dead_letters(self.window.start(), usize::MAX) {
                 self.counters.letters_dropped += (letters.last - letters.first + 1) as u64;
                 self.finish(letters.first, letters.last + 1, DeliveryState::Archived, letters.delivery_count);

@@ -43,6 +43,9 @@ pub struct FetchRules {
     pub only_looks: bool,
 }
 
+/// Stands for a due time that cannot be read. Its record gets a dead letter instead of a delivery.
+pub const INVALID_DUE_TIME: Timestamp = Timestamp(i64::MAX);
+
 /// A batch that the driver has read from the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogBatch {

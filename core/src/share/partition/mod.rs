@@ -30,7 +30,7 @@ use std::{sync::Arc, time::Duration};
 pub use self::{
     acknowledgements::{AcknowledgeType, Acknowledgement, CONFIRM, CONFIRMING_MODE, HAND_BACK},
     dead_letters::{DeadLetters, LetterEnd},
-    fetch::{AcquireMode, Acquired, Contents, Fetch, FetchRules, LogBatch},
+    fetch::{AcquireMode, Acquired, Contents, Fetch, FetchRules, INVALID_DUE_TIME, LogBatch},
     range::Cause,
     status::{Counters, Status},
     writes::WriteId,
@@ -136,7 +136,11 @@ impl SharePartition {
             }
             DeliveryState::Archiving => {
                 let is_exhausted = self.config.delivery_count_limit <= delivery_count;
-                let cause = if is_exhausted { Cause::Exhausted } else { Cause::Rejected };
+                let cause = match delivery_count {
+                    0 => Cause::InvalidDueTime,
+                    _ if is_exhausted => Cause::Exhausted,
+                    _ => Cause::Rejected,
+                };
                 let write = None;
                 planted!("share/archiving-not-resumed": write = Some(WriteId(u64::MAX)));
                 Range { end, state: State::Archiving { cause, write }, delivery_count, bundle: None }
@@ -274,6 +278,7 @@ impl SharePartition {
             Action::Delay { first_due, last_due } => {
                 self.window.set(first, Range::plain(end, State::Delayed { first_due, last_due }));
             }
+            Action::Refuse => self.give_up(first, Range::plain(end, State::Available), Cause::InvalidDueTime),
             Action::Archive { is_compacted } => {
                 let count =
                     if is_compacted { &mut self.counters.compacted } else { &mut self.counters.without_job };
@@ -556,10 +561,12 @@ impl SharePartition {
     /// Ends the deliveries of records that were not processed.
     fn give_up(&mut self, first: Offset, range: Range, cause: Cause) {
         let Range { end, delivery_count, .. } = range;
-        if self.config.dead_letter_topic.is_none() {
+        let has_default_letter = self.config.has_default_letters && cause != Cause::Rejected;
+        if self.config.dead_letter_topic.is_none() && !has_default_letter {
             let count = match cause {
                 Cause::Rejected => &mut self.counters.rejected_without_letter,
                 Cause::Exhausted => &mut self.counters.exhausted_without_letter,
+                Cause::InvalidDueTime => &mut self.counters.letters_dropped,
             };
             *count += (end - first) as u64;
             return self.finish(first, end, DeliveryState::Archived, delivery_count);

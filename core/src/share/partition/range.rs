@@ -14,6 +14,8 @@ pub enum Cause {
     Rejected,
     /// Its last permitted delivery has failed.
     Exhausted,
+    /// Its delay header holds no time, so it was never delivered.
+    InvalidDueTime,
 }
 
 impl Cause {
@@ -22,6 +24,9 @@ impl Cause {
         match self {
             Cause::Rejected => "Offset rejected by client.",
             Cause::Exhausted => "Offset delivery count exceeded the threshold.",
+            Cause::InvalidDueTime => {
+                "The delay header holds no time in milliseconds since 1970 or in RFC 3339."
+            }
         }
     }
 }

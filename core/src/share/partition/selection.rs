@@ -3,7 +3,7 @@
 use super::fetch::FetchRules;
 use super::{
     admission::Admission,
-    fetch::{AcquireMode, Contents, Fetch, LogBatch},
+    fetch::{AcquireMode, Contents, Fetch, INVALID_DUE_TIME, LogBatch},
     narrowing::Narrowing,
     range::{Bundle, State},
     window::Window,
@@ -39,6 +39,8 @@ pub(super) enum Action {
     Archive {
         is_compacted: bool,
     },
+    /// The due time cannot be read.
+    Refuse,
 }
 
 /// Offsets of one batch that are in one ready range, or beyond the window.
@@ -175,6 +177,10 @@ impl<'a> Selection<'a> {
             let later = &batch.due[batch.due.partition_point(|(offset, _)| *offset < piece.first)..];
             let mut inside = later.iter().take_while(|(offset, _)| *offset < piece.end);
             match inside.find(|(_, due)| self.wall < *due) {
+                Some(&(offset, INVALID_DUE_TIME)) if offset == piece.first => {
+                    self.push(&piece, offset + 1, Action::Refuse);
+                    return Some(());
+                }
                 Some(&(offset, due)) if offset == piece.first => {
                     let (end, last_due) = piece.delayed.unwrap_or((offset + 1, due));
                     self.push(&piece, end, Action::Delay { first_due: due, last_due: last_due.max(due) });

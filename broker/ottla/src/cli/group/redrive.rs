@@ -16,7 +16,7 @@ pub(super) struct RedriveArguments {
     /// The share group's name.
     #[arg(add = complete::groups())]
     name: String,
-    /// The topic of the dead letters (default: the group's errors.deadletterqueue.topic.name).
+    /// The topic of the dead letters (default: the group's errors.deadletterqueue.topic.name, or dlq.GROUP).
     #[arg(long, value_name = "TOPIC", add = complete::topics())]
     from: Option<String>,
     /// Sends the records to this topic instead of their own, which may have been deleted or recreated.
@@ -90,11 +90,15 @@ async fn dead_letter_topic(
         return Ok(topic.clone());
     }
     let setting = client.group_configs(name).await?.into_iter().find(|entry| entry.name == TOPIC_SETTING);
-    match setting.and_then(|entry| entry.value).filter(|topic| !topic.is_empty()) {
-        Some(topic) => Ok(topic.to_string()),
-        None => {
-            Err(format!("{name} has no dead-letter topic ({TOPIC_SETTING}): name one with --from").into())
-        }
+    if let Some(topic) = setting.and_then(|entry| entry.value).filter(|topic| !topic.is_empty()) {
+        return Ok(topic.to_string());
+    }
+    let default = ottla_core::share::config::default_dead_letter_topic("dlq.", name);
+    let topics = client.describe_topics(None).await?.topics;
+    if topics.iter().any(|topic| topic.name.as_deref() == Some(&*default)) {
+        Ok(default)
+    } else {
+        Err(format!("{name} has no dead-letter topic ({TOPIC_SETTING}): name one with --from").into())
     }
 }
 

@@ -32,7 +32,9 @@ pub(crate) async fn read(
 ) -> Result<Final, String> {
     let client = Client::new(env.clone(), to.client_config());
     let unreadable = |e: ClientError| format!("UNREADABLE: the state of the share group: {e}");
-    let mut ending = Ending { was_reset: queue.board().reset_to.is_some(), ..Ending::default() };
+    let unreadable_due_times = queue.board().unreadable_due_times.clone();
+    let mut ending =
+        Ending { was_reset: queue.board().reset_to.is_some(), unreadable_due_times, ..Ending::default() };
     for partition in 0..queue.partitions {
         let found = client.retry_for(PATIENCE, || position(&client, GROUP, partition)).await;
         let mut found = found.map_err(unreadable)?;

@@ -13,7 +13,7 @@ use std::{
 
 use bytes::Bytes;
 use ottla_chaos_check::{log::digest, queue::Delivery};
-use ottla_client::consumer::ConsumerRecord;
+use ottla_client::{consumer::ConsumerRecord, producer::ProducerRecord};
 use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 use parking_lot::{Mutex, MutexGuard};
@@ -26,6 +26,7 @@ pub(crate) const GROUP: &str = "workers";
 const IDLE_GROUP: &str = "idle";
 const DEAD_LETTER_TOPIC: &str = "dlq.shared";
 const DUE_HEADER: &str = "due";
+const NO_TIME: &str = "soon";
 const DAY_MS: u64 = 86_400_000;
 /// How long a client waits before it tries or looks again.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -50,6 +51,8 @@ pub(crate) struct Board {
     has_idle_group: bool,
     /// Due times are binding before this time: no clock has jumped, and the operator has not turned delays off.
     delays_until: Duration,
+    /// As in [`Ending`](ottla_chaos_check::queue::Ending).
+    unreadable_due_times: BTreeMap<u64, u64>,
     /// The faults are over, and the workers accept every record.
     pub(crate) is_draining: bool,
     /// The operator's verdict on the draining.
@@ -96,11 +99,19 @@ impl Queue {
         } else if self.plan.delay_ms == 0 || !happens(env, 4) {
             return None;
         } else if happens(env, 20) {
-            "soon".to_owned()
+            NO_TIME.to_owned()
         } else {
             after(env.random_u64() % self.plan.delay_ms)
         };
         Some((Bytes::from_static(DUE_HEADER.as_bytes()), Some(value.into())))
+    }
+
+    /// Notes a new record, which has this digest.
+    pub(crate) fn note_record(&self, record: &ProducerRecord, whole: u64) {
+        if record.headers.iter().any(|(_, value)| value.as_deref() == Some(NO_TIME.as_bytes())) {
+            let contents = digest(record.key.as_deref(), record.value.as_deref(), std::iter::empty());
+            self.board().unreadable_due_times.insert(whole, contents);
+        }
     }
 }
 

@@ -60,7 +60,9 @@ fn group_settings(plan: &QueuePlan) -> Vec<(&'static str, String)> {
     ];
     all.extend(plan.read_committed.then(|| ("share.isolation.level", "read_committed".to_owned())));
     all.extend(plan.has_delays().then(|| (DELAY_SETTING, DUE_HEADER.to_owned())));
-    if plan.dead_letters != DeadLetters::Off {
+    if plan.dead_letters == DeadLetters::Off {
+        all.push(("errors.deadletterqueue.topic.name", String::new()));
+    } else {
         all.push(("errors.deadletterqueue.topic.name", DEAD_LETTER_TOPIC.to_owned()));
         all.push(("errors.deadletterqueue.copy.record.enable", "true".to_owned()));
     }

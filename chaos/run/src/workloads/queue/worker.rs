@@ -135,7 +135,8 @@ impl Worker {
         let age = |time: Mono| self.env.now().since(time);
         let error = age(record.requested_at) / 1_000 + Duration::from_micros(10);
         let leader_wall_ms = world.true_wall_ms() + world.clock_error_ms(&name(leader));
-        let due_ms = header(record, DUE_HEADER).and_then(|due| due.parse::<i64>().ok());
+        // A record without a readable time is never due.
+        let due_ms = header(record, DUE_HEADER).map(|due| due.parse().unwrap_or(i64::MAX));
         let (offset, digest) = (record.offset, digest_of(record));
         let response = match self.queue.plan.read_committed {
             true => Response::Consumed { after: None, offset, digest },

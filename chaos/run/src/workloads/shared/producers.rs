@@ -87,6 +87,7 @@ impl Source {
         };
         let headers = record.headers.iter().map(|(name, value)| (&name[..], value.as_deref()));
         let digest = digest(record.key.as_deref(), record.value.as_deref(), headers);
+        self.queue.iter().for_each(|queue| queue.note_record(&record, digest));
         let expected = Expected { digest, timestamp: record.timestamp.filter(|_| !plan.append_time) };
         (record, expected)
     }
