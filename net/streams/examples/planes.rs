@@ -29,7 +29,7 @@ fn main() -> ExitCode {
         .to(format!("{id}_joined"));
     flights
         .key_by(|_, flight| column(flight, CARRIER))
-        .windowed(Windows::tumbling(Duration::from_secs(3_600)).final_results())
+        .windowed(Windows::tumbling(Duration::from_secs(3_600)).grace(Duration::ZERO).final_results())
         .count("hourly")
         .updates()
         .map(|hour, count| {

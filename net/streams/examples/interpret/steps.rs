@@ -137,9 +137,9 @@ impl Step<'_> {
                 }
             };
         }
-        let hopping = self
-            .time("window_ms")
-            .map(|size| Windows::hopping(size, self.time("advance_ms").unwrap_or(size)));
+        let hopping = self.time("window_ms").map(|size| {
+            Windows::hopping(size, self.time("advance_ms").unwrap_or(size)).grace(Duration::ZERO)
+        });
         match (
             hopping.or(self.time("sliding_ms").map(Windows::sliding)),
             self.time("session_ms").map(Sessions::with_gap),

@@ -8,6 +8,7 @@ use serde::de::{self, DeserializeOwned, DeserializeSeed, Visitor, value::StrDese
 #[derive(Debug)]
 enum Asked {
     Kind(&'static str),
+    Items(&'static str),
     Struct(&'static [&'static str]),
     Enum(&'static [&'static str]),
 }
@@ -15,7 +16,7 @@ enum Asked {
 impl fmt::Display for Asked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Asked::Kind(kind) => kind,
+            Asked::Kind(kind) | Asked::Items(kind) => kind,
             Asked::Struct(_) => "struct",
             Asked::Enum(_) => "enum",
         })
@@ -30,8 +31,33 @@ impl de::Error for Asked {
     }
 }
 
-/// Reports what the type asks for, or what the field with this name does.
-struct Probe(Option<&'static str>);
+/// How deep types are described. Only one that contains itself without a struct or an enum gets there.
+const DEPTH_MAX: usize = 32;
+
+/// A way into a type.
+#[derive(Clone, Copy)]
+enum Step {
+    /// A field or a variant.
+    Member(&'static str),
+    /// The items of a list, or the values of a map.
+    Item,
+}
+
+/// Reports what the type at the end of a path asks for.
+struct Probe<'a>(&'a [Step]);
+
+impl<'a> Probe<'a> {
+    fn member(&self) -> Result<StrDeserializer<'static, Asked>, Asked> {
+        match self.0.first() {
+            Some(Step::Member(name)) => Ok(StrDeserializer::new(name)),
+            _ => Err(Asked::Kind("value")),
+        }
+    }
+
+    fn inner(&self) -> Probe<'a> {
+        Probe(&self.0[1..])
+    }
+}
 
 macro_rules! kinds {
     ($($kind:literal: $($method:ident($($argument:ty),*))*;)*) => {$($(
@@ -41,7 +67,7 @@ macro_rules! kinds {
     )*)*};
 }
 
-impl<'de> de::Deserializer<'de> for Probe {
+impl<'de> de::Deserializer<'de> for Probe<'_> {
     type Error = Asked;
 
     kinds!(
@@ -51,10 +77,16 @@ impl<'de> de::Deserializer<'de> for Probe {
             deserialize_u8() deserialize_u16() deserialize_u32() deserialize_u64() deserialize_u128();
         "float": deserialize_f32() deserialize_f64();
         "string": deserialize_char() deserialize_str() deserialize_string() deserialize_identifier();
-        "list": deserialize_seq() deserialize_bytes() deserialize_byte_buf() deserialize_tuple(usize)
-            deserialize_tuple_struct(&'static str, usize);
-        "map": deserialize_map();
+        "list": deserialize_bytes() deserialize_byte_buf() deserialize_tuple(usize) deserialize_tuple_struct(&'static str, usize);
     );
+
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Asked> {
+        if self.0.is_empty() { Err(Asked::Items("list")) } else { visitor.visit_seq(self) }
+    }
+
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Asked> {
+        if self.0.is_empty() { Err(Asked::Items("map")) } else { visitor.visit_map(self) }
+    }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Asked> {
         visitor.visit_some(self)
@@ -74,42 +106,155 @@ impl<'de> de::Deserializer<'de> for Probe {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Asked> {
-        if self.0.is_some() { visitor.visit_map(self) } else { Err(Asked::Struct(fields)) }
+        if self.0.is_empty() { Err(Asked::Struct(fields)) } else { visitor.visit_map(self) }
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _: &'static str,
         variants: &'static [&'static str],
-        _: V,
+        visitor: V,
     ) -> Result<V::Value, Asked> {
-        Err(Asked::Enum(variants))
+        if self.0.is_empty() { Err(Asked::Enum(variants)) } else { visitor.visit_enum(self) }
     }
 }
 
-impl<'de> de::MapAccess<'de> for Probe {
+impl<'de> de::MapAccess<'de> for Probe<'_> {
     type Error = Asked;
 
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Asked> {
-        self.0.take().map(|field| seed.deserialize(StrDeserializer::new(field))).transpose()
+        seed.deserialize(self.member()?).map(Some)
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Asked> {
-        seed.deserialize(Probe(None))
+        seed.deserialize(self.inner())
+    }
+
+    /// A map's key may have any type, so none can be made up.
+    fn next_entry_seed<K: DeserializeSeed<'de>, V: DeserializeSeed<'de>>(
+        &mut self,
+        _: K,
+        seed: V,
+    ) -> Result<Option<(K::Value, V::Value)>, Asked> {
+        seed.deserialize(self.inner()).and(Err(Asked::Kind("value")))
     }
 }
 
-/// Such as `integer`, `struct {name: string, count: integer}` or `enum {Open, Closed}`. Nested types are not described further.
-pub(super) fn of<T: DeserializeOwned>() -> String {
-    let ask = |field| T::deserialize(Probe(field)).err().unwrap_or(Asked::Kind("value"));
-    let plain = |name: &str| name.replace(['{', '}', ','], "_");
-    let (asked, mut members) = (ask(None), Vec::new());
-    match asked {
-        Asked::Kind(kind) => return kind.into(),
-        Asked::Struct(fields) => {
-            members.extend(fields.iter().map(|field| format!("{}: {}", plain(field), ask(Some(field)))))
-        }
-        Asked::Enum(variants) => members.extend(variants.iter().map(|variant| plain(variant))),
+impl<'de> de::SeqAccess<'de> for Probe<'_> {
+    type Error = Asked;
+
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Asked> {
+        seed.deserialize(self.inner()).and(Err(Asked::Kind("value")))
     }
-    format!("{asked} {{{}}}", members.join(", "))
+}
+
+impl<'de> de::EnumAccess<'de> for Probe<'_> {
+    type Error = Asked;
+    type Variant = Self;
+
+    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Asked> {
+        Ok((seed.deserialize(self.member()?)?, self.inner()))
+    }
+}
+
+impl<'de> de::VariantAccess<'de> for Probe<'_> {
+    type Error = Asked;
+
+    fn unit_variant(self) -> Result<(), Asked> {
+        Err(Asked::Kind("unit"))
+    }
+
+    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Asked> {
+        seed.deserialize(self)
+    }
+
+    fn tuple_variant<V: Visitor<'de>>(self, _: usize, _: V) -> Result<V::Value, Asked> {
+        Err(Asked::Kind("list"))
+    }
+
+    fn struct_variant<V: Visitor<'de>>(
+        self,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Asked> {
+        de::Deserializer::deserialize_struct(self, "", fields, visitor)
+    }
+}
+
+struct Description<'a> {
+    ask: &'a dyn Fn(&[Step]) -> Asked,
+    path: Vec<Step>,
+    /// The members of the structs and enums on the path. One that contains itself is described once.
+    outer: Vec<&'static [&'static str]>,
+    members: Vec<String>,
+}
+
+impl Description<'_> {
+    /// Adds the members of the type at the end of the path, which has asked for this.
+    fn add(&mut self, label: &str, asked: &Asked) {
+        let (steps, names) = match *asked {
+            Asked::Items(_) if self.path.len() < DEPTH_MAX => (vec![Step::Item], &[][..]),
+            Asked::Struct(names) | Asked::Enum(names) if !self.outer.contains(&names) => {
+                (names.iter().map(|name| Step::Member(name)).collect(), names)
+            }
+            _ => return,
+        };
+        self.outer.push(names);
+        for step in steps {
+            self.path.push(step);
+            let own = match step {
+                Step::Member(name) => format!("{label}{}", name.replace(['{', '}', ','], "_")),
+                Step::Item => format!("{label}*"),
+            };
+            let inner = (self.ask)(&self.path);
+            match (asked, &inner) {
+                (Asked::Enum(_), Asked::Kind("unit")) => self.members.push(own.clone()),
+                (Asked::Enum(_), _) => self.members.extend([own.clone(), format!("{own}/: {inner}")]),
+                _ => self.members.push(format!("{own}: {inner}")),
+            }
+            self.add(&format!("{own}/"), &inner);
+            self.path.pop();
+        }
+        self.outer.pop();
+    }
+}
+
+/// Such as `integer`, `enum {Open, Closed}` or `struct {name: string, items: list, items/*: struct, items/*/count: integer}`.
+pub(super) fn of<T: DeserializeOwned>() -> String {
+    let ask = |path: &[Step]| T::deserialize(Probe(path)).err().unwrap_or(Asked::Kind("value"));
+    let asked = ask(&[]);
+    if let Asked::Kind(kind) = asked {
+        return kind.into();
+    }
+    let mut description = Description { ask: &ask, path: Vec::new(), outer: Vec::new(), members: Vec::new() };
+    description.add("", &asked);
+    format!("{asked} {{{}}}", description.members.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use serde::{Deserialize, Serialize};
+
+    #[derive(Serialize, Deserialize)]
+    enum State {
+        Open,
+        Paid { cents: u64 },
+    }
+
+    #[derive(Serialize, Deserialize)]
+    struct Order {
+        states: BTreeMap<u8, State>,
+        parts: Vec<Order>,
+    }
+
+    #[test]
+    fn all_levels_are_described() {
+        assert_eq!(
+            super::of::<Order>(),
+            "struct {states: map, states/*: enum, states/*/Open, states/*/Paid, states/*/Paid/: struct, \
+             states/*/Paid/cents: integer, parts: list, parts/*: struct}"
+        );
+    }
 }

@@ -29,6 +29,7 @@ pub struct JoinWindow {
     before: i64,
     after: i64,
     grace: i64,
+    has_chosen_grace: bool,
 }
 
 impl JoinWindow {
@@ -39,12 +40,12 @@ impl JoinWindow {
 
     /// The other stream's record may be `before` earlier, or `after` later.
     pub fn new(before: Duration, after: Duration) -> JoinWindow {
-        JoinWindow { before: millis(before), after: millis(after), grace: 0 }
+        JoinWindow { before: millis(before), after: millis(after), grace: 0, has_chosen_grace: false }
     }
 
-    /// How long to wait for records that arrive out of order. Default: 0.
+    /// How long to wait for records that arrive out of order. Later ones miss their matches, so it has no default.
     pub fn grace(self, grace: Duration) -> JoinWindow {
-        JoinWindow { grace: millis(grace), ..self }
+        JoinWindow { grace: millis(grace), has_chosen_grace: true, ..self }
     }
 
     fn retention(self) -> i64 {
@@ -131,7 +132,10 @@ impl<'b, K: Data, V: Data> Stream<'b, K, V> {
         let store = |part: &str, definition| {
             builder.store(&format!("{name}-{part}"), Layout::Internal, definition, joined.node)
         };
-        let JoinWindow { before, after, grace } = window;
+        let JoinWindow { before, after, grace, has_chosen_grace } = window;
+        if !has_chosen_grace {
+            builder.refuse(format!("the windows of {name} {}", super::windows::NO_GRACE));
+        }
         let kind = format!(
             "a side of a join from {before} ms before to {after} ms after with a grace period of {grace} ms"
         );

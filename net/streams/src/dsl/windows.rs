@@ -20,6 +20,10 @@ use crate::{
 /// The most windows that one record may be in.
 pub(super) const OVERLAP_MAX: i64 = 10_000;
 
+/// What windows lack if no grace period was chosen.
+pub(super) const NO_GRACE: &str = "need a grace period, after which records that are out of order are dropped: call grace(), \
+    with Duration::ZERO if the input is in order";
+
 /// The clock of the latest window that was stored: its start, or a session's end.
 pub(super) const NEWEST: usize = 1;
 /// The clock of the latest end up to which windows were closed, and their final results emitted.
@@ -36,6 +40,7 @@ pub(crate) enum Shape {
 pub(super) struct Spec {
     pub(super) shape: Shape,
     pub(super) grace: i64,
+    has_chosen_grace: bool,
     pub(super) retention: Option<i64>,
     pub(super) is_final: bool,
 }
@@ -52,7 +57,7 @@ pub struct Windows(pub(super) Spec);
 pub struct Sessions(pub(super) Spec);
 
 fn spec(shape: Shape) -> Spec {
-    Spec { shape, grace: 0, retention: None, is_final: false }
+    Spec { shape, grace: 0, has_chosen_grace: false, retention: None, is_final: false }
 }
 
 impl Windows {
@@ -82,9 +87,9 @@ impl Sessions {
 macro_rules! options {
     ($($kind:ident),*) => {$(
         impl $kind {
-            /// How long a window takes records that arrive out of order. Default: 0.
+            /// How long a window takes records that arrive out of order. Later ones are dropped, so it has no default.
             pub fn grace(self, grace: Duration) -> $kind {
-                $kind(Spec { grace: millis(grace), ..self.0 })
+                $kind(Spec { grace: millis(grace), has_chosen_grace: true, ..self.0 })
             }
 
             /// How long windows can be queried, in record time. Default: as long as they can change.
@@ -125,7 +130,7 @@ impl Spec {
                 "need a retention of at least {} ms, for which they can change",
                 self.least_retention()
             )),
-            _ => None,
+            _ => (!self.has_chosen_grace).then(|| NO_GRACE.into()),
         }
     }
 

@@ -232,6 +232,7 @@ impl<E: Env> Worker<E> {
         unreadable
             .into_iter()
             .try_for_each(|error| self.unless_passing(error, "the committed offsets cannot be read"))?;
+        let mut unchecked = Vec::new();
         for task in self.tasks.values_mut().filter(|task| task.phase == Phase::Starting) {
             let of = |feed: &Feed| offsets.get(&feed.backlog.place)?.as_ref().ok();
             let Some(committed) = task.feeds[..task.inputs].iter().map(of).collect::<Option<Vec<_>>>() else {
@@ -242,7 +243,8 @@ impl<E: Env> Worker<E> {
             let mut progress = all.iter().flatten().next().cloned().unwrap_or(Progress::unknown());
             progress.is_exact &= all.iter().all(|other| *other == all[0]);
             planted!("streams/skips-the-changelog": progress = Progress { entries: Default::default(), is_exact: true, ..progress });
-            for (feed, (offset, _)) in task.feeds.iter_mut().zip(committed) {
+            for ((feed, (offset, _)), own) in task.feeds.iter_mut().zip(committed).zip(&all) {
+                feed.is_moved = *offset >= 0 && own.is_none();
                 feed.committed = Some(*offset).filter(|offset| 0 <= *offset);
                 feed.seek((*offset).max(0));
             }
@@ -252,7 +254,19 @@ impl<E: Env> Worker<E> {
             self.is_definition_changed |= super::definitions::has_changed(graph, task.id, &progress);
             self.partitioning.take_over(graph, task.id, all.iter().flatten().next());
             task.phase = Phase::Restoring(progress);
+            if task.feeds.iter().any(|feed| feed.is_moved) {
+                // Only the changelogs say how far the state has come, and not the task's file.
+                let stores = task
+                    .feeds
+                    .iter()
+                    .filter(|feed| feed.positions.is_empty() && feed.applied() > 0)
+                    .filter_map(Feed::store);
+                unchecked.extend(stores.map(|store| (task.id, store)));
+            }
             task.run_if_restored(&self.shared.topology.0, self.env.now());
+        }
+        for (id, store) in unchecked {
+            self.empty_store(id, store).await?;
         }
         Ok(())
     }

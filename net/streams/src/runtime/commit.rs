@@ -85,7 +85,11 @@ impl Task {
                 continue;
             }
             let batches = outbox.changelog(&feed.backlog.place);
-            let header = [(definitions::HEADER, Some(graph.stores[store].definition.as_bytes()))];
+            let positions = self.positions_header(feed.topic_id);
+            let header = [
+                (definitions::HEADER, Some(graph.stores[store].definition.as_bytes())),
+                (super::rewinds::HEADER, Some(positions.as_bytes())),
+            ];
             let mut headers = &header[..];
             let mut log = |key: &[u8], value: Option<&[u8]>, time: i64| {
                 let record = Outgoing { key: Some(key), value, time, headers, routed_by: None };
@@ -365,7 +369,10 @@ impl<E: Env> Worker<E> {
             (task.last_commit, task.has_committed) = (task.last_commit + 1, true);
             task.stores.iter_mut().for_each(Store::commit);
             let (inputs, changelogs) = task.feeds.split_at_mut(task.inputs);
-            inputs.iter_mut().for_each(|feed| feed.committed = Some(feed.backlog.position));
+            for feed in inputs {
+                feed.committed = Some(feed.backlog.position);
+                feed.is_moved = false;
+            }
             for feed in changelogs {
                 if let Some(end) = ends.get(&feed.backlog.place) {
                     feed.seek(*end);

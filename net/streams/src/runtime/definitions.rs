@@ -23,17 +23,33 @@ pub(super) fn has_changed(graph: &Graph, task: TaskId, progress: &Progress) -> b
 }
 
 /// Whether rows written under the old definition can be read under the new one. That may add fields and variants, which are the
-/// lists in braces.
+/// lists in braces. Definitions from release 0.3.0 have only the top level of a type.
 fn is_compatible(old: &str, new: &str) -> bool {
-    let [old, new] = [old, new].map(|text| text.split(['{', '}']).collect::<Vec<_>>());
-    let keeps_members = |old: &str, new: &str| {
-        old.split(", ").all(|member| member.is_empty() || new.split(", ").any(|kept| kept == member))
+    let with_braces = |text: &str| {
+        let add =
+            |text: String, kind: &&str| text.replace(kind, &format!("{kind} {{}}")).replace("{} {", "{");
+        ["JSON list", "JSON map"].iter().fold(text.to_owned(), add)
     };
-    // A key with another field has other bytes, and so is another key.
+    let texts = [old, new].map(with_braces);
+    let [old, new] = texts.each_ref().map(|text| text.split(['{', '}']).collect::<Vec<_>>());
     let values_from = old.iter().position(|part| part.contains(" and values of ")).unwrap_or(old.len());
     let matches = |(at, (old, new)): (usize, (&&str, &&str))| {
-        let is_enum = at % 2 == 1 && !new.contains(": ");
-        old == new || at % 2 == 1 && (values_from < at || is_enum) && keeps_members(old, new)
+        let has = |members: &str, member: &str| members.split(", ").any(|own| own == member);
+        let is_nested = |member: &str| member.contains(['/', '*']);
+        // A key with another field has other bytes, and so is another key.
+        let is_in_new_variant = |member: &str| {
+            member.match_indices('/').any(|(end, _)| has(new, &member[..end]) && !has(old, &member[..end]))
+        };
+        let may_be_added = |member: &str| {
+            values_from < at
+                || !member.contains(": ")
+                || is_nested(member) && !is_nested(old)
+                || is_in_new_variant(member)
+        };
+        old == new
+            || at % 2 == 1
+                && old.split(", ").all(|member| member.is_empty() || has(new, member))
+                && new.split(", ").all(|member| has(old, member) || may_be_added(member))
     };
     old.len() == new.len() && old.iter().zip(&new).enumerate().all(matches)
 }
@@ -69,6 +85,12 @@ mod tests {
         let (one, two) = ("JSON struct {a: integer}", "JSON struct {a: integer, b: float}");
         assert!(is_compatible(&table("string", one), &table("string", two)));
         assert!(is_compatible(&table("JSON enum {A}", "i64"), &table("JSON enum {B, A}", "i64")));
+        let nested = |kind: &str| format!("JSON struct {{a: struct, a/b: {kind}}}");
+        assert!(is_compatible(
+            &table("JSON struct {a: struct}", "JSON list"),
+            &table(&nested("float"), "JSON list {*: float}")
+        ));
+        assert!(!is_compatible(&table("string", &nested("integer")), &table("string", &nested("float"))));
         assert!(!is_compatible(&table("string", two), &table("string", one)));
         assert!(!is_compatible(&table("string", one), &table("string", "JSON struct {a: float}")));
         assert!(!is_compatible(&table(one, "i64"), &table(two, "i64")));

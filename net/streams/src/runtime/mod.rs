@@ -23,6 +23,7 @@ mod processing;
 mod progress;
 mod queries;
 mod restore;
+mod rewinds;
 mod sampling;
 mod snapshots;
 mod survey;

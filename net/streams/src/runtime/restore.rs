@@ -189,7 +189,7 @@ impl<E: Env> Worker<E> {
     }
 
     /// Has a store restored in full.
-    async fn empty_store(&mut self, id: TaskId, store: StoreId) -> Result<()> {
+    pub(super) async fn empty_store(&mut self, id: TaskId, store: StoreId) -> Result<()> {
         let (shared, wall) = (self.shared.clone(), self.env.wall().0);
         let task = self.tasks.get_mut(&id).expect("a task that is closed is not fetched");
         let name = &shared.topology.0.stores[store].name;
@@ -197,6 +197,7 @@ impl<E: Env> Worker<E> {
         task.stores[store] = Store::new();
         for feed in task.feeds.iter_mut().filter(|feed| feed.store() == Some(store)) {
             feed.seek(0);
+            feed.positions.clear();
             if let Some(tail) = &mut feed.tail {
                 tail.reset();
             }
@@ -262,10 +263,14 @@ impl<E: Env> Worker<E> {
                 }
                 let row = input.record.value.map(|value| Row { value, time: input.timestamp });
                 task.stores[store].restore(input.record.key.unwrap_or_default(), row);
-                if let Some((_, Some(text))) =
-                    input.record.headers().find(|(name, _)| *name == definitions::HEADER)
-                {
-                    feed.definition = Some(String::from_utf8_lossy(text).into_owned());
+                for (name, value) in input.record.headers() {
+                    match (name, value) {
+                        (definitions::HEADER, Some(text)) => {
+                            feed.definition = Some(String::from_utf8_lossy(text).into_owned())
+                        }
+                        (super::rewinds::HEADER, Some(text)) => feed.positions = text.into(),
+                        _ => {}
+                    }
                 }
                 (input.offset, action)
             })?;
@@ -282,6 +287,7 @@ impl<E: Env> Worker<E> {
         task.run_if_restored(&self.shared.topology.0, self.env.now());
         if task.phase == Phase::Running {
             task.check_definitions(&self.shared.topology.0, &self.shared.config)?;
+            task.require_no_rewind(&self.shared.config)?;
         }
         let has_offsets = task.feeds[..task.inputs].iter().any(|feed| feed.committed.is_some());
         if task.phase == Phase::Running

@@ -58,6 +58,10 @@ pub(super) struct Feed {
     pub(super) target: Option<i64>,
     /// For an input, the committed offset.
     pub(super) committed: Option<i64>,
+    /// For an input, whether a tool has set that.
+    pub(super) is_moved: bool,
+    /// For a changelog, the [positions](super::rewinds) of the last commit that was restored.
+    pub(super) positions: Vec<u8>,
     /// For a store, when its position was last at the end, by the wall clock.
     pub(super) current_at: i64,
     /// The time and the offset of the next record, once it has been looked at.
@@ -86,6 +90,8 @@ impl Feed {
             has_unstable: false,
             target: None,
             committed: None,
+            is_moved: false,
+            positions: Vec::new(),
             current_at: 0,
             next: None,
             barriers: Vec::new(),

@@ -31,7 +31,10 @@ fn sparse() -> impl Iterator<Item = Placed> {
 fn full_windows() -> Topology {
     let builder = Builder::new();
     let carriers = builder.stream::<String, String>("in").key_by(|_, carrier| carrier.clone());
-    let counts = carriers.windowed(Windows::tumbling(Duration::from_secs(100))).count("n").updates();
+    let counts = carriers
+        .windowed(Windows::tumbling(Duration::from_secs(100)).grace(Duration::ZERO))
+        .count("n")
+        .updates();
     counts
         .filter(|_, count| *count == 100)
         .map(|window, _| (window.key.clone(), window.start.to_string()))
@@ -72,7 +75,7 @@ fn a_join_with_a_rekeyed_stream_finds_every_pair() {
     site.create("right", 4);
     site.produce("right", sparse());
     let [left, right] = ["in", "right"].map(|topic| builder.stream::<String, String>(topic));
-    let window = JoinWindow::within(Duration::from_secs(1));
+    let window = JoinWindow::within(Duration::from_secs(1)).grace(Duration::ZERO);
     right
         .left_join(&left.key_by(|_, key| key.clone()), "j", window, |found, left| left.map(|_| found.clone()))
         .to("out");
@@ -108,7 +111,10 @@ fn time_waits_for_calls_behind_a_repartitioning() {
     let (site, builder) = (backlog(LENGTH, |_, n| format!("C{}", n % 4)), Builder::new());
     let carriers = builder.stream::<String, String>("in").key_by(|_, carrier| carrier.clone());
     let called = carriers.repartition("r", None).map_values_async("calls", calls(), slowly);
-    let counts = called.windowed(Windows::tumbling(Duration::from_secs(100))).count("n").updates();
+    let counts = called
+        .windowed(Windows::tumbling(Duration::from_secs(100)).grace(Duration::ZERO))
+        .count("n")
+        .updates();
     let full = counts.filter(|_, count| *count == 100);
     full.map(|window, _| (window.key.clone(), window.start.to_string())).to("out");
     assert_eq!(sorted(site.run_until(&builder.build().unwrap(), site.config("a"), 200)), all_windows());
@@ -120,7 +126,7 @@ fn windows_behind_a_left_join_wait_for_its_unmatched_records() {
     site.create("right", 4);
     site.produce("right", sparse());
     let [left, right] = ["in", "right"].map(|topic| builder.stream::<String, String>(topic));
-    let window = JoinWindow::within(Duration::from_secs(1));
+    let window = JoinWindow::within(Duration::from_secs(1)).grace(Duration::ZERO);
     let joined = left.key_by(|_, key| key.clone()).left_join(&right, "j", window, |left, _| left.clone());
     let windows = Windows::tumbling(Duration::from_secs(10)).grace(Duration::from_secs(60));
     joined

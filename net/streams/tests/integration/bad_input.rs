@@ -43,7 +43,10 @@ fn joined_topics_need_equal_partition_counts() {
     site.create("right", 3);
     let builder = Builder::new();
     let [left, right] = ["left", "right"].map(|topic| builder.stream::<String, String>(topic));
-    left.join(&right, "pairs", JoinWindow::within(Duration::ZERO), |left, _| left.clone()).to("out");
+    left.join(&right, "pairs", JoinWindow::within(Duration::ZERO).grace(Duration::ZERO), |left, _| {
+        left.clone()
+    })
+    .to("out");
     assert_says(
         site.failure(site.instance(&builder.build().unwrap(), site.config("a"))),
         &["left=1", "right=3", "repartition"],
@@ -53,9 +56,12 @@ fn joined_topics_need_equal_partition_counts() {
     let builder = Builder::new();
     let [left, right] = ["left", "right"].map(|topic| builder.stream::<String, String>(topic));
     left.repartition("left", None)
-        .join(&right, "pairs", JoinWindow::within(Duration::from_secs(3_600)), |left, right| {
-            left.clone() + right
-        })
+        .join(
+            &right,
+            "pairs",
+            JoinWindow::within(Duration::from_secs(3_600)).grace(Duration::ZERO),
+            |left, right| left.clone() + right,
+        )
         .to("out");
     site.write("left", "k=a");
     site.write("right", "k=b");
@@ -125,4 +131,12 @@ fn a_state_directory_and_a_group_belong_to_one_application() {
         site.failure(site.instance(&timed(), site.config("a"))),
         &["Topology updates", "new application id"],
     );
+}
+
+#[test]
+fn windows_need_a_grace_period() {
+    let minute = Duration::from_secs(60);
+    let builder = Builder::new();
+    builder.stream::<String, String>("in").windowed(ottla_streams::Windows::tumbling(minute)).count("counts");
+    assert_says(builder.build().err().unwrap().to_string(), &["counts", "grace()"]);
 }

@@ -199,7 +199,7 @@ fn a_slow_call_is_not_late_for_the_windows_after_a_repartitioning() {
                 ok(("all".to_owned(), value)).await
             }
         });
-    write_windows(&called.windowed(Windows::tumbling(ms(10))).count("n"));
+    write_windows(&called.windowed(Windows::tumbling(ms(10)).grace(Duration::ZERO)).count("n"));
     site.create("in", 2);
     site.produce("in", [(0, "a".into(), "slow".into(), 1), (1, "b".into(), "quick".into(), 500)]);
     let mut config = site.config("a");

@@ -10,9 +10,9 @@ use crate::{
 #[test]
 fn a_late_record_is_counted_once_for_each_window_that_misses_it() {
     let cases = [
-        (Windows::tumbling(ms(10)), 1),
+        (Windows::tumbling(ms(10)).grace(std::time::Duration::ZERO), 1),
         (Windows::tumbling(ms(10)).grace(ms(100)), 0),
-        (Windows::hopping(ms(10), ms(5)), 2),
+        (Windows::hopping(ms(10), ms(5)).grace(std::time::Duration::ZERO), 2),
     ];
     for (windows, late) in cases {
         let builder = Builder::new();
@@ -26,11 +26,25 @@ fn a_late_record_is_counted_once_for_each_window_that_misses_it() {
 #[test]
 fn sessions_sliding_windows_joins_and_versioned_tables_count_late_records() {
     let topologies: [fn(&Builder); 4] = [
-        |builder| drop(builder.stream::<String, String>("in").sessions(Sessions::with_gap(ms(5))).count("n")),
-        |builder| drop(builder.stream::<String, String>("in").windowed(Windows::sliding(ms(5))).count("n")),
+        |builder| {
+            drop(
+                builder
+                    .stream::<String, String>("in")
+                    .sessions(Sessions::with_gap(ms(5)).grace(std::time::Duration::ZERO))
+                    .count("n"),
+            )
+        },
+        |builder| {
+            drop(
+                builder
+                    .stream::<String, String>("in")
+                    .windowed(Windows::sliding(ms(5)).grace(std::time::Duration::ZERO))
+                    .count("n"),
+            )
+        },
         |builder| {
             let [left, right] = ["in", "right"].map(|topic| builder.stream::<String, String>(topic));
-            left.join(&right, "j", JoinWindow::within(ms(5)), |_, _| ());
+            left.join(&right, "j", JoinWindow::within(ms(5)).grace(std::time::Duration::ZERO), |_, _| ());
         },
         |builder| drop(builder.table::<String, String>("in").versioned("t", ms(5))),
     ];
@@ -57,19 +71,34 @@ fn the_driver_closes_every_kind_of_window_once() {
     type Add = fn(Stream<'_, String, String>);
     let cases: [(Add, &str); 4] = [
         (
-            |input| write_windows(&input.windowed(Windows::tumbling(ms(10)).final_results()).count("n")),
-            "k@0..10=2",
-        ),
-        (
             |input| {
                 write_windows(
-                    &input.windowed(Windows::tumbling(ms(10))).count("n").suppress_until_closed("s"),
+                    &input
+                        .windowed(Windows::tumbling(ms(10)).grace(std::time::Duration::ZERO).final_results())
+                        .count("n"),
                 )
             },
             "k@0..10=2",
         ),
         (
-            |input| write_windows(&input.sessions(Sessions::with_gap(ms(5)).final_results()).count("n")),
+            |input| {
+                write_windows(
+                    &input
+                        .windowed(Windows::tumbling(ms(10)).grace(std::time::Duration::ZERO))
+                        .count("n")
+                        .suppress_until_closed("s"),
+                )
+            },
+            "k@0..10=2",
+        ),
+        (
+            |input| {
+                write_windows(
+                    &input
+                        .sessions(Sessions::with_gap(ms(5)).grace(std::time::Duration::ZERO).final_results())
+                        .count("n"),
+                )
+            },
             "k@1..3=2",
         ),
         (|input| input.to_table("t").suppress_for("s", ms(10)).to("out"), "k=b"),
@@ -88,7 +117,13 @@ fn the_driver_closes_every_kind_of_window_once() {
 fn closing_emits_the_unmatched_records_of_a_join() {
     let builder = Builder::new();
     let [left, right] = ["left", "right"].map(|topic| builder.stream::<String, String>(topic));
-    left.outer_join(&right, "j", JoinWindow::within(ms(10)), |left, right| left.or(right).cloned()).to("out");
+    left.outer_join(
+        &right,
+        "j",
+        JoinWindow::within(ms(10)).grace(std::time::Duration::ZERO),
+        |left, right| left.or(right).cloned(),
+    )
+    .to("out");
     let mut driver = driver_of(builder);
     assert_eq!(results(&mut driver, "left:a=x@1 right:b=y@2"), [""; 0]);
     driver.close_windows().unwrap();
@@ -98,7 +133,7 @@ fn closing_emits_the_unmatched_records_of_a_join() {
 /// Counts by key in windows of 10 ms, and then counts those windows in windows of 100 ms. Both emit only final results.
 fn two_stages() -> Topology {
     let builder = Builder::new();
-    let windows = |size| Windows::tumbling(ms(size)).final_results();
+    let windows = |size| Windows::tumbling(ms(size)).grace(std::time::Duration::ZERO).final_results();
     let first = builder.stream::<String, String>("in").windowed(windows(10)).count("first");
     write_windows(&first.updates().key_by(|_, _| "all".to_owned()).windowed(windows(100)).count("second"));
     builder.build().unwrap()
@@ -127,7 +162,11 @@ fn an_idle_instance_closes_earlier_windows_before_those_that_they_feed() {
 fn idle_windows_close_only_if_asked_and_later_records_for_them_are_late() {
     let (site, builder) = (Site::start(&[]), Builder::new());
     let input = builder.stream::<String, String>("in");
-    write_windows(&input.windowed(Windows::tumbling(ms(10)).final_results()).count("n"));
+    write_windows(
+        &input
+            .windowed(Windows::tumbling(ms(10)).grace(std::time::Duration::ZERO).final_results())
+            .count("n"),
+    );
     let topology = builder.build().unwrap();
     site.create("in", 2);
     let record = |key: &str, time| (murmur2(key, 2), key.to_owned(), "x".to_owned(), time);

@@ -29,7 +29,7 @@ fn a_record_of_either_stream_closes_the_windows_of_both() {
     let builder = Builder::new();
     write_windows(
         &texts(&builder)
-            .windowed(Windows::tumbling(ms(10)).final_results())
+            .windowed(Windows::tumbling(ms(10)).grace(std::time::Duration::ZERO).final_results())
             .aggregate("texts", String::new()),
     );
     let mut driver = driver_of(builder);

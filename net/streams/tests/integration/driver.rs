@@ -65,8 +65,8 @@ fn a_processor_is_punctuated_by_stream_time_and_by_the_clock() {
 fn windows_can_be_queried_until_their_retention_ends() {
     let builder = Builder::new();
     let input = builder.stream::<String, i64>("in");
-    input.windowed(Windows::tumbling(ms(10)).retention(ms(30))).count("tumbling");
-    input.sessions(Sessions::with_gap(ms(5)).retention(ms(30))).count("sessions");
+    input.windowed(Windows::tumbling(ms(10)).grace(Duration::ZERO).retention(ms(30))).count("tumbling");
+    input.sessions(Sessions::with_gap(ms(5)).grace(Duration::ZERO).retention(ms(30))).count("sessions");
     let mut driver = TestDriver::new(&builder.build().unwrap());
     for (key, time) in [("k", 1), ("k", 12), ("j", 13), ("k", 14), ("k", 35), ("k", 3)] {
         driver.pipe("in", key.to_owned(), 0i64, time).unwrap();
@@ -156,9 +156,11 @@ fn mistakes_in_a_topology_are_named() {
         ("two stores are named n", |_, input| drop((input.count("n"), input.count("n")))),
         ("is read twice", |builder, _| drop(builder.table::<String, String>("in"))),
         ("\"a b\" cannot name", |_, input| drop(input.count("a b"))),
-        ("at least 1 ms", |_, input| drop(input.windowed(Windows::tumbling(ms(0))).count("n"))),
+        ("at least 1 ms", |_, input| {
+            drop(input.windowed(Windows::tumbling(ms(0)).grace(Duration::ZERO)).count("n"))
+        }),
         ("more than 10000 windows", |_, input| {
-            drop(input.windowed(Windows::hopping(Duration::MAX, ms(1))).count("n"))
+            drop(input.windowed(Windows::hopping(Duration::MAX, ms(1)).grace(Duration::ZERO)).count("n"))
         }),
         ("needs a versioned table", |builder, input| {
             drop(input.with_grace(ms(1)).join_table(&builder.table::<String, String>("t"), "n", |_, _| ()))

@@ -4,7 +4,7 @@ use ottla_streams::{Builder, OnBadRecord, Sessions, TestDriver, Topology, Window
 
 use crate::{
     script::{driver_of, fragile, ms, pipe, results, taken, write_windows},
-    site::{Site, assert_says},
+    site::{Site, assert_says, counting},
 };
 
 fn dead_letters() -> OnBadRecord {
@@ -62,8 +62,9 @@ fn final_texts(
 ) -> TestDriver {
     let builder = Builder::new();
     let input = builder.stream::<String, String>("in");
-    let texts =
-        input.windowed(Windows::tumbling(ms(10)).final_results()).reduce("w", |all, value| all + value);
+    let texts = input
+        .windowed(Windows::tumbling(ms(10)).grace(std::time::Duration::ZERO).final_results())
+        .reduce("w", |all, value| all + value);
     write_windows(&texts);
     texts.updates().inspect(move |_, text| drop(at_result(text)));
     input.inspect(move |_, value| drop(at_input(value)));
@@ -131,4 +132,21 @@ fn the_command_in_the_error_skips_only_the_bad_record() {
         site.run(error.split("`ottla ").nth(1).expect(&error).split('`').next().unwrap());
     }
     assert_eq!(site.run_until(&topology, site.config("a"), 3), ["k=10", "k=110", "k=1110"]);
+}
+
+#[test]
+fn offsets_that_were_moved_back_stop_the_instance() {
+    let site = Site::start(&[]);
+    site.create("in", 1);
+    site.write("in", "k=1 k=2 k=3");
+    site.run_until(&counting(), site.config("a"), 3);
+    site.run("group reset-offsets app --topic in --to-offset 1 --execute");
+    // The first has the state in its file, and the second restores it.
+    for directory in ["a", "b"] {
+        let error = site.failure(site.instance(&counting(), site.config(directory)));
+        assert_says(error, &["topic in, partition 0", "moved back", "--to-offset 3"]);
+    }
+    site.run("group reset-offsets app --topic in --to-offset 3 --execute");
+    site.write("in", "k=4");
+    assert_eq!(site.run_until(&counting(), site.config("a"), 4), ["k=1", "k=2", "k=3", "k=4"]);
 }

@@ -24,7 +24,9 @@ fn count() -> Topology {
 
 fn windows(seconds: u64) -> Topology {
     topology(|input| {
-        write_windows(&input.windowed(Windows::tumbling(Duration::from_secs(seconds))).count("n"))
+        write_windows(
+            &input.windowed(Windows::tumbling(Duration::from_secs(seconds)).grace(Duration::ZERO)).count("n"),
+        )
     })
 }
 
@@ -77,7 +79,7 @@ fn another_type_of_the_same_size_is_refused() {
 fn another_kind_of_store_is_refused() {
     assert_refused(count(), windows(60));
     assert_refused(windows(60), count());
-    let sessions = Sessions::with_gap(Duration::from_secs(60));
+    let sessions = Sessions::with_gap(Duration::from_secs(60)).grace(Duration::ZERO);
     assert_refused(windows(60), topology(|input| write_windows(&input.sessions(sessions).count("n"))));
 }
 

@@ -57,7 +57,7 @@ type Counts<'b> = Table<'b, Windowed<String>, i64>;
 /// There is one driver for each way to hold windows back. The store `total` has the sum of the joined rows.
 fn final_joins(is_outer: bool) -> [TestDriver; 2] {
     [false, true].map(|is_suppressed| {
-        let (builder, windows) = (Builder::new(), Windows::tumbling(ms(60)));
+        let (builder, windows) = (Builder::new(), Windows::tumbling(ms(60)).grace(std::time::Duration::ZERO));
         let [views, clicks]: [Counts<'_>; 2] = ["views", "clicks"].map(|name| {
             let stream = builder.stream::<String, String>(name);
             match is_suppressed {
@@ -110,7 +110,7 @@ fn a_join_of_final_results_ends_with_both_sides_if_one_is_far_ahead() {
 
 #[test]
 fn a_join_does_not_see_a_final_result_before_its_window_closes() {
-    let (builder, windows) = (Builder::new(), Windows::tumbling(ms(10)));
+    let (builder, windows) = (Builder::new(), Windows::tumbling(ms(10)).grace(std::time::Duration::ZERO));
     let input = builder.stream::<String, String>("in");
     let closed = input.windowed(windows.final_results()).count("closed");
     write_windows(&input.windowed(windows).count("open").left_join(&closed, |_, closed| closed.is_some()));

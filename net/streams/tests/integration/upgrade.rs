@@ -22,11 +22,22 @@ pub(crate) fn every_store(size: u64) -> Topology {
     let input = builder.stream::<String, String>("in");
     let (left, right) = input.branch(|_, value| value == "left");
     input.count("count").suppress_for("held", ms(10)).map_values(|_, count| count.to_string()).to("out");
-    write_windows(&input.windowed(Windows::tumbling(ms(size)).final_results()).count("tumbling"));
-    write_windows(&input.windowed(Windows::sliding(ms(5))).count("sliding"));
-    write_windows(&input.sessions(Sessions::with_gap(ms(5))).count("sessions"));
-    left.left_join(&right, "pairs", JoinWindow::within(ms(5)), |_, right| format!("pair {right:?}"))
-        .to("out");
+    write_windows(
+        &input
+            .windowed(Windows::tumbling(ms(size)).grace(std::time::Duration::ZERO).final_results())
+            .count("tumbling"),
+    );
+    write_windows(&input.windowed(Windows::sliding(ms(5)).grace(std::time::Duration::ZERO)).count("sliding"));
+    write_windows(
+        &input.sessions(Sessions::with_gap(ms(5)).grace(std::time::Duration::ZERO)).count("sessions"),
+    );
+    left.left_join(
+        &right,
+        "pairs",
+        JoinWindow::within(ms(5)).grace(std::time::Duration::ZERO),
+        |_, right| format!("pair {right:?}"),
+    )
+    .to("out");
     let versions = right.to_table("rows").versioned("versions", ms(100));
     left.left_join_table(&versions, "lookup", |_, row| format!("lookup {row:?}")).to("out");
     builder.build().unwrap()

@@ -206,8 +206,10 @@ fn map_values_async<'b>(
 
 fn windows(window: Window) -> Windows {
     let windows = match window.shape {
-        Shape::Tumbling { size } => Windows::tumbling(millis(size)),
-        Shape::Hopping { size, advance } => Windows::hopping(millis(size), millis(advance)),
+        Shape::Tumbling { size } => Windows::tumbling(millis(size)).grace(Duration::ZERO),
+        Shape::Hopping { size, advance } => {
+            Windows::hopping(millis(size), millis(advance)).grace(Duration::ZERO)
+        }
         Shape::Sessions { .. } => panic!("sessions have no fixed length"),
     };
     let windows = windows.grace(millis(window.grace));
