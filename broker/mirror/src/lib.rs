@@ -10,6 +10,7 @@
 
 #![forbid(unsafe_code)]
 
+mod acls;
 mod checkpoints;
 mod config;
 mod flow;

@@ -10,6 +10,7 @@ use ottla_security::tls::Reloader;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    acls::copy_acls,
     checkpoints,
     config::{Cluster, Config},
     flow::{Catalog, Flow},
@@ -17,7 +18,7 @@ use crate::{
     lane::{mirror_maker, positions},
     membership,
     report::{self, own_status},
-    settings_sync::{copy_acls, copy_configs, while_leading},
+    settings_sync::{copy_configs, while_leading},
     syncs, topics,
 };
 

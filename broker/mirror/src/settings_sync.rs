@@ -1,10 +1,6 @@
-//! Copies the configuration and the ACLs of topics.
+//! Copies the configuration of topics.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::atomic::Ordering,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::atomic::Ordering, time::Duration};
 
 use ottla_base::{
     collect::CollectTree,
@@ -13,7 +9,6 @@ use ottla_base::{
 };
 use ottla_client::{
     ClientError, ErrorCode,
-    acl::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType},
     messages::generated::describe_configs::response::DescribeConfigsResourceResult as Setting,
 };
 
@@ -196,86 +191,4 @@ pub(crate) async fn copy_config<E: Env>(
     }
     flow.target.alter_topic_configs(copy, &changes).await.map_err(|e| flow.at_target(&e))?;
     Ok(left)
-}
-
-/// As in MirrorMaker, write permissions are not copied, and no ACL is ever removed from the target.
-fn for_copy(acl: Acl, copy: &str) -> Option<Acl> {
-    let operation = match (acl.permission, acl.operation) {
-        (Permission::Allow, Operation::Write) => return None,
-        (Permission::Allow, Operation::All) => Operation::Read,
-        (_, operation) => operation,
-    };
-    Some(Acl { name: copy.into(), operation, ..acl })
-}
-
-/// A denial by prefix or wildcard overrides the permissions that are copied. It covers only reading, or it could lock the mirror out.
-fn denial_for_copy(acl: &Acl, topic: &str, copy: &str) -> Option<Acl> {
-    let denies = acl.permission == Permission::Deny
-        && matches!(acl.operation, Operation::Read | Operation::All)
-        && acl.covers(topic);
-    denies.then(|| Acl {
-        name: copy.into(),
-        pattern_type: PatternType::Literal,
-        operation: Operation::Read,
-        ..acl.clone()
-    })
-}
-
-pub(crate) async fn copy_acls<E: Env>(flow: &Flow<E>) -> Vec<String> {
-    let topics = flow.topics().unwrap_or_default();
-    let filter = AclFilter { resource_type: Some(ResourceType::Topic), ..Default::default() };
-    let copy = async {
-        let acls = flow.source.describe_acls(&filter).await.map_err(|e| (flow.at_source(&e), e))?;
-        let mut wanted = BTreeSet::new();
-        for acl in acls {
-            if acl.pattern_type == PatternType::Literal && acl.name != "*" {
-                wanted.extend(topics.get(&*acl.name).and_then(|topic| for_copy(acl, &topic.target)));
-            } else {
-                wanted.extend(
-                    topics.iter().filter_map(|(name, topic)| denial_for_copy(&acl, name, &topic.target)),
-                );
-            }
-        }
-        if wanted.is_empty() {
-            return Ok(());
-        }
-        let failed = |e| (flow.at_target(&e), e);
-        flow.target
-            .describe_acls(&filter)
-            .await
-            .map_err(failed)?
-            .iter()
-            .for_each(|present| _ = wanted.remove(present));
-        let (denials, grants): (Vec<_>, Vec<_>) =
-            wanted.into_iter().partition(|acl| acl.permission == Permission::Deny);
-        for chunk in denials.chunks(1_000).chain(grants.chunks(1_000)) {
-            flow.target.create_acls(chunk).await.map_err(failed)?;
-        }
-        Ok(())
-    };
-    match copy.await {
-        Ok(()) | Err((_, ClientError::Broker(ErrorCode::SecurityDisabled, _))) => Vec::new(),
-        Err((why, _)) => {
-            vec![format!("ACLs are not copied: {why}. To do without, set sync.topic.acls.enabled=false")]
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_denial_by_prefix_covers_the_copy() {
-        let deny = |operation, name| Acl {
-            permission: Permission::Deny,
-            ..Acl::allow("User:bob", operation, ResourceType::Topic, name)
-        };
-        let by_prefix = Acl { pattern_type: PatternType::Prefixed, ..deny(Operation::All, "sales.") };
-        assert_eq!(
-            denial_for_copy(&by_prefix, "sales.pay", "east.sales.pay"),
-            Some(deny(Operation::Read, "east.sales.pay"))
-        );
-        assert_eq!(denial_for_copy(&by_prefix, "orders", "east.orders"), None);
-    }
 }

@@ -79,6 +79,31 @@ impl<E: Env> Client<E> {
         response.results.iter().try_for_each(|result| check(result.error_code, result.error_message.as_ref()))
     }
 
+    /// Whether the cluster has an authorizer, and so applies ACLs.
+    ///
+    /// # Errors
+    /// No broker responds.
+    ///
+    /// ```no_run
+    /// # async fn check(client: &ottla_client::Client) -> Result<(), ottla_client::ClientError> {
+    /// if !client.has_authorizer().await? {
+    ///     println!("every user may do everything");
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn has_authorizer(&self) -> Result<bool, ClientError> {
+        use crate::ErrorCode::{ClusterAuthorizationFailed, SecurityDisabled};
+        match self
+            .describe_acls(&AclFilter { principal: Some("User:*".into()), ..AclFilter::default() })
+            .await
+        {
+            Ok(_) | Err(ClientError::Broker(ClusterAuthorizationFailed, _)) => Ok(true),
+            Err(ClientError::Broker(SecurityDisabled, _)) => Ok(false),
+            Err(e) => Err(e),
+        }
+    }
+
     /// Returns the ACLs that a filter selects.
     ///
     /// # Errors

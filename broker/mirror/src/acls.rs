@@ -1,0 +1,198 @@
+//! Copies the ACLs of topics, and deletes a copied one when its original is gone.
+//!
+//! Each copied ACL has a record beside the positions, which is written before the ACL is created. The target's other ACLs are left
+//! alone.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ottla_base::{collect::CollectTree, env::Env};
+use ottla_client::{
+    ClientError, ErrorCode,
+    acl::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType},
+    consumer::ConsumerRecord,
+    producer::ProducerRecord,
+    table::{ReaderConfig, TopicReader, View},
+};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::flow::{Flow, deliver_records, producer};
+
+/// To Kafka Connect, these records are the offsets of a connector with this name.
+const CONNECTOR: &str = "ottla-acl";
+const ACLS_AT_ONCE: usize = 1_000;
+
+/// An ACL on a copy, and the cluster that it is from.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct Key {
+    cluster: String,
+    copy: String,
+    principal: String,
+    host: String,
+    operation: i8,
+    permission: i8,
+}
+
+impl Key {
+    fn new(cluster: &str, acl: &Acl) -> Key {
+        Key {
+            cluster: cluster.into(),
+            copy: acl.name.to_string(),
+            principal: acl.principal.to_string(),
+            host: acl.host.to_string(),
+            operation: acl.operation as i8,
+            permission: acl.permission as i8,
+        }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Origin {
+    topic: String,
+}
+
+#[derive(Default)]
+struct Copied(BTreeMap<Key, Origin>);
+
+impl View for Copied {
+    fn apply(&mut self, record: &ConsumerRecord) {
+        if let Some(Ok((CONNECTOR, key))) = record.key.as_deref().map(serde_json::from_slice::<(&str, Key)>) {
+            match record.value.as_deref().and_then(|value| serde_json::from_slice(value).ok()) {
+                Some(origin) => self.0.insert(key, origin),
+                None => self.0.remove(&key),
+            };
+        }
+    }
+}
+
+/// As in MirrorMaker, write permissions are not copied.
+fn for_copy(acl: Acl, copy: &str) -> Option<Acl> {
+    let operation = match (acl.permission, acl.operation) {
+        (Permission::Allow, Operation::Write) => return None,
+        (Permission::Allow, Operation::All) => Operation::Read,
+        (_, operation) => operation,
+    };
+    Some(Acl { name: copy.into(), operation, ..acl })
+}
+
+/// A denial by prefix or wildcard overrides the permissions that are copied. It covers only reading, or it could lock the mirror out.
+fn denial_for_copy(acl: &Acl, topic: &str, copy: &str) -> Option<Acl> {
+    let denies = acl.permission == Permission::Deny
+        && matches!(acl.operation, Operation::Read | Operation::All)
+        && acl.covers(topic);
+    denies.then(|| Acl {
+        name: copy.into(),
+        pattern_type: PatternType::Literal,
+        operation: Operation::Read,
+        ..acl.clone()
+    })
+}
+
+/// The ACLs that the copies should have, each with its source topic. `copies` has the name of each topic's copy.
+fn wanted<'a>(originals: Vec<Acl>, copies: &BTreeMap<&'a str, &str>) -> BTreeMap<Acl, &'a str> {
+    let mut wanted = BTreeMap::new();
+    for acl in originals {
+        if acl.pattern_type == PatternType::Literal && acl.name != "*" {
+            let found = copies.get_key_value(&*acl.name);
+            wanted.extend(found.and_then(|(topic, copy)| Some((for_copy(acl, copy)?, *topic))));
+        } else {
+            wanted.extend(
+                copies.iter().filter_map(|(topic, copy)| Some((denial_for_copy(&acl, topic, copy)?, *topic))),
+            );
+        }
+    }
+    wanted
+}
+
+async fn store<E: Env>(flow: &Flow<E>, changes: Vec<(Key, Option<Origin>)>) -> Result<(), ClientError> {
+    if changes.is_empty() {
+        return Ok(());
+    }
+    let record = |(key, origin): (Key, Option<Origin>)| ProducerRecord {
+        partition: Some(0),
+        value: origin.map(|origin| json!(origin).to_string().into()),
+        ..ProducerRecord::tombstone(&flow.config().positions_topic, json!((CONNECTOR, key)).to_string())
+    };
+    deliver_records(&producer(&flow.target), changes.into_iter().map(record).collect()).await
+}
+
+fn of_topics() -> AclFilter {
+    AclFilter { resource_type: Some(ResourceType::Topic), ..Default::default() }
+}
+
+async fn update_target<E: Env>(flow: &Flow<E>, originals: Vec<Acl>) -> Result<(), ClientError> {
+    let cluster = &flow.config().source.alias;
+    let mut copied = Copied::default();
+    let mut reader =
+        TopicReader::new(flow.target.clone(), &flow.config().positions_topic, ReaderConfig::default());
+    reader.refresh(&mut copied).await?;
+    copied.0.retain(|key, _| key.cluster == *cluster);
+    // A copy outlasts its topic, and its place in the flow.
+    let mut copies: BTreeMap<&str, &str> =
+        copied.0.iter().map(|(key, origin)| (&*origin.topic, &*key.copy)).collect_tree();
+    let topics = flow.topics().unwrap_or_default();
+    copies.extend(topics.iter().map(|(name, topic)| (&**name, &*topic.target)));
+    let wanted = wanted(originals, &copies);
+    if wanted.is_empty() && copied.0.is_empty() {
+        return Ok(());
+    }
+    let present: BTreeSet<Acl> = flow.target.describe_acls(&of_topics()).await?.into_iter().collect_tree();
+
+    // A grant that the target has already may be from release 0.3.0, which has stored nothing. A denial may be the target's own.
+    let own = wanted.iter().filter(|(acl, _)| acl.permission == Permission::Allow || !present.contains(acl));
+    let new = own.map(|(acl, topic)| (Key::new(cluster, acl), Some(Origin { topic: (*topic).into() })));
+    store(flow, new.filter(|(key, _)| !copied.0.contains_key(key)).collect()).await?;
+
+    let kept: BTreeSet<Key> = wanted.keys().map(|acl| Key::new(cluster, acl)).collect_tree();
+    let is_revoked = |key: &Key| copied.0.contains_key(key) && !kept.contains(key);
+    // Access is narrowed first, so that no step allows more than the source did before or does now.
+    for (created, deleted) in [(Permission::Deny, Permission::Allow), (Permission::Allow, Permission::Deny)] {
+        let missing = wanted.keys().filter(|acl| acl.permission == created && !present.contains(acl));
+        let revoked = present.iter().filter(|acl| {
+            acl.permission == deleted
+                && acl.pattern_type == PatternType::Literal
+                && is_revoked(&Key::new(cluster, acl))
+        });
+        let missing = Vec::from_iter(missing.cloned());
+        let revoked = Vec::from_iter(revoked.cloned().map(AclFilter::from));
+        for chunk in missing.chunks(ACLS_AT_ONCE) {
+            flow.target.create_acls(chunk).await?;
+        }
+        for chunk in revoked.chunks(ACLS_AT_ONCE) {
+            flow.target.delete_acls(chunk).await?;
+        }
+    }
+    store(flow, copied.0.keys().filter(|key| is_revoked(key)).map(|key| (key.clone(), None)).collect()).await
+}
+
+pub(crate) async fn copy_acls<E: Env>(flow: &Flow<E>) -> Vec<String> {
+    let copy = async {
+        let originals = flow.source.describe_acls(&of_topics()).await.map_err(|e| (flow.at_source(&e), e))?;
+        Box::pin(update_target(flow, originals)).await.map_err(|e| (flow.at_target(&e), e))
+    };
+    match copy.await {
+        Ok(()) | Err((_, ClientError::Broker(ErrorCode::SecurityDisabled, _))) => Vec::new(),
+        Err((why, _)) => {
+            vec![format!("ACLs are not copied: {why}. To do without, set sync.topic.acls.enabled=false")]
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_denial_by_prefix_covers_the_copy() {
+        let deny = |operation, name| Acl {
+            permission: Permission::Deny,
+            ..Acl::allow("User:bob", operation, ResourceType::Topic, name)
+        };
+        let by_prefix = Acl { pattern_type: PatternType::Prefixed, ..deny(Operation::All, "sales.") };
+        assert_eq!(
+            denial_for_copy(&by_prefix, "sales.pay", "east.sales.pay"),
+            Some(deny(Operation::Read, "east.sales.pay"))
+        );
+        assert_eq!(denial_for_copy(&by_prefix, "orders", "east.orders"), None);
+    }
+}
