@@ -7,7 +7,7 @@
     changes     each known fault of migrations and of the sink gives the right result
     history     failovers, restores and lost publications
     snapshot    a snapshot under changes and kills ends equal
-    migrations  after generated migrations on PostgreSQL 15 and 18, each table equals its copy or a status has named it
+    migrations  after generated migrations on PostgreSQL 15 and 18, each table equals its copy or the sink has stopped for it
     replicas    in generated histories with the source's schema in the target, each difference is reported and repaired
     java        the guide to Java connectors works with MySQL, and Kafka's worker starts on a secured cluster
 

@@ -32,9 +32,9 @@ def repeated_snapshot(copy: Copy) -> None:
 
 
 def dismissed_warning(copy: Copy) -> None:
-    """A TRUNCATE has no event by default. Its warning outlasts a restart, and dismissing it sends no rows."""
+    """A TRUNCATE is skipped. Its warning outlasts a restart, and dismissing it sends no rows."""
     copy.origin.run(ITEMS)
-    copy.put_source()
+    copy.put_source({"skipped.operations": "t"})
     copy.changes(1)
     copy.origin.run("truncate items; insert into items values (2)")
     copy.changes(2)

@@ -35,7 +35,9 @@ class Copy:
         return f"{self.source}.public.{table}"
 
     def put_source(self, settings: Settings | None = None) -> None:
-        self.worker.put(self.source, {**workers.source(self.origin, self.source), **QUICK_RETRIES, **(settings or {})})
+        config = workers.source(self.origin, self.source)
+        del config["publication.autocreate.mode"]
+        self.worker.put(self.source, {**config, **QUICK_RETRIES, **(settings or {})})
 
     def put_sink(self, settings: Settings | None = None, tables: Sequence[str] = ("items",)) -> None:
         config = workers.sink(self.target, *map(self.topic, tables))
@@ -106,6 +108,11 @@ class Copy:
 
     def repair(self, *arguments: str) -> str:
         return self.processes.output(*self.worker.tool("repair", self.source, self.sink, *arguments))
+
+    def dismiss_stop(self, *patterns: str) -> None:
+        """Waits until the sink has stopped with these words, and lets it go on."""
+        self.worker.wait_for_trace(self.sink, "FAILED", *patterns, "ottla connect dismiss")
+        self.processes.output(*self.worker.tool("dismiss", self.sink))
 
     def comparisons(self) -> dict[str, Any]:
         """What the sink's status says about each table, by its name without the schema."""

@@ -14,11 +14,10 @@ from typing import Any
 import psycopg
 
 from suites.connect import workers
+from suites.connect.copies import QUICK_COMPARISONS, QUICK_RETRIES
 from suites.connect.postgres import Postgres
 from suites.connect.workers import Config, Worker
 
-# These warnings do not say that a copy is wrong.
-HARMLESS = ("a snapshot is under way", "The exact text is in their header")
 # It has the marker, and the tables that are named t1, t2 and so on, without their partitions.
 INCLUDE_LIST = r"public\.marker,public\.t\d+"
 TARGET_COLUMNS = """
@@ -28,18 +27,20 @@ TARGET_COLUMNS = """
 @dataclasses.dataclass(frozen=True)
 class Options:
     chunk_rows: int
+    # Empty for the default.
     autocreate: str
     # What the operator creates if the source does not.
     publication: str
     is_published_via_root: bool
     is_captured_via_root: bool
     has_include_list: bool
+    # A truncation has an event. Otherwise both connectors have their defaults for it.
     truncates: bool
     has_offsets_table: bool
 
     @staticmethod
     def generate(random: Random) -> Options:
-        autocreate = random.choice(["all_tables", "filtered", "disabled"])
+        autocreate = random.choice(["", "", "", "all_tables", "filtered", "disabled"])
         return Options(
             chunk_rows=random.choice([1, 2, 3, 7, 100]),
             autocreate=autocreate,
@@ -47,7 +48,7 @@ class Options:
             is_published_via_root=autocreate == "disabled" and random.random() < 0.5,
             is_captured_via_root=random.random() < 0.5,
             has_include_list=random.random() < 0.5,
-            truncates=random.random() < 0.6,
+            truncates=random.random() < 0.3,
             has_offsets_table=random.random() < 0.4,
         )
 
@@ -75,8 +76,8 @@ class Pipeline:
         self.marker = 0
         # For each column that has had several types, a type that takes all their values.
         self.retyped: dict[str, str] = {}
-        # The tables that had a warning when an offset reset cleared it.
-        self.named_before_reset: set[str] = set()
+        # The failures with which the sink has stopped for its operator.
+        self.stops: list[str] = []
 
     def start(self) -> None:
         options = self.options
@@ -89,21 +90,22 @@ class Pipeline:
             "incremental.snapshot.chunk.size": options.chunk_rows,
             "publication.autocreate.mode": options.autocreate,
             "publish.via.partition.root": str(options.is_captured_via_root).lower(),
-            "skipped.operations": "none" if options.truncates else "t",
+            "skipped.operations": "none" if options.truncates else "",
             **({"table.include.list": INCLUDE_LIST} if options.has_include_list else {}),
         }
         self.put(self.source, source)
-        self.put_sink(options.truncates)
+        self.put_sink()
 
     def put(self, connector: str, config: Config) -> None:
-        self.worker.put(connector, {**config, "errors.retry.delay.max.ms": 1000})
+        self.worker.put(connector, {name: value for name, value in config.items() if value != ""} | QUICK_RETRIES)
         self.created += [] if connector in self.created else [connector]
 
-    def put_sink(self, truncates: bool) -> None:
+    def put_sink(self, compares: bool = False) -> None:
+        """A comparison could add a stop while `repair_sink` dismisses others, so it runs only at the end."""
         config = {**workers.sink(self.databases[1]), "topics.regex": rf"{self.name}\..*"}
         del config["topics"]
         config.update({"offsets.table": "sink_offsets"} if self.options.has_offsets_table else {})
-        self.put(self.sink, {**config, "truncate.enabled": str(truncates).lower()})
+        self.put(self.sink, {**config, **(QUICK_COMPARISONS if compares else {"comparison.budget.percent": 0})})
 
     def run(self, *statements: str) -> None:
         """Runs one transaction in the source's database."""
@@ -160,10 +162,7 @@ class Pipeline:
         """Leaves the connector stopped."""
         self.stop(connector)
         self.steps.append(f"reset the offsets of {connector}")
-        if connector == self.source:
-            # A stopped connector has no warnings in its status, but its offsets have those that it has shown.
-            self.named_before_reset |= {own["table"]["name"] for _, own in self.offsets() if own.get("notices")}
-        elif self.options.has_offsets_table:
+        if connector == self.sink and self.options.has_offsets_table:
             with contextlib.suppress(psycopg.errors.UndefinedTable):
                 self.target.execute("delete from sink_offsets")
             # Without a row there, the sink goes by the offsets of its group.
@@ -181,16 +180,24 @@ class Pipeline:
         tasks = self.worker.ask("GET", f"/connectors/{connector}/status")["tasks"]
         return [line for task in tasks for line in task.get("trace", "").splitlines()]
 
-    def is_named(self, table: str) -> bool:
-        """Whether a status says that the copy of a table may be wrong."""
-        lines = (line for connector in self.created for line in self.trace(connector))
-        warnings = (line for line in lines if not any(text in line for text in HARMLESS))
-        return table in self.named_before_reset or any(re.search(rf"\b{table}\b", line) for line in warnings)
+    def failure(self) -> str:
+        return " ".join(line for line in self.trace(self.sink) if not line.startswith("Warning:"))
+
+    def has_stopped_for(self, table: str) -> bool:
+        """Whether the sink has stopped, and named the table. A warning does not count."""
+        return any(re.search(rf"\b{table}\b", failure) for failure in [*self.stops, self.failure()])
 
     def repair_sink(self) -> None:
         """Applies the remedy in the status of a failed sink, if a migration explains the failure."""
-        failure = " ".join(line for line in self.trace(self.sink) if not line.startswith("Warning:"))
-        if renamed := re.search(r"the table (\S+) lacks the key column '(\w+)'", failure):
+        failure = self.failure()
+        if "ottla connect dismiss" in failure:
+            # The status would show the same failure until the task has made progress.
+            self.stop(self.sink)
+            self.stops.append(failure)
+            self.steps.append(f"dismiss: {failure}")
+            self.ottla("dismiss", self.sink)
+            self.resume(self.sink)
+        elif renamed := re.search(r"the table (\S+) lacks the key column '(\w+)'", failure):
             # Only key columns have names that start with k, and only keys of one column are renamed.
             for table, column, _ in self.columns_in(renamed[1]):
                 if column.startswith("k") and column != renamed[2]:

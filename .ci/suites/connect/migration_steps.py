@@ -320,7 +320,6 @@ class Steps:
             self.sql(f"drop table {name}")
 
     def truncate(self, table: Table) -> None:
-        table.may_differ |= not self.options.truncates
         if table.partitions and self.happens(0.5):
             number = self.random.choice(sorted(table.partitions))
             table.may_differ |= not self.options.has_partition_topics()

@@ -1,12 +1,13 @@
-"""Generated histories of writes, migrations and restarts. Afterwards each table equals its copy, or a status has named it.
+"""Generated histories of writes, migrations and restarts. Afterwards each table equals its copy, or the sink has stopped for it.
 
-A table may differ only if a step has removed rows without events. Then the remedy of its warning must make it equal.
+A table may differ only if a step has removed rows without events. Then a snapshot with `--truncate` must make it equal.
 `ottla connect verify` must find the same number of different rows as an independent comparison."""
 
 from __future__ import annotations
 
 import contextlib
 import dataclasses
+import functools
 import itertools
 import subprocess
 import textwrap
@@ -44,14 +45,20 @@ def compare(steps: Steps, may_differ: bool) -> tuple[int, list[str]]:
     """Waits for the connectors and checks the copies. Returns how many are equal, and the names of the others."""
     pipeline, found = steps.pipeline, {}
     pipeline.settle([name for table in steps.tables for name in steps.copies(table)])
-    for table in steps.tables:
-        key = [column.name for column in table.key]
-        for name in steps.copies(table):
-            found[name] = rows = migration_comparison.differences(pipeline.origin, pipeline.target, name, key, pipeline.retyped)
-            failure = f"{len(rows)} rows of {name} differ: {'; '.join(rows[:3])}"
-            assert not rows or may_differ and table.may_differ, f"{failure}. The connectors should have repaired that"
-            if rows:
-                assert_named(pipeline, name, failure)
+    tables = {name: table for table in steps.tables for name in steps.copies(table)}
+
+    def assert_equal_or_stopped(name: str) -> None:
+        key = [column.name for column in tables[name].key]
+        found[name] = rows = migration_comparison.differences(pipeline.origin, pipeline.target, name, key, pipeline.retyped)
+        failure = f"{len(rows)} rows of {name} differ: {'; '.join(rows[:3])}"
+        assert not rows or may_differ and tables[name].may_differ, f"{failure}. The connectors should have repaired that"
+        assert not rows or pipeline.has_stopped_for(name), f"{failure}. The sink has not stopped for it"
+
+    # The sink learns from its comparison of a change that no event has followed.
+    pipeline.put_sink(compares=True)
+    for name in tables:
+        pipeline.processes.eventually(functools.partial(assert_equal_or_stopped, name))
+    pipeline.put_sink()
     findings = pipeline.verify()
     for name, rows in found.items():
         finding = findings.get(name)
@@ -59,11 +66,6 @@ def compare(steps: Steps, may_differ: bool) -> tuple[int, list[str]]:
         assert finding and is_compared and finding["different"] == len(rows), f"verify finds {finding} in {name}, not {rows}"
     different = [name for name, rows in found.items() if rows]
     return len(found) - len(different), different
-
-
-def assert_named(pipeline: Pipeline, table: str, failure: str) -> None:
-    """A status may be published later than the offsets."""
-    pipeline.processes.wait(f"{failure}. No status names the table", lambda: pipeline.is_named(table))
 
 
 def run_history(server: Postgres, worker: Worker, seed: int) -> Outcome:
@@ -75,8 +77,6 @@ def run_history(server: Postgres, worker: Worker, seed: int) -> Outcome:
             steps.run()
             equal, named = compare(steps, may_differ=True)
             if named:
-                pipeline.stop(pipeline.sink)
-                pipeline.put_sink(truncates=True)
                 pipeline.snapshot(*named, "--truncate")
                 compare(steps, may_differ=False)
     except (AssertionError, psycopg.Error, subprocess.TimeoutExpired) as error:
@@ -114,7 +114,7 @@ def check(processes: Processes, inputs: Inputs) -> str:
             list(pool.map(lambda pair: run(*pair), itertools.product(seeds, servers)))
     failures = [outcome.failure for outcome in outcomes if outcome.failure]
     equal, named = sum(outcome.equal for outcome in outcomes), sum(outcome.named for outcome in outcomes)
-    summary = f"{equal} copies are equal, and {named} are named and equal after the remedy"
+    summary = f"{equal} copies are equal, and {named} have stopped the sink and are equal after the remedy"
     assert not failures, f"{len(failures)} of {len(outcomes)} histories fail: {', '.join(failures)}. In the others, {summary}"
     assert equal + named < COPIES_FOR_SHARE or EQUAL_MIN * (equal + named) <= equal, f"only {summary}"
     return f"{len(seeds)} histories on each of PostgreSQL {' and '.join(map(str, postgres.VERSIONS))}: {summary}"

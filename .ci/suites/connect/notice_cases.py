@@ -36,8 +36,11 @@ def reattached_partition(copy: Copy) -> None:
         """alter table items detach partition low; delete from low where id = 2; update low set v = 'new';
         alter table items attach partition low for values from (0) to (10)"""
     )
-    copy.wait_for_rows("select v from items where id = 1", [("new",)])
     copy.worker.wait_for_trace(copy.source, "RUNNING", r"public\.items: copies may keep rows")
+    copy.worker.wait_for_trace(copy.sink, "FAILED", "without events", copy.topic())
+    copy.repair("--delete")
+    copy.wait_until_equal()
+    copy.worker.wait_until_healthy(copy.sink)
 
 
 def unpublished_deletes(copy: Copy) -> None:
@@ -58,7 +61,7 @@ def large_value_without_row(copy: Copy) -> None:
     copy.origin.run("update items set n = 1")
     copy.wait_for_topic()
     copy.put_sink()
-    copy.worker.wait_for_trace(copy.sink, "RUNNING", "inserted without a large value.*items")
+    copy.worker.wait_for_trace(copy.sink, "FAILED", "inserted without a large value.*items")
 
 
 def shared_target(copy: Copy) -> None:
@@ -66,12 +69,12 @@ def shared_target(copy: Copy) -> None:
     copy.origin.run("insert into other.items values (1, 'other')")
     copy.put_source()
     copy.put_sink({"topics": f"{copy.topic()},{copy.source}.other.items"})
-    copy.worker.wait_for_trace(copy.sink, "RUNNING", "several topics write.*items")
+    copy.worker.wait_for_trace(copy.sink, "FAILED", "several topics write.*items")
 
 
 def ignored_truncate(copy: Copy) -> None:
     """The request would clear the source's warnings, and leave the copy as it is."""
-    copy.start()
+    copy.start(sink={"truncate.enabled": "false"})
     done = copy.processes.attempt(*copy.worker.tool("snapshot", copy.source, "items", "--truncate"))
     assert done.returncode and "truncate.enabled" in done.stderr, f"the command says: {done.stdout}{done.stderr}"
 

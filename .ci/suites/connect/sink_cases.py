@@ -94,6 +94,7 @@ def recreated_topic(copy: Copy) -> None:
     copy.target.run("truncate items")
     copy.produce(numbered(150))
     copy.resume(copy.sink)
+    copy.dismiss_stop("emptied")
     copy.wait_for_rows("select count(*) from items", [(150,)])
 
 
@@ -105,7 +106,7 @@ def trimmed_topic(copy: Copy) -> None:
     copy.changes(101)
     copy.broker.admin.delete_records(copy.topic(), 60)
     copy.resume(copy.sink)
-    copy.worker.wait_for_trace(copy.sink, "RUNNING", "removed before the sink read them", f"{copy.topic()}-0 .* to 59")
+    copy.dismiss_stop("removed before the sink read them", f"{copy.topic()}-0 .* to 59")
     copy.snapshot("items")
     copy.wait_until_equal()
 
@@ -137,7 +138,7 @@ def folded_names(copy: Copy) -> None:
     copy.put_sink({"quote.identifiers": "false"}, ["Item"])
     copy.origin.run('update "Item" set "unitPrice" = 98')
     copy.wait_for_rows("select to_json(item) from item", [({"id": 1, "unitprice": 98},)])
-    assert_rows(copy.target, "select tablename from pg_tables where schemaname = 'public'", [("item",)])
+    assert_rows(copy.target, "select tablename from pg_tables where tablename ilike 'item'", [("item",)])
 
 
 def avro_names(copy: Copy) -> None:

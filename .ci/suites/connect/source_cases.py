@@ -62,6 +62,7 @@ def reset_offsets(copy: Copy) -> None:
     copy.origin.run("delete from items where id = 2")
     copy.worker.ask("DELETE", f"/connectors/{copy.source}/offsets")
     copy.resume(copy.source)
+    copy.dismiss_stop("without events")
     copy.wait_until_equal()
 
 
@@ -164,7 +165,7 @@ def keyless_partitions(copy: Copy) -> None:
         """create table items (id int) partition by range (id);
         create table high partition of items for values from (5) to (10);
         create table low partition of items for values from (0) to (5); insert into items select generate_series(0, 9)""",
-        {"table.include.list": "public.items", "incremental.snapshot.chunk.size": 3},
+        {"table.include.list": "public.items", "incremental.snapshot.chunk.size": 3, "publication.autocreate.mode": "filtered"},
         {"insert.mode": "insert", "primary.key.mode": "none"},
     )
     copy.wait_until_equal()
@@ -172,7 +173,8 @@ def keyless_partitions(copy: Copy) -> None:
 
 def dots_and_underscores(copy: Copy) -> None:
     """A broker refuses the second topic."""
-    copy.start(f"{ITEMS}; create schema a; create schema a_b; create table a.b_c (id int); create table a_b.c (id int)")
+    copy.start(f"{ITEMS}; create schema a; create schema a_b; create table a.b_c (id int primary key)")
+    copy.origin.run("create table a_b.c (id int primary key)")
     copy.origin.run("insert into a.b_c values (1); insert into a_b.c values (1); insert into items values (2)")
     copy.wait_until_equal()
     copy.worker.wait_for_trace(copy.source, "RUNNING", r"the same topic.*a_b\.c")

@@ -36,16 +36,16 @@ def yen(copy: Copy) -> None:
 
 
 def emptied_target(copy: Copy) -> None:
-    """Without any comparison, the warning comes, outlasts the task, and goes with the repair."""
+    """Without any comparison, the sink stops, also after a restart, and goes on after the repair."""
     copy.start(HUNDRED, sink=UNCOMPARED)
     copy.wait_until_equal()
     for key, (damage, words) in enumerate([("truncate items", "emptied"), ("drop table items", "replaced")], 101):
         copy.target.run(damage)
         copy.origin.run(f"insert into items values ({key})")
-        copy.wait_for_rows(IDS, [(key,)])
+        copy.worker.wait_for_trace(copy.sink, "FAILED", words, '"items"')
         restart_sink(copy)
-        copy.worker.wait_for_trace(copy.sink, "RUNNING", words, '"items"')
-        assert f"repaired {key - 1} rows" in copy.repair()
+        copy.worker.wait_for_trace(copy.sink, "FAILED", words, '"items"')
+        assert f"repaired {key} rows" in copy.repair()
         copy.wait_until_equal()
         copy.worker.wait_until_healthy(copy.sink)
 
@@ -56,10 +56,8 @@ def late_sink(copy: Copy) -> None:
     copy.changes(100)
     copy.broker.admin.delete_records(copy.topic(), 60)
     copy.put_sink(UNCOMPARED)
+    copy.dismiss_stop("removed before the sink read them", "0 to 59")
     copy.wait_for_rows("select count(*) from items", [(40,)])
-    restart_sink(copy)
-    copy.worker.wait_for_trace(copy.sink, "RUNNING", "removed before the sink read them", "0 to 59")
-    copy.processes.output(*copy.worker.tool("dismiss", copy.sink))
     copy.worker.wait_until_healthy(copy.sink)
 
 
@@ -100,9 +98,9 @@ def triggers_without_the_right(copy: Copy) -> None:
         create role {role} login password '{PASSWORD}'; grant all on items to {role}"""
     )
     copy.start(sink={"connection.username": role})
-    copy.worker.wait_for_trace(copy.sink, "RUNNING", 'shout on "items"', "session_replication_role")
+    copy.worker.wait_for_trace(copy.sink, "FAILED", 'shout on "items"', "session_replication_role")
+    assert_rows(copy.target, IDS, [])
     copy.target.run(f"grant set on parameter session_replication_role to {role}")
-    copy.repair()
     copy.wait_until_equal()
 
 
@@ -139,9 +137,10 @@ def renamed_secrets(copy: Copy) -> None:
 
 
 def briefly_unlogged(copy: Copy) -> None:
-    copy.start()
+    copy.start(source={"publication.autocreate.mode": "all_tables"})
     copy.wait_until_equal()
     copy.origin.run("alter table items set unlogged; insert into items values (2); alter table items set logged")
+    copy.dismiss_stop("without events")
     copy.wait_until_equal()
 
 

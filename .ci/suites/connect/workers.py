@@ -44,6 +44,8 @@ def source(database: Database, prefix: str, slot: str = "") -> Config:
         "topic.prefix": prefix,
         "slot.name": slot or prefix,
         "publication.name": slot or prefix,
+        # Debezium's default, which also captures tables without a key.
+        "publication.autocreate.mode": "all_tables",
         "topic.creation.default.partitions": 1,
         "topic.creation.default.replication.factor": -1,
     }

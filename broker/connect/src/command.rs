@@ -3,7 +3,7 @@
 use futures_util::future::BoxFuture;
 use serde_json::Value as Json;
 
-use crate::{Context, Result, settings::whole_match, transforms::Chain};
+use crate::{Context, Result, transforms::Chain};
 
 pub(crate) type Handler = Box<dyn Fn(Command) -> BoxFuture<'static, Result<Outcome>> + Send + Sync>;
 
@@ -21,14 +21,11 @@ pub struct Instance {
 impl Instance {
     /// Whether this is a sink that reads the topic.
     pub fn reads(&self, topic: &str) -> bool {
-        let config = &self.context.config;
-        let matches =
-            |pattern| whole_match(pattern).is_ok_and(|regex| regex.is_match(topic).unwrap_or(false));
-        config.list("topics").contains(&topic) || config.get("topics.regex").is_some_and(matches)
+        self.context.reads(topic)
     }
 }
 
-/// A request to `POST /connectors/NAME/COMMAND`.
+/// A request to `/connectors/NAME/COMMAND`.
 #[non_exhaustive]
 pub struct Command {
     /// The connector in the path.

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 
 pub use crate::store::{
     copies::CopyState,
-    notes::{Note, Notes},
+    notes::{AlteredOffset, Note, Notes},
 };
 use crate::{Context, Instance, Result};
 

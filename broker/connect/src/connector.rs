@@ -74,7 +74,13 @@ pub trait Sink: Send {
         Ok(None)
     }
 
-    /// Whether [`Sink::put`] may keep records in memory instead of storing them. The worker then calls the two methods below,
+    /// The same for a sink that also needs the offset of its group.
+    #[doc(hidden)]
+    async fn resume_from(&mut self, partition: &Partition, _committed: Option<i64>) -> Result<Option<i64>> {
+        self.resume(partition).await
+    }
+
+    /// Whether [`Sink::put`] may keep records in memory instead of storing them. The worker then calls the methods for a buffer below,
     /// and commits no offset beyond the first such record. If a topic is recreated, it also resumes its partitions again.
     fn is_buffering(&self) -> bool {
         false
@@ -85,6 +91,14 @@ pub trait Sink: Send {
     async fn flush_due(&mut self, _assignment: &Partitions) -> Result<()> {
         Ok(())
     }
+
+    /// Stores all buffered records of the partitions in `assignment`, because the task is about to stop.
+    async fn flush_all(&mut self, _assignment: &Partitions) -> Result<()> {
+        Ok(())
+    }
+
+    /// Says how long a newly assigned topic retains its records. A buffer must be stored well before they expire.
+    fn set_retention(&mut self, _topic: &str, _retention: Duration) {}
 
     /// Whether the sink writes a JSON value as its original text if that has numbers which Connect's types cannot hold.
     #[doc(hidden)]
@@ -194,6 +208,14 @@ impl Context {
     /// A topic of which this sink has been assigned a partition, or to which this source has committed records.
     pub fn topic(&self, name: &str) -> Option<TopicInfo> {
         self.topics.lock().get(name).cloned()
+    }
+
+    /// Whether this is a sink that reads the topic.
+    pub fn reads(&self, topic: &str) -> bool {
+        let matches = |pattern| {
+            crate::settings::whole_match(pattern).is_ok_and(|regex| regex.is_match(topic).unwrap_or(false))
+        };
+        self.config.list("topics").contains(&topic) || self.config.get("topics.regex").is_some_and(matches)
     }
 
     /// The connector's lasting notes.

@@ -7,7 +7,7 @@ use std::{
 };
 
 use ottla_base::{collect::CollectTree, env::ReadFile, providers::Providers};
-use ottla_security::secrets::{has_credentials, looks_secret};
+use ottla_security::secrets::{has_credentials, looks_secret, split_webhook};
 
 use crate::{Config, Result, Setting, Type, settings::whole_match};
 
@@ -101,6 +101,10 @@ impl Resolver {
         // A message may quote an invalid value.
         let literal = config.iter().filter(|(_, value)| has_credentials(value));
         secrets.extend(literal.map(|(_, value)| (value.trim().to_owned(), HIDDEN.to_owned())));
+        for (_, path) in config.iter().filter_map(|(name, value)| split_webhook(name, value.trim())) {
+            // Replacing a short path would garble messages.
+            secrets.extend((path.len() >= 16).then(|| (path.to_owned(), format!("/{HIDDEN}"))));
+        }
         secrets.sort_by_key(|(secret, _)| std::cmp::Reverse(secret.len()));
         Ok((resolved, Secrets(secrets)))
     }
@@ -122,12 +126,17 @@ pub(crate) fn is_secret(name: &str, value: &str, settings: &[Setting]) -> bool {
             || settings.iter().any(|setting| setting.kind == Type::Password && setting.name == name))
 }
 
+/// What a response shows of a secret value.
+pub(crate) fn hidden(name: &str, value: &str) -> String {
+    let origin = split_webhook(name, value).map(|(origin, _)| origin).filter(|_| !value.contains('@'));
+    origin.map_or(HIDDEN.into(), |origin| format!("{origin}/{HIDDEN}"))
+}
+
 /// A configuration as responses show it.
 pub(crate) fn masked(config: &Config, settings: &[Setting]) -> Config {
-    config
-        .iter()
-        .map(|(name, value)| (name, if is_secret(name, value, settings) { HIDDEN } else { value }))
-        .collect()
+    let shown =
+        |name, value| if is_secret(name, value, settings) { hidden(name, value) } else { value.into() };
+    config.iter().map(|(name, value)| (name, shown(name, value))).collect()
 }
 
 #[cfg(test)]

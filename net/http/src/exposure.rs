@@ -31,6 +31,11 @@ pub enum Exposure {
 }
 
 impl Endpoint {
+    /// Whether a certificate is all that callers show. The cluster's ACLs then do not apply to them.
+    pub fn relies_on_certificates(self) -> bool {
+        !self.logs_in && !self.allows_anonymous && self.has_tls && self.requires_certificates
+    }
+
     /// Returns what serving this address would expose.
     pub fn exposure(self) -> Option<Exposure> {
         if self.logs_in {

@@ -45,10 +45,19 @@ pub fn has_credentials(value: &str) -> bool {
     value.contains("PRIVATE KEY") || value.split("://").skip(1).any(in_url)
 }
 
+/// For the URL of a webhook, whose path may be its only credential: the scheme and the host, and the rest.
+pub fn split_webhook<'a>(name: &str, value: &'a str) -> Option<(&'a str, &'a str)> {
+    let is_webhook = name == "http.api.url" || name.to_lowercase().contains("webhook");
+    let host = value.find("://").filter(|_| is_webhook)? + "://".len();
+    let (origin, rest) = value.split_at(host + value[host..].find(['/', '?'])?);
+    (rest != "/").then_some((origin, rest))
+}
+
 /// Whether the name or the value of a setting suggests a secret.
 pub fn looks_secret(name: &str, value: &str) -> bool {
     let (name, lower_value) = (name.to_lowercase().replace(['_', '-'], "."), value.to_lowercase());
     has_credentials(value)
+        || split_webhook(&name, value).is_some()
         || name.rsplit('.').next() == Some("pass")
         || oracle_login(value).is_some()
         || ["authorization:", "api-key:", "\"private_key\""].iter().any(|header| lower_value.contains(header))

@@ -71,5 +71,8 @@ fn listed<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> Option<String> {
     (!text.is_empty()).then(|| if more == 0 { text } else { format!("{text} and {more} more") })
 }
 
+/// What the names of the sink's own tables begin with. A source that captured them would feed the sink its own progress.
+const OWN_TABLES: &str = "ottla_connect_";
+
 /// What stands for a large value that an update has left unchanged, and that PostgreSQL therefore does not send.
 const UNAVAILABLE: &str = "__debezium_unavailable_value";

@@ -23,6 +23,11 @@ impl Warnings {
         self.context.notes().add_gap(warning, table, table);
     }
 
+    /// Stops the sink until the table is repaired, or an operator accepts it as it is.
+    pub(crate) fn add_stop(&self, cause: &str, table: &str) {
+        self.context.notes().add_stop(cause, table, table);
+    }
+
     pub(crate) fn add(&mut self, warning: &'static str, name: &str) {
         let names = self.names.entry(warning).or_default();
         if names.len() < NAMES_MAX && !names.contains(name) {

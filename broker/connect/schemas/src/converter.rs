@@ -5,21 +5,24 @@ use std::{collections::BTreeMap, sync::Arc};
 use ottla_client::{Env, consumer::ConsumerRecord};
 use ottla_connect::{
     Config, Error, Result, Setting, Type, async_trait,
-    converters::RemoteConverter,
+    converters::{CLUSTER_ID, RemoteConverter},
     data::{Bytes, Data, Schema, SchemaCache},
     json::{Decimals, Dialect},
 };
 use ottla_schema::SchemaType;
-use ottla_serde::{Definition, Deserializer, Part, RegistryClient, Serializer};
+use ottla_serde::{Definition, Deserializer, Method, Part, RegistryClient, Serializer, escaped};
 
-use crate::{avro, json_schema, names::with_identifiers, protobuf};
+use crate::{avro, json_schema, names::with_identifiers, numbers::Numbers, protobuf};
 
 const CACHED_MAX: usize = 1_000;
+const URL: &str = "schema.registry.url";
+const DEFAULT_URL: &str = "http://127.0.0.1:8081";
+/// How many of a subject's latest versions are searched for the numbers of fields.
+const VERSIONS_MAX: usize = 100;
 
 pub(crate) fn settings() -> Vec<Setting> {
     vec![
-        Setting::new("schema.registry.url", Type::List, "The URLs of the registry.")
-            .default("http://127.0.0.1:8081")
+        Setting::new(URL, Type::List, "The URLs of the registry. Without any, it is http://127.0.0.1:8081, if that belongs to the worker's cluster.")
             .importance("HIGH"),
         Setting::new("basic.auth.user.info", Type::Password, "USER:PASSWORD for it."),
         Setting::new(
@@ -46,7 +49,7 @@ pub(crate) fn dialect(format: SchemaType) -> Dialect {
 }
 
 /// The text of a schema in a format, and the schema by which values are written for it.
-pub(crate) fn define(format: SchemaType, schema: &Schema) -> Result<(String, Schema)> {
+pub(crate) fn define(format: SchemaType, schema: &Schema, numbers: &Numbers) -> Result<(String, Schema)> {
     // A null value is a tombstone, so the outermost type is never optional.
     let own = Schema {
         is_optional: false,
@@ -54,7 +57,7 @@ pub(crate) fn define(format: SchemaType, schema: &Schema) -> Result<(String, Sch
     };
     let text = match format {
         SchemaType::Avro => avro::write(&own),
-        SchemaType::Protobuf => protobuf::write(&own),
+        SchemaType::Protobuf => protobuf::write(&own, numbers),
         _ => json_schema::write(&own),
     };
     Ok((text?, own))
@@ -94,6 +97,17 @@ fn judged(e: ottla_serde::Error) -> Error {
     }
 }
 
+/// What a registry says about itself.
+#[derive(serde::Deserialize)]
+struct Identity {
+    scope: Scope,
+}
+
+#[derive(serde::Deserialize)]
+struct Scope {
+    clusters: BTreeMap<String, String>,
+}
+
 /// The serializer for each topic, and the schema for values.
 type Writers = BTreeMap<String, (Serializer, Option<Arc<Schema>>)>;
 type Readers = BTreeMap<(String, ottla_serde::wire::SchemaId, Vec<usize>), (SchemaType, Option<Arc<Schema>>)>;
@@ -104,6 +118,8 @@ pub(crate) struct RegistryConverter<E: Env> {
     registers: bool,
     uses_latest: bool,
     registry: RegistryClient<E>,
+    /// The id of the cluster that the default registry must belong to, until that is checked.
+    unchecked_cluster: Option<String>,
     deserializer: Deserializer<E>,
     /// A number for each schema, under which `writers` has it. Records without a schema have 0.
     numbers: SchemaCache<usize>,
@@ -120,7 +136,9 @@ impl<E: Env> RegistryConverter<E> {
         }) {
             return Err(Error::task(format_args!("{name}: only TopicNameStrategy is supported")));
         }
-        let registry = RegistryClient::new(env.clone(), config.iter()).map_err(Error::task)?;
+        let url = [(URL, config.get(URL).unwrap_or(DEFAULT_URL))];
+        let settings = config.iter().filter(|(name, _)| *name != URL).chain(url);
+        let registry = RegistryClient::new(env.clone(), settings).map_err(Error::task)?;
         Ok(RegistryConverter {
             format,
             part,
@@ -128,11 +146,50 @@ impl<E: Env> RegistryConverter<E> {
             uses_latest: config.flag("use.latest.version"),
             deserializer: Deserializer::new(registry.clone()),
             registry,
+            unchecked_cluster: config.get(CLUSTER_ID).filter(|_| config.get(URL).is_none()).map(String::from),
             numbers: SchemaCache::default(),
             last_number: 0,
             writers: BTreeMap::new(),
             readers: BTreeMap::new(),
         })
+    }
+
+    /// The same id means another schema in another cluster's registry.
+    async fn check_registry(&mut self) -> Result<()> {
+        let Some(own) = &self.unchecked_cluster else { return Ok(()) };
+        let found: Identity = Box::pin(self.registry.call(Method::GET, "/v1/metadata/id", None))
+            .await
+            .map_err(|e| format!("{e}: set {URL}"))?;
+        if found.scope.clusters.get("kafka-cluster") != Some(own) {
+            return Err(Error::task(format_args!(
+                "the registry at {DEFAULT_URL} belongs to another cluster: set {URL}"
+            )));
+        }
+        self.unchecked_cluster = None;
+        Ok(())
+    }
+
+    /// The field numbers that a subject has used.
+    async fn numbers_of(&self, subject: &str) -> Result<Numbers> {
+        let mut numbers = Numbers::default();
+        if self.format != SchemaType::Protobuf || !self.registers || self.uses_latest {
+            return Ok(numbers);
+        }
+        let path = format!("/subjects/{}/versions?deleted=true", escaped(subject));
+        let versions: Vec<i32> = match self.registry.call(Method::GET, &path, None).await {
+            Err(ottla_serde::Error::Registry(40401, _)) => Vec::new(),
+            versions => versions.map_err(judged)?,
+        };
+        for version in versions.into_iter().rev().take(VERSIONS_MAX) {
+            let version = self.registry.version(subject, version).await.map_err(judged)?;
+            let schema = self.registry.resolve(&version).await.map_err(Error::task)?;
+            if let Some(message) =
+                schema.descriptor().ok().and_then(|file| ottla_serde::wire::message_at(&file, &[0]))
+            {
+                numbers.add_older(&message);
+            }
+        }
+        Ok(numbers)
     }
 
     async fn writer(
@@ -141,7 +198,8 @@ impl<E: Env> RegistryConverter<E> {
         schema: Option<&Arc<Schema>>,
     ) -> Result<(Serializer, Option<Arc<Schema>>)> {
         let (registry, subject) = (&self.registry, self.part.subject(topic));
-        let version = match schema.map(|schema| define(self.format, schema)).transpose()? {
+        let numbers = self.numbers_of(&subject).await?;
+        let version = match schema.map(|schema| define(self.format, schema, &numbers)).transpose()? {
             defined if self.uses_latest => {
                 (registry.latest(&subject).await.map_err(judged)?, defined.map(|(_, own)| own))
             }
@@ -184,6 +242,7 @@ impl<E: Env> RemoteConverter for RegistryConverter<E> {
             if CACHED_MAX <= self.writers.values().map(BTreeMap::len).sum() {
                 self.writers.clear();
             }
+            self.check_registry().await?;
             let writer = self.writer(topic, data.schema.as_ref()).await?;
             self.writers.entry(number).or_default().insert(topic.into(), writer);
         }
@@ -193,6 +252,7 @@ impl<E: Env> RemoteConverter for RegistryConverter<E> {
     }
 
     async fn decode(&mut self, record: &ConsumerRecord) -> Result<Data> {
+        self.check_registry().await?;
         let Some((id, message, json)) =
             self.deserializer.json_with_schema(record, self.part).await.map_err(judged)?
         else {

@@ -9,6 +9,7 @@ mod converter;
 mod files;
 mod json_schema;
 mod names;
+mod numbers;
 mod protobuf;
 #[cfg(feature = "real")]
 #[doc(hidden)]

@@ -9,9 +9,10 @@ use prost_reflect::{FieldDescriptor, MessageDescriptor};
 use crate::{
     DEPTH_MAX, TYPES_MAX, json_text,
     names::{identifier, require_text_keys},
+    numbers::Numbers,
 };
 
-pub(crate) fn write(schema: &Schema) -> Result<String> {
+pub(crate) fn write(schema: &Schema, earlier: &Numbers) -> Result<String> {
     if !matches!(schema.kind, Kind::Struct(_)) {
         return Err(Error::record("Protobuf needs a struct: wrap the value with HoistField"));
     }
@@ -19,13 +20,15 @@ pub(crate) fn write(schema: &Schema) -> Result<String> {
         schema.name.as_deref().unwrap_or("ConnectDefault1").split('.').map(identifier).collect();
     let name = path.pop().unwrap_or_default();
     let package = if path.is_empty() { String::new() } else { format!("package {};\n", path.join(".")) };
-    Ok(format!("syntax = \"proto3\";\n{package}\n{}", message(&name, schema)?))
+    Ok(format!("syntax = \"proto3\";\n{package}\n{}", message(&name, schema, earlier)?))
 }
 
 /// Each struct inside is a nested message, named after its field.
-fn message(name: &str, schema: &Schema) -> Result<String> {
+fn message(name: &str, schema: &Schema, earlier: &Numbers) -> Result<String> {
     let (mut body, mut nested) = (String::new(), String::new());
-    for (field, number) in schema.fields().iter().zip(1..) {
+    let (numbers, reserved) = earlier.assign(schema.fields().iter().map(|field| &*field.name));
+    body.extend(reserved.iter().map(|number| format!("  reserved {number};\n")));
+    for (field, number) in schema.fields().iter().zip(numbers) {
         let mut single = |schema: &Schema| {
             Ok::<String, Error>(match &schema.kind {
                 Kind::Boolean => "bool".into(),
@@ -39,7 +42,7 @@ fn message(name: &str, schema: &Schema) -> Result<String> {
                 }
                 Kind::Struct(_) => {
                     let name = format!("Of_{}", field.name);
-                    nested += &message(&name, schema)?;
+                    nested += &message(&name, schema, earlier.nested(&name))?;
                     name
                 }
                 kind => kind.name().into(),

@@ -6,7 +6,10 @@ use ottla_connect::data::{Field, Kind, Schema, TIMESTAMP, Value};
 use ottla_schema::SchemaType;
 use ottla_serde::Serializer;
 
-use crate::converter::{define, dialect, translate};
+use crate::{
+    converter::{define, dialect, translate},
+    numbers::Numbers,
+};
 
 fn example() -> (Schema, Value) {
     let row = Arc::new(
@@ -40,7 +43,7 @@ fn example() -> (Schema, Value) {
 fn every_format_encodes_what_it_defines() {
     let (schema, value) = example();
     for format in [SchemaType::Avro, SchemaType::Json, SchemaType::Protobuf] {
-        let ((text, own), mut json) = (define(format, &schema).unwrap(), Vec::new());
+        let ((text, own), mut json) = (define(format, &schema, &Numbers::default()).unwrap(), Vec::new());
         let parsed = ottla_schema::Schema::parse(format, &text, &[]).unwrap();
         parsed.validate().unwrap();
         dialect(format).write(Some(&own), &value, &mut json).unwrap();
@@ -60,4 +63,23 @@ fn recursion_and_unions_become_json_text() {
     let text = r#"{"type":"record","name":"N","fields":[{"name":"next","type":["null","N"]},{"name":"any","type":["int","string"]}]}"#;
     let schema = translate(&ottla_schema::Schema::parse(SchemaType::Avro, text, &[]).unwrap(), &[]).unwrap();
     assert!(schema.fields().iter().all(|field| *field.schema == crate::json_text()));
+}
+
+#[test]
+fn a_protobuf_field_keeps_its_number() {
+    let mut versions = Vec::new();
+    let mut numbers_for = |names: &[&str]| {
+        let mut numbers = Numbers::default();
+        versions.iter().rev().for_each(|message| numbers.add_older(message));
+        let fields = names.iter().map(|name| Field::new(*name, Schema::new(Kind::String))).collect();
+        let (text, _) = define(SchemaType::Protobuf, &Schema::new(Kind::Struct(fields)), &numbers).unwrap();
+        let file =
+            ottla_schema::Schema::parse(SchemaType::Protobuf, &text, &[]).unwrap().descriptor().unwrap();
+        let message = ottla_serde::wire::message_at(&file, &[0]).unwrap();
+        versions.push(message.clone());
+        Vec::from_iter(names.iter().map(|name| message.get_field_by_name(name).unwrap().number()))
+    };
+    assert_eq!(numbers_for(&["id", "nickname", "diagnosis", "age"]), [1, 2, 3, 4]);
+    assert_eq!(numbers_for(&["id", "diagnosis"]), [1, 3]);
+    assert_eq!(numbers_for(&["id", "city", "nickname"]), [1, 5, 2]);
 }

@@ -47,7 +47,7 @@ pub(super) fn settings() -> Vec<Setting> {
             Type::Boolean,
             "Whether the default of a field stands in for null.",
         )
-        .default("true")
+        .default("false")
         .importance("LOW")
         .shown_as("Replace null with default", "Serialization", 1, "MEDIUM"),
     ]

@@ -14,6 +14,9 @@ use crate::{
 
 pub(crate) const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
 
+/// A setting that the worker gives to each converter of a task: the id of its cluster.
+pub const CLUSTER_ID: &str = "ottla.cluster.id";
+
 /// The key or the value of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]

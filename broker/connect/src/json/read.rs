@@ -135,7 +135,7 @@ impl Reader {
         let list = |text| serde_json::from_str::<Vec<&RawValue>>(text).map_err(|_| misfit());
         if text == "null" {
             return match &schema.default {
-                Some(default) if self.dialect.replaces_null => self.imply(default),
+                Some(default) if self.dialect.replaces_null || !schema.is_optional => self.imply(default),
                 _ if schema.is_optional => Ok(Value::Null),
                 _ => Err(misfit()),
             };

@@ -27,8 +27,8 @@ impl Dialect {
     pub fn write(self, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Result<()> {
         match (value, schema.map(|schema| &schema.kind)) {
             (Value::Null, _) => match schema {
-                Some(Schema { default: Some(default), .. })
-                    if self.replaces_null && *default != Value::Null =>
+                Some(Schema { default: Some(default), is_optional, .. })
+                    if (self.replaces_null || !is_optional) && *default != Value::Null =>
                 {
                     self.write(schema, default, out)?
                 }

@@ -16,7 +16,7 @@ use super::{
 use crate::store::{copies::CopyState, notes::Note};
 use crate::{
     Config,
-    secrets::HIDDEN,
+    secrets::{HIDDEN, hidden},
     store::{
         configs::{Configs, Entry, Request, Target, connector_change, target_change, task_changes},
         status::FAILED,
@@ -90,14 +90,20 @@ impl<E: Env> Api<E> {
         settings: &Settings,
     ) -> Result<Config, Refusal> {
         let mut config = patched(base, settings)?;
-        for (setting, value) in config.0.iter_mut().filter(|(_, value)| *value == HIDDEN) {
+        for (setting, value) in config.0.iter_mut().filter(|(_, value)| value.ends_with(HIDDEN)) {
             let missing = || {
                 Refusal::new(
                     400,
                     format_args!("{setting} is {HIDDEN}, but no value is stored for it: give the real one"),
                 )
             };
-            *value = stored.and_then(|stored| stored.given(setting)).ok_or_else(missing)?.into();
+            // The path of a webhook must not go to another host.
+            let is_shown_so = |given: &&str| value == HIDDEN || *value == hidden(setting, given);
+            *value = stored
+                .and_then(|stored| stored.given(setting))
+                .filter(is_shown_so)
+                .ok_or_else(missing)?
+                .into();
         }
         match config.0.entry("name".into()).or_insert_with(|| name.into()).clone() {
             given if given == name => self.require_valid(&config).map(|()| config),

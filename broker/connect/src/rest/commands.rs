@@ -29,7 +29,7 @@ impl<E: Env> Api<E> {
         Ok(instances::instance(&self.worker, name, &stored).await?)
     }
 
-    /// Forgets a sink's gaps and differences. The next comparison reports those that still exist.
+    /// Forgets a sink's gaps and differences, and restarts its failed tasks. The next comparison reports those that still exist.
     pub(super) async fn dismiss(&self, name: &str) -> Reply {
         if self.connector_of(&*self.stored_config(name)?)?.is_source() {
             return Err(Refusal::new(
@@ -38,11 +38,12 @@ impl<E: Env> Api<E> {
             ));
         }
         self.worker.notes(name).remove(|kind| [Gap::KIND, CopyState::KIND].contains(&kind)).await?;
-        ok(serde_json::json!({"message": "The warnings are dismissed"}))
+        self.request(Request::Restart { connector: name.into(), task: None, only_failed: true }).await?;
+        ok(serde_json::json!({"message": "The warnings and stops are dismissed"}))
     }
 
-    pub(super) async fn command(&self, name: &str, command: &str, call: &Call<'_>) -> Reply {
-        let (stored, body) = (self.stored_config(name)?, call.body::<Json>()?);
+    pub(super) async fn command(&self, name: &str, command: &str, body: Json, call: &Call<'_>) -> Reply {
+        let stored = self.stored_config(name)?;
         let unsupported =
             || Refusal::new(400, format_args!("{command} needs a PostgreSQL source, and {name} is not one"));
         let run = self.connector_of(&stored)?.commands.get(command).ok_or_else(unsupported)?;

@@ -43,7 +43,7 @@ fn methods(path: &[&str]) -> Option<&'static str> {
         | ["health" | "metrics" | "connector-plugins"]
         | ["connector-plugins", _, "config"]
         | ["admin", "loggers"] => "GET",
-        ["connectors", _, "status" | "tasks" | "topics"] => "GET",
+        ["connectors", _, "status" | "tasks" | "topics" | "slot"] => "GET",
         ["connectors"] => "GET,POST",
         ["connectors", _] => "GET,DELETE",
         ["connectors", _, "config"] => "GET,PUT,PATCH",
@@ -143,8 +143,9 @@ impl<E: Env> Api<E> {
             }
             (_, ["connectors", name, "restart"]) => self.restart(name, None, &call).await,
             (_, ["connectors", name, command @ ("snapshot" | "verify" | "repair")]) => {
-                self.command(name, command, &call).await
+                self.command(name, command, call.body()?, &call).await
             }
+            (_, ["connectors", name, "slot"]) => self.command(name, "slot", json!({}), &call).await,
             (_, ["connectors", name, "dismiss"]) => self.dismiss(name).await,
             (_, ["connectors", name, "pause"]) => self.set_target(name, Target::Paused).await,
             (_, ["connectors", name, "resume"]) => self.set_target(name, Target::Started).await,

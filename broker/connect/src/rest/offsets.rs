@@ -125,10 +125,18 @@ impl<E: Env> Api<E> {
             self.fence(name, &stored, &entry).await?;
             Box::pin(self.alter_source(name, &config, offsets)).await?;
         } else {
-            let offsets = given.map(|all| all.iter().map(Given::of_sink).collect()).transpose()?;
+            let offsets: Option<BTreeMap<_, _>> =
+                given.map(|all| all.iter().map(Given::of_sink).collect()).transpose()?;
+            let notes = self.worker.notes(name);
+            for (topic, index) in
+                offsets.iter().flat_map(BTreeMap::keys).filter(|_| connector.offsets_setting.is_some())
+            {
+                notes.set(&format!("{topic}-{index}"), Some(&crate::comparison::AlteredOffset {}));
+            }
             Box::pin(self.alter_sink(name, &config, offsets)).await?;
+            notes.flush().await?;
             if call.is_none() {
-                self.worker.notes(name).remove(|_| true).await?;
+                notes.remove(|_| true).await?;
             }
         }
         ok(

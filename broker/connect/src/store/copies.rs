@@ -91,7 +91,9 @@ pub(crate) fn warnings(notes: &Notes, sink: &str) -> Vec<String> {
             details.entry(warning).or_default().push(format!("{table} (rows: {different})"));
         }
     }
-    let gaps = notes.all::<Gap>();
+    // The others are the failure of the task.
+    let mut gaps = notes.all::<Gap>();
+    gaps.retain(|_, gap| !gap.stops);
     let hint = (!gaps.is_empty()).then(|| {
         format!(
             "a warning of missed records stays until the copy is found equal, \

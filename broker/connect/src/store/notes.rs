@@ -1,7 +1,10 @@
 //! What a sink knows about its target besides its offsets. It is in the status topic, so it outlives tasks
 //! and workers.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use async_trait::async_trait;
 use ottla_base::collect::CollectTree;
@@ -9,7 +12,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value as Json, json};
 
-use crate::Result;
+use crate::{Error, Result};
 
 /// A connector, the kind of a note, and its subject.
 pub(crate) type NoteKey = [String; 3];
@@ -34,8 +37,7 @@ pub trait Note: Serialize + DeserializeOwned {
     const KIND: &'static str;
 }
 
-/// An event after which the target may lack records. It is a warning until a comparison or an operator ends
-/// it.
+/// An event after which the target may lack records. It lasts until a comparison or an operator ends it.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Gap {
     pub(crate) warning: String,
@@ -44,10 +46,21 @@ pub(crate) struct Gap {
     /// What the warning lists for it.
     pub(crate) detail: String,
     pub(crate) at_ms: i64,
+    /// The sink does not run meanwhile. Otherwise it is a warning.
+    #[serde(default)]
+    pub(crate) stops: bool,
 }
 
 impl Note for Gap {
     const KIND: &'static str = "gap";
+}
+
+/// An operator has set the offset of the partition `TOPIC-INDEX`, which a sink's own offset must not override.
+#[derive(Serialize, Deserialize)]
+pub struct AlteredOffset {}
+
+impl Note for AlteredOffset {
+    const KIND: &'static str = "altered offset";
 }
 
 /// One connector's notes, with the changes that this task or command has not stored yet.
@@ -91,6 +104,14 @@ impl Notes {
             .collect_tree()
     }
 
+    /// Returns the notes of a kind that other connectors have stored.
+    pub fn of_others<N: Note>(&self) -> Vec<N> {
+        let notes = self.store.notes();
+        let others =
+            notes.iter().filter(|([connector, kind, _], _)| *connector != self.connector && kind == N::KIND);
+        others.filter_map(|(_, note)| N::deserialize(note).ok()).collect()
+    }
+
     /// Replaces or removes a note. A task's changes are stored before its offsets are committed.
     pub fn set<N: Note>(&self, subject: &str, note: Option<&N>) {
         self.pending.lock().insert(self.key(N::KIND, subject), note.map(|note| json!(note)));
@@ -98,13 +119,47 @@ impl Notes {
 
     /// Warns that the target may lack records of the topic or table `about`.
     pub fn add_gap(&self, warning: &str, about: &str, detail: &str) {
+        self.add(warning, about, detail, false);
+    }
+
+    /// Stops the sink, because going on would leave its target wrong for the topic or table `about`.
+    pub fn add_stop(&self, cause: &str, about: &str, detail: &str) {
+        self.add(cause, about, detail, true);
+    }
+
+    fn add(&self, warning: &str, about: &str, detail: &str, stops: bool) {
         let gap = Gap {
             warning: warning.into(),
             about: about.into(),
             detail: detail.into(),
             at_ms: self.store.wall_ms(),
+            stops,
         };
-        self.set(&format!("{about} {warning}"), Some(&gap));
+        let subject =
+            if stops { format!("{about} {warning} {detail}") } else { format!("{about} {warning}") };
+        self.set(&subject, Some(&gap));
+    }
+
+    /// Fails with the causes that [stop](Self::add_stop) the sink.
+    pub fn require_no_stop(&self) -> Result<()> {
+        let pending = self.pending.lock().clone();
+        let pending = pending.iter().filter(|([_, kind, _], _)| kind == Gap::KIND);
+        let pending = pending.filter_map(|(_, note)| Gap::deserialize(note.as_ref()?).ok());
+        let mut causes = BTreeMap::<String, BTreeSet<String>>::new();
+        for gap in pending.chain(self.all().into_values()).filter(|gap| gap.stops) {
+            causes.entry(gap.warning).or_default().insert(gap.detail);
+        }
+        if causes.is_empty() {
+            return Ok(());
+        }
+        let causes = causes.iter().map(|(cause, details)| {
+            format!("{cause}: {}.", details.iter().map(String::as_str).collect::<Vec<_>>().join(", "))
+        });
+        Err(Error::task(format_args!(
+            "{} To go on as it is, run `ottla connect dismiss {}`",
+            causes.collect::<Vec<_>>().join(" "),
+            self.connector
+        )))
     }
 
     /// Ends the gaps of these topics and tables that are older than a comparison which has found no

@@ -4,15 +4,26 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_base::{collect::FromItems, env::Env};
 use ottla_client::{Client, Str, offsets::EARLIEST};
+use serde::{Deserialize, Serialize};
 
 use super::topic_info::{ASK_WITHIN, look_up};
-use crate::store::notes::Notes;
+use crate::store::notes::{Note, Notes};
 use crate::{Partition, Result, connector::Topics};
 
 const RECREATED: &str = "these topics were deleted and created again, and are read from their start; what the sink had not \
     read of the old ones is missing";
-const REMOVED: &str = "records were removed before the sink read them, so its copy is incomplete: repair it or have the source \
-    send them again, and raise the topic's retention. The offsets";
+const REMOVED: &str = "records were removed before the sink read them: raise the topic's retention, and repair the copy or have the \
+    source send them again. The offsets";
+
+/// The offset from which a partition has last lost records. An operator may have accepted that.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Removed {
+    from: i64,
+}
+
+impl Note for Removed {
+    const KIND: &'static str = "removed";
+}
 
 pub(super) struct Continuity<E: Env> {
     client: Client<E>,
@@ -21,8 +32,6 @@ pub(super) struct Continuity<E: Env> {
     topics: Topics,
     /// Where the next record of each partition is expected.
     expected: BTreeMap<Partition, i64>,
-    /// The offsets that were removed unread. The last range of each partition is enough to name it.
-    lost: BTreeMap<Partition, (i64, i64)>,
 }
 
 impl<E: Env> Continuity<E> {
@@ -33,7 +42,6 @@ impl<E: Env> Continuity<E> {
             notes: notes.clone(),
             topics,
             expected: BTreeMap::new(),
-            lost: BTreeMap::new(),
         }
     }
 
@@ -62,12 +70,18 @@ impl<E: Env> Continuity<E> {
         Ok(())
     }
 
-    /// Notes that the sink continues at its own offset. The group's may be later, because it is past transaction markers.
-    pub(super) async fn seek(&mut self, partition: &Partition, offset: i64) -> Result<()> {
+    /// The group's offset of a partition that was just assigned.
+    pub(super) fn committed(&self, partition: &Partition) -> Option<i64> {
+        self.expected.get(partition).copied()
+    }
+
+    /// Notes that the sink continues at its own offset, and returns the log start if that is later. The group's offset may be later
+    /// too, because it is past transaction markers.
+    pub(super) async fn seek(&mut self, partition: &Partition, offset: i64) -> Result<i64> {
         let read_to = self.expected.get(partition).map_or(offset, |committed| offset.max(*committed));
-        self.check_start(&[(partition.clone(), read_to)]).await?;
+        let starts = self.check_start(&[(partition.clone(), read_to)]).await?;
         self.expected.insert(partition.clone(), read_to);
-        Ok(())
+        Ok(starts.into_iter().fold(offset, i64::max))
     }
 
     /// Expects a partition without an offset to begin with its first record ever.
@@ -103,23 +117,24 @@ impl<E: Env> Continuity<E> {
         self.identify(&behind).await
     }
 
-    async fn check_start(&mut self, read_to: &[(Partition, i64)]) -> Result<()> {
+    /// Stops the sink if a partition begins after what it has read. Returns the log starts.
+    async fn check_start(&self, read_to: &[(Partition, i64)]) -> Result<Vec<i64>> {
         let partitions =
             Vec::from_iter(read_to.iter().map(|((topic, index), _)| (Str::from(&**topic), *index)));
         if partitions.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
         let starts =
             self.client.retry_for(ASK_WITHIN, || self.client.list_offsets(&partitions, EARLIEST)).await?;
         for ((partition, offset), key) in read_to.iter().zip(&partitions) {
             let Some(start) = starts.get(key).filter(|start| offset < start) else { continue };
-            self.lost.insert(partition.clone(), (*offset, start - 1));
-            let own = self.lost.iter().filter(|((topic, _), _)| *topic == partition.0);
-            let ranges = Vec::from_iter(
-                own.map(|((topic, index), (from, to))| format!("{topic}-{index} ({from} to {to})")),
-            );
-            self.notes.add_gap(REMOVED, &partition.0, &ranges.join(", "));
+            let name = format!("{}-{}", partition.0, partition.1);
+            let removed = Removed { from: *offset };
+            if self.notes.get::<Removed>(&name).as_ref() != Some(&removed) {
+                self.notes.set(&name, Some(&removed));
+                self.notes.add_stop(REMOVED, &partition.0, &format!("{name} ({offset} to {})", start - 1));
+            }
         }
-        Ok(())
+        Ok(starts.into_values().collect())
     }
 }

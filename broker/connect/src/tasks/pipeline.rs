@@ -9,7 +9,7 @@ use super::{Attempt, Report};
 use crate::{
     Error, Result,
     common_settings::converter_of,
-    converters::{AnyConverter, Converter, Part},
+    converters::{AnyConverter, CLUSTER_ID, Converter, Part},
     data::{Data, Record, Str},
     transforms::Chain,
 };
@@ -53,8 +53,11 @@ fn fault(classes: &[String; 3], part: usize) -> impl FnOnce(Error) -> Fault {
 impl Pipeline {
     pub(super) fn new<E: Env>(attempt: &Attempt<'_, E>) -> Result<Pipeline> {
         let plugins = &attempt.worker.plugins;
-        let [key, value, header] = ["key", "value", "header"]
-            .map(|part| converter_of(&attempt.worker.config, &attempt.config, part));
+        let [key, value, header] = ["key", "value", "header"].map(|part| {
+            let (class, mut settings) = converter_of(&attempt.worker.config, &attempt.config, part);
+            settings.0.extend(attempt.worker.cluster_id.get().map(|id| (CLUSTER_ID.into(), id.clone())));
+            (class, settings)
+        });
         Ok(Pipeline {
             key: plugins.converters.make(&key.0, &key.1)?,
             value: plugins.converters.make(&value.0, &value.1)?,

@@ -74,8 +74,8 @@ async fn read<E: Env>(
 ) -> Result<Option<ConsumerRecord>, ClientError> {
     let mut consumer =
         Consumer::new(client.clone(), ConsumerConfig { partition_max_bytes: 1, ..ConsumerConfig::default() });
-    if is_committed {
-        consumer.read_committed();
+    if !is_committed {
+        consumer.read_uncommitted();
     }
     consumer.assign(topic, *index, Position::Offset(offset)).await?;
     while consumer.position(topic, *index) == Some(offset) {

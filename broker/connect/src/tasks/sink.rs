@@ -119,8 +119,8 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
         group.auto_commit = None;
     }
     let mut consumer = GroupConsumer::new(client.clone(), group, Box::new(listener));
-    if !settings.is("isolation.level", "read_uncommitted") {
-        consumer.read_committed();
+    if settings.is("isolation.level", "read_uncommitted") {
+        consumer.read_uncommitted();
     }
     let mut reader = Reader {
         attempt,
@@ -141,9 +141,22 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
         continuity,
     };
     attempt.notes.flush().await?;
+    attempt.notes.require_no_stop()?;
     attempt.report.started();
     let outcome = reader.copy(settings.optional("max.poll.records")?.unwrap_or(2_000).max(1)).await;
-    until(worker.env.sleep(grace(&worker.config)), Box::pin(reader.leave())).await;
+    let end = async {
+        let drained = if outcome.is_ok() { reader.drain().await } else { Ok(()) };
+        reader.leave().await;
+        drained
+    };
+    if let Some(Err(e)) = until(worker.env.sleep(grace(&worker.config)), Box::pin(end)).await {
+        tracing::warn!(
+            "task {}-{}: its buffer is not written, and is read again: {}",
+            spec.name,
+            spec.task,
+            attempt.report.scrub(&e.to_string())
+        );
+    }
     outcome
 }
 
@@ -202,6 +215,7 @@ impl<E: Env> Reader<'_, E> {
             }
             // Once the offsets have passed a gap, only its note shows it.
             attempt.notes.flush().await?;
+            attempt.notes.require_no_stop()?;
             let put = self.put(&records).await;
             put.and(attempt.notes.flush().await)?;
             for (partition, _) in self.continued(&records) {
@@ -284,7 +298,7 @@ impl<E: Env> Reader<'_, E> {
         records: &mut Vec<ConsumerRecord>,
     ) -> Result<()> {
         records.retain(|record| (&*record.topic, record.partition) != (&partition.0, partition.1));
-        self.continuity.seek(partition, offset).await?;
+        let offset = self.continuity.seek(partition, offset).await?;
         Ok(self.consumer.seek(&partition.0, partition.1, Position::Offset(offset)).await?)
     }
 
@@ -328,8 +342,11 @@ impl<E: Env> Reader<'_, E> {
             }
         }
         self.continuity.assign(&new).await?;
+        if self.sink.is_buffering() {
+            Box::pin(self.look_up_retention(&new)).await;
+        }
         for partition in new {
-            let stored = self.sink.resume(&partition).await?;
+            let stored = self.sink.resume_from(&partition, self.continuity.committed(&partition)).await?;
             planted!("connect/sink-ignores-its-offsets": stored = None);
             if let Some(offset) = stored {
                 self.seek(&partition, offset, records).await?;
@@ -393,6 +410,31 @@ impl<E: Env> Reader<'_, E> {
             }
         }
         outcome
+    }
+
+    /// Has a buffering sink store all its records, before the task stops.
+    async fn drain(&mut self) -> Result<()> {
+        if !self.sink.is_buffering() {
+            return Ok(());
+        }
+        self.sink.flush_all(&self.consumer.assignment().clone()).await?;
+        let continued = self.continued(&[]).into_iter();
+        self.stored.extend(continued.filter(|(partition, _)| self.sink.first_buffered(partition).is_none()));
+        Ok(())
+    }
+
+    /// Tells a buffering sink how long these topics retain records. It may not be allowed to ask.
+    async fn look_up_retention(&mut self, partitions: &[Partition]) {
+        let mut topics = Vec::from_iter(partitions.iter().map(|(topic, _)| &**topic));
+        topics.dedup();
+        let configs = self.client.configs_of_topics(&topics).await.unwrap_or_default();
+        for (topic, configs) in topics.into_iter().zip(configs) {
+            let setting =
+                configs.unwrap_or_default().into_iter().find(|config| config.name == "retention.ms");
+            if let Some(ms) = setting.and_then(|setting| setting.value?.parse().ok()) {
+                self.sink.set_retention(topic, Duration::from_millis(ms));
+            }
+        }
     }
 
     /// The consumer's own positions may be beyond a batch that has failed.

@@ -20,7 +20,7 @@ pub(super) fn null_setting() -> Setting {
         Type::Boolean,
         "Whether the default of a field stands in for null.",
     )
-    .default("true")
+    .default("false")
 }
 
 pub(super) fn replaces_null(config: &Config) -> bool {

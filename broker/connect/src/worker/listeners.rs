@@ -33,6 +33,8 @@ pub(crate) struct Listeners {
     pub(crate) tls: Option<Arc<Tls>>,
     /// Users log in with their credentials for the cluster.
     pub(crate) logs_in: bool,
+    /// The cluster's ACLs do not apply to the callers of some address.
+    pub(super) relies_on_certificates: bool,
 }
 
 impl Address {
@@ -72,6 +74,7 @@ impl Listeners {
                 "rest.extension.classes: Java extensions cannot run here, and the API may be more open without them: remove the line, and use SASL and ACLs",
             ));
         }
+        let mut relies_on_certificates = false;
         for Address { has_tls, host, port } in &addresses {
             let endpoint = Endpoint {
                 is_public: !is_loopback(host),
@@ -82,6 +85,7 @@ impl Listeners {
                 cluster_has_tls: security.tls().is_some(),
                 has_certificate: security.has_certificate(),
             };
+            relies_on_certificates |= endpoint.relies_on_certificates();
             let address = join_address(host, *port);
             let remedy = format!(
                 "connect to the cluster with SASL, require client certificates, or set {ALLOW_ANONYMOUS}=true"
@@ -100,7 +104,7 @@ impl Listeners {
             };
             return Err(Error::task(format_args!("listeners: {why}")));
         }
-        Ok(Listeners { addresses, tls: tls.map(Arc::new), logs_in })
+        Ok(Listeners { addresses, tls: tls.map(Arc::new), logs_in, relies_on_certificates })
     }
 }
 

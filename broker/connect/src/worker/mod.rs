@@ -68,6 +68,8 @@ pub struct Worker<E: Env> {
     /// The last failure of each loop that is failing.
     pub(crate) problems: Mutex<BTreeMap<&'static str, String>>,
     pub(crate) started: CancellationToken,
+    /// It is known once the worker has started.
+    pub(crate) cluster_id: OnceLock<String>,
 }
 
 impl<E: Env> Worker<E> {
@@ -92,6 +94,7 @@ impl<E: Env> Worker<E> {
             loggers: Loggers::default(),
             problems: Mutex::default(),
             started: CancellationToken::new(),
+            cluster_id: OnceLock::new(),
         })
     }
 
@@ -116,8 +119,8 @@ impl<E: Env> Worker<E> {
     /// shown at `/health`. Tasks run on all cores but the first.
     ///
     /// # Errors
-    /// Those of [`check`](Self::check), or Kafka Connect's workers use the same topics under another
-    /// `group.id`.
+    /// Those of [`check`](Self::check), Kafka Connect's workers use the same topics under another
+    /// `group.id`, or the API would bypass the cluster's ACLs.
     pub async fn run(self: &Arc<Self>, stopping: &CancellationToken) -> Result<()> {
         self.check()?;
         Reloader::default()
@@ -130,6 +133,15 @@ impl<E: Env> Worker<E> {
                 self.env.sleep(RETRY_AFTER).await;
             }
             java_workers::check(self).await?;
+            if self.config.listeners.relies_on_certificates
+                && self.client.retry_for(10 * RETRY_AFTER, || self.client.has_authorizer()).await?
+            {
+                return Err(crate::Error::task(format_args!(
+                    "listeners: the cluster has ACLs, but any trusted certificate would have full access: connect to the cluster \
+                     with SASL, so that callers log in, or set {}=true",
+                    listeners::ALLOW_ANONYMOUS
+                )));
+            }
             scheduler.ignore_earlier_requests();
             self.started.cancel();
             join4(
@@ -155,6 +167,8 @@ impl<E: Env> Worker<E> {
         for kind in ["offset", "status", "config"] {
             self.ensure_internal_topic(kind).await?;
         }
+        let cluster_id = self.client.describe_topics(Some(&[])).await?.cluster_id;
+        self.cluster_id.get_or_init(|| cluster_id.as_deref().unwrap_or_default().into());
         self.statuses.refresh().await?;
         Ok(self.configs.refresh().await?)
     }

@@ -72,6 +72,11 @@ fn transforms_do_what_those_of_kafka_do() {
             .iter()
             .map(|(name, value)| (name, value.as_str().unwrap()))
             .collect();
+        // The results were recorded with Kafka's default for this setting.
+        let aliases = config.list("transforms").into_iter();
+        let defaults =
+            Vec::from_iter(aliases.map(|alias| format!("transforms.{alias}.replace.null.with.default")));
+        let config: Config = defaults.iter().map(|name| (&**name, "true")).chain(config.iter()).collect();
         let mut chain = Chain::new(&Plugins::default(), &config).unwrap();
         for (at, given) in records.as_array().unwrap().iter().enumerate() {
             let own = chain

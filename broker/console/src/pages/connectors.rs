@@ -207,6 +207,7 @@ mod tests {
         assert!(is_secret("http.api.url", "https://example.com/hook?api_key=1"));
         assert!(is_secret("url", "jdbc:oracle:thin:app/s3cret@db") && is_secret("db.pass", "x"));
         assert!(is_secret("client.pem", "-----BEGIN PRIVATE KEY-----"));
-        assert!(!is_secret("http.api.url", "https://example.com/hook?page=1"));
+        assert!(is_secret("http.api.url", "https://example.com/services/T01/k3Jx9"));
+        assert!(!is_secret("http.api.url", "https://example.com/"));
     }
 }

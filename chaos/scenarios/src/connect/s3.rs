@@ -203,7 +203,7 @@ async fn produce(run: &Control, admin: &Client<SimEnv>) -> Result<(), String> {
         while is_under_load(run) {
             drop(producer.post(next().await).await);
         }
-        producer.flush().await;
+        _ = producer.flush().await;
         return Ok(());
     }
     loop {

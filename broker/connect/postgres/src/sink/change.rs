@@ -13,7 +13,7 @@ use super::{
     options::{Class, InsertMode, KeyMode, Options},
 };
 use crate::{
-    headers,
+    headers::{self, Treatment},
     types::{is_unavailable, write::own_text},
     warnings::Warnings,
 };
@@ -34,6 +34,8 @@ pub(super) enum Action {
     Patch,
     Delete,
     Truncate,
+    /// Deletes all rows. Unlike a truncation, that keeps the table's identity and blocks no reader.
+    Clear,
 }
 
 pub(super) struct Field {
@@ -55,7 +57,7 @@ pub(super) struct Change {
     pub(super) fields: Vec<Field>,
 }
 
-/// Applies the source's headers, and returns the columns whose exact value has no field.
+/// Applies the source's headers, and returns the columns whose exact value has no field, or was withheld.
 fn annotate(record: &Record, fields: &mut [Field]) -> Vec<Str> {
     fn find<'a>(fields: &'a mut [Field], column: &Value) -> Option<&'a mut Field> {
         let column = column.as_str()?;
@@ -71,7 +73,10 @@ fn annotate(record: &Record, fields: &mut [Field]) -> Vec<Str> {
     let Some(Value::Map(entries)) = headers::read(record, headers::EXACT) else { return unplaced };
     for (column, pair) in &entries {
         let (Value::String(name), Value::Array(pair)) = (column, pair) else { continue };
-        let [Value::String(exact), approximate] = &pair[..] else { continue };
+        let [Value::String(exact), approximate] = &pair[..] else {
+            unplaced.push(name.clone());
+            continue;
+        };
         let is_unchanged = |Data { schema, value }: &Data| {
             schema.as_ref().is_some_and(|schema| approximate.as_str() == own_text(schema, value).as_deref())
         };
@@ -93,8 +98,6 @@ pub(super) struct Changes {
     is_replicated: bool,
     /// For each topic, whether its last value was a change event.
     has_events: BTreeMap<Str, bool>,
-    /// The topic that has last written to each table.
-    origins: BTreeMap<String, Str>,
 }
 
 impl Changes {
@@ -105,7 +108,6 @@ impl Changes {
             warnings: Warnings::new(context),
             is_replicated: false,
             has_events: BTreeMap::new(),
-            origins: BTreeMap::new(),
         }
     }
 
@@ -136,19 +138,6 @@ impl Changes {
         }
         let (table, row) = (names::table(&self.options, record, None)?, fields_of(value)?);
         self.write(record, table, row, false).map(out)
-    }
-
-    /// Warns if two topics share a table, unless `table.name.format` names that one table.
-    fn note_origin(&mut self, record: &Record, table: &str) {
-        if !self.options.table_format.contains("${") || self.origins.get(table) == Some(&record.topic) {
-            return;
-        }
-        if TOPICS_MAX <= self.origins.len() {
-            self.origins.clear();
-        }
-        if self.origins.insert(table.into(), Str::from(&*record.topic)).is_some() {
-            self.warnings.add("several topics write to each of these tables, and rows with equal keys replace each other: add ${source.schema} to table.name.format", table);
-        }
     }
 
     fn can_delete(&self) -> bool {
@@ -233,17 +222,13 @@ impl Changes {
     }
 
     fn truncate(&mut self, record: &Record, table: String) -> Option<Change> {
-        if !self.options.truncates {
-            self.warnings.add_gap(
-                "a truncate event was skipped, because truncate.enabled is false, so these tables keep rows that their source has lost",
-                &table,
-            );
+        let is_unordered = self.context.topic(&record.topic).is_some_and(|topic| topic.partitions > 1);
+        if self.options.truncates == Some(false) {
+            self.warnings.add_gap(super::signals::SKIPPED, &table);
             return None;
-        } else if self.context.topic(&record.topic).is_some_and(|topic| 1 < topic.partitions) {
-            self.warnings.add_gap(
-                "a truncate event has no order among the rows of other partitions, so these tables may need `ottla connect repair`",
-                &table,
-            );
+        } else if self.options.truncates.is_none() || is_unordered {
+            self.context.notes().add_stop(super::signals::TRUNCATED, &record.topic, &record.topic);
+            return None;
         }
         Some(Change {
             table,
@@ -273,7 +258,7 @@ impl Changes {
         if fields.len() < count && self.options.insert_mode == InsertMode::Insert {
             self.warnings.add_gap(INCOMPLETE, &table);
         }
-        self.note_origin(record, &table);
+
         let action = match self.options.insert_mode {
             InsertMode::Insert if is_snapshot => Action::Load,
             InsertMode::Insert => Action::Insert,
@@ -304,11 +289,15 @@ impl Changes {
             is_padded: false,
         };
         let mut fields = Vec::from_iter(missing.into_iter().chain(row).map(field));
-        for column in annotate(record, &mut fields) {
-            self.warnings.add(
-"a transform has renamed or removed a field whose event only approximates its value, so a renamed one is stored approximately. The columns",
-&format!("{}.{column}", record.topic),
-);
+        let is_written = |column: &Str| {
+            headers::treatment(&self.context.config, column) != Treatment::Hidden
+                && self.options.writes(&record.topic, column)
+        };
+        if let Some(column) = annotate(record, &mut fields).into_iter().find(is_written) {
+            return Err(Error::record(format_args!(
+                "its event only approximates the value of {column}, and a transform keeps the exact one from the sink: let no transform \
+                 name or move that column, exclude it, or set the source's interval.handling.mode and decimal.handling.mode to string"
+            )));
         }
         fields.retain(|field| field.is_key || self.options.writes(&record.topic, &field.name));
         if fields.iter().any(|field| field.is_key && field.data.is_null() && field.exact.is_none()) {

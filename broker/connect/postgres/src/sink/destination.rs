@@ -15,10 +15,14 @@ use super::{
     change::Changes,
     columns, names,
     options::{Class, Options},
+    signals::{Signals, Span},
     tables::column_of,
 };
 use crate::connection::SESSION;
-use crate::{connection::Session, headers};
+use crate::{
+    connection::Session,
+    headers::{self, Signal},
+};
 
 /// The table for a record.
 #[derive(Clone, PartialEq)]
@@ -49,8 +53,10 @@ impl Destination {
 /// Whether this is a sink for PostgreSQL that would not apply a truncate event.
 pub(crate) fn ignores_truncates(sink: &Instance) -> bool {
     let config = &sink.context.config;
-    Class::ALL.iter().any(|class| class.name() == sink.class)
-        && !(config.flag("truncate.enabled") && headers::keeps_truncates(config))
+    let class = Class::ALL.into_iter().find(|class| class.name() == sink.class);
+    class.is_some_and(|class| {
+        Options::new(class, config).truncates != Some(true) || !headers::keeps_truncates(config)
+    })
 }
 
 /// A sink, and a connection to its database.
@@ -61,6 +67,7 @@ pub(crate) struct Target {
     pub(crate) keeps_copy: bool,
     writer: Writer,
     changes: Changes,
+    signals: Signals,
 }
 
 impl Target {
@@ -77,8 +84,10 @@ impl Target {
             }
         }
         session.set_local("lock_timeout", "10s");
+        let signals = Signals::open(&session, &options, &sink.context, false).await?;
         let writer = Writer::new(session, &options, &sink.context, true);
         Ok(Target {
+            signals,
             session: writer.session.clone(),
             keeps_copy: options.keeps_copy(),
             changes: Changes::new(&options, &sink.context),
@@ -101,6 +110,17 @@ impl Target {
     /// The table to which the sink would write a record.
     pub(crate) fn table_for(&mut self, record: Record) -> Result<Option<String>> {
         Ok(self.change(record)?.map(|change| change.table))
+    }
+
+    /// Does what the sink would do at a record like this one, with this signal, before it writes the row.
+    pub(crate) async fn follow(&mut self, record: Record, signal: Signal) -> Result<()> {
+        let topic = record.topic.to_string();
+        let Some(change) = self.change(record)?.filter(|_| !signal.is_empty()) else { return Ok(()) };
+        self.writer.tables.reload(&self.session, &[&change.table]).await?;
+        let spans = [((topic, change.table), Span::new(signal, change.is_replicated))].into();
+        self.session.begin().await?;
+        let followed = self.signals.follow(&mut self.writer, &spans).await;
+        followed.and(self.session.end("COMMIT").await)
     }
 
     /// Creates the table and the columns for records like this one.

@@ -37,10 +37,10 @@ pub(super) async fn check(session: &Session, notes: &Notes, name: &str, table: O
         (Some(known), Some(now)) if known.is_same_table(now) => {
             let sql = format!("SELECT 1 WHERE pg_catalog.pg_relation_size({}) = 0", now.oid);
             if !session.query_typed(&sql, &[]).await?.is_empty() {
-                notes.add_gap(EMPTIED, name, name);
+                notes.add_stop(EMPTIED, name, name);
             }
         }
-        (Some(_), _) => notes.add_gap(REPLACED, name, name),
+        (Some(_), _) => notes.add_stop(REPLACED, name, name),
     }
     accept(notes, name, now);
     Ok(())

@@ -1,7 +1,9 @@
 //! Which topics and sinks write to a table. Its rows may belong to any of them.
 
+use std::collections::BTreeMap;
+
 use ottla_connect::{
-    Instance,
+    Context, Instance, Result,
     comparison::{CopyState, Note, Notes},
 };
 use serde::{Deserialize, Serialize};
@@ -18,12 +20,41 @@ impl Note for Inflow {
     const KIND: &'static str = "inflow";
 }
 
+/// Two topics were found to write to the table. An operator may have accepted that.
+#[derive(Serialize, Deserialize)]
+struct Shared {}
+
+impl Note for Shared {
+    const KIND: &'static str = "shared";
+}
+
 /// Notes that the sink writes a topic's records to a table.
 pub(super) fn note(notes: &Notes, topic: &str, table: &str) {
     let subject = format!("{topic} {table}");
     if notes.get::<Inflow>(&subject).is_none() {
         notes.set(&subject, Some(&Inflow { topic: topic.into(), table: table.into() }));
     }
+}
+
+/// Stops the sink once for each table that two of its topics write to. Of two tasks that begin at once, one sees the other's note.
+pub(super) async fn require_single_origins(context: &Context) -> Result<()> {
+    let notes = context.notes();
+    notes.flush().await?;
+    let mut origins = BTreeMap::new();
+    for Inflow { topic, table } in
+        notes.all().into_values().filter(|inflow: &Inflow| context.reads(&inflow.topic))
+    {
+        if let Some(other) = origins.insert(table.clone(), topic.clone())
+            && notes.get::<Shared>(&table).is_none()
+        {
+            notes.set(&table, Some(&Shared {}));
+            let cause = "several topics write to one table, so rows with equal keys would replace each other: add ${source.schema} to \
+                table.name.format. They are";
+            // No comparison of one of them may end this.
+            notes.add_stop(cause, &format!("shared {table}"), &format!("{other} and {topic}, to {table}"));
+        }
+    }
+    Ok(())
 }
 
 /// What is known about the writers of a sink's tables.

@@ -10,28 +10,32 @@ mod merging;
 mod names;
 mod offsets;
 mod options;
+mod own_tables;
 mod settings;
+mod signals;
 mod statements;
 mod tables;
 mod writer;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_base::{collect::FromItems, env::Env};
-use ottla_connect::comparison::Notes;
+
 use ottla_connect::{Connector, Context, Error, Partition, Result, Sink, SinkBatch, async_trait};
 
 use self::writer::Writer;
 use self::{
-    change::Changes,
+    change::{Change, Changes},
     offsets::Offsets,
     options::{Class, Options},
     settings::OFFSETS_TABLE,
+    signals::{Flow, Signals, Span},
 };
 pub(crate) use self::{
     columns::Identity,
     destination::{Destination, Target, ignores_truncates},
 };
+use crate::headers::{self, Signal};
 
 pub(crate) fn sink<E: Env>(env: &E) -> Connector {
     connector(env, Class::Own)
@@ -55,8 +59,27 @@ struct PostgresSink {
     keeps_copy: bool,
     changes: Changes,
     writer: Writer,
-    notes: Notes,
+    context: Context,
     offsets: Option<Offsets>,
+    signals: Signals,
+    /// Rows are replaced by their keys, and no setting says that tables are merged.
+    needs_single_origins: bool,
+    /// Those that this task has written.
+    flows: BTreeSet<Flow>,
+}
+
+fn spans_of(batch: &SinkBatch<'_>, changes: &[(usize, Change)]) -> BTreeMap<Flow, Span> {
+    let mut spans = BTreeMap::new();
+    for run in changes.chunk_by(|(a, one), (b, next)| {
+        one.table == next.table && batch.original_topic(*a) == batch.original_topic(*b)
+    }) {
+        let (index, change) = &run[0];
+        let first = Span::new(Signal::of(&batch.records[*index]), change.is_replicated);
+        let span =
+            spans.entry((batch.original_topic(*index).to_owned(), change.table.clone())).or_insert(first);
+        run.iter().for_each(|(index, _)| span.add(Signal::of(&batch.records[*index])));
+    }
+    spans
 }
 
 impl PostgresSink {
@@ -67,16 +90,35 @@ impl PostgresSink {
         identity::check_all(&session, context.notes()).await?;
         let offsets = match config.get(OFFSETS_TABLE) {
             Some(table) => Some(Offsets::open(&session, table, &context).await?),
-            None => None,
+            None => Offsets::open_default(&session, &context, options.creates_tables).await?,
         };
         Ok(PostgresSink {
+            signals: Signals::open(&session, &options, &context, options.creates_tables).await?,
+            needs_single_origins: options.keeps_copy()
+                && options.table_format.contains("${")
+                && !headers::regroups(config),
+            flows: BTreeSet::new(),
             class,
             keeps_copy: options.keeps_copy() && options.deletes,
             changes: Changes::new(&options, &context),
             writer: Writer::new(session, &options, &context, config.is("errors.tolerance", "all")),
-            notes: context.notes().clone(),
             offsets,
+            context,
         })
+    }
+
+    /// Notes which topics write to which tables.
+    async fn trace(&mut self, spans: &BTreeMap<Flow, Span>) -> Result<()> {
+        let known = self.flows.len();
+        for flow in spans.keys().filter(|_| self.keeps_copy || self.needs_single_origins) {
+            if self.flows.insert(flow.clone()) {
+                inflows::note(self.context.notes(), &flow.0, &flow.1);
+            }
+        }
+        if self.needs_single_origins && self.flows.len() > known {
+            inflows::require_single_origins(&self.context).await?;
+        }
+        self.signals.begin(&self.writer.session, spans).await
     }
 
     async fn store(&mut self, batch: SinkBatch<'_>) -> Result<()> {
@@ -91,24 +133,43 @@ impl PostgresSink {
             }
         }
         let names = Vec::from_iter(BTreeSet::from_items(changes.iter().map(|(_, change)| &*change.table)));
-        for run in changes
-            .chunk_by(|(a, one), (b, next)| {
-                one.table == next.table && batch.original_topic(*a) == batch.original_topic(*b)
-            })
-            .filter(|_| self.keeps_copy)
-        {
-            inflows::note(&self.notes, batch.original_topic(run[0].0), &run[0].1.table);
-        }
+        // Reading a record again would raise its stop again, so its batch is stored first.
+        let is_stopping = self.context.notes().require_no_stop().is_err();
+        let spans = spans_of(&batch, &changes);
+        self.trace(&spans).await?;
+        let notes = self.context.notes();
         let writer = &mut self.writer;
         writer.tables.trim();
         writer.tables.reload(&writer.session, &names).await?;
         for name in &names {
-            identity::check(&writer.session, &self.notes, name, writer.tables.get(name)).await?;
+            identity::check(&writer.session, notes, name, writer.tables.get(name)).await?;
         }
         // Only the statements lock the tables, so one may have been altered just before them.
         let (rejected, obstacle) = loop {
             let mut prepared = writer.prepare(&changes).await?;
             writer.session.begin().await?;
+            let emptied = self.signals.follow(writer, &spans).await?;
+            if !is_stopping {
+                notes.require_no_stop()?;
+            }
+            if spans
+                .iter()
+                .any(|(flow, span)| emptied.get(flow).is_some_and(|time| span.begins_before(*time)))
+            {
+                let is_obsolete = |(index, change): &&(usize, Change)| {
+                    let record = &batch.records[*index];
+                    let flow = (batch.original_topic(*index).to_owned(), change.table.clone());
+                    // After a reset of the source's offsets, later records lack the signal too.
+                    let is_before = |time: &i64| {
+                        Signal::of(record).truncated_at < *time
+                            && record.timestamp.is_some_and(|own| own <= *time)
+                    };
+                    emptied.get(&flow).is_some_and(is_before)
+                };
+                prepared.leave_out(&BTreeSet::from_items(
+                    changes.iter().filter(is_obsolete).map(|(index, _)| *index),
+                ));
+            }
             writer.apply(&mut prepared).await?;
             if !writer.tables.reload(&writer.session, &names).await? {
                 break (prepared.rejected, prepared.obstacle);
@@ -126,8 +187,9 @@ impl PostgresSink {
             batch.rejections.reject(index, self.class.in_own_terms(&why)).await?;
         }
         writer.session.end("COMMIT").await?;
+        self.offsets.iter().filter(|_| obstacle.is_none()).for_each(|offsets| offsets.track(batch.ends));
         for name in &names {
-            identity::accept(&self.notes, name, writer.tables.get(name).map(|table| &table.identity));
+            identity::accept(notes, name, writer.tables.get(name).map(|table| &table.identity));
         }
         let Some((index, e)) = obstacle else { return Ok(()) };
         batch.rejections.stored_before(index);
@@ -148,5 +210,13 @@ impl Sink for PostgresSink {
     async fn resume(&mut self, partition: &Partition) -> Result<Option<i64>> {
         let Some(offsets) = &mut self.offsets else { return Ok(None) };
         offsets.read(&self.writer.session, partition).await
+    }
+
+    async fn resume_from(&mut self, partition: &Partition, committed: Option<i64>) -> Result<Option<i64>> {
+        if committed.is_some() {
+            self.signals.continue_topic(&partition.0);
+        }
+        let Some(offsets) = &mut self.offsets else { return Ok(None) };
+        offsets.resume(&self.writer.session, partition, committed).await
     }
 }

@@ -2,14 +2,31 @@
 
 use std::collections::BTreeMap;
 
-use ottla_connect::{Context, Error, Partition, Result};
-use tokio_postgres::types::{ToSql, Type};
+use ottla_connect::{
+    Context, Error, Partition, Result,
+    comparison::{AlteredOffset, Note},
+};
+use serde::{Deserialize, Serialize};
+use tokio_postgres::types::Type;
 
-use super::{columns, names::identifier, tables::TAKE_TURNS};
-use crate::connection::Session;
+use super::{columns, names::identifier, own_tables, tables::TAKE_TURNS};
+use crate::connection::{Session, TypedParameters};
+
+const COLUMNS: &str = "connector text, topic text, partition integer, next_offset bigint NOT NULL, topic_id text, PRIMARY KEY (connector, topic, partition)";
+const RESTORED: &str = "the target has lost the sink's offsets, as in a restore, and may lack rows: see `ottla connect repair`. The topic";
+
+/// The default table has had a row for the partition `TOPIC-INDEX`.
+#[derive(Serialize, Deserialize)]
+struct Tracked {}
+
+impl Note for Tracked {
+    const KIND: &'static str = "tracked";
+}
 
 pub(super) struct Offsets {
     table: String,
+    /// The group's offsets decide, unless the table has earlier ones. Otherwise the table alone does.
+    is_default: bool,
     context: Context,
     /// A table from before release 0.3.0 gains the column `topic_id`, if the role may alter it.
     has_ids: bool,
@@ -24,15 +41,70 @@ impl Offsets {
         let has_ids = match columns::describe(session, &[&table]).await?.pop_first() {
             Some((_, found)) => found.columns.contains_key("topic_id") || session.run(&add_ids).await.is_ok(),
             None => {
-                let columns = "connector text, topic text, partition integer, next_offset bigint NOT NULL, topic_id text, PRIMARY KEY (connector, topic, partition)";
-                session.run(&format!("{TAKE_TURNS}; CREATE TABLE IF NOT EXISTS {table} ({columns})")).await?;
+                session.run(&format!("{TAKE_TURNS}; CREATE TABLE IF NOT EXISTS {table} ({COLUMNS})")).await?;
                 true
             }
         };
         let warning =
             || format!("the sink would skip records of a recreated topic: run `{add_ids}`, and restart it");
         context.warn("topic ids", (!has_ids).then(warning));
-        Ok(Offsets { table, context: context.clone(), has_ids, known: BTreeMap::new() })
+        Ok(Offsets { table, is_default: false, context: context.clone(), has_ids, known: BTreeMap::new() })
+    }
+
+    /// Returns `None` if the role cannot use the default table.
+    pub(super) async fn open_default(
+        session: &Session,
+        context: &Context,
+        may_create: bool,
+    ) -> Result<Option<Offsets>> {
+        let table = own_tables::open(session, "offsets", COLUMNS, may_create).await?;
+        Ok(table.map(|table| Offsets {
+            table,
+            is_default: true,
+            context: context.clone(),
+            has_ids: true,
+            known: BTreeMap::new(),
+        }))
+    }
+
+    /// Returns where to continue, unless that is at the group's offset `committed`.
+    pub(super) async fn resume(
+        &mut self,
+        session: &Session,
+        partition: &Partition,
+        committed: Option<i64>,
+    ) -> Result<Option<i64>> {
+        let stored = self.read(session, partition).await?;
+        if !self.is_default {
+            return Ok(stored);
+        }
+        let notes = self.context.notes().clone();
+        let subject = format!("{}-{}", partition.0, partition.1);
+        let is_altered = notes.get::<AlteredOffset>(&subject).is_some();
+        if let Some(committed) = committed.filter(|_| is_altered || stored.is_none()) {
+            if stored.is_none() && !is_altered && notes.get::<Tracked>(&subject).is_some() {
+                notes.add_stop(RESTORED, &partition.0, &partition.0);
+                notes.flush().await?;
+            }
+            let ends = [(partition.clone(), committed)].into();
+            self.advance(session, &ends).await?;
+            self.track(&ends);
+        }
+        if is_altered {
+            notes.set::<AlteredOffset>(&subject, None);
+        }
+        Ok(stored.filter(|stored| !is_altered && Some(*stored) < committed))
+    }
+
+    /// Notes that these partitions have committed rows in the table.
+    pub(super) fn track(&self, ends: &BTreeMap<Partition, i64>) {
+        for subject in
+            ends.keys().filter(|_| self.is_default).map(|(topic, index)| format!("{topic}-{index}"))
+        {
+            if self.context.notes().get::<Tracked>(&subject).is_none() {
+                self.context.notes().set(&subject, Some(&Tracked {}));
+            }
+        }
     }
 
     fn id_of(&self, topic: &str) -> Option<String> {
@@ -87,29 +159,36 @@ impl Offsets {
 
     /// Is called in the transaction of the rows. It fails if another task has got there first.
     pub(super) async fn advance(&mut self, session: &Session, ends: &BTreeMap<Partition, i64>) -> Result<()> {
-        let (column, value, update) =
-            if self.has_ids { (", topic_id", ", $6", ", topic_id = $6") } else { ("", "", "") };
+        let (column, update) =
+            if self.has_ids { (", topic_id", ", topic_id = EXCLUDED.topic_id") } else { ("", "") };
         let sql = format!(
-            "INSERT INTO {} AS stored (connector, topic, partition, next_offset{column}) VALUES ($1, $2, $3, $4{value}) \
-             ON CONFLICT (connector, topic, partition) DO UPDATE SET next_offset = $4{update} WHERE stored.next_offset = $5 RETURNING 1",
+            "WITH given AS (SELECT * FROM unnest($2, $3, $4, $5, $6) AS given (topic, partition, next_offset, known, topic_id))
+            INSERT INTO {} AS stored (connector, topic, partition, next_offset{column})
+            SELECT $1, topic, partition, next_offset{column} FROM given
+            ON CONFLICT (connector, topic, partition) DO UPDATE SET next_offset = EXCLUDED.next_offset{update}
+            WHERE (stored.topic, stored.partition, stored.next_offset) IN (SELECT topic, partition, known FROM given)",
             self.table
         );
-        for (partition @ (topic, index), end) in ends {
-            let (known, id) = (self.known.insert(partition.clone(), Some(*end)).flatten(), self.id_of(topic));
-            let parameters: [(&(dyn ToSql + Sync), Type); 6] = [
-                (&self.context.name, Type::TEXT),
-                (topic, Type::TEXT),
-                (index, Type::INT4),
-                (end, Type::INT8),
-                (&known, Type::INT8),
-                (&id, Type::TEXT),
-            ];
-            if session.query_typed(&sql, &parameters[..5 + usize::from(self.has_ids)]).await?.is_empty() {
-                return Err(Error::task(format_args!(
-                    "the offset of {topic}-{index} in {} has changed, so the task starts again from there",
-                    self.table
-                )));
-            }
+        let (topics, indexes): (Vec<&str>, Vec<i32>) =
+            ends.keys().map(|(topic, index)| (&**topic, *index)).unzip();
+        let next = Vec::from_iter(ends.values().copied());
+        let known = Vec::from_iter(
+            ends.iter().map(|(partition, end)| self.known.insert(partition.clone(), Some(*end)).flatten()),
+        );
+        let ids = Vec::from_iter(topics.iter().map(|topic| self.id_of(topic)));
+        let values: TypedParameters<'_> = &[
+            (&self.context.name, Type::TEXT),
+            (&topics, Type::TEXT_ARRAY),
+            (&indexes, Type::INT4_ARRAY),
+            (&next, Type::INT8_ARRAY),
+            (&known, Type::INT8_ARRAY),
+            (&ids, Type::TEXT_ARRAY),
+        ];
+        if session.execute(&sql, values).await? < ends.len() as u64 {
+            return Err(Error::task(format_args!(
+                "an offset in {} has changed, so the task starts again from there",
+                self.table
+            )));
         }
         Ok(())
     }

@@ -70,7 +70,8 @@ pub(super) struct Options {
     pub(super) key_mode: KeyMode,
     pub(super) key_fields: Vec<String>,
     pub(super) deletes: bool,
-    pub(super) truncates: bool,
+    /// `None` if the configuration does not say whether the table is a copy or an archive.
+    pub(super) truncates: Option<bool>,
     pub(super) creates_tables: bool,
     pub(super) adds_columns: bool,
     /// Whether records are applied as a replica would. `None` means that change events are.
@@ -90,7 +91,7 @@ impl Options {
         // `table.name.format` has a default, and Debezium has renamed it.
         let format = config.get("table.name.format").filter(|format| *format != "${topic}");
         let renamed = config.get("collection.name.format").filter(|_| !is_confluent);
-        Options {
+        let mut options = Options {
             class,
             table_format: format.or(renamed).unwrap_or("${topic}").into(),
             folds_names: match is_confluent {
@@ -111,7 +112,7 @@ impl Options {
             },
             key_fields: list("primary.key.fields"),
             deletes: config.flag("delete.enabled"),
-            truncates: config.flag("truncate.enabled"),
+            truncates: config.get("truncate.enabled").map(|_| config.flag("truncate.enabled")),
             creates_tables: evolves("auto.create"),
             adds_columns: evolves("auto.evolve"),
             replicates: match &*choice("target.triggers") {
@@ -123,7 +124,9 @@ impl Options {
             },
             included: list("field.include.list"),
             excluded: list("field.exclude.list"),
-        }
+        };
+        options.truncates = options.truncates.or((options.keeps_copy() && options.deletes).then_some(true));
+        options
     }
 
     /// Whether a table has one row for each key of its topic, and so can equal a source.

@@ -44,7 +44,10 @@ pub(super) fn all(class: Class) -> Vec<Setting> {
         list(class.setting("primary.key.fields"), "The fields of the key. For a key that is a single value, the name of its column."),
         list(class.setting("field.include.list"), "The only fields to write besides the key, each as FIELD or TOPIC:FIELD."),
         flag("delete.enabled", "Tombstones and delete events delete their row.").default(default("true", "false")),
-        flag("truncate.enabled", "Truncate events empty their table.").default("false"),
+        match is_own {
+            true => flag("truncate.enabled", "Whether a TRUNCATE in the source empties the table. Without the setting, it does if the sink upserts and deletes by key, and stops any other."),
+            false => flag("truncate.enabled", "Whether a TRUNCATE in the source empties the table.").default("false"),
+        },
     ];
     all.extend(match is_confluent {
         true => vec![
@@ -70,7 +73,7 @@ pub(super) fn all(class: Class) -> Vec<Setting> {
         ],
     });
     all.extend([
-        text(OFFSETS_TABLE, "A table in which the offsets are committed together with the rows. With it, each record is applied exactly once."),
+        text(OFFSETS_TABLE, "A table in which the offsets are committed together with the rows. With it, each record is applied exactly once. Without it, ottla_connect_offsets only makes the sink follow a restore."),
         Setting::new("query.timeout.ms", Type::Int, "How long a statement may take.").default("60000").at_least(1),
         Setting::choice("target.triggers", &["auto", "fire", "skip"], "Whether the target's triggers, rules and foreign keys act on the sink's writes. With auto, change events skip them and other records fire them."),
         Setting::new(BUDGET, Type::Int, "The share of time in which the comparison with the source runs a query. 0 turns it off.").default("1").at_least(0),

@@ -13,9 +13,8 @@ use super::{
 };
 use crate::{connection::Session, quoted, warnings::Warnings};
 
-const FIRES: &str = "the target's triggers, rules and foreign keys act on changes that those of the source have handled already: \
-    GRANT SET ON PARAMETER session_replication_role to the sink's role and restart it. If you want that, \
-    set target.triggers=fire. They are";
+const FIRES: &str = "the target's triggers, rules and foreign keys would act on changes that those of the source have handled already: \
+    run GRANT SET ON PARAMETER session_replication_role for the sink's role, or set target.triggers=fire if you want that. They are";
 
 fn joined<'a>(
     names: impl Iterator<Item = &'a Str>,
@@ -72,6 +71,7 @@ fn sql(tables: &Tables, found: &Table, shape: &Shape, is_replica: bool) -> Resul
         Action::Delete => {
             vec![format!("DELETE FROM {alone} AS target USING ({rows}) AS new WHERE {matches}")]
         }
+        Action::Clear => vec![format!("DELETE FROM {alone}")],
         // A foreign key forbids TRUNCATE even to a replica.
         Action::Truncate if found.is_referenced && is_replica => vec![format!("DELETE FROM {alone}")],
         Action::Truncate => vec![format!("TRUNCATE {alone}")],
@@ -186,8 +186,8 @@ impl Statements {
             let skips_triggers = *is_replicated && !found.triggers.is_empty();
             if skips_triggers && !is_replica {
                 is_replica = self.become_replica(session).await?;
-                for trigger in found.triggers.iter().filter(|_| !is_replica) {
-                    self.warnings.add(FIRES, &format!("{trigger} on {table}"));
+                if !is_replica {
+                    return Err(format!("{FIRES}: {} on {table}", found.triggers.join(", ")).into());
                 }
             } else if is_replica && !skips_triggers {
                 session.run(ORIGIN).await?;
@@ -232,7 +232,7 @@ impl Statements {
                 continue;
             }
             if shape.action == Action::Patch && sql.starts_with("INSERT") {
-                self.warnings.add_gap(INCOMPLETE, &shape.table);
+                self.warnings.add_stop(INCOMPLETE, &shape.table);
             } else if sql.starts_with("WITH gone") && !is_replica && !found.triggers.is_empty() {
                 return Err(Error::record(
                     "it changes an identity column, and replacing the row would fire triggers: alter the column with SET \

@@ -204,7 +204,7 @@ impl Tables {
             if self.dropped.remove(&column) {
                 let warning = "these columns were dropped in the target and added again, and are null in earlier rows: see \
                                `ottla connect repair`";
-                self.notes.add_gap(warning, table, &column);
+                self.notes.add_stop(warning, table, &column);
             }
         }
         let columns = definitions.join(", ADD COLUMN IF NOT EXISTS ");

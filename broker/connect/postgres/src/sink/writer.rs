@@ -1,6 +1,9 @@
 //! Writes changes to the target, and finds those that it refuses.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use ottla_base::env::Env;
 use ottla_connect::{Config, Context, Error, Result};
@@ -49,6 +52,14 @@ pub(super) struct Prepared {
     /// The index and the error of a change that needs another table. The rows end before it: they may need
     /// the table as it is.
     pub(super) obstacle: Option<(usize, Error)>,
+}
+
+impl Prepared {
+    /// Forgets the records with these indexes.
+    pub(super) fn leave_out(&mut self, indexes: &BTreeSet<usize>) {
+        self.rows.retain(|row| !indexes.contains(&row.index));
+        self.rejected.retain(|index, _| !indexes.contains(index));
+    }
 }
 
 pub(super) struct Writer {

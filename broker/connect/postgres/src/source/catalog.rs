@@ -62,6 +62,13 @@ const TYPE: &str = "
         ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder)
     FROM pg_type t WHERE oid = $1";
 
+pub(super) fn excluded_key(schema: &str, table: &str, column: &str) -> Error {
+    Error::task(format_args!(
+        "the excluded column {schema}.{table}.{column} would be published in the key: give the table a primary key without it, exclude the \
+         table, or take the column out of column.exclude.list"
+    ))
+}
+
 pub(super) struct CatalogColumn {
     pub(super) definition: ColumnDefinition,
     is_required: bool,
@@ -251,6 +258,8 @@ impl Catalog {
             let is_in_row = self.filters.allow(&[schema, name, column]) && !withheld.contains(column);
             if !is_in_row && key_place.is_none() {
                 continue;
+            } else if self.filters.exclude_column(&[schema, name, column]) {
+                return Err(excluded_key(schema, name, column));
             }
             let mapping = self.mapping(*type_oid, *modifier).await?;
             columns.push(Column {

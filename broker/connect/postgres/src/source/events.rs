@@ -1,7 +1,9 @@
 //! Builds Debezium's change events.
 
+use std::collections::BTreeMap;
+
 use ottla_connect::{
-    Context, Result, VERSION,
+    Config, Context, Result, VERSION,
     data::{Data, Record, Str, Value},
     json::Dialect,
 };
@@ -10,7 +12,7 @@ use serde_json::{Map, json};
 
 use super::table::{Row, Table};
 use crate::{
-    headers,
+    headers::{self, Treatment},
     types::{Loss, write::own_text},
     warnings::Warnings,
 };
@@ -37,6 +39,9 @@ pub(super) struct Events {
     has_tombstones: bool,
     /// Whether events may have the headers for the sink.
     has_headers: bool,
+    config: Config,
+    /// By the name of a column.
+    treatments: BTreeMap<String, Treatment>,
     warnings: Warnings,
     /// All rows of a snapshot's chunk have the same position.
     last_sequence: Option<((Option<u64>, u64), Value)>,
@@ -54,10 +59,11 @@ impl Events {
         Events {
             prefix: Value::text(config.text("topic.prefix")),
             database: Value::text(config.text("database.dbname")),
-            skipped: config.list("skipped.operations").into_iter().map(String::from).collect(),
+            skipped: super::settings::skipped(config).into_iter().map(String::from).collect(),
             has_tombstones: config.flag("tombstones.on.delete"),
-            has_headers: headers::changing_transform(config).is_none()
-                && !config.text("header.converter").contains("ByteArray"),
+            has_headers: headers::are_writable(config),
+            config: config.clone(),
+            treatments: BTreeMap::new(),
             warnings: Warnings::new(context),
             last_sequence: None,
             now: 0,
@@ -73,12 +79,23 @@ impl Events {
         let mut exact = Map::new();
         for (at, loss, text) in row.inexact.iter().filter(|(at, ..)| !is_deleted || table.key.contains(at)) {
             let column = &table.columns[*at];
+            if !self.treatments.contains_key(&column.name) {
+                self.treatments.insert(column.name.clone(), headers::treatment(&self.config, &column.name));
+            }
+            match self.treatments[&column.name] {
+                Treatment::Kept => {}
+                Treatment::Unknown if Loss::Notation < *loss => {
+                    exact.insert(column.name.clone(), json!([null, null]));
+                    continue;
+                }
+                Treatment::Unknown | Treatment::Hidden => continue,
+            }
             let warning = match (loss, self.has_headers) {
                 (Loss::Value, true) => Some(
                     "events cannot hold some values, such as NaN or a nested array, and have null or an approximation. The exact text is in their header __ottla.exact, which PostgresSink applies. The columns",
                 ),
                 (Loss::Value | Loss::Detail, false) => Some(
-                    "events cannot hold some values, such as NaN, a nested array or the months of an interval, and have null or an approximation. The header with the exact text is left out, because a transform may have to hide it. The columns",
+                    "events cannot hold some values, such as NaN, a nested array or the months of an interval, and have null or an approximation. The header with the exact text is left out, because header.converter cannot write it. The columns",
                 ),
                 _ => None,
             };

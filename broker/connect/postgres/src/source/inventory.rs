@@ -7,7 +7,7 @@ use ottla_connect::{Error, Result};
 use postgres_protocol::escape::escape_literal;
 
 use super::{
-    catalog::{Catalog, CatalogColumn},
+    catalog::{Catalog, CatalogColumn, excluded_key},
     definition::{Definition, Partition},
     hierarchy::{Hierarchy, Node},
     pgoutput::{Relation, RelationColumn},
@@ -16,6 +16,9 @@ use super::{
     view::{LOG_END, VIEW, View},
 };
 use crate::{listed, qualified, quoted};
+
+pub(super) const UNWRITABLE: &str = "these tables are not captured, because PostgreSQL would refuse their updates and deletes: give them a \
+    primary key or REPLICA IDENTITY FULL, or set publication.autocreate.mode=filtered if they only get inserts";
 
 /// The oid of the table that has had a topic so far.
 pub(super) type Owners<'a> = &'a (dyn Fn(&str) -> Option<u32> + Sync);
@@ -105,6 +108,14 @@ pub(super) struct Inventory {
     pub(super) excluded: BTreeSet<u32>,
     /// The included tables that the publication lacks and could have, by oid.
     pub(super) unpublished: BTreeSet<u32>,
+    /// The tables whose updates PostgreSQL would refuse if they were published, by oid. Only a managed publication avoids them.
+    pub(super) unwritable: BTreeSet<u32>,
+    /// Those of them that it has.
+    harmed: BTreeSet<u32>,
+    /// The publication gains the included tables that it lacks.
+    is_extended: bool,
+    /// The included tables that it lacks for that reason.
+    pub(super) left_out: BTreeSet<String>,
     /// By subject.
     pub(super) warnings: Vec<(&'static str, Option<String>)>,
 }
@@ -197,6 +208,19 @@ impl<'a> Survey<'a> {
     /// The captured tables by oid, without their columns.
     fn select(&self, inventory: &mut Inventory, findings: &mut Findings) -> BTreeMap<u32, Captured> {
         let mut selected = BTreeMap::new();
+        let without_identity = self
+            .tables
+            .0
+            .values()
+            .filter(|table| !table.is_partitioned && !table.has_identity && table.is_logged);
+        for table in without_identity.filter(|_| self.publication.is_managed) {
+            inventory.unwritable.extend(self.tables.lineage(table).iter().map(|own| own.oid));
+        }
+        inventory
+            .harmed
+            .extend(inventory.unwritable.iter().filter(|oid| self.publication.entries.contains_key(oid)));
+        inventory.is_extended = self.publication.is_managed
+            || self.catalog.context.config.is("publication.autocreate.mode", "filtered");
         for table in self.tables.0.values().filter(|table| !table.is_partitioned) {
             let sent_as = self.sent_as(table);
             findings
@@ -217,10 +241,17 @@ impl<'a> Survey<'a> {
                     });
                 }
                 captured.filled.extend(table.filled.iter().cloned());
+            } else if let Some(target) =
+                self.target(table).filter(|target| inventory.unwritable.contains(&target.oid))
+            {
+                inventory.left_out.insert(target.label());
             } else if let Some(target) = self.target(table) {
                 inventory.unpublished.extend((sent_as.is_none() && table.is_logged).then_some(target.oid));
                 // Without an include list, the publication says which tables are wanted.
-                if self.catalog.filters.has_include_list() || self.publication.is_for_all {
+                if self.catalog.filters.has_include_list()
+                    || self.publication.is_for_all
+                    || self.publication.is_managed
+                {
                     findings.unpublished.insert(table.label());
                 }
             }
@@ -228,7 +259,12 @@ impl<'a> Survey<'a> {
         selected
     }
 
-    fn add_columns(&self, captured: &mut Captured, mut columns: Vec<CatalogColumn>, findings: &mut Findings) {
+    fn add_columns(
+        &self,
+        captured: &mut Captured,
+        mut columns: Vec<CatalogColumn>,
+        findings: &mut Findings,
+    ) -> Result<()> {
         let Definition { schema, name, oid, .. } = &captured.definition;
         let list = self.entry(&self.tables.0[oid]).and_then(|entry| entry.columns.as_ref());
         let list = list.filter(|_| !captured.is_sent_by_partition);
@@ -246,6 +282,7 @@ impl<'a> Survey<'a> {
             next += 1;
         }
         let mut included = BTreeSet::new();
+        let mut excluded = BTreeSet::new();
         for column in columns.iter().map(|column| &column.definition) {
             // A column that is excluded in a parent is excluded here too.
             let mut paths = parents.iter().map(|table| [&*table.schema, &table.name, &column.name]);
@@ -257,13 +294,21 @@ impl<'a> Survey<'a> {
                 column.number,
                 path,
             ) {
-                Some(former) => _ = findings.renamed.insert(format!("{} (was {former})", path.join("."))),
+                Some(former) => {
+                    findings.renamed.insert(format!("{} (was {former})", path.join(".")));
+                    excluded.insert(column.number);
+                }
+                None if self.catalog.filters.exclude_column(&path) => _ = excluded.insert(column.number),
                 None => included.extend(self.catalog.filters.allow(&path).then_some(column.number)),
             }
         }
         let is_included = |column: &CatalogColumn| included.contains(&column.definition.number);
         if columns.iter().any(|column| column.definition.key.is_some() && !is_sent(column)) {
             columns.iter_mut().for_each(|column| column.definition.key = None);
+        }
+        let mut key = columns.iter().map(|column| &column.definition).filter(|column| column.key.is_some());
+        if let Some(column) = key.find(|column| excluded.contains(&column.number)) {
+            return Err(excluded_key(schema, name, &column.name));
         }
         let mut definitions = Vec::new();
         for column in
@@ -280,6 +325,7 @@ impl<'a> Survey<'a> {
             }
         }
         captured.definition.columns = definitions;
+        Ok(())
     }
 
     fn warnings(&self, inventory: &Inventory, findings: Findings) -> Vec<(&'static str, Option<String>)> {
@@ -302,6 +348,7 @@ impl<'a> Survey<'a> {
             ("children", warning("these tables inherit from a captured one, whose queries show their rows, but are not captured themselves: `ottla connect snapshot` adds each, with a topic of its own", listed(children.map(Node::label)))),
             ("renamed", warning("these were excluded under another name, and still are: add the new name to the exclude list, or remove the old one to publish them", listed(findings.renamed))),
             ("identity", warning(&format!("PostgreSQL refuses updates and deletes in published tables without a primary key or replica identity: add a key, set REPLICA IDENTITY FULL, or remove them from the publication {name}"), listed(findings.without_identity))),
+            ("unwritable", warning(UNWRITABLE, listed(&inventory.left_out))),
             ("key", warning("these tables have no primary key, or a deferrable one, so their events have no key and no order: add an ordinary one", listed(keyless))),
             ("unpublished", warning(&format!("these included tables are not captured, because the publication {name} does not send them under their names: add them to it, or exclude them. PostgreSQL cannot publish an unlogged or foreign table"), listed(findings.unpublished))),
             ("unmatched", warning("these items of table.include.list match no table; write SCHEMA.TABLE", listed(self.catalog.filters.unmatched(&labels)))),
@@ -369,7 +416,7 @@ impl Inventory {
                 findings.colliding.insert(format!("{} ({topic})", captured.definition.label()));
                 continue;
             }
-            survey.add_columns(&mut captured, columns.remove(&oid).unwrap_or_default(), &mut findings);
+            survey.add_columns(&mut captured, columns.remove(&oid).unwrap_or_default(), &mut findings)?;
             let partitions = captured.definition.partition_oids();
             inventory.topics.extend(partitions.chain([oid]).map(|oid| (oid, topic.clone())));
             inventory.captured.insert(topic, captured);
@@ -378,8 +425,8 @@ impl Inventory {
         Ok(Inventory { tables, ..inventory })
     }
 
-    /// The same, after `publication.autocreate.mode=filtered` has added the included tables to the publication. Also returns
-    /// why they cannot be added.
+    /// The same, after the publication has been brought in step with the tables, if its mode asks for that. Also returns why it
+    /// cannot be.
     pub(super) async fn complete(
         catalog: &Catalog,
         owners: Owners<'_>,
@@ -387,13 +434,14 @@ impl Inventory {
     ) -> Result<(Inventory, Result<()>)> {
         let inventory = Inventory::take(catalog, owners).await?;
         if !may_publish
-            || inventory.unpublished.is_empty()
-            || !catalog.context.config.is("publication.autocreate.mode", "filtered")
+            || !inventory.is_extended
+            || inventory.unpublished.is_empty() && inventory.harmed.is_empty()
         {
             return Ok((inventory, Ok(())));
         }
-        let names = inventory.unpublished.iter().map(|oid| inventory.tables.0[oid].quoted()).collect_tree();
-        Ok(match catalog.publish(&names).await {
+        let [added, dropped]: [BTreeSet<String>; 2] = [&inventory.unpublished, &inventory.harmed]
+            .map(|oids| oids.iter().map(|oid| inventory.tables.0[oid].quoted()).collect_tree());
+        Ok(match catalog.withdraw(&dropped).await.and(catalog.publish(&added).await) {
             Ok(()) => (Inventory::take(catalog, owners).await?, Ok(())),
             Err(e) => (inventory, Err(e)),
         })

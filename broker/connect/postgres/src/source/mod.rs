@@ -16,6 +16,7 @@ mod publication;
 mod replay;
 mod request;
 mod settings;
+mod signals;
 mod slot;
 mod snapshot;
 mod standby;
@@ -58,7 +59,7 @@ const INVENTORY_EVERY: Duration = Duration::from_secs(2);
 const TRANSACTION_WITHIN: Duration = Duration::from_secs(15 * 60);
 
 pub(crate) fn connector<E: Env>(env: &E) -> Connector {
-    let (env, for_snapshots) = (env.clone(), env.clone());
+    let (env, for_snapshots, for_slots) = (env.clone(), env.clone(), env.clone());
     Connector::source("io.debezium.connector.postgresql.PostgresConnector", settings::all(), move |context| {
         start::start(env.clone(), context)
     })
@@ -67,6 +68,7 @@ pub(crate) fn connector<E: Env>(env: &E) -> Connector {
     .with_lasting_offsets(|partition| partition["excluded"].is_string())
     .with_long_transactions(TRANSACTION_WITHIN)
     .with_command("snapshot", move |command| request::run(for_snapshots.clone(), command))
+    .with_command("slot", move |command| slot::describe(for_slots.clone(), command))
 }
 
 fn check_offset(partition: &Json, offset: &Json) -> Result<(), String> {
@@ -164,6 +166,7 @@ impl<E: Env> PostgresSource<E> {
             return Ok(true);
         };
         capture.events.now = self.env.wall().0;
+        capture.tracker.now = capture.events.now;
         if self.inventory_at <= now || std::mem::take(&mut capture.snapshots.has_failed) {
             if capture.take_inventory().await? {
                 stream.forget_tables();
@@ -194,6 +197,7 @@ impl<E: Env> PostgresSource<E> {
             batch.has_more |= self.pace != Pace::Idle;
         }
         capture.check_rewrites().await;
+        capture.tracker.signals.finish_batch(&mut batch.records);
         capture.catalog.exclusions.lock().store(capture.catalog.context.config.text("topic.prefix"), batch);
         let is_needed = capture.tracker.store(batch)
             || !batch.records.is_empty()

@@ -20,7 +20,7 @@ use super::{
     state::{self, TableState},
     view::LOG_END,
 };
-use crate::{connection::Session, types::Form};
+use crate::{connection::Session, headers::Signal, types::Form};
 
 pub(crate) struct OriginalColumn {
     pub(crate) name: String,
@@ -101,6 +101,13 @@ impl Originals {
             .await?;
         session.sleep(Duration::from_millis(delay)).await;
         session.number(&format!("SELECT {LOG_END}")).await
+    }
+
+    /// A table's signal, as of when this was connected.
+    pub(crate) fn signal(&self, topic: &str) -> Signal {
+        let context = &self.source.context;
+        let state = context.offset(&state::partition(context.config.text("topic.prefix"), topic));
+        state.and_then(|state| TableState::deserialize(state).ok()).unwrap_or_default().signal
     }
 
     /// Returns up to where the source has committed a table's events, by the offsets in `context`.

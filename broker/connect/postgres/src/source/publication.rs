@@ -12,7 +12,9 @@ use super::catalog::Catalog;
 use crate::quoted;
 
 /// As JSON, because later versions have more columns.
-const PUBLICATION: &str = "SELECT oid, to_jsonb(p)::text FROM pg_publication p WHERE pubname = $1";
+const PUBLICATION: &str = "SELECT oid, to_jsonb(p)::text, obj_description(oid, 'pg_publication') FROM pg_publication p WHERE pubname = $1";
+/// The comment of a publication that the source keeps in step with the tables.
+const MANAGED: &str = "Managed by Ottla Connect";
 const ENTRIES: &str = "
     SELECT prrelid, oid, to_jsonb(r) ->> 'prattrs', to_jsonb(r) ->> 'prqual' IS NOT NULL FROM pg_publication_rel r WHERE prpubid = $1";
 const SCHEMAS: &str = "SELECT pnnspid, oid FROM pg_publication_namespace WHERE pnpubid = $1";
@@ -29,6 +31,8 @@ pub(super) struct Entry {
 pub(super) struct Publication {
     pub(super) oid: u32,
     pub(super) is_for_all: bool,
+    /// The source has created it without `publication.autocreate.mode`.
+    pub(super) is_managed: bool,
     /// The server sends the changes of a partition as those of its root.
     pub(super) is_via_root: bool,
     pub(super) has_generated_columns: bool,
@@ -43,6 +47,10 @@ pub(super) struct Publication {
 impl Catalog {
     pub(super) fn publication_name(&self) -> &str {
         self.context.config.text("publication.name")
+    }
+
+    fn has_default_mode(&self) -> bool {
+        self.context.config.get("publication.autocreate.mode").is_none()
     }
 
     pub(super) async fn publication(&self) -> Result<Option<Publication>> {
@@ -61,6 +69,7 @@ impl Catalog {
         Ok(Some(Publication {
             oid,
             is_for_all: options["puballtables"] == true,
+            is_managed: self.has_default_mode() && row.get::<_, Option<&str>>(2) == Some(MANAGED),
             is_via_root: options["pubviaroot"] == true,
             has_generated_columns: options["pubgencols"] == "s",
             omitted: [("insert", "c"), ("update", "u"), ("delete", "d"), ("truncate", "t")]
@@ -93,16 +102,33 @@ impl Catalog {
         }
         let tables = if mode("all_tables") { "FOR ALL TABLES" } else { "" };
         let options = if 18 <= self.version { "WITH (publish_generated_columns = stored)" } else { "" };
+        let name = quoted(name);
+        let comment = if self.has_default_mode() {
+            format!("COMMENT ON PUBLICATION {name} IS '{MANAGED}'")
+        } else {
+            String::new()
+        };
         let created =
-            self.session.run(&format!("CREATE PUBLICATION {} {tables} {options}", quoted(name))).await;
+            self.session.run(&format!("CREATE PUBLICATION {name} {tables} {options}; {comment}")).await;
         created.map(|()| true).map_err(|e| self.with_advice(e))
     }
 
     /// Adds tables, by their quoted names. A partitioned table brings its partitions, also future ones.
     pub(super) async fn publish(&self, tables: &BTreeSet<String>) -> Result<()> {
+        self.alter_publication("ADD", tables).await
+    }
+
+    pub(super) async fn withdraw(&self, tables: &BTreeSet<String>) -> Result<()> {
+        self.alter_publication("DROP", tables).await
+    }
+
+    async fn alter_publication(&self, how: &str, tables: &BTreeSet<String>) -> Result<()> {
+        if tables.is_empty() {
+            return Ok(());
+        }
         let tables = Vec::from_iter(tables.iter().map(|table| format!("ONLY {table}"))).join(", ");
         let name = quoted(self.publication_name());
-        let sql = format!("SET LOCAL lock_timeout = '5s'; ALTER PUBLICATION {name} ADD TABLE {tables}");
+        let sql = format!("SET LOCAL lock_timeout = '5s'; ALTER PUBLICATION {name} {how} TABLE {tables}");
         self.session.run(&sql).await.map_err(|e| self.with_advice(e))
     }
 }

@@ -65,6 +65,9 @@ async fn include(
         "an exclude list or schema.include.list leaves it out: change that with `ottla connect update`".into()
     } else if !table.is_logged {
         "PostgreSQL cannot publish an unlogged or foreign table".into()
+    } else if inventory.unwritable.contains(&table.oid) {
+        "PostgreSQL would refuse its updates and deletes: give it a primary key or REPLICA IDENTITY FULL"
+            .into()
     } else if let Some(owner) = inventory.captured.get(&topic) {
         format!("{} has its topic {topic}: rename one of the two", owner.definition.label())
     } else if !is_published && config.is("publication.autocreate.mode", "disabled") {

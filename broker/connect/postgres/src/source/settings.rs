@@ -52,8 +52,8 @@ text("publication.name", "The publication that lists the tables.").default("dbz_
         Setting::choice(
             "publication.autocreate.mode",
             &["all_tables", "filtered", "disabled"],
-            "What a missing publication is created for. With filtered, it also gains the included tables that are created later.",
-        ),
+            "What a missing publication is created for. With filtered, any publication also gains the included tables that it lacks. Without the setting, it is created for the included tables that PostgreSQL can still update then, and follows them.",
+        ).without_default(),
         Setting::choice(
             "snapshot.mode",
             &["initial", "no_data", "never", "when_needed"],
@@ -84,7 +84,7 @@ text("publication.name", "The publication that lists the tables.").default("dbz_
             "The only columns of the rows, as SCHEMA.TABLE.COLUMN. Keys keep theirs.",
         )
             .formerly("column.whitelist"),
-        patterns("column.exclude.list", "The columns to leave out of the rows.")
+        patterns("column.exclude.list", "The columns to leave out. One of a key is refused.")
             .formerly("column.blacklist"),
         Setting::choice(
             "decimal.handling.mode",
@@ -111,8 +111,7 @@ text("publication.name", "The publication that lists the tables.").default("dbz_
             "A tombstone follows each delete, so that compaction can remove the key.",
         )
         .default("true"),
-        Setting::new("skipped.operations", Type::List, "The operations to leave out: c, u, d, t, or none.")
-            .default("t"),
+        Setting::new("skipped.operations", Type::List, "The operations to leave out: c, u, d, t, or none. Without the setting, a TRUNCATE has no event, but PostgresSink learns of it."),
         Setting::new("money.fraction.digits", Type::Int, "The decimal places of money. They come from the database's lc_monetary, and a table with money refuses another number."),
         Setting::new("max.batch.size", Type::Int, "The most changes in a batch.").default("2048").at_least(1),
     ]
@@ -144,6 +143,11 @@ pub(super) fn check(config: &Config) -> Result<(), (&'static str, String)> {
     } else {
         return Ok(());
     })
+}
+
+/// The operations that have no events.
+pub(super) fn skipped(config: &Config) -> Vec<&str> {
+    config.get("skipped.operations").map_or(vec!["t"], |_| config.list("skipped.operations"))
 }
 
 pub(super) fn server(config: &Config) -> Result<Server> {
@@ -211,12 +215,13 @@ impl Filters {
 
     /// `path` is a schema, and perhaps a table and a column.
     pub(super) fn allow(&self, path: &[&str]) -> bool {
-        self.0.iter().zip(1..=path.len()).all(|([include, exclude], length)| {
-            let name = path[..length].join(".");
-            let matches = |list: &[Regex], on_error| {
-                list.iter().any(|pattern| pattern.is_match(&name).unwrap_or(on_error))
-            };
-            (include.is_empty() || matches(include, false)) && !matches(exclude, true)
-        })
+        path.get(1).is_none_or(|table| !table.starts_with(crate::OWN_TABLES))
+            && self.0.iter().zip(1..=path.len()).all(|([include, exclude], length)| {
+                let name = path[..length].join(".");
+                let matches = |list: &[Regex], on_error| {
+                    list.iter().any(|pattern| pattern.is_match(&name).unwrap_or(on_error))
+                };
+                (include.is_empty() || matches(include, false)) && !matches(exclude, true)
+            })
     }
 }

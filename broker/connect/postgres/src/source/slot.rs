@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use ottla_connect::{Error, Result};
+use ottla_base::env::Env;
+use ottla_connect::{Command, Error, Outcome, Result};
 use pgwire_replication::Lsn;
+use serde_json::json;
 
 use super::{
     catalog::Catalog,
@@ -15,6 +17,9 @@ const SLOT: &str = "
     SELECT plugin = 'pgoutput' AND database = current_database(), active_pid, (confirmed_flush_lsn - '0/0')::int8,
         restart_lsn IS NULL OR to_jsonb(s) ->> 'wal_status' = 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL
     FROM pg_replication_slots s WHERE slot_name = $1";
+const RETAINED: &str = "
+    SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn)::int8
+    FROM pg_replication_slots WHERE slot_name = $1";
 /// The server needs a moment to notice that the task before has disconnected.
 const RELEASE_PAUSES: u32 = 30;
 
@@ -52,6 +57,16 @@ impl Slot {
             pauses += 1;
         }
     }
+}
+
+/// Responds with the size of the log that the slot retains, which is null if it is missing or invalid.
+pub(super) async fn describe<E: Env>(env: E, command: Command) -> Result<Outcome> {
+    let (context, mut outcome) = (&command.source.context, Outcome::default());
+    let name = context.config.text("slot.name");
+    let row = Catalog::connect(&env, context).await?.session.query(RETAINED, &[&name]).await?.pop();
+    outcome.response =
+        json!({"slot": name, "retained_bytes": row.and_then(|row| row.get::<_, Option<i64>>(0))});
+    Ok(outcome)
 }
 
 /// A loss that a task finds when it starts.

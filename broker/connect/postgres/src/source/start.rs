@@ -11,7 +11,7 @@ use super::{
     Capture, INVENTORY_EVERY, PostgresSource,
     catalog::Catalog,
     events::Events,
-    inventory::Inventory,
+    inventory::{Inventory, UNWRITABLE},
     link::Link,
     position::{Checkpoint, Loss, Position, Stored},
     request, settings,
@@ -41,7 +41,7 @@ async fn open<E: Env>(env: E, context: &Context) -> Result<PostgresSource<E>> {
             link,
             catalog,
             events: Events::new(context),
-            tracker: Tracker::new(context)?,
+            tracker: Tracker::new(context)?.at(env.wall().0),
             snapshots: Snapshots::default(),
             batch_max: config.number("max.batch.size")?,
             may_publish: false,
@@ -78,6 +78,12 @@ async fn prepare(
     let may_publish = !matches!(stage, Stage::Adopted);
     let (inventory, added) = Inventory::complete(catalog, &|topic| tracker.owner(topic), may_publish).await?;
     added?;
+    // Later on, one table must not stop the others, whose slot would fill the server's disk.
+    let is_named =
+        matches!(stage, Stage::Fresh) && catalog.context.config.get("table.include.list").is_some();
+    if let Some(tables) = crate::listed(&inventory.left_out).filter(|_| is_named) {
+        return Err(format!("{UNWRITABLE}: {tables}").into());
+    }
     tracker.update(inventory, stage, &catalog.filters);
     if let Some(position) = position.filter(|_| loss.is_none()) {
         return Ok((position, confirmed));

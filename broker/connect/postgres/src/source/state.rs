@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
 use super::definition::Definition;
+use crate::headers::Signal;
 
 /// A way in which a table's events are incomplete. It stays in the status until an operator has dealt with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -46,7 +47,7 @@ impl Notice {
                 "{tables}: copies may keep rows that are gone, because the table was rebuilt, has lost a partition, has had its key changed, or was not captured for a time. {refill}"
             ),
             Notice::Truncated => format!(
-                "{tables}: a TRUNCATE has no event, so copies keep the old rows. Truncates of whole tables get one with skipped.operations=none. {refill}"
+                "{tables}: a TRUNCATE has no event, so copies keep the old rows. It is not passed on for only some partitions, through a router, or with skipped.operations=t. {refill}"
             ),
             Notice::Stale => format!(
                 "{tables}: existing rows have changed without events, as in a migration. `{command}` sends them again, and `--dismiss` only clears this warning"
@@ -118,6 +119,8 @@ pub(super) struct TableState {
     pub(super) former_columns: BTreeSet<String>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) notices: BTreeSet<Notice>,
+    #[serde(skip_serializing_if = "Signal::is_empty")]
+    pub(super) signal: Signal,
 }
 
 /// An operator's request for a snapshot. The task removes the offset in the transaction that stores the plan.

@@ -15,7 +15,6 @@ use super::{
     position::{Loss, Position},
     replay::Replay,
     snapshot::Observed,
-    state::Notice,
     table::Table,
 };
 use crate::replication::Message;
@@ -253,9 +252,7 @@ impl Stream {
                 && !capture.snapshots.admit(observed, &mut capture.tracker, &mut capture.events, out)?
             {
                 continue;
-            } else if capture.events.skips("t") || !is_whole {
-                capture.tracker.notify(&table.topic, Notice::Truncated);
-            } else if is_first {
+            } else if (is_first || !is_whole) && capture.tracker.truncate(&table.topic, is_whole, out) {
                 out.push(capture.events.event(table, "t", [None, None], &self.origin));
             }
         }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use ottla_base::collect::{CollectTree, FromItems};
-use ottla_connect::{Context, Error, Result, SourceBatch};
+use ottla_connect::{Context, Error, Result, SourceBatch, data::Record};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -14,7 +14,8 @@ use super::{
     definition::Definition,
     inventory::{Captured, Inventory},
     pgoutput::Relation,
-    settings::Filters,
+    settings::{self, Filters},
+    signals::Signals,
     state::{self, Notice, Progress, Request, TableState},
     table::topic_of,
 };
@@ -50,6 +51,9 @@ pub(super) struct Tracker {
     pub(super) pending: BTreeSet<String>,
     /// The tables and partitions that have a new file, without a migration that explains it.
     pub(super) rewritten: BTreeSet<u32>,
+    pub(super) signals: Signals,
+    /// The worker's time, in milliseconds.
+    pub(super) now: i64,
 }
 
 impl Tracker {
@@ -68,14 +72,15 @@ impl Tracker {
         // A snapshot of an outbox would send its messages again.
         let by_default =
             snapshots_new_tables && headers::transforms(config).all(|class| class != "EventRouter");
+        let mut signals = Signals::new(config);
+        states.iter().for_each(|(topic, state): (&String, &TableState)| signals.set(topic, state.signal));
         Ok(Tracker {
             context: context.clone(),
             snapshots_new_tables,
             snapshots_migrations: config
                 .get("snapshot.on.migration")
                 .map_or(by_default, |_| config.flag("snapshot.on.migration")),
-            sends_truncates: !config.list("skipped.operations").contains(&"t")
-                && headers::keeps_truncates(config),
+            sends_truncates: !settings::skipped(config).contains(&"t") && headers::keeps_truncates(config),
             inventory: Inventory::default(),
             newest_oid: None,
             pending: states
@@ -86,7 +91,13 @@ impl Tracker {
             states,
             changed: BTreeSet::new(),
             rewritten: BTreeSet::new(),
+            signals,
+            now: 0,
         })
+    }
+
+    pub(super) fn at(self, now: i64) -> Tracker {
+        Tracker { now, ..self }
     }
 
     pub(super) fn owner(&self, topic: &str) -> Option<u32> {
@@ -114,7 +125,48 @@ impl Tracker {
         self.edit(topic).snapshot.get_or_insert_default()
     }
 
+    /// Tells the sinks that their copies are wrong.
+    fn signal_gap(&mut self, topic: &str) {
+        let now = self.now;
+        let signal = &mut self.edit(topic).signal;
+        signal.gap_at = signal.next_time(now);
+        self.signals.set(topic, self.states[topic].signal);
+    }
+
+    /// Passes on a `TRUNCATE` that follows the records `out`, unless its event does. Returns whether to send that.
+    pub(super) fn truncate(&mut self, topic: &str, is_whole: bool, out: &mut [Record]) -> bool {
+        let config = &self.context.config;
+        if is_whole && self.sends_truncates {
+            return true;
+        } else if !self.states.contains_key(topic) {
+            return false;
+        }
+        let is_unwanted = config.list("skipped.operations").contains(&"t");
+        if is_unwanted || !is_whole || headers::regroups(config) || !self.signals.is_enabled() {
+            self.notify(topic, Notice::Truncated);
+            if !is_unwanted {
+                self.signal_gap(topic);
+            }
+            return false;
+        }
+        self.signals.stamp_before(out, self.now);
+        self.signal_truncation(topic);
+        false
+    }
+
+    fn signal_truncation(&mut self, topic: &str) {
+        let now = self.now;
+        let signal = &mut self.edit(topic).signal;
+        signal.truncated_at = signal.next_time(now);
+        self.signals.set(topic, self.states[topic].signal);
+    }
+
     pub(super) fn notify(&mut self, topic: &str, notice: Notice) {
+        if [Notice::Removed, Notice::Stale, Notice::Duplicates, Notice::Reset].contains(&notice)
+            && self.states.contains_key(topic)
+        {
+            self.signal_gap(topic);
+        }
         if self.states.get(topic).is_some_and(|state| !state.notices.contains(&notice)) {
             self.edit(topic).notices.insert(notice);
         }
@@ -147,8 +199,10 @@ impl Tracker {
         let truncates = new.truncates || earlier.truncates;
         let is_first = new.is_first || truncates || earlier.is_first && !earlier.has_begun();
         state.notices.remove(&Notice::Stale);
-        state.notices.extend((!is_first && !state.table.has_key()).then_some(Notice::Duplicates));
         (state.planned, state.queued) = (lsn, Vec::new());
+        if !is_first && !state.table.has_key() {
+            self.notify(topic, Notice::Duplicates);
+        }
         self.start(
             topic,
             Progress { is_initial: new.is_initial || earlier.is_initial, is_first, truncates, ..new },
@@ -217,7 +271,13 @@ impl Tracker {
             TableState { table: table.clone(), since: self.inventory.lsn, ..TableState::default() };
         let is_in_stream = captured.is_published_implicitly
             && table.partition_oids().chain([table.oid]).all(|oid| self.is_new(oid));
+        let is_created =
+            matches!(stage, Stage::Running) && self.newest_oid.is_some_and(|newest| newest < table.oid);
         match stage {
+            // Its first rows came before the publication had it.
+            _ if !self.snapshots_new_tables && is_created && !captured.is_published_implicitly => {
+                self.plan(topic, first)
+            }
             _ if !self.snapshots_new_tables => {}
             Stage::Fresh => self
                 .plan(topic, Progress { is_initial: true, is_first: !self.context.has_published, ..first }),
@@ -465,6 +525,10 @@ impl Tracker {
             }
             if !request.dismiss && !self.states[&topic].is_gone {
                 self.plan(&topic, Progress { truncates: request.truncate, ..Progress::default() });
+                // This supersedes an earlier gap, which would otherwise stop the sinks before the event.
+                if request.truncate && self.states[&topic].signal.gap_at > 0 {
+                    self.signal_truncation(&topic);
+                }
             }
         }
     }

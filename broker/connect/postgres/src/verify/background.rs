@@ -274,7 +274,13 @@ impl<E: Env> Comparer<E> {
             entry.copy.as_deref().unwrap_or_default(),
         );
         let before = self.notes.get::<CopyState>(&subject);
-        let has_ended = Box::pin(self.advance(entry, &mut state)).await.unwrap_or_else(|e| {
+        // No event may have followed the signal.
+        let signal = self.sources[entry.source].signal(&entry.table.topic);
+        let turn = async {
+            self.target.follow(entry.event.clone(), signal).await?;
+            self.advance(entry, &mut state).await
+        };
+        let has_ended = Box::pin(turn).await.unwrap_or_else(|e| {
             state.obstacle = Some(self.transit.scrub(&e.to_string()));
             true
         });

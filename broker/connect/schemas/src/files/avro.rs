@@ -29,7 +29,7 @@ pub(super) struct AvroFile {
 
 impl AvroFile {
     pub(super) fn new(schema: &Schema, codec: Codec) -> Result<AvroFile> {
-        let (text, schema) = define(SchemaType::Avro, schema)?;
+        let (text, schema) = define(SchemaType::Avro, schema, &Default::default())?;
         let parsed = ottla_schema::Schema::parse(SchemaType::Avro, &text, &[]).map_err(Error::record)?;
         let serializer = Serializer::new(1, &parsed).map_err(Error::record)?;
         let text = crate::avro::write_for_file(&schema)?;

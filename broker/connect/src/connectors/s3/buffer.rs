@@ -20,6 +20,8 @@ pub(super) struct Buffer {
     pub(super) first_offset: i64,
     /// The time of the first record.
     pub(super) first_time_ms: i64,
+    /// When that record came.
+    pub(super) began_ms: i64,
     /// The period of the schedule in which that record came.
     pub(super) period: Option<i64>,
     pub(super) records: usize,
@@ -54,8 +56,16 @@ impl Object {
 }
 
 impl Buffer {
-    pub(super) fn new(first_offset: i64, first_time_ms: i64, period: Option<i64>) -> Buffer {
-        Buffer { first_offset, first_time_ms, period, records: 0, bytes: 0, objects: BTreeMap::new() }
+    pub(super) fn new(first_offset: i64, first_time_ms: i64, began_ms: i64, period: Option<i64>) -> Buffer {
+        Buffer {
+            first_offset,
+            first_time_ms,
+            began_ms,
+            period,
+            records: 0,
+            bytes: 0,
+            objects: BTreeMap::new(),
+        }
     }
 
     /// Adds a record. `stem` is called if it starts an object. After an error, nothing has changed.

@@ -20,6 +20,7 @@ use crate::{
 /// A setting, and what is wrong with it.
 type Problem = (&'static str, String);
 
+const WAIT_MAX_MS: i64 = 600_000;
 const BUCKET: &str = "s3.bucket.name";
 const STORE_URL: &str = "store.url";
 const KEY_ID: &str = "aws.access.key.id";
@@ -93,9 +94,9 @@ pub(super) fn definitions() -> Vec<Setting> {
         new(
             "rotate.schedule.interval.ms",
             Type::Long,
-            "Objects are also written at this interval of the clock, counted from midnight. -1 is never.",
+            "Objects are also written at this interval of the clock, counted from midnight. Without it, a record waits for \
+            at most ten minutes. -1 is never, not even before retention.",
         )
-        .default("-1")
         .at_least(-1)
         .importance("HIGH"),
         new(
@@ -155,6 +156,8 @@ pub(super) struct Options {
     pub(super) flush_records: usize,
     pub(super) rotate_ms: Option<i64>,
     pub(super) schedule_ms: Option<i64>,
+    /// How long a record may stay in memory, unless retention allows less. `None` if there is no limit at all.
+    pub(super) wait_max_ms: Option<i64>,
     pub(super) buffer_bytes: usize,
 }
 
@@ -179,6 +182,8 @@ impl Options {
             is_compressed: config.is("s3.compression.type", "gzip"),
         };
         let store = store(config, roots)?;
+        let schedule = "rotate.schedule.interval.ms";
+        let schedule_ms = config.get(schedule).map(|_| number::<i64>(config, schedule)).transpose()?;
         let interval = |name| number::<i64>(config, name).map(|ms| (0 < ms).then_some(ms));
         Ok(Options {
             retries: number(config, "s3.part.retries")?,
@@ -189,7 +194,11 @@ impl Options {
             ignores_tombstones: config.is("behavior.on.null.values", "ignore"),
             flush_records: number(config, "flush.size")?,
             rotate_ms: interval("rotate.interval.ms")?,
-            schedule_ms: interval("rotate.schedule.interval.ms")?,
+            schedule_ms: schedule_ms.filter(|ms| *ms > 0),
+            wait_max_ms: match schedule_ms {
+                None => Some(WAIT_MAX_MS),
+                Some(ms) => (ms > 0).then_some(i64::MAX),
+            },
             buffer_bytes: number(config, "buffer.max.bytes")?,
         })
     }

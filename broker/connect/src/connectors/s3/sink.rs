@@ -1,6 +1,6 @@
 //! A task: collects the records of its partitions, and commits them when they are due.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
@@ -28,6 +28,8 @@ pub(super) struct S3Sink<E> {
     target: Target<E>,
     context: Context,
     writers: BTreeMap<Partition, Writer>,
+    /// By topic, where it is known and limited.
+    retention_ms: BTreeMap<String, i64>,
 }
 
 /// What all partitions of a task share.
@@ -104,7 +106,8 @@ impl<E: Env> Target<E> {
             self.commit(writer).await?;
         }
         let incarnation = writer.progress.former_topic_ids.len();
-        let buffer = writer.buffer.get_or_insert_with(|| Buffer::new(offset, time_ms, self.period(now_ms)));
+        let buffer =
+            writer.buffer.get_or_insert_with(|| Buffer::new(offset, time_ms, now_ms, self.period(now_ms)));
         let stem = || layout.stem(&scratch.folder, partition, offset, incarnation);
         if let Err(error) = buffer.add(&scratch.folder, &scratch.lines, &record.value, format, stem) {
             writer.buffer.take_if(|buffer| buffer.records == 0);
@@ -136,7 +139,37 @@ impl<E: Env> S3Sink<E> {
         );
         let bucket = Bucket::open(&env, &options, roots).await?;
         let target = Target { env, options, bucket };
-        Ok(S3Sink { target, context, writers: BTreeMap::new() })
+        Ok(S3Sink { target, context, writers: BTreeMap::new(), retention_ms: BTreeMap::new() })
+    }
+
+    /// Commits the buffers that are due, or all.
+    async fn flush(&mut self, assignment: &Partitions, is_all: bool) -> Result<()> {
+        // The next owner reads a revoked partition's records again.
+        self.writers
+            .retain(|(topic, index), _| assignment.get(topic).is_some_and(|indexes| indexes.contains(index)));
+        let (target, now_ms) = (&self.target, self.target.env.wall().0);
+        let period = target.period(now_ms);
+        let is_due = |topic: &str, buffer: &Buffer| {
+            let before_expiry = self.retention_ms.get(topic).map_or(i64::MAX, |ms| ms / 2);
+            is_all
+                || buffer.period != period
+                || target
+                    .options
+                    .wait_max_ms
+                    .is_some_and(|ms| now_ms - buffer.began_ms >= ms.min(before_expiry))
+                || target.options.layout.clock == Clock::Wall && target.is_rotated(buffer, now_ms)
+        };
+        let due = self
+            .writers
+            .iter_mut()
+            .filter(|((topic, _), writer)| writer.buffer.as_ref().is_some_and(|own| is_due(topic, own)));
+        let mut due = Vec::from_iter(due.map(|(_, writer)| writer));
+        while !due.is_empty() {
+            let some = due.drain(..due.len().min(CONCURRENT_COMMITS));
+            let commits = Vec::from_iter(some.map(|writer| target.commit(writer)));
+            try_join_all(commits).await?;
+        }
+        Ok(())
     }
 
     /// Returns the progress from which the topic with the id `topic_id` continues after a checkpoint.
@@ -286,24 +319,16 @@ impl<E: Env> Sink for S3Sink<E> {
     }
 
     async fn flush_due(&mut self, assignment: &Partitions) -> Result<()> {
-        // The next owner reads a revoked partition's records again.
-        self.writers
-            .retain(|(topic, index), _| assignment.get(topic).is_some_and(|indexes| indexes.contains(index)));
-        let (target, now_ms) = (&self.target, self.target.env.wall().0);
-        let period = target.period(now_ms);
-        let is_due = |buffer: &Buffer| {
-            buffer.period != period
-                || target.options.layout.clock == Clock::Wall && target.is_rotated(buffer, now_ms)
-        };
-        let mut due = Vec::from_iter(
-            self.writers.values_mut().filter(|writer| writer.buffer.as_ref().is_some_and(is_due)),
-        );
-        while !due.is_empty() {
-            let some = due.drain(..due.len().min(CONCURRENT_COMMITS));
-            let commits = Vec::from_iter(some.map(|writer| target.commit(writer)));
-            try_join_all(commits).await?;
-        }
-        Ok(())
+        self.flush(assignment, false).await
+    }
+
+    async fn flush_all(&mut self, assignment: &Partitions) -> Result<()> {
+        // A user who has turned the schedule off wants objects of one size.
+        self.flush(assignment, self.target.options.wait_max_ms.is_some()).await
+    }
+
+    fn set_retention(&mut self, topic: &str, retention: Duration) {
+        self.retention_ms.insert(topic.into(), retention.as_millis() as i64);
     }
 
     fn first_buffered(&self, partition: &Partition) -> Option<i64> {

@@ -41,7 +41,7 @@ pub(super) struct Snapshot {
     /// The tables, as SCHEMA.TABLE or TABLE (default: all). Without any, it also lets the source go on after a loss of changes.
     #[arg(value_name = "TABLE")]
     tables: Vec<String>,
-    /// Sends a truncate event first, so that copies lose the rows that no longer exist. A sink needs truncate.enabled=true.
+    /// Sends a truncate event first, so that copies lose the rows that no longer exist.
     /// Each topic must have one partition.
     #[arg(long)]
     truncate: bool,

@@ -98,7 +98,7 @@ enum Command {
         #[arg(long)]
         delete: bool,
     },
-    /// Clears a sink's warnings of missed records, and what its comparisons have found so far.
+    /// Accepts a sink's target as it is: ends its stops and warnings, and restarts its failed tasks.
     Dismiss(Name),
     /// Writes the settings with which Kafka's own Connect worker runs Java connectors on this cluster.
     JavaWorker(java_worker::JavaWorker),

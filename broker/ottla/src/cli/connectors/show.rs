@@ -126,6 +126,11 @@ pub(super) async fn status(api: &Api, name: Option<&str>, output: Output) -> Res
             writeln!(stdout(), "{}-{}: {}", printable(name), text(&unit["id"]), printable(line.trim()))?;
         }
     }
+    for status in statuses.iter().filter(|status| output == Output::Text && status["type"] == "source") {
+        if !items(&status["tasks"]).any(|task| task["state"] == "RUNNING") {
+            print_slot(api, &text(&status["name"])).await?;
+        }
+    }
     let copies = Vec::from_iter(
         statuses.iter().flat_map(|status| items(&status["copies"]).map(|copy| (text(&status["name"]), copy))),
     );
@@ -138,6 +143,22 @@ pub(super) async fn status(api: &Api, name: Option<&str>, output: Output) -> Res
         0 => Ok(()),
         failed => Err(format!("{} failed", counted(failed, "task")).into()),
     }
+}
+
+/// Says how much of its database's disk a source takes while it does not run.
+async fn print_slot(api: &Api, name: &str) -> Result<(), Failure> {
+    // Other sources have no slot, and a task's error already says if the server cannot be reached.
+    let Ok(slot) = api.get(&path(name, "/slot")).await else { return Ok(()) };
+    if let Some(bytes) = slot["retained_bytes"].as_u64() {
+        writeln!(
+            stdout(),
+            "{}: the slot {} retains {} of WAL, which grows until the source runs or the slot is dropped",
+            printable(name),
+            printable(&text(&slot["slot"])),
+            bytesize::ByteSize(bytes)
+        )?;
+    }
+    Ok(())
 }
 
 pub(super) async fn config(api: &Api, name: &str, output: Output) -> Result<(), Failure> {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use clap::Args;
-use ottla_client::{Security, TokioEnv};
+use ottla_client::{Client, TokioEnv};
 use ottla_core::collect::CollectTree;
 use ottla_http::exposure::{Endpoint, Exposure};
 use ottla_net::env::read_config_file;
@@ -118,7 +118,8 @@ impl RegistryArguments {
     }
 }
 
-fn access(settings: &Properties, addresses: &[Address], security: &Security) -> Result<Access, String> {
+async fn access(settings: &Properties, addresses: &[Address], client: &Client) -> Result<Access, String> {
+    let security = client.security();
     let allows_anonymous = settings.parse(ALLOW_ANONYMOUS)? == Some(true);
     let logs_in = match settings.get(METHOD).map(str::to_uppercase).as_deref() {
         None => security.has_sasl() && !allows_anonymous,
@@ -140,6 +141,15 @@ fn access(settings: &Properties, addresses: &[Address], security: &Security) -> 
             cluster_has_tls: security.tls().is_some(),
             has_certificate: security.has_certificate(),
         };
+        if endpoint.relies_on_certificates() {
+            let asked = client.retry_for(crate::cli::LEADER_WITHIN, || client.has_authorizer()).await;
+            if asked.map_err(|e| format!("it is not known whether the cluster has ACLs: {e}"))? {
+                return Err(format!(
+                    "listeners: the cluster has ACLs, but any trusted certificate would have full access at {address}: connect to the \
+                     cluster with SASL, so that callers log in, or set {ALLOW_ANONYMOUS}=true"
+                ));
+            }
+        }
         let remedy = "connect to the cluster with SASL, require client certificates";
         return Err(match endpoint.exposure() {
             None => continue,
@@ -174,7 +184,7 @@ pub(in crate::cli) async fn main(
         .any(|address| address.has_tls)
         .then(|| Tls::load(Role::Server, &settings, &read_config_file))
         .transpose()?;
-    let access = access(&settings, &addresses, cluster.unchecked_client(env)?.security())?;
+    let access = access(&settings, &addresses, &cluster.unchecked_client(env)?).await?;
     let mut runner = Runner::bind(addresses)
         .await
         .map_err(|why| format!("{why}: choose another address with --listen"))?;

@@ -3,7 +3,7 @@
 use super::Site;
 
 #[test]
-fn a_sink_reports_records_that_were_trimmed_before_it_read_them() {
+fn a_sink_stops_at_records_that_were_trimmed_before_it_read_them() {
     let site = Site::start();
     site.append("first", "0\n1\n");
     site.append("second", "2\n3\n4\n5\n");
@@ -14,8 +14,10 @@ fn a_sink_reports_records_that_were_trimmed_before_it_read_them() {
     site.run("produce t second --format lines");
     site.run("topic trim t --before 4");
     site.run("connect resume out");
+    site.expect("/connectors/out/status", &["FAILED", "removed before the sink read them", "t-0 (2 to 3)"]);
+    assert_eq!(site.lines("out", 2), "0\n1\n");
+    site.run("connect dismiss out");
     assert_eq!(site.lines("out", 4), "0\n1\n4\n5\n");
-    site.expect("/connectors/out/status", &["RUNNING", "removed before the sink read them", "t-0 (2 to 3)"]);
 }
 
 #[test]
