@@ -101,7 +101,7 @@ async fn throughput(client: &Client) {
                     for n in 0..set {
                         drop(producer.post(record(n)).await);
                     }
-                    producer.flush().await;
+                    _ = producer.flush().await;
                     sent += set;
                 }
                 sent
@@ -189,8 +189,8 @@ async fn reading(client: &Client) {
             let client = client.clone();
             async move {
                 let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-                if is_committed {
-                    consumer.read_committed();
+                if !is_committed {
+                    consumer.read_uncommitted();
                 }
                 let mut left = 0;
                 for partition in 0..PARTITIONS {

@@ -64,7 +64,7 @@ fn each_bug_has_a_counterexample_that_needs_it() {
     let mut wrong = Vec::new();
     for (bug, model, bounds, property) in BUGS {
         let _alone = fail::FailScenario::setup();
-        ottla_core::planted::enable(*bug).unwrap();
+        ottla_core::planted::enable(bug).unwrap();
         let report = exhaust(model, bounds, 100_000).unwrap();
         let End::Violation(found) = &report.end else {
             wrong.push(format!("{bug} is not found: {:?} after {} states", report.end, report.states));

@@ -25,8 +25,8 @@ pub(crate) async fn read(
     let failed = |e| format!("reading {topic}-{index}: {e}");
     let end = client.list_offset(topic, index, -1).await.map_err(failed)?;
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-    if read_committed {
-        consumer.read_committed();
+    if !read_committed {
+        consumer.read_uncommitted();
     }
     consumer.assign(topic, index, Position::Earliest).await.map_err(failed)?;
     let (mut records, deadline) = (Vec::new(), client.env().now() + std::time::Duration::from_secs(3));

@@ -32,7 +32,7 @@ pub async fn produce(work: Work<'_>) {
         let record = ProducerRecord { partition, ..ProducerRecord::new(&topic, value.clone()) };
         last = Some(producer.post(record).await);
     }
-    producer.flush().await;
+    producer.flush().await.expect("all records are stored");
     last.expect("there are some").await.expect("it is stored");
     tell(work.records(), Vec::new());
 }

@@ -40,7 +40,6 @@ async fn main() -> Result<(), TransactionError> {
     // Disable auto-commit, which would commit the offsets of records consumed by an aborted transaction.
     let config = GroupConfig { auto_commit: None, ..GroupConfig::new("cashiers", &["payments"]) };
     let mut reader = GroupConsumer::with(client, config);
-    reader.read_committed();
     let mut done = 0;
     while done < 3 {
         let batch = reader.poll().await?;

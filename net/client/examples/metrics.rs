@@ -25,7 +25,7 @@ async fn main() -> Result<(), ClientError> {
         let line = format!("cpu{{host=\"a\"}} {}", second % 100);
         drop(producer.post(ProducerRecord::new("metrics", line)).await);
     }
-    producer.close().await;
+    producer.close().await?;
 
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
     for partition in 0..client.partitions("metrics").await? {

@@ -235,27 +235,42 @@ impl<E: Env> Consumer<E> {
             ready: VecDeque::new(),
             paused: BTreeSet::new(),
             ends: BTreeMap::new(),
-            is_committed: false,
+            is_committed: true,
             gone: BTreeSet::new(),
             was_truncated: false,
         }
     }
 
-    /// Switches to `isolation.level=read_committed`: records of open and aborted transactions are not returned.
+    /// Switches back to the default, `isolation.level=read_committed`: records of open and aborted transactions are not returned.
     ///
     /// ```no_run
-    /// # use ottla_client::{ClientError, consumer::Consumer};
-    /// # async fn balance(consumer: &mut Consumer) -> Result<(), ClientError> {
+    /// # use ottla_client::consumer::Consumer;
+    /// # fn after_the_audit(consumer: &mut Consumer) {
     /// // Aborted transfers must not affect the balance.
     /// consumer.read_committed();
-    /// for transfer in consumer.poll().await? {
-    ///     println!("{:?}: {:?}", transfer.key, transfer.value);
-    /// }
-    /// # Ok(())
     /// # }
     /// ```
     pub fn read_committed(&mut self) {
-        self.is_committed = true;
+        self.set_isolation(true);
+    }
+
+    /// Switches to `isolation.level=read_uncommitted`: records of open and aborted transactions are returned too.
+    ///
+    /// ```no_run
+    /// # use ottla_client::consumer::Consumer;
+    /// # fn audit(consumer: &mut Consumer) {
+    /// // The audit also lists the transfers that were aborted.
+    /// consumer.read_uncommitted();
+    /// # }
+    /// ```
+    pub fn read_uncommitted(&mut self) {
+        self.set_isolation(false);
+    }
+
+    fn set_isolation(&mut self, is_committed: bool) {
+        if std::mem::replace(&mut self.is_committed, is_committed) == is_committed {
+            return;
+        }
         // What was fetched before may hold others: what was not given yet is read again.
         self.sources.clear();
         for (topic, partition) in self.assigned.keys().cloned().collect::<Vec<_>>() {

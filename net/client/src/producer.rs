@@ -8,7 +8,7 @@
 //! let producer = Producer::create(client, ProducerConfig::default())?;
 //! let stored = producer.deliver(ProducerRecord::new("greetings", "hello")).await?;
 //! println!("partition {}, offset {}", stored.partition, stored.offset);
-//! producer.close().await;
+//! producer.close().await?;
 //! # Ok(())
 //! # }
 //! ```
@@ -20,6 +20,7 @@
 //! fails may or may not have been written. The producer then obtains a new producer id, because the next sequence
 //! number of the old one is unknown.
 
+mod failures;
 mod placing;
 mod queues;
 mod record;
@@ -38,7 +39,7 @@ use ottla_base::{env::Env, record::Codec};
 use tokio::sync::{Notify, Semaphore};
 
 pub use self::record::{Delivery, DeliveryReport, ProducerRecord, Receipt};
-use self::{placing::Handed, queues::State, reports::Reports};
+use self::{failures::Failures, placing::Handed, queues::State, reports::Reports};
 use crate::{Client, ClientError, TokioEnv, transactional_id::Identified};
 
 /// Configuration of a [`Producer`]. By default, records are written once, in order, to all in-sync replicas.
@@ -264,7 +265,13 @@ impl<E: Env> Producer<E> {
     /// # }
     /// ```
     pub async fn post(&self, record: ProducerRecord) -> Receipt {
-        Receipt(self.0.0.take(record, Reports::ticket).await)
+        let handed = self.0.0.take(record, Reports::ticket).await;
+        let failures = match &handed {
+            Ok(Handed::Placed(_)) => None,
+            Ok(Handed::Later(_)) => Some(self.0.0.state().failures.clone()),
+            Err(why) => Some(self.0.0.note_failed(1, why)),
+        };
+        Receipt(handed, failures)
     }
 
     /// Waits until the partition of a record is known.
@@ -318,42 +325,56 @@ impl<E: Env> Producer<E> {
 
     /// Waits until every previously buffered record has been acknowledged or has failed.
     ///
+    /// # Errors
+    /// A record has failed since the last flush, and its receipt has not returned that. This is the latest such error.
+    ///
     /// ```no_run
-    /// # use ottla_client::producer::{Producer, ProducerRecord};
-    /// # async fn measure(producer: &Producer) {
+    /// # use ottla_client::{ClientError, producer::{Producer, ProducerRecord}};
+    /// # async fn measure(producer: &Producer) -> Result<(), ClientError> {
     /// drop(producer.post(ProducerRecord::new("temperatures", "20.1")).await);
     /// drop(producer.post(ProducerRecord::new("humidities", "45")).await);
     /// // Send everything before the device goes to sleep.
-    /// producer.flush().await;
+    /// producer.flush().await
     /// # }
     /// ```
-    pub async fn flush(&self) {
+    pub async fn flush(&self) -> Result<(), ClientError> {
         // Records that wait for their topic get their batches only while the first wait lasts.
         let has_unplaced = !self.0.0.state().unplaced.is_empty();
         if has_unplaced {
             self.0.0.settle_all().await;
         }
         self.0.0.settle_all().await;
+        std::mem::take(&mut self.0.0.state().failures).check()
     }
 
     /// Closes the producer and all its clones, and waits until every buffered record has been acknowledged or has
     /// failed.
     ///
+    /// # Errors
+    /// As for [`Producer::flush`].
+    ///
     /// ```no_run
-    /// # use ottla_client::producer::{Producer, ProducerRecord};
-    /// # async fn stop(producer: Producer) {
+    /// # use ottla_client::{ClientError, producer::{Producer, ProducerRecord}};
+    /// # async fn stop(producer: Producer) -> Result<(), ClientError> {
     /// drop(producer.post(ProducerRecord::new("page-views", "/flights")).await);
     /// // Returning from `main` without this would lose the buffered records.
-    /// producer.close().await;
+    /// producer.close().await
     /// # }
     /// ```
-    pub async fn close(&self) {
+    pub async fn close(&self) -> Result<(), ClientError> {
         self.0.0.state().is_closed = true;
-        self.flush().await;
+        self.flush().await
     }
 }
 
 impl<E: Env> Inner<E> {
+    /// Counts failed records for the next flush, and returns what their receipts have to remove them from.
+    fn note_failed(&self, count: usize, why: &ClientError) -> Arc<Failures> {
+        let state = self.state();
+        state.failures.add(count, why);
+        state.failures.clone()
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect(crate::NO_PANIC)
     }

@@ -466,7 +466,8 @@ impl<E: Env> TransactionalProducer<E> {
             self.identified
                 .fails(&ClientError::Misuse("send_offsets was dropped before it completed".into()));
         }
-        self.producer.flush().await;
+        // The transaction has noted each failure itself.
+        _ = self.producer.flush().await;
         match self.identified.failure() {
             Some(why) => Err(judged(why)),
             None => self.end(true).await,
@@ -493,7 +494,7 @@ impl<E: Env> TransactionalProducer<E> {
     pub async fn abort(&mut self) -> Result<(), TransactionError> {
         self.needs_transaction(Some(false))?;
         // Records that come later would be refused.
-        self.producer.flush().await;
+        _ = self.producer.flush().await;
         self.end(false).await
     }
 

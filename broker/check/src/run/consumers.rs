@@ -79,7 +79,6 @@ fn add_reads<E: Env>(run: &Run<'_, E>, client: &str, group: Option<&str>, record
 
 async fn read<E: Env>(run: &Run<'_, E>) {
     let mut consumer = Consumer::new(run.new_client(), ConsumerConfig::default());
-    consumer.read_committed();
     for (topic, partition) in run.resources.all_partitions() {
         consumer.assign(topic, partition, Position::Offset(0)).await.expect("an offset needs no lookup");
     }
@@ -111,7 +110,6 @@ async fn consume<E: Env>(run: &Run<'_, E>, name: &str) {
     let flag = is_reassigned.clone();
     let mut member =
         GroupConsumer::new(client.clone(), config, Box::new(move |_| flag.store(true, Ordering::Relaxed)));
-    member.read_committed();
     let (mut uncommitted, mut commit_at) = (Commits::new(), run.env().now());
     while let Some(polled) = until(run.stop_consumers.cancelled(), member.poll()).await {
         if is_reassigned.swap(false, Ordering::Relaxed) {

@@ -133,7 +133,6 @@ async fn read_partition<E: Env>(
     let last = write_last_record(run, client, (topic, partition), obstacle).await?;
     let start = client.list_offset(topic, partition, EARLIEST).await.map_err(|e| e.to_string())?;
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-    consumer.read_committed();
     consumer.assign(topic, partition, Position::Offset(start)).await.map_err(|e| e.to_string())?;
     let (mut records, mut position, mut advanced_at) = (Vec::new(), start, env.now());
     while position <= last {

@@ -98,7 +98,7 @@ fn form(params: &Params, partitions: usize) -> Form {
         Field::text("key", "Key is"),
         Field::text("text", "Record contains"),
         Field::check("regex", "Regular expression"),
-        Field::check("committed", "Committed only"),
+        Field::check("uncommitted", "Include uncommitted"),
     ];
     Form::filter("Show", fields, params)
 }
@@ -217,7 +217,7 @@ async fn read<E: Env>(visit: &Visit<E>, metadata: &MetadataResponse) -> Result<V
     let leaders = Leaders { nodes: visit.nodes(), brokers: &brokers, topics: &metadata.topics };
     let sizes = Sizes::of(visit.nodes(), &brokers, metadata.topics.first().and_then(topic::for_sizes));
     let (bounds, sizes) = join(leaders.bounds(), sizes).await;
-    let mut reader = Reader::new(visit.client(), name, params.has("committed"));
+    let mut reader = Reader::new(visit.client(), name, !params.has("uncommitted"));
     let ranges = select(visit, &leaders, &bounds, &mut reader).await?;
 
     let is_tail = start(params) == "tail";

@@ -226,6 +226,7 @@ async fn read(env: TokioEnv, arguments: &BenchArguments, output: Output) -> Resu
     name_unreachable(&client);
     let topic = client.topic(&arguments.topic).await?;
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+    consumer.read_uncommitted();
     let mut available = 0;
     for partition in 0..topic.leaders.len() as i32 {
         let start = client.list_offset(&arguments.topic, partition, -2).await?;

@@ -28,7 +28,7 @@ async fn write(client: &Client<TokioEnv>) {
         record.value = record.value.filter(|_| !is_deleted);
         drop(producer.post(record).await);
     }
-    producer.flush().await;
+    producer.flush().await.expect("all records are stored");
 }
 
 /// Reads everything; returns how many records there are, and the last value of each key.

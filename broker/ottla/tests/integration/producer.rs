@@ -44,20 +44,29 @@ fn flush_returns_once_everything_is_stored() {
         client.create_topic("facts", PARTITIONS, 1, &[]).await.expect("it is made");
         let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("it can be");
         send(&producer, 5_000).await;
-        until(env.sleep(Duration::from_secs(60)), producer.flush()).await.expect("it returns");
+        until(env.sleep(Duration::from_secs(60)), producer.flush()).await.expect("it returns").unwrap();
         assert_eq!(stored(&client).await, 5_000);
+
+        // The first is too large for the topic, and the second for the producer's buffer.
+        for size in [2 << 20, 40 << 20] {
+            let large = || ProducerRecord::new("facts", vec![0; size]);
+            drop(producer.post(large()).await);
+            assert!(producer.flush().await.is_err(), "no receipt has reported the failure");
+            assert!(producer.deliver(large()).await.is_err());
+            assert_eq!(producer.flush().await, Ok(()));
+        }
 
         // With acks=0 flush waits until the records have left this process, however long the broker does not read.
         let config = ProducerConfig { acks: 0, idempotent: false, ..ProducerConfig::default() };
         let producer = Producer::create(client.clone(), config).expect("it can be");
         send(&producer, 1).await;
-        producer.flush().await;
+        producer.flush().await.unwrap();
         kill_process(pid, Signal::STOP).expect("it is there");
         send(&producer, 20_000).await;
         let early = until(env.sleep(Duration::from_millis(300)), producer.flush()).await;
         kill_process(pid, Signal::CONT).expect("it is there");
         assert!(early.is_none(), "20 MB are more than the kernel takes");
-        until(env.sleep(Duration::from_secs(60)), producer.flush()).await.expect("it returns");
+        until(env.sleep(Duration::from_secs(60)), producer.flush()).await.expect("it returns").unwrap();
         let all = async {
             while stored(&client).await < 25_001 {
                 env.sleep(Duration::from_millis(20)).await;

@@ -16,8 +16,8 @@ use ottla_net::env::TokioEnv;
 async fn read(client: &Client<TokioEnv>, topic: &str, is_committed: bool) -> Vec<String> {
     let end = client.list_offset(topic, 0, -1).await.expect("it is led");
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-    if is_committed {
-        consumer.read_committed();
+    if !is_committed {
+        consumer.read_uncommitted();
     }
     consumer.assign(topic, 0, Position::Earliest).await.expect("it is there");
     let (mut values, mut polls) = (Vec::new(), 0);
@@ -59,11 +59,10 @@ fn records_count_together_or_not_at_all() {
         }
         assert_eq!(read(&client, "orders", true).await, ["first", "third"]);
         assert_eq!(read(&client, "orders", false).await, ["first", "second", "third"]);
-        assert_eq!(ottla(at, &["consume", "orders", "--read-committed"], ""), "first\nthird\n");
+        assert_eq!(ottla(at, &["consume", "orders"], ""), "first\nthird\n");
 
         // Read, work, write: the offsets count with the records.
         let mut member = GroupConsumer::join(client.clone(), "billing", &["orders"]);
-        member.read_committed();
         let mut records = Vec::new();
         while records.len() < 2 {
             records.extend(member.poll().await.expect("it is in"));

@@ -109,8 +109,11 @@ pub(crate) struct Writes {
     /// The snapshots of the metadata that nodes have put in place and that have not been checked, each with its path.
     pub(crate) snapshots: Vec<(usize, String)>,
     /// The time and order of each batch's first write, by the batch's directory and header. A later write may replace that one.
-    first_writes: BTreeMap<(String, i64, i32, u32), (Duration, usize, usize)>,
+    first_writes: BTreeMap<BatchKey, (Duration, usize, usize)>,
 }
+
+/// A directory, and the fields of a header that identify a batch in it.
+type BatchKey = (String, i64, i32, u32);
 
 impl Writes {
     pub(crate) fn written(&mut self, node: usize, place: &FilePosition, bytes: &Bytes, at: Duration) {

@@ -80,6 +80,7 @@ pub(crate) async fn read_partition<E: Env>(
         client.retry(deadline, || client.list_offset(topic, partition, -1)).await.map_err(unreadable)?;
     let start = client.retry(deadline, || client.list_offset(topic, partition, -2)).await;
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+    consumer.read_uncommitted();
     let start = Position::Offset(start.map_err(unreadable)?);
     consumer.assign(topic, partition, start).await.map_err(unreadable)?;
     let (mut records, mut skipped_to) = (Vec::new(), 0);

@@ -24,6 +24,7 @@ pub(crate) async fn read<E: Env>(env: E, from: Target, at: usize, readings: Read
     let (client, partitions) = (Client::new(env.clone(), from.client_config()), from.partitions);
     wait_for_topic(&client).await;
     let mut consumer = Consumer::new(client.clone(), from.consumer_config());
+    consumer.read_uncommitted();
     consumer.set_patience(Duration::ZERO);
     for partition in 0..partitions {
         while consumer.assign(TOPIC, partition, Position::Earliest).await.is_err() {

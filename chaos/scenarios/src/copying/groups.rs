@@ -135,7 +135,6 @@ pub(super) async fn fail_over(pair: &Pair) -> Result<(), String> {
     }
     let mut consumer =
         GroupConsumer::join(pair.target.client.clone(), &group, &[pair.copy_name(EVENTS).as_str()]);
-    consumer.read_committed();
     let deadline = env.now() + Duration::from_secs(COPIED_WITHIN_S);
     while let Some(id) = unread.first() {
         if deadline < env.now() {

@@ -121,8 +121,8 @@ impl Side {
 
     pub(super) fn consumer(&self, is_committed: bool) -> Consumer<SimEnv> {
         let mut consumer = Consumer::new(self.client.clone(), ConsumerConfig::default());
-        if is_committed {
-            consumer.read_committed();
+        if !is_committed {
+            consumer.read_uncommitted();
         }
         consumer
     }

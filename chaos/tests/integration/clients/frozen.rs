@@ -131,7 +131,7 @@ fn the_first_records_of_a_topic_wait_for_no_broker_and_keep_their_order() {
         assert!(env.now().since(began) < SECOND / 1_000);
         env.sleep(3 * SECOND).await;
         NODES.iter().for_each(|node| world.block("client", node, false));
-        producer.flush().await;
+        _ = producer.flush().await;
         let flushed = env.now();
         for (offset, receipt) in (0..).zip(receipts) {
             let stored = until(env.sleep_until(flushed), receipt).await.expect("a flush waits for it");

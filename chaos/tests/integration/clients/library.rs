@@ -162,7 +162,7 @@ fn records_that_nobody_acknowledges_wait_for_room_too() {
         assert!(until(env.sleep(Duration::from_secs(3)), sending).await.is_none());
         assert!((100..2_000).contains(&taken), "{taken} records of 10 kB were taken");
         NODES.iter().for_each(|node| world.release(node));
-        until(env.sleep(WITHIN), producer.flush()).await.expect("it goes on");
+        until(env.sleep(WITHIN), producer.flush()).await.expect("it goes on").expect("all are stored");
     });
 }
 

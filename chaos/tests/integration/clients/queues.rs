@@ -625,10 +625,10 @@ fn records_wait_for_their_due_time_and_their_backoff() {
         site.produce_batch(batch.build()).await;
         site.sleep(2).await;
         let (mut worker, got) = site.fetched("one", 10).await;
-        assert_eq!(got, [(2, 3, 1)]);
+        assert_eq!(got, [(3, 3, 1)]);
         let status = site.status().await;
         assert_eq!((status.not_due, status.invalid_due_times, status.due_beyond_retention), (2, 1, 1));
-        assert_eq!(worker.acknowledge(&[(2, 2, ACCEPT), (3, 3, RELEASE)]).await, 0);
+        assert_eq!(worker.acknowledge(&[(3, 3, RELEASE)]).await, 0);
         assert_eq!(worker.fetch(10, 3_000).await, []);
         assert_eq!(worker.fetch(10, 5_000).await, [(3, 3, 2)]);
         assert_eq!(worker.fetch(10, 5_000).await, []);

@@ -115,7 +115,6 @@ fn a_transaction_that_lacks_a_record_is_not_committed() {
         producer.send(record("t", 0, "k", "whole")).await.expect("it is taken");
         producer.commit().await.expect("all of it is there");
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-        consumer.read_committed();
         consumer.assign("t", 0, Position::Earliest).await.expect("it is there");
         let mut committed = Vec::new();
         while !consumer.is_at_end() {
@@ -203,7 +202,6 @@ fn an_aborted_record_stays_aborted_where_its_marker_was_missed() {
         // A new client knows no earlier leader.
         let client = Client::new(env.clone(), ClientConfig::new(ALL));
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-        consumer.read_committed();
         consumer.assign("t", 0, Position::Earliest).await.expect("it has a leader");
         let (mut last, end) = (Bytes::new(), client.list_offset("t", 0, -1).await.expect("it is led"));
         while consumer.position("t", 0).is_some_and(|at| at < end) {

@@ -38,7 +38,7 @@ pub(super) async fn what_cannot_be_sent_is_refused_at_once<E: Env>(client: Clien
     assert!(env.now().since(began) < Duration::from_secs(5), "they have waited as for a missing topic");
     let config = ProducerConfig { acks: 1, idempotent: true, ..ProducerConfig::default() };
     assert!(Producer::create(client.clone(), config).is_err());
-    producer.close().await;
+    _ = producer.close().await;
     assert!(producer.deliver(ProducerRecord::new(name, "a")).await.is_err());
 }
 
@@ -113,6 +113,7 @@ pub(super) async fn a_consumer_that_changes_its_mind_begins_anew<E: Env>(client:
     }
     producer.abort().await.expect("it is open");
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+    consumer.read_uncommitted();
     consumer.assign(name, 0, Position::Earliest).await.expect("it is there");
     assert!(consumer.next().await.expect("it can be read").is_some());
     consumer.read_committed();
@@ -174,7 +175,7 @@ pub(super) async fn dropped_futures_lose_nothing_that_was_taken_and_repeat_nothi
             until(soon(), producer.flush()).await;
         }
     }
-    producer.close().await;
+    _ = producer.close().await;
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
     consumer.assign(name, 0, Position::Latest).await.expect("it is there");
     assert_eq!(consumer.position(name, 0), Some(taken.len() as i64));

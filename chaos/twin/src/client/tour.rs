@@ -83,7 +83,7 @@ async fn records(client: &Client, seen: &mut Vec<String>) -> Result<(), ClientEr
         for receipt in receipts {
             receipt.await?;
         }
-        producer.close().await;
+        producer.close().await?;
     }
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
     for partition in 0..PARTITIONS {
@@ -143,7 +143,6 @@ async fn transactions(client: &Client, seen: &mut Vec<String>) -> Result<(), Cli
     let is_fenced = producer.commit().await.is_err();
     drop(next);
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-    consumer.read_committed();
     consumer.assign("tour-out", 0, Position::Earliest).await?;
     let mut found = Vec::new();
     while found.len() < 2 {

@@ -41,6 +41,7 @@ impl<E: Env> RangeReader<E> {
         end: i64,
     ) -> Result<Self, Failure> {
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+        consumer.read_uncommitted();
         consumer.assign(topic, partition, from).await?;
         Ok(RangeReader { client: client.clone(), consumer, topic: topic.to_owned(), partition, end })
     }

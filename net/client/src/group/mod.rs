@@ -307,23 +307,30 @@ impl<E: Env> GroupConsumer<E> {
         }
     }
 
-    /// Switches to `isolation.level=read_committed`: records of open and aborted transactions are not returned.
+    /// Switches back to the default, `isolation.level=read_committed`: records of open and aborted transactions are not returned.
     ///
     /// ```no_run
-    /// # use ottla_client::{Client, ClientError, group::GroupConsumer};
-    /// # async fn notify(client: Client) -> Result<(), ClientError> {
-    /// let mut notifier = GroupConsumer::join(client, "notifiers", &["transfers"]);
+    /// # use ottla_client::group::GroupConsumer;
+    /// # fn after_the_audit(notifier: &mut GroupConsumer) {
     /// // Do not notify customers of aborted transfers.
     /// notifier.read_committed();
-    /// loop {
-    ///     for transfer in notifier.poll().await? {
-    ///         println!("message to {:?}: {:?}", transfer.key, transfer.value);
-    ///     }
-    /// }
     /// # }
     /// ```
     pub fn read_committed(&mut self) {
         self.consumer.read_committed();
+    }
+
+    /// Switches to `isolation.level=read_uncommitted`: records of open and aborted transactions are returned too.
+    ///
+    /// ```no_run
+    /// # use ottla_client::group::GroupConsumer;
+    /// # fn audit(auditor: &mut GroupConsumer) {
+    /// // The audit also lists the transfers that were aborted.
+    /// auditor.read_uncommitted();
+    /// # }
+    /// ```
+    pub fn read_uncommitted(&mut self) {
+        self.consumer.read_uncommitted();
     }
 
     /// Returns the member id. With [`Protocol::Classic`] the coordinator assigns it, so it is empty until the member

@@ -242,6 +242,7 @@ impl<E: Env> Inner<E> {
             self.give_up(topic, why, failed.iter().filter(|(waiting, _)| waiting.sender.is_closed()).count());
         }
         for (Waiting { number, record, sender }, why) in failed {
+            self.note_failed(1, &why);
             // The caller may have dropped the receipt.
             let _ = sender.send(Err(why));
             self.room.add_permits(record.held);

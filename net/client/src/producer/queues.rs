@@ -53,6 +53,7 @@ pub(super) struct State {
     /// No hindrance is logged before this time.
     pub(super) quiet_until: Mono,
     pub(super) is_closed: bool,
+    pub(super) failures: std::sync::Arc<super::failures::Failures>,
 }
 
 /// The identity that one partition's batches carry.

@@ -2,13 +2,14 @@
 
 use std::{
     pin::Pin,
+    sync::Arc,
     task::{Context, Poll},
 };
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
-use super::{placing::Handed, reports::Ticket};
+use super::{failures::Failures, placing::Handed, reports::Ticket};
 use crate::ClientError;
 
 /// A record to send.
@@ -151,12 +152,16 @@ pub type DeliveryReport = oneshot::Receiver<Result<Delivery, ClientError>>;
 /// # }
 /// ```
 #[must_use = "it says whether the record was stored"]
-pub struct Receipt(pub(super) Result<Handed<Ticket>, ClientError>);
+pub struct Receipt(
+    pub(super) Result<Handed<Ticket>, ClientError>,
+    /// Where a record without a ticket is counted if it fails.
+    pub(super) Option<Arc<Failures>>,
+);
 
 impl Receipt {
     /// Of a record that was not taken.
     pub(crate) fn failed(why: ClientError) -> Receipt {
-        Receipt(Err(why))
+        Receipt(Err(why), None)
     }
 
     /// Returns the error if the record was rejected immediately, because it is too large or the producer is closed.
@@ -179,12 +184,19 @@ impl Future for Receipt {
     type Output = Result<Delivery, ClientError>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        match &mut self.get_mut().0 {
+        let Receipt(handed, failures) = self.get_mut();
+        let polled = match handed {
             Ok(Handed::Placed(ticket)) => ticket.poll(cx),
             Ok(Handed::Later(report)) => {
                 Pin::new(report).poll(cx).map(|told| told.unwrap_or(Err(ClientError::Disconnected)))
             }
             Err(e) => Poll::Ready(Err(e.clone())),
+        };
+        if let Poll::Ready(Err(_)) = polled
+            && let Some(failures) = failures.take()
+        {
+            failures.remove_one();
         }
+        polled
     }
 }

@@ -9,7 +9,7 @@ use std::{
 
 use tokio::sync::oneshot;
 
-use super::{Delivery, DeliveryReport};
+use super::{Delivery, DeliveryReport, failures::Failures};
 use crate::ClientError;
 
 /// The result of each record, as its sender gets it.
@@ -22,6 +22,8 @@ struct Outcome {
     parts: Vec<(usize, Told)>,
     /// The tasks that wait, by their records.
     waiting: BTreeMap<usize, Waker>,
+    /// Where its first failed part was counted.
+    failures: Option<Arc<Failures>>,
 }
 
 impl Outcome {
@@ -82,6 +84,11 @@ impl Reports {
         count.saturating_sub(Arc::strong_count(&self.outcome) - 1 + channels)
     }
 
+    /// Has the tickets of failed records remove them from `failures` when they return their errors.
+    pub(super) fn count_in(&self, failures: Arc<Failures>) {
+        lock(&self.outcome).failures.get_or_insert(failures);
+    }
+
     /// Tells the result of the next `count` records, by that of the first of them.
     pub(super) fn tell(&mut self, count: usize, first: &Told) {
         let mut outcome = lock(&self.outcome);
@@ -124,6 +131,7 @@ impl Ticket {
             outcome.waiting.insert(self.record, cx.waker().clone());
             return Poll::Pending;
         };
+        outcome.failures.iter().filter(|_| told.is_err()).for_each(|failures| failures.remove_one());
         Poll::Ready(told)
     }
 }

@@ -114,6 +114,7 @@ impl<E: Env> Inner<E> {
             }
             if let Err(why) = &result {
                 self.give_up(topic, why, batch.reports.unheard(records.count() as usize));
+                batch.reports.count_in(self.note_failed(records.count() as usize, why));
             }
             batch
                 .reports

@@ -206,7 +206,6 @@ impl<E: Env> TopicReader<E> {
         if !can_continue {
             let fetch = ConsumerConfig { max_bytes: FETCH_MAX_BYTES, ..ConsumerConfig::default() };
             let mut consumer = Consumer::new(self.client.clone(), fetch);
-            consumer.read_committed();
             consumer.set_patience(self.config.leader_timeout);
             self.pass = Some(Pass { consumer, current_at: self.client.env().now(), keys: None });
             self.topic_id = Some(described.id);

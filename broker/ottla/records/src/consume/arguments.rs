@@ -23,9 +23,12 @@ pub struct ConsumeArguments {
     /// Stops each partition before this offset, or before its first record at or after this time.
     #[arg(long, visible_alias = "to", allow_hyphen_values = true, conflicts_with_all = ["follow", "group"])]
     pub(super) until: Option<String>,
-    /// Leaves out the records of aborted transactions, and waits for open ones to end.
+    /// Leaves out the records of aborted transactions, and waits for open ones to end. This is the default.
     #[arg(long)]
-    pub(super) read_committed: bool,
+    read_committed: bool,
+    /// Also prints the records of open and aborted transactions.
+    #[arg(long, conflicts_with_all = ["read_committed", "share"])]
+    pub(super) read_uncommitted: bool,
     /// Waits for new records at the end.
     #[arg(long, short)]
     pub(super) follow: bool,
@@ -45,8 +48,9 @@ pub struct ConsumeArguments {
     /// Who assigns the group's partitions: a member, or the coordinator (KIP-848).
     #[arg(long, value_enum, default_value_t = GroupProtocol::Classic, requires = "group")]
     pub(super) group_protocol: GroupProtocol,
-    /// Takes records from a queue as a member of this share group, and accepts each once it is written out. Without --follow
-    /// it stops when the queue is empty. The group's settings say where it starts, and whether it reads only committed records.
+    /// Takes records from a queue as a member of this share group, and accepts each once it is written out, or taken
+    /// from the pipe. Without --follow it stops when the queue is empty. The group's settings say where it starts, and whether it
+    /// reads only committed records.
     #[arg(long, value_name = "GROUP", add = complete::groups())]
     #[arg(conflicts_with_all = ["group", "group_protocol", "partition", "from", "until", "read_committed", "key", "grep"])]
     pub(super) share: Option<String>,

@@ -47,7 +47,7 @@ impl Bounds {
             None => Start::At(read("--from", &arguments.from)?),
         };
         let until = read("--until", arguments.until.as_deref().unwrap_or("end"))?;
-        Ok(Bounds { from, until, is_committed: arguments.read_committed })
+        Ok(Bounds { from, until, is_committed: !arguments.read_uncommitted })
     }
 
     pub(super) fn starting_at(self, position: Position) -> Bounds {
@@ -56,8 +56,8 @@ impl Bounds {
 
     pub(super) fn consumer(&self, client: &Client<TokioEnv>) -> Consumer {
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-        if self.is_committed {
-            consumer.read_committed();
+        if !self.is_committed {
+            consumer.read_uncommitted();
         }
         consumer
     }
@@ -100,6 +100,7 @@ impl Bounds {
         end: i64,
     ) -> Result<i64, ClientError> {
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+        consumer.read_uncommitted();
         consumer.assign(topic, *partition, Position::Timestamp(ms)).await?;
         while consumer.position(topic, *partition).is_some_and(|at| at < end) {
             if let Some(record) = consumer.poll().await?.iter().find(|record| ms <= record.timestamp) {

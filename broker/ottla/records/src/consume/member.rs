@@ -51,10 +51,10 @@ pub(super) async fn consume_in_group(
     topics.dedup();
     let config = GroupConfig { from, protocol, ..GroupConfig::new(group, &topics) };
     let mut consumer = GroupConsumer::new(client.clone(), config, Box::new(|_| {}));
-    if arguments.read_committed {
-        consumer.read_committed();
+    if arguments.read_uncommitted {
+        consumer.read_uncommitted();
     }
-    let mut printer = Printer::new()?;
+    let mut printer = Printer::new(false)?;
     let read = read_in_group(&client, &mut consumer, &mut printer, arguments, selection, renderer);
     let result = until(interruption()?, read).await;
     let is_printed = until(client.env().sleep(PRINTED_WITHIN), printer.written()).await;

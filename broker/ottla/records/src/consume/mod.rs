@@ -79,7 +79,7 @@ struct HeldUp {
 
 impl HeldUp {
     fn new(arguments: &ConsumeArguments, now: Mono) -> HeldUp {
-        HeldUp { told_at: (arguments.read_committed && !arguments.follow).then_some(now + SAID_AFTER) }
+        HeldUp { told_at: (!arguments.read_uncommitted && !arguments.follow).then_some(now + SAID_AFTER) }
     }
 
     /// Takes the result of a poll that began before the end.
@@ -88,7 +88,7 @@ impl HeldUp {
             self.told_at = self.told_at.map(|_| now + SAID_AFTER);
         } else if self.told_at.take_if(|at| *at <= now).is_some() {
             note(format_args!(
-                "waiting for an open transaction to end: see `ottla txn list` and `find-hanging`"
+                "waiting for an open transaction to end: see `ottla txn list` and `find-hanging`, or use --read-uncommitted"
             ));
         }
     }

@@ -3,9 +3,35 @@
 use std::{
     io::{self, Write, stdout},
     thread,
+    time::Duration,
 };
 
+use rustix::fs::{FileType, fstat};
 use tokio::sync::mpsc;
+
+/// The longest pause between two looks at a pipe.
+const LOOK_EVERY: Duration = Duration::from_millis(10);
+
+pub(super) fn is_pipe() -> bool {
+    fstat(stdout()).is_ok_and(|status| FileType::from_raw_mode(status.st_mode) == FileType::Fifo)
+}
+
+/// Waits until the reader has emptied the pipe. No system call waits for that.
+#[allow(clippy::disallowed_methods, reason = "this thread has no environment")]
+fn await_reader() -> io::Result<()> {
+    let mut pause = Duration::from_micros(10);
+    loop {
+        // A reader may take its last bytes and end between the two calls.
+        let is_gone = super::is_unread();
+        if rustix::io::ioctl_fionread(stdout())? == 0 {
+            return Ok(());
+        } else if is_gone {
+            return Err(io::ErrorKind::BrokenPipe.into());
+        }
+        thread::sleep(pause);
+        pause = LOOK_EVERY.min(pause + pause / 2);
+    }
+}
 
 /// The thread that writes.
 pub(super) struct Printer {
@@ -16,15 +42,20 @@ pub(super) struct Printer {
 }
 
 impl Printer {
+    /// With `awaits_reader`, lines count as written only once they have left the pipe.
+    ///
     /// # Errors
     /// There is no thread left.
-    pub(super) fn new() -> io::Result<Printer> {
+    pub(super) fn new(awaits_reader: bool) -> io::Result<Printer> {
         let (lines, mut wanted) = mpsc::channel::<Vec<u8>>(1);
         let (told, written) = mpsc::channel(1);
         let write = move || {
             while let Some(bytes) = wanted.blocking_recv() {
                 let mut out = stdout().lock();
-                let result = out.write_all(&bytes).and_then(|()| out.flush());
+                let result = out
+                    .write_all(&bytes)
+                    .and_then(|()| out.flush())
+                    .and_then(|()| if awaits_reader { await_reader() } else { Ok(()) });
                 if told.blocking_send(result).is_err() {
                     return;
                 }

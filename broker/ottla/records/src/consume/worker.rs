@@ -1,6 +1,6 @@
 //! Reads as a member of a share group.
 
-use std::{pin::pin, time::Duration};
+use std::{collections::VecDeque, pin::pin, time::Duration};
 
 use ottla_admin::queues::Queue;
 use ottla_admin::words::counted;
@@ -20,7 +20,13 @@ use ottla_core::{
     types::Mono,
 };
 
-use super::{ConsumeArguments, format::Renderer, is_unread, printer::Printer, selection::Selection};
+use super::{
+    ConsumeArguments,
+    format::Renderer,
+    is_unread,
+    printer::{Printer, is_pipe},
+    selection::Selection,
+};
 
 /// How long a worker without --follow waits for records that are unfinished, but that it does not get.
 const IDLE_MAX: Duration = Duration::from_secs(10);
@@ -38,9 +44,11 @@ struct Worker<'a> {
     /// What a printed record gets.
     verdict: Acknowledgement,
     /// The records of the last poll, until they are written out.
-    printing: Vec<ShareRecord>,
-    /// Whether the printer has their lines.
-    is_writing: bool,
+    printing: VecDeque<ShareRecord>,
+    /// How many of them the printer has the lines of.
+    writing: usize,
+    /// The most records in one write. In a pipe, nothing shows which of several its reader has taken.
+    at_once: usize,
 }
 
 /// Prints the records of a queue. It accepts those that were written out, and hands the others back however it ends.
@@ -63,21 +71,32 @@ pub(super) async fn consume_queue(
             topics.join(" --topic ")
         )));
     }
-    let (printer, interrupted) = (Printer::new()?, interruption()?);
+    let (printer, interrupted) = (Printer::new(is_pipe())?, interruption()?);
     let consumer = ShareConsumer::join(client.clone(), config)?;
     let verdict = match (arguments.reject, arguments.release) {
         (true, _) => Acknowledgement::Reject,
         (_, true) => Acknowledgement::Release,
         _ => Acknowledgement::Accept,
     };
-    let mut worker =
-        Worker { verdict, is_writing: false, client, group, places, consumer, printer, printing: Vec::new() };
+    let mut worker = Worker {
+        verdict,
+        writing: 0,
+        at_once: if is_pipe() { 1 } else { usize::MAX },
+        client,
+        group,
+        places,
+        consumer,
+        printer,
+        printing: VecDeque::new(),
+    };
     let result = until(interrupted, worker.work(arguments, selection, renderer)).await;
     let is_written = result.is_none()
-        && worker.is_writing
+        && worker.writing > 0
         && matches!(until(client.env().sleep(PRINTED_WITHIN), worker.printer.written()).await, Some(Ok(())));
-    let last = if is_written { verdict } else { Acknowledgement::HandBack };
-    worker.printing.iter().for_each(|record| worker.consumer.acknowledge(record, last));
+    for (at, record) in worker.printing.iter().enumerate() {
+        let is_done = is_written && at < worker.writing;
+        worker.consumer.acknowledge(record, if is_done { verdict } else { Acknowledgement::HandBack });
+    }
     note_unconfirmed(&worker.consumer.close().await);
     result.unwrap_or(Ok(()))
 }
@@ -159,36 +178,39 @@ impl Worker<'_> {
 
     /// Prints records, accepts them, and commits. Those before one that cannot be decoded are still printed.
     async fn print(&mut self, records: Vec<ShareRecord>, renderer: &Renderer) -> Result<(), Failure> {
-        (self.printing, self.is_writing) = (records, false);
-        let (mut lines, mut failure) = (Vec::new(), None);
-        for (at, record) in self.printing.iter().enumerate() {
-            if let Err(e) = renderer.render(&mut lines, record).await {
-                failure = Some((at, e));
-                break;
-            }
-        }
-        if let Some((at, _)) = &failure {
-            // Only the record that cannot be decoded has failed.
-            self.printing.drain(*at + 1..).for_each(|record| self.consumer.hand_back(&record));
-            self.printing.pop().inspect(|record| self.consumer.release(record));
-        }
+        self.printing = records.into();
+        let env = self.client.env();
         let renew_every =
             self.printing.iter().map(|record| record.lock_duration / 3).min().unwrap_or(SAID_AFTER);
-        self.is_writing = true;
-        {
-            let mut written = pin!(self.printer.write(lines));
-            loop {
-                match until(self.client.env().sleep(renew_every), &mut written).await {
-                    Some(result) => break result?,
-                    None => self.printing.iter().for_each(|record| self.consumer.renew(record)),
+        let mut renew_at = env.now() + renew_every;
+        let mut failure = None;
+        while !self.printing.is_empty() {
+            let mut lines = Vec::new();
+            for at in 0..self.printing.len().min(self.at_once) {
+                if let Err(e) = renderer.render(&mut lines, &self.printing[at]).await {
+                    // Only the record that cannot be decoded has failed.
+                    self.printing.drain(at + 1..).for_each(|record| self.consumer.hand_back(&record));
+                    self.printing.pop_back().inspect(|record| self.consumer.release(record));
+                    failure = Some(e);
+                    break;
                 }
             }
+            self.writing = self.printing.len().min(self.at_once);
+            let mut written = pin!(self.printer.write(lines));
+            loop {
+                if renew_at <= env.now() {
+                    self.printing.iter().for_each(|record| self.consumer.renew(record));
+                    renew_at = env.now() + renew_every;
+                }
+                if let Some(result) = until(env.sleep_until(renew_at), &mut written).await {
+                    break result?;
+                }
+            }
+            let done = self.printing.drain(..std::mem::take(&mut self.writing));
+            done.for_each(|record| self.consumer.acknowledge(&record, self.verdict));
         }
-        std::mem::take(&mut self.printing)
-            .iter()
-            .for_each(|record| self.consumer.acknowledge(record, self.verdict));
         note_unconfirmed(&self.consumer.commit().await);
-        failure.map_or(Ok(()), |(_, e)| Err(e))
+        failure.map_or(Ok(()), Err)
     }
 
     /// Whether the queue has nothing more for this worker. It says so if records remain.

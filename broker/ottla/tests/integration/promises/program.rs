@@ -142,7 +142,7 @@ async fn produces(client: &Client<TokioEnv>) -> Result<Delivery, ClientError> {
     };
     let first: DeliveryReport = producer.send(record.clone()).await?;
     let second: DeliveryReport = producer.clone().send(record).await?;
-    producer.flush().await;
+    _ = producer.flush().await;
     let reports = [first.await.expect("it is told"), second.await.expect("it is told")];
     let [first, second]: [Result<Delivery, ClientError>; 2] = reports;
     let place: (i32, i64) = (first.as_ref().unwrap().partition, first.as_ref().unwrap().offset);

@@ -271,7 +271,7 @@ fn a_transaction_that_one_topic_has_not_uploaded_is_hidden_in_both() {
         "{plan}"
     );
     let (_node, at) = site.start("new", "bucket");
-    assert_eq!(ottla(at, &["consume", "orders"], ""), "whole\ntorn\n");
+    assert_eq!(ottla(at, &["consume", "orders", "--read-uncommitted"], ""), "whole\ntorn\n");
     for topic in ["orders", "bills"] {
         ottla(at, &["produce", topic, "--transaction"], "next\n");
         let read = || {

@@ -242,6 +242,7 @@ async fn read_partition(
 ) -> Result<Vec<ConsumerRecord>, ClientError> {
     let end = client.list_offset(topic, partition, -1).await?;
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
+    consumer.read_uncommitted();
     consumer.assign(topic, partition, Position::Earliest).await?;
     let mut records = Vec::new();
     while consumer.position(topic, partition).is_some_and(|at| at < end) {

@@ -42,7 +42,6 @@ pub(super) async fn consume(
         ..GroupConfig::new(TOPIC, &[TOPIC])
     };
     let mut consumer = GroupConsumer::new(client, config, Box::new(move |_| forgotten.lock().clear()));
-    consumer.read_committed();
     loop {
         let polled = consumer.poll().await;
         for record in polled.iter().flatten() {

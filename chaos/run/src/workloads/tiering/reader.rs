@@ -47,7 +47,6 @@ async fn visit(
 ) -> Result<(), ClientError> {
     let config = ConsumerConfig { partition_max_bytes: FETCH_BYTES, ..ConsumerConfig::default() };
     let (mut consumer, mut last) = (Consumer::new(client.clone(), config), None);
-    consumer.read_committed();
     consumer.set_patience(Duration::ZERO);
     consumer.assign(topic, partition, from).await?;
     for _ in 0..POLLS {

@@ -136,8 +136,8 @@ async fn records(
     is_read_committed: bool,
 ) -> Result<Vec<ConsumerRecord>, ClientError> {
     let (mut consumer, mut records) = (Consumer::new(client.clone(), ConsumerConfig::default()), Vec::new());
-    if is_read_committed {
-        consumer.read_committed();
+    if !is_read_committed {
+        consumer.read_uncommitted();
     }
     consumer.assign(topic, *index, Position::Offset(offsets.start)).await?;
     while consumer.position(topic, *index).is_some_and(|at| at < offsets.end) {

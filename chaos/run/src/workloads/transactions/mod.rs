@@ -161,7 +161,6 @@ async fn copy_some<E: Env>(
     let mut producer = TransactionalProducer::create(client.clone(), COPIER, config()).await?;
     let committed = client.stable_offsets(COPIER).await?;
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-    consumer.read_committed();
     for partition in 0..PARTITIONS {
         let at = committed.get(&(TOPICS[0].to_owned(), partition));
         consumer
@@ -224,7 +223,6 @@ async fn end_and_read<E: Env>(env: E, to: Target, writers: usize) -> Result<Foun
             let end = client.retry(deadline, || client.list_offset(topic, partition, -1)).await;
             let end = end.map_err(unreadable)?;
             let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-            consumer.read_committed();
             // The partition may have another leader since.
             let start = client.retry(deadline, || client.list_offset(topic, partition, -2)).await;
             let start = Position::Offset(start.map_err(unreadable)?);

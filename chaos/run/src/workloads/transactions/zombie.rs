@@ -282,7 +282,6 @@ impl<E: Env> Zombie<E> {
         let config = ConsumerConfig { max_wait: Duration::from_millis(20), ..ConsumerConfig::default() };
         let mut consumer = Consumer::new(self.wire.client.clone(), config);
         consumer.set_patience(Duration::ZERO);
-        consumer.read_committed();
         consumer.assign(TOPICS[0], record.partition, Position::Offset(offset)).await?;
         if consumer.poll().await?.iter().any(|read| read.offset == offset) {
             self.remark(format_args!("reads {} as committed", record.value));

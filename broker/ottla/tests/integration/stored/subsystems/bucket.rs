@@ -17,7 +17,7 @@ fn assert_tiered(site: &mut Site) {
     let end = site.inputs["topics"]["tiered"]["partitions"][0].as_array().unwrap().len();
     site.assert_records("tiered");
     assert_eq!(wait_for("the tiers", || local_start(site)), end);
-    assert_eq!(site.lines("consume tiered-ledger"), ["aborted", "committed"]);
+    assert_eq!(site.lines("consume tiered-ledger --read-uncommitted"), ["aborted", "committed"]);
     assert_eq!(site.lines("consume tiered-ledger --read-committed"), ["committed"]);
     assert_eq!(site.committed("tiered-readers", "tiered"), site.inputs["tiered_offset"].as_i64());
 

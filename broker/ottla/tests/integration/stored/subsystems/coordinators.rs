@@ -18,7 +18,7 @@ fn transactions_keep_their_outcomes_and_an_open_one_is_aborted() {
     for_each_archive(ANY, |site| {
         site.start();
         let mut expected = strings(&site.inputs["ledger"]);
-        assert_eq!(site.lines("consume ledger"), expected);
+        assert_eq!(site.lines("consume ledger --read-uncommitted"), expected);
         // This fences the old producer, unless its transaction has timed out by now.
         site.feed("produce ledger --transaction --transactional-id unfinished", "committed-new\n");
         site.feed("produce ledger --transaction --transactional-id loader", "committed-last\n");
