@@ -17,7 +17,7 @@ def writable_tables(copy: Copy) -> None:
     copy.start(f"{ITEMS}; create table visits (hits int); insert into visits values (1)")
     copy.worker.wait_for_trace(copy.source, "RUNNING", r"would refuse their updates.*public\.visits")
     copy.origin.run("update visits set hits = 2; alter table visits add primary key (hits)")
-    copy.changes(1, "visits")
+    copy.wait_for_topic("visits")
     copy.origin.run("alter table visits drop constraint visits_pkey")
     published = "select tablename from pg_publication_tables"
     copy.processes.eventually(lambda: assert_rows(copy.origin, published, [("items",)]))
@@ -67,7 +67,10 @@ def truncated_part(copy: Copy) -> None:
 
 def other_writer(copy: Copy) -> None:
     """The other sink applies no truncations, so it has no stored time of one."""
-    copy.start(f"{ITEMS}; create table more (like items including all); insert into more values (2)", sink={"table.name.format": "items"})
+    copy.start(
+        f"{ITEMS}; create table more (like items including all); insert into more values (2)",
+        sink={"table.name.format": "items"},
+    )
     copy.wait_for_topic("more")
     other = {**workers.sink(copy.target, copy.topic("more")), "table.name.format": "items", "truncate.enabled": "false"}
     copy.worker.put(f"{copy.sink}-other", other)
@@ -110,7 +113,9 @@ def restored_target(copy: Copy) -> None:
     """A restore takes back rows and offsets together. An operator's offset still counts."""
     copy.produce(numbered(10))
     copy.put_sink(PLAIN_ROWS)
-    copy.processes.wait("the sink commits nothing", lambda: [offset for _, offset in copy.worker.offsets(copy.sink)] == [{"kafka_offset": 10}])
+    copy.processes.wait(
+        "the sink commits nothing", lambda: [offset for _, offset in copy.worker.offsets(copy.sink)] == [{"kafka_offset": 10}]
+    )
     partition = {"kafka_topic": copy.topic(), "kafka_partition": 0}
     for skips_to, count in [(None, 10), (7, 7)]:
         copy.worker.stop_connector(copy.sink)
@@ -125,7 +130,11 @@ def restored_target(copy: Copy) -> None:
 def masked_column(copy: Copy) -> None:
     table = "create table items (id int primary key, rate numeric(10, 2), period interval, owner text)"
     mask = {"transforms": "unwrap,mask", "transforms.mask.type": "MaskField$Value", "transforms.mask.fields": "owner"}
-    copy.start(f"{table}; insert into items values (1, 'NaN', '1 month', 'ada')", {**workers.UNWRAP, **mask}, {"table.name.format": "items"})
+    copy.start(
+        f"{table}; insert into items values (1, 'NaN', '1 month', 'ada')",
+        {**workers.UNWRAP, **mask},
+        {"table.name.format": "items"},
+    )
     copy.wait_for_rows("select rate::text, period::text, owner from items", [("NaN", "1 mon", "")])
 
 

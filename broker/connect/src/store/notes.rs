@@ -172,6 +172,16 @@ impl Notes {
         }
     }
 
+    /// Turns the stops of these topics and tables into warnings. A table that is being repaired can become equal only if the sink
+    /// applies the changes meanwhile.
+    pub fn lift_stops(&self, about: &[&str]) {
+        for (subject, gap) in self.all::<Gap>() {
+            if gap.stops && about.contains(&&*gap.about) {
+                self.set(&subject, Some(&Gap { stops: false, ..gap }));
+            }
+        }
+    }
+
     /// Removes the notes of the kinds that `is_chosen` accepts.
     pub(crate) async fn remove(&self, is_chosen: impl Fn(&str) -> bool) -> Result<()> {
         self.store.store(BTreeMap::new()).await?;

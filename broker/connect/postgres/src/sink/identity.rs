@@ -17,7 +17,7 @@ impl Note for Identity {
 }
 
 /// Checks all tables that the sink has written to.
-pub(super) async fn check_all(session: &Session, notes: &Notes) -> Result<()> {
+pub(crate) async fn check_all(session: &Session, notes: &Notes) -> Result<()> {
     let known = notes.all::<Identity>();
     let names = Vec::from_iter(known.keys().map(String::as_str));
     // The role may have lost access to a table that the sink no longer writes to. Each batch checks its own.

@@ -8,7 +8,7 @@ pub(crate) mod inflows;
 mod key;
 mod merging;
 mod names;
-mod offsets;
+pub(crate) mod offsets;
 mod options;
 mod own_tables;
 mod settings;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ottla_connect::{
     Context, Error, Partition, Result,
-    comparison::{AlteredOffset, Note},
+    comparison::{AlteredOffset, Note, Notes},
 };
 use serde::{Deserialize, Serialize};
 use tokio_postgres::types::Type;
@@ -21,6 +21,15 @@ struct Tracked {}
 
 impl Note for Tracked {
     const KIND: &'static str = "tracked";
+}
+
+/// Forgets that a topic has had offsets in the default table, so that their loss does not stop the sink.
+pub(crate) fn untrack(notes: &Notes, topic: &str) {
+    for subject in notes.all::<Tracked>().keys() {
+        if subject.rsplit_once('-').is_some_and(|(own, _)| own == topic) {
+            notes.set::<Tracked>(subject, None);
+        }
+    }
 }
 
 pub(super) struct Offsets {

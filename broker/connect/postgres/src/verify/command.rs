@@ -18,7 +18,7 @@ use super::{
 use crate::sink::inflows::Inflows;
 use crate::{
     headers,
-    sink::{Destination, Target},
+    sink::{Destination, Target, identity, offsets},
     source::{Original, Originals},
 };
 
@@ -224,6 +224,25 @@ impl<E: Env> Comparison<E> {
         self.pages(pair, table, destination).await
     }
 
+    /// Lets a sink continue that has stopped for these tables, or is about to, if they can be repaired.
+    async fn lift_stops(&mut self, topics: impl IntoIterator<Item = &String>) -> Result<()> {
+        let notes = self.target.sink.context.notes().clone();
+        identity::check_all(&self.target.session, &notes).await?;
+        notes.flush().await?;
+        for topic in topics {
+            // The table's turn reports why it cannot be repaired.
+            let Ok(table) = self.originals.describe(topic).await else { continue };
+            if let Ok(Some(event)) = &table.event
+                && let Ok(Some(copy)) = self.target.table_for(event.clone())
+                && Scope::of(&self.originals.source.context.config, &self.target, &table).is_ok()
+            {
+                notes.lift_stops(&[&event.topic, &copy]);
+                offsets::untrack(&notes, &event.topic);
+            }
+        }
+        notes.flush().await
+    }
+
     /// Continues with the cursor's table, and returns whether it is finished.
     async fn table(&mut self) -> Result<bool> {
         let table = self.originals.describe(&self.cursor.topic).await?;
@@ -309,6 +328,7 @@ pub(crate) async fn run<E: Env>(env: E, command: Command, repairs: bool) -> Resu
     }
     let omissions = Vec::from_iter(originals.omissions().filter(|_| tables.is_empty()).cloned());
     notes.extend(omissions.iter().cloned());
+    let begins_repair = repairs && cursor.is_none();
     let cursor = cursor.unwrap_or_default();
     let mut topics = originals.topics(&tables)?;
     topics.retain(|topic| *topic >= cursor.topic);
@@ -324,6 +344,9 @@ pub(crate) async fn run<E: Env>(env: E, command: Command, repairs: bool) -> Resu
         cursor,
         finding: Finding::default(),
     };
+    if begins_repair {
+        Box::pin(comparison.lift_stops(&topics)).await?;
+    }
     let mut findings = Vec::new();
     let mut is_finished = true;
     for topic in topics {
