@@ -142,7 +142,7 @@ def run_cases(cases: Mapping[str, Callable[[], None]]) -> None:
     def attempt(name: str) -> str:
         try:
             cases[name]()
-        except Exception as error:
+        except AssertionError as error:
             # The cause comes first, because a long log may be truncated.
             return f"the case {name} fails: {error}\n{''.join(traceback.format_tb(error.__traceback__))}"
         return ""

@@ -20,7 +20,7 @@ from support.servers import Ottla
 
 from suites.connect import migration_comparison, migration_pipeline, postgres
 from suites.connect.inputs import Inputs
-from suites.connect.migration_pipeline import Options, Pipeline
+from suites.connect.migration_pipeline import Options
 from suites.connect.migration_steps import Steps
 from suites.connect.postgres import Postgres
 from suites.connect.workers import Worker

@@ -122,7 +122,8 @@ def keyless_snapshot(worker: Worker, server: Postgres, rows: Sequence[flights.Ro
     copy.put_sink({"insert.mode": "insert", "primary.key.mode": "none"}, ["flights"])
     with contextlib.closing(Gate(processes, server.port)) as gate:
         with appending(copy.origin):
-            copy.put_source({**gate.settings(), "incremental.snapshot.chunk.size": KEYLESS_ROWS // 20})
+            settings = {"incremental.snapshot.chunk.size": KEYLESS_ROWS // 20, "publication.autocreate.mode": "filtered"}
+            copy.put_source({**gate.settings(), **settings})
             gate.advance(KEYLESS_ROWS // 2)
             held_at = copy.origin.value("select max(id) from flights")
             processes.wait("no row is appended", lambda: held_at < copy.origin.value("select max(id) from flights"))
