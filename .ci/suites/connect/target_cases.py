@@ -45,7 +45,9 @@ def emptied_target(copy: Copy) -> None:
         copy.worker.wait_for_trace(copy.sink, "FAILED", words, '"items"')
         restart_sink(copy)
         copy.worker.wait_for_trace(copy.sink, "FAILED", words, '"items"')
-        assert f"repaired {key} rows" in copy.repair()
+        # The sink continues during the repair, and may write the last row first.
+        report = copy.repair()
+        assert any(f"repaired {count} rows" in report for count in (key - 1, key)), report
         copy.wait_until_equal()
         copy.worker.wait_until_healthy(copy.sink)
 
