@@ -9,7 +9,7 @@ use crate::{
         windows::{Shape, Span},
     },
     engine::{
-        Graph, Layout, StoreId, TIME_MAX, decoded, encoded,
+        Graph, Layout, StoreId, TIME_MAX, decoded, encoded, history,
         keys::{time_at, time_before},
     },
     store::{Rows, Store, View},
@@ -107,7 +107,8 @@ pub(crate) fn range<K: Data, V: Data>(
     for (store, rows) in parts.iter().zip(&mut pages) {
         store.scan(View::Committed, from, to.as_deref(), limit, rows)?;
     }
-    let mut all: Vec<_> = pages.iter().flat_map(Rows::iter).collect();
+    let mut all: Vec<_> =
+        pages.iter().flat_map(Rows::iter).filter(|(key, _)| !key.starts_with(history::PREFIX)).collect();
     all.sort_by_key(|(key, _)| *key);
     all.into_iter().take(limit).map(|(key, row)| Ok((decoded(key)?, decoded(row.value)?))).collect()
 }

@@ -38,6 +38,7 @@ pub(super) fn update<A: Data>(
     keeps_old: bool,
     change: &dyn Fn(Option<A>) -> Option<A>,
 ) -> Result<(Change<A>, i64)> {
+    cx.save_replaced(store, key, time)?;
     let (mut result, mut time) = (Change { new: None, old: None, is_latest: true }, time);
     cx.stores[store].update(key, &mut Buffer::new(), &mut |row, out| {
         let old: Option<A> = row.map(|row| decoded(row.value)).transpose()?;

@@ -6,7 +6,7 @@ use super::{Shared, Stream, Table, definition, table::Version};
 use crate::{
     Data, Result,
     engine::{
-        Buffer, Closer, Cx, Layout, Port, StoreId, decoded, encoded,
+        Buffer, Closer, Cx, Layout, LookupJoin, Port, StoreId, decoded, encoded,
         keys::{ROWS, between, time_at},
         millis,
     },
@@ -77,7 +77,9 @@ impl<'b, K: Data, V: Data> Stream<'b, K, V> {
             input.child_with(&table.changes, if is_left { "left join table" } else { "join table" }),
         );
         self.builder.require_keys(joined.partitioning.sources());
-        self.builder.graph.borrow_mut().lookups.push((input.node, table.changes.node));
+        let lookup =
+            LookupJoin { stream: input.node, table: table.changes.node, stores: table.lineage.stores_read() };
+        self.builder.graph.borrow_mut().lookups.push(lookup);
         if is_left {
             self.builder.needs_null_keys(joined.node);
         }

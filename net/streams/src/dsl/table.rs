@@ -25,8 +25,10 @@ pub(super) struct Change<V> {
 pub(super) enum Version {
     /// The one that the table has emitted last. A window whose final result is still to come has none.
     Latest,
-    /// That of a versioned table at this time, for a stream. Other tables give what they have now.
+    /// The one at this time, for a stream. A table without versions or a history gives what it has now.
     At(i64),
+    /// The same through a join of tables, which has no versions: only a plain table's history counts.
+    JoinedAt(i64),
 }
 
 /// Returns a row's value and time.
@@ -73,10 +75,11 @@ pub(super) fn read<V: Data>(
     key: &[u8],
     version: Version,
 ) -> Result<Option<(V, i64)>> {
-    let as_of = if let Version::At(time) = version { time } else { i64::MAX };
-    match cx.graph.stores[store].layout {
-        Layout::Versioned { history } => versioned::read(cx, store, history, key, as_of),
-        _ => cx.read(store, key),
+    match (cx.graph.stores[store].layout, version) {
+        (Layout::Versioned { history }, Version::At(time)) => versioned::read(cx, store, history, key, time),
+        (Layout::Versioned { history }, _) => versioned::read(cx, store, history, key, i64::MAX),
+        (_, Version::At(time) | Version::JoinedAt(time)) => cx.read_as_of(store, key, time),
+        (_, Version::Latest) => cx.read(store, key),
     }
 }
 
@@ -114,7 +117,10 @@ impl<K: Data, V: Data> Publisher<K, V> {
                 Layout::Versioned { history } => {
                     versioned::write(cx, store, history, &key, value.map(encoded).transpose()?, time)?
                 }
-                _ => cx.store(store, &key, value, time).map(|()| Some(true))?,
+                _ => {
+                    cx.save_replaced(store, &key, time)?;
+                    cx.store(store, &key, value, time).map(|()| Some(true))?
+                }
             };
             let Some(is_latest) = is_latest else { return cx.drop_late(store, time) };
             change.is_latest = is_latest;

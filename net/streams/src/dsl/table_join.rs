@@ -78,8 +78,8 @@ impl<'b, K: Data, V: Data> Table<'b, K, V> {
         builder.require_keys(changes.partitioning.sources());
         let sides = Arc::new(Sides { lefts, rights, join });
         let (rows, origin) = (sides.clone(), Origin::Join(self.lineage.clone(), other.lineage.clone()));
-        let lookup: Lookup<K, R> = Arc::new(move |cx, key, _| {
-            let (left, right, time) = rows.read(cx, key)?;
+        let lookup: Lookup<K, R> = Arc::new(move |cx, key, version| {
+            let (left, right, time) = rows.read(cx, key, version)?;
             Ok((rows.join)(left.as_ref(), right.as_ref()).zip(time))
         });
         let (table, out) = Table::new(changes, origin, Some(lookup));
@@ -129,11 +129,15 @@ struct Sides<K, A, B, R> {
 
 impl<K, A, B, R> Sides<K, A, B, R> {
     /// Both rows of a key, and the later of their times.
-    fn read(&self, cx: &mut Cx<'_>, key: &K) -> Result<(Option<A>, Option<B>, Option<i64>)> {
-        let ((left, left_time), (right, right_time)) = (
-            (self.lefts)(cx, key, Version::Latest)?.unzip(),
-            (self.rights)(cx, key, Version::Latest)?.unzip(),
-        );
+    fn read(
+        &self,
+        cx: &mut Cx<'_>,
+        key: &K,
+        version: Version,
+    ) -> Result<(Option<A>, Option<B>, Option<i64>)> {
+        let version = if let Version::At(time) = version { Version::JoinedAt(time) } else { version };
+        let ((left, left_time), (right, right_time)) =
+            ((self.lefts)(cx, key, version)?.unzip(), (self.rights)(cx, key, version)?.unzip());
         Ok((left, right, left_time.max(right_time)))
     }
 }
@@ -218,7 +222,7 @@ struct BothSides<K, A, B, R> {
 impl<K: Data, A: Data, B: Data, R: Data> Work for BothSides<K, A, B, R> {
     fn run(self: Box<Self>, cx: &mut Cx<'_>) -> Result<()> {
         let (Join { sides, out, .. }, key) = (&*self.join, &self.key);
-        let (left, right, time) = sides.read(cx, key)?;
+        let (left, right, time) = sides.read(cx, key, Version::Latest)?;
         let (old_left, old_right) =
             (self.old_left.as_ref().unwrap_or(&left), self.old_right.as_ref().unwrap_or(&right));
         let (old, new) = (

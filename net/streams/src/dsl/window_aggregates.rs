@@ -67,10 +67,14 @@ impl<K: Data, A: Data> WindowedAggregates<K, A> {
 
     fn look_up(&self, cx: &mut Cx<'_>, window: &Windowed<K>, version: Version) -> Result<Option<(A, i64)>> {
         let (spec, store) = (self.spec, self.store);
-        if spec.is_final && version == Version::Latest && cx.stores[store].clocks()?[EMITTED] < window.end {
+        if spec.is_final
+            && !matches!(version, Version::At(_))
+            && cx.stores[store].clocks()?[EMITTED] < window.end
+        {
             return Ok(None);
         }
-        let is_retained = version == Version::Latest && !cx.graph.stores[store].joined_with.is_empty();
+        let is_retained =
+            !matches!(version, Version::At(_)) && !cx.graph.stores[store].joined_with.is_empty();
         if !is_retained && window.end <= spec.expired_until(cx, store)? {
             cx.report_late(
                 store,

@@ -32,6 +32,14 @@ pub(crate) struct Gate {
     pub(crate) bypassed_calls: Vec<usize>,
 }
 
+/// What may still deliver records that look up the [history](super::history) of a table.
+#[derive(Clone, Default)]
+pub(crate) struct HistoryReaders {
+    pub(crate) sources: BTreeSet<usize>,
+    /// The asynchronous operators between them and the joins.
+    pub(crate) calls: Vec<usize>,
+}
+
 #[derive(Default)]
 pub(crate) struct Flow {
     /// Indexed by source.
@@ -48,6 +56,8 @@ pub(crate) struct Flow {
     pub(crate) tables: BTreeSet<usize>,
     /// The sources on which the end of some wait depends. They go on while another input of their task waits.
     pub(crate) suppliers: BTreeSet<usize>,
+    /// Indexed by store. Only plain tables that are joined across a repartitioning have a history.
+    pub(crate) histories: Vec<Option<HistoryReaders>>,
 }
 
 impl Flow {
@@ -63,8 +73,8 @@ impl Flow {
                 part.nodes.iter().copied().filter(|node| graph.processors.contains(node)).collect();
             flow.task_gates.push(gate(graph, if processors.is_empty() { &[] } else { &part.nodes }));
         }
-        for (stream, table) in &graph.lookups {
-            let (stream, table) = (graph.ancestors([*stream]), graph.ancestors([*table]));
+        for lookup in &graph.lookups {
+            let (stream, table) = (graph.ancestors([lookup.stream]), graph.ancestors([lookup.table]));
             let (streams, tables) = (graph.sources_among(&stream), graph.sources_among(&table));
             let mut stores = graph.stores.iter().filter(|store| table.contains(&store.nodes[0])).peekable();
             let is_versioned = stores.peek().is_some()
@@ -90,7 +100,30 @@ impl Flow {
             }
         }
         flow.suppliers = flow.waits.iter().flat_map(|(_, link)| flow.dependencies(*link)).collect_tree();
+        flow.histories = flow.histories(graph);
         flow
+    }
+
+    fn histories(&self, graph: &Graph) -> Vec<Option<HistoryReaders>> {
+        let mut histories = vec![None::<HistoryReaders>; graph.stores.len()];
+        for lookup in &graph.lookups {
+            let (stream, table) = (graph.ancestors([lookup.stream]), graph.ancestors([lookup.table]));
+            let (streams, tables) = (graph.sources_among(&stream), graph.sources_among(&table));
+            let can_be_ahead = streams.union(&tables).any(|source| self.links[*source].is_some())
+                || !tables.is_disjoint(&self.suppliers);
+            let is_plain = lookup.stores.iter().all(|store| graph.stores[*store].layout == Layout::KeyValue);
+            // A table that derives from the stream's own source changes in step with it.
+            if can_be_ahead && is_plain && streams.is_disjoint(&tables) {
+                for store in
+                    lookup.stores.iter().filter(|store| table.contains(&graph.stores[**store].nodes[0]))
+                {
+                    let readers = histories[*store].get_or_insert_default();
+                    readers.sources.extend(&streams);
+                    readers.calls.extend(calls_among(graph, &stream));
+                }
+            }
+        }
+        histories
     }
 
     fn link(&self, graph: &Graph, sink: SinkId) -> Link {
@@ -124,8 +157,8 @@ fn readers(graph: &Graph, store: StoreId) -> Vec<NodeId> {
     let mut nodes = graph.stores[store].nodes.clone();
     if matches!(graph.stores[store].layout, Layout::Versioned { .. }) {
         let own = nodes[0];
-        let lookups = graph.lookups.iter().filter(|(_, table)| graph.ancestors([*table]).contains(&own));
-        nodes.extend(lookups.map(|(stream, _)| stream));
+        let lookups = graph.lookups.iter().filter(|lookup| graph.ancestors([lookup.table]).contains(&own));
+        nodes.extend(lookups.map(|lookup| lookup.stream));
     }
     nodes
 }

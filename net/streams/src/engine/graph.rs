@@ -127,6 +127,14 @@ pub(crate) struct Closer {
     pub(crate) run: Punctuate,
 }
 
+/// A join that looks the records of a stream up in a table.
+pub(crate) struct LookupJoin {
+    pub(crate) stream: NodeId,
+    pub(crate) table: NodeId,
+    /// The stores from which it reads the table's rows.
+    pub(crate) stores: Vec<StoreId>,
+}
+
 /// Operators that exchange records directly, and so run in the same tasks. Its lists are positions in those of the graph.
 #[derive(Default)]
 pub(crate) struct Subtopology {
@@ -150,8 +158,7 @@ pub(crate) struct Graph {
     pub(crate) timers: Vec<Timer>,
     pub(crate) calls: Vec<AsyncOperator>,
     pub(crate) processors: BTreeSet<NodeId>,
-    /// The stream and the table of each join that looks records up.
-    pub(crate) lookups: Vec<(NodeId, NodeId)>,
+    pub(crate) lookups: Vec<LookupJoin>,
     pub(crate) key_groups: Vec<KeyGroup>,
     pub(crate) flow: Flow,
     /// Disjoint sets of sources whose topics must have equal partition counts.

@@ -10,6 +10,7 @@ mod deferred;
 mod failure;
 pub(crate) mod flow;
 mod graph;
+pub(crate) mod history;
 pub(crate) mod keys;
 pub(crate) mod placement;
 mod port;
@@ -27,8 +28,8 @@ pub(crate) use failure::Staged;
 pub(crate) use flow::Flow;
 pub use graph::Schedule;
 pub(crate) use graph::{
-    Closer, Graph, Layout, Node, NodeId, Punctuator, Sink, SinkId, Source, StoreId, StoreSpec, Subtopology,
-    TimeOf, Timer, TopicName,
+    Closer, Graph, Layout, LookupJoin, Node, NodeId, Punctuator, Sink, SinkId, Source, StoreId, StoreSpec,
+    Subtopology, TimeOf, Timer, TopicName,
 };
 pub(crate) use placement::KeyGroup;
 pub(crate) use port::Port;

@@ -47,8 +47,10 @@ pub(crate) struct Times {
     pub(crate) latest: i64,
     /// The limit of `stream_time`.
     pub(crate) limit: i64,
-    /// The limit of each store's stream time.
+    /// The limit of each store's stream time. A table's [history](super::history) is needed only after it.
     pub(crate) limits: Vec<i64>,
+    /// For each store that may have a history, a time before which it has no entry.
+    pub(crate) history_from: Vec<Option<i64>>,
     /// The latest time that has been written to each sink.
     pub(crate) written: Vec<i64>,
     /// Indexed by source.
@@ -63,6 +65,7 @@ impl Times {
             latest: -1,
             limit: i64::MAX,
             limits: vec![i64::MAX; graph.stores.len()],
+            history_from: graph.flow.histories.iter().map(|readers| readers.as_ref().map(|_| 0)).collect(),
             written: vec![-1; graph.sinks.len()],
             last_rows: vec![None; graph.sources.len()],
         }
@@ -95,7 +98,8 @@ impl Cx<'_> {
         Ok(clocks[STREAM_TIME])
     }
 
-    /// Moves each stream time as far as its limit now allows, and emits what becomes due. Returns whether one has moved.
+    /// Moves each stream time as far as its limit now allows, emits what becomes due, and expires histories. Returns whether
+    /// anything has changed.
     ///
     /// With `idle_until`, it goes on towards that time, but no further than is needed to close what is open.
     pub(crate) fn advance_time(&mut self, part: &Subtopology, idle_until: Option<i64>) -> Result<bool> {
@@ -121,6 +125,9 @@ impl Cx<'_> {
                     timer.closer.as_ref().map_or(Ok(()), |closer| (closer.run)(cx, now))
                 })?;
             }
+        }
+        for store in &part.stores {
+            has_moved |= self.expire_history(*store)?;
         }
         if before < self.times.latest.min(self.times.limit) {
             has_moved = true;

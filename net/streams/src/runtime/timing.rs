@@ -6,13 +6,18 @@ use std::time::Duration;
 use ottla_base::types::Mono;
 
 use super::{
-    task::{Barrier, Task},
+    calls::CallQueue,
+    task::{Barrier, Feed, Task},
     topics::Topics,
     upstream::{LatestTimes, Mark, SNAPSHOT_EVERY, Upstream},
 };
 use crate::{
     Config, Result, TaskId,
-    engine::{Graph, StoreId, flow::Gate, millis},
+    engine::{
+        Graph, StoreId,
+        flow::{Gate, HistoryReaders},
+        millis,
+    },
 };
 
 /// The steps in which the clock closes windows. Each takes a commit.
@@ -38,24 +43,47 @@ impl Task {
         backlog.map_or(Mark::COMPLETE, |backlog| upstream.mark(source, &backlog.place, backlog.position))
     }
 
+    /// The mark behind some asynchronous operators. A record that waits for its call has not passed them yet.
+    fn mark_after_calls(&self, graph: &Graph, upstream: &Upstream, source: usize, calls: &[usize]) -> Mark {
+        let Some(backlog) = self.feed_of(source).map(|at| &self.feeds[at].backlog) else {
+            return Mark::COMPLETE;
+        };
+        let queues = self.calls.iter().filter(|queue| calls.contains(&queue.operator));
+        let held = queues.map(|queue| queue.held_from(graph, &backlog.place, backlog.position));
+        upstream.mark(source, &backlog.place, held.fold(backlog.position, i64::min))
+    }
+
+    /// The time up to which no record that is still to come needs the history of a table.
+    fn history_limit(&self, graph: &Graph, upstream: &Upstream, readers: &HistoryReaders) -> i64 {
+        let of_feed = |feed: &Feed| {
+            let source = feed.source().filter(|source| readers.sources.contains(source))?;
+            Some(match graph.flow.links[source] {
+                Some(_) => upstream
+                    .changes_seen(self.mark_after_calls(graph, upstream, source, &readers.calls), self.id),
+                None if feed.end.is_some() && feed.behind() == 0 => i64::MAX,
+                None => feed.next.map_or(-1, |(time, _)| time),
+            })
+        };
+        let queues = self.calls.iter().filter(|queue| readers.calls.contains(&queue.operator));
+        let called = queues.filter_map(CallQueue::oldest).map(|record| record.time);
+        self.feeds.iter().filter_map(of_feed).chain(called).min().unwrap_or(i64::MAX)
+    }
+
     /// Sets its limits and barriers for one turn.
     pub(super) fn follow_upstream(&mut self, graph: &Graph, topics: &Topics, upstream: &Upstream) {
         let TaskId::Of(part, _) = self.id else { return };
         let limit = |task: &Task, gate: &Gate, store: Option<StoreId>| {
             let links = gate.links.iter().filter(|link| gate.is_merged || !is_ordered(graph, topics, **link));
-            let mark = |link: &usize| {
-                let Some(backlog) = task.feed_of(*link).map(|at| &task.feeds[at].backlog) else {
-                    return Mark::COMPLETE;
-                };
-                // A record that waits for its call has not reached the operator yet.
-                let queues = task.calls.iter().filter(|queue| gate.calls.contains(&queue.operator));
-                let held = queues.map(|queue| queue.held_from(graph, &backlog.place, backlog.position));
-                upstream.mark(*link, &backlog.place, held.fold(backlog.position, i64::min))
-            };
+            let mark = |link: &usize| task.mark_after_calls(graph, upstream, *link, &gate.calls);
             links.map(|link| upstream.limit(mark(link), task.id, store)).min().unwrap_or(i64::MAX)
         };
         for store in graph.subtopologies[part].timers.iter().map(|timer| graph.timers[*timer].store) {
             self.holding.upstream_limits.0[store] = limit(self, &graph.flow.gates[store], Some(store));
+        }
+        for store in &graph.subtopologies[part].stores {
+            if let Some(readers) = &graph.flow.histories[*store] {
+                self.holding.upstream_limits.0[*store] = self.history_limit(graph, upstream, readers);
+            }
         }
         self.holding.upstream_limits.1 = limit(self, &graph.flow.task_gates[part], None);
         self.holding.limit_by_calls(graph, self.id, &self.calls, &mut self.times);
@@ -104,7 +132,8 @@ impl Task {
         is_idle.then(|| (wall - millis(wait)) / IDLE_STEP_MS * IDLE_STEP_MS)
     }
 
-    /// Adds its latest record times to `latest`. Returns whether a stream time could move if it knew more of other tasks.
+    /// Adds its latest record times to `latest`. Returns whether a stream time could move, or a history expire, if it knew more
+    /// of other tasks.
     pub(super) fn awaits_snapshot(
         &self,
         graph: &Graph,
@@ -116,7 +145,8 @@ impl Task {
             return Ok(false);
         }
         latest.insert((self.id, None), self.times.latest);
-        let mut is_held = self.times.stream_time < self.times.latest;
+        let mut is_held = self.times.stream_time < self.times.latest
+            || part.stores.iter().any(|store| self.times.history_from[*store].is_some());
         for timer in part.timers.iter().map(|at| &graph.timers[*at]) {
             let (time, last) = self.stores[timer.store].times()?;
             latest.insert((self.id, Some(timer.store)), last);

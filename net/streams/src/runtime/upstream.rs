@@ -125,10 +125,19 @@ impl Upstream {
         mark.time.max(waited.copied().unwrap_or(-1))
     }
 
+    fn when_settled(&self, mark: Mark) -> Option<&Snapshot> {
+        self.snapshots.iter().rfind(|snapshot| Some(snapshot.at) <= mark.settled_at)
+    }
+
     /// Where a partition ended when a mark was settled.
     pub(super) fn end_when_settled(&self, mark: Mark, place: &Place) -> i64 {
-        let snapshot = self.snapshots.iter().rfind(|snapshot| Some(snapshot.at) <= mark.settled_at);
-        snapshot.and_then(|snapshot| snapshot.ends.get(place)).copied().unwrap_or(0)
+        self.when_settled(mark).and_then(|snapshot| snapshot.ends.get(place)).copied().unwrap_or(0)
+    }
+
+    /// The time up to which the records after a mark see all changes of a task's tables: they are later, or were written later.
+    pub(super) fn changes_seen(&self, mark: Mark, task: TaskId) -> i64 {
+        let latest = self.when_settled(mark).and_then(|snapshot| snapshot.latest.get(&(task, None)));
+        mark.time.max(latest.copied().unwrap_or(-1))
     }
 
     pub(super) fn add(

@@ -96,6 +96,56 @@ fn a_stream_waits_for_the_rows_of_a_repartitioned_table() {
     assert_eq!(sorted(output), sorted(sparse().map(|(_, key, ..)| key + "=found")));
 }
 
+/// Joins `in`, whose values are the keys `C0` to `C3`, with rows that change every 100 s. Every fifth change is a deletion.
+fn assert_joins_the_rows_of_their_time(join: fn(&Builder)) {
+    let (site, builder) = (backlog(JOINED_LENGTH, |partition, _| format!("C{partition}")), Builder::new());
+    let row_at = |second: i64| Some((second - 50).div_euclid(100)).filter(|n| n.rem_euclid(5) != 4);
+    site.create("rows", 4);
+    let changes = (50..JOINED_LENGTH).step_by(100).flat_map(|second| {
+        let row = row_at(second).map_or("deleted".into(), |row| row.to_string());
+        (0..4)
+            .map(|key| format!("C{key}"))
+            .map(move |key| (murmur2(&key, 4), key, row.clone(), second * 1_000))
+    });
+    site.produce("rows", changes);
+    join(&builder);
+    let streams = site.instance(&builder.build().unwrap(), site.config("a"));
+    let expected = (0..JOINED_LENGTH).flat_map(|second| {
+        (0..4).map(move |key| format!("C{key}={:?}", row_at(second).map(|row| row.to_string())))
+    });
+    let output = site.output(&streams, 4 * JOINED_LENGTH as usize);
+    let of_key = |records: &[String], key| {
+        Vec::from_iter(records.iter().filter(|record| record.starts_with(key)).cloned())
+    };
+    let expected = Vec::from_iter(expected);
+    for key in ["C0", "C1", "C2", "C3"] {
+        assert_eq!(of_key(&output, key), of_key(&expected, key));
+    }
+}
+
+#[test]
+fn a_rekeyed_backlog_sees_no_row_from_its_future() {
+    assert_joins_the_rows_of_their_time(|builder| {
+        let changes = builder
+            .stream::<String, String>("rows")
+            .map_values(|_, row| Some(row.clone()).filter(|row| row != "deleted"));
+        let stream = builder.stream::<String, String>("in").key_by(|_, key| key.clone());
+        stream.left_join_table(&changes.changes_to_table("t"), "j", |_, row| format!("{row:?}")).to("out");
+    });
+}
+
+#[test]
+fn a_backlog_sees_no_future_row_of_a_repartitioned_table() {
+    assert_joins_the_rows_of_their_time(|builder| {
+        let changes = builder
+            .stream::<String, String>("rows")
+            .map_values(|_, row| Some(row.clone()).filter(|row| row != "deleted"));
+        let table = changes.changes_to_table("t").repartition("r", None);
+        let stream = builder.stream::<String, String>("in").key_by(|_, key| key.clone());
+        stream.left_join_table(&table, "j", |_, row| format!("{row:?}")).to("out");
+    });
+}
+
 /// Passes a value on after the worker has had time for other records.
 async fn slowly(_: String, value: String) -> Result<String, Infallible> {
     tokio::time::sleep(Duration::from_millis(2)).await;

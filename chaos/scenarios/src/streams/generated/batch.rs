@@ -99,9 +99,17 @@ fn compute_node(plan: &Plan, id: Id, inputs: &[&Batch]) -> Batch {
             stream(join_streams(f, join, inputs[0].records(), inputs[1].records(), before, after))
         }
         Operator::JoinTable(join) => {
-            stream(records().filter_map(|r| {
-                Some(Record { value: joined(f, join, Some(r.value), right_row(r.key))?, ..r })
-            }))
+            let table = plan.nodes[id].inputs[1];
+            let row_of = |r: Record| match plan.nodes[table].operator {
+                Operator::Table { is_early: false } => {
+                    plan.input_of(table).filter(|row| row.key == r.key && row.time <= r.time).last()?.value
+                }
+                _ => right_row(r.key),
+            };
+            stream(
+                records()
+                    .filter_map(|r| Some(Record { value: joined(f, join, Some(r.value), row_of(r))?, ..r })),
+            )
         }
         // The generator lets no later operator depend on the times of these records.
         Operator::FinalUpdates => stream(rows().map(|(key, value)| Record {

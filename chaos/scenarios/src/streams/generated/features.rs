@@ -138,6 +138,11 @@ pub(super) const FEATURES: &[Feature] = &[
     }),
     ("join_table", |at| at.operator() == JoinTable(Join::Inner)),
     ("left_join_table", |at| at.operator() == JoinTable(Join::Left)),
+    ("join_table of a rekeyed stream with a changing table", |at| {
+        matches!(at.operator(), JoinTable(_))
+            && at.input(1).operator() == (Table { is_early: false })
+            && at.rekeyed_inputs() == 1
+    }),
     ("join_table with a rekeyed table", |at| {
         matches!(at.operator(), JoinTable(_)) && at.input(1).operator() == RekeyRows
     }),

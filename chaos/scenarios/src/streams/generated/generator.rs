@@ -253,6 +253,13 @@ impl Generator {
     }
 
     fn add_lookup(&mut self) -> Id {
+        // Live input to two topics has no certain order.
+        if !self.plan.conditions.is_live && self.one_in(2) {
+            let (join, stream) =
+                (self.one_of(&[Join::Inner, Join::Left]), self.joinable_stream(Times::Sorted));
+            let table = self.add_source(Operator::Table { is_early: false });
+            return self.add(Operator::JoinTable(join), &[stream, table]);
+        }
         let mut table = self.table(|facts| facts.is_early && !facts.has_own_count);
         if self.one_in(3) {
             table = self.add(Operator::RekeyRows, &[table]);
