@@ -29,15 +29,16 @@ fn lane_of(place: &Place) -> i32 {
     ((murmur2(place.0.as_bytes()) & 0xffff) as i32 + place.1) % LANES
 }
 
-/// Says that MirrorMaker copies the same direction, if it does.
+/// Says that MirrorMaker copies the same direction, unless it is known not to.
 pub(crate) async fn mirror_maker<E: Env>(flow: &Flow<E>) -> Result<Option<String>, ClientError> {
     let name = &flow.config().mirror_maker_group;
     match flow.target.describe_group(name).await {
         Ok(group) => Ok((!group.members.is_empty())
             .then(|| format!("MirrorMaker runs this flow too (its group {name} has members): stop it"))),
-        Err(ClientError::Broker(ErrorCode::GroupIdNotFound | ErrorCode::GroupAuthorizationFailed, _)) => {
-            Ok(None)
-        }
+        Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _)) => Ok(None),
+        Err(ClientError::Broker(ErrorCode::GroupAuthorizationFailed, _)) => Ok(Some(format!(
+            "it is not known whether MirrorMaker runs this flow too: allow Describe on the target's group {name}"
+        ))),
         Err(e) => Err(e),
     }
 }
