@@ -1,5 +1,10 @@
 //! The three converters with the built-in registry, from a table to a topic and back to a file.
 
+use std::{
+    io::{BufRead, BufReader, Write},
+    net::TcpListener,
+};
+
 use super::Site;
 
 #[test]
@@ -30,4 +35,30 @@ fn rows_pass_through_each_format() {
         );
         assert!(site.records(name, 2, "--schema").contains("\"0517\""));
     }
+}
+
+#[test]
+fn the_default_registry_of_another_cluster_is_refused() {
+    // If the port is taken, whatever listens there does not belong to this cluster either.
+    if let Ok(listener) = TcpListener::bind("127.0.0.1:8081") {
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+                let body = r#"{"scope":{"clusters":{"kafka-cluster":"other"}}}"#;
+                _ = write!(
+                    stream,
+                    "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
+                    body.len()
+                );
+            }
+        });
+    }
+    let site = Site::start();
+    site.append("t.csv", "id\n1\n");
+    site.run("topic create t");
+    site.create(
+        "in",
+        "connector.class=FileStreamSource file=t.csv topic=t format=csv value.converter=AvroConverter",
+    );
+    site.expect("/connectors/in/status", &["FAILED", "set schema.registry.url"]);
 }

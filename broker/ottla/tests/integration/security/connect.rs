@@ -6,7 +6,7 @@ use ottla_client::TokioEnv;
 use ottla_harness::{Node, port, wait_for};
 use ottla_http::{basic_authorization, client::Endpoint, header};
 
-use super::node::{Secured, command};
+use super::node::{Secured, command, spawn};
 
 #[test]
 fn the_acls_of_the_configuration_topic_decide() {
@@ -58,4 +58,29 @@ fn a_public_listener_without_authentication_is_refused() {
         &["connect", "--check", "--set", "listeners=http://:8083"],
     ));
     assert!(why.contains("ottla.connect.allow.anonymous=true"), "{why}");
+}
+
+#[test]
+fn certificates_alone_are_refused_if_the_cluster_has_acls() {
+    let (secured, at) = (Secured::configured(), port());
+    let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{at}");
+    let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let mut node = spawn(
+        secured.dir.path(),
+        "",
+        &["log.dirs=data", &listeners, authorizer, "super.users=User:ANONYMOUS"],
+    );
+    node.serves();
+    for (service, prefix) in [("connect --url", "listeners.https."), ("registry --listen", "")] {
+        let tls = [
+            "ssl.keystore.type=PEM",
+            "ssl.keystore.location=node-1.pem",
+            "ssl.truststore.type=PEM",
+            "ssl.truststore.location=ca.pem",
+            "ssl.client.auth=required",
+        ];
+        let tls = tls.map(|setting| format!("--set {prefix}{setting}")).join(" ");
+        let why = secured.refuses(&format!("{service} https://127.0.0.1:{} -b 127.0.0.1:{at} {tls}", port()));
+        assert!(why.contains("the cluster has ACLs"), "{service}: {why}");
+    }
 }
