@@ -196,6 +196,39 @@ def other_system(copy: Copy, server: Postgres, other_server: Postgres) -> None:
     assert_stops_until_snapshot(copy, "system id")
 
 
+def restored_target(worker: Worker, origin_server: Postgres) -> None:
+    """The sink has no offsets table. A crash and a promotion lose nothing, but the backup lacks a row."""
+    with postgres.started(worker.processes) as server:
+        copy, backup = Copy(worker, "restored_target", origin_server, server), server.data.with_name("backup")
+
+        def write(key: int) -> None:
+            copy.origin.run("insert into items values (%s)", key)
+            copy.wait_until_equal()
+
+        copy.target.run("create table items (id int primary key, v text)")
+        copy.start(sink={"schema.evolution": "none", "comparison.budget.percent": 0})
+        write(2)
+        server.stop(signal.SIGQUIT)
+        start_as_standby(server)
+        promote(server)
+        write(3)
+        server.stop(signal.SIGINT)
+        copy.processes.output("cp", "-a", server.data, backup)
+        server.start()
+        write_past(copy.target, copy.target.value(LOG_END) + 1_000_000)
+        write(4)
+        worker.stop_connector(copy.sink)
+        server.stop(signal.SIGQUIT)
+        server.data.rename(server.data.with_name("newer"))
+        backup.rename(server.data)
+        server.start()
+        copy.resume(copy.sink)
+        worker.wait_for_trace(copy.sink, "FAILED", "restored or has failed over", '"items"')
+        copy.repair()
+        write(5)
+        copy.delete_connectors()
+
+
 @contextlib.contextmanager
 def own_server(worker: Worker, name: str, target_server: Postgres) -> Iterator[tuple[Copy, Postgres]]:
     with postgres.started(worker.processes, version=target_server.version) as server:
@@ -218,6 +251,7 @@ def check(processes: Processes, _: Inputs) -> str:
             "other_system": partial(other_system, other_server=older),
         }
         cases = {name: partial(run_on_own_server, name, case) for name, case in of_servers.items()}
+        cases[restored_target.__name__] = partial(restored_target, worker, older)
         name = promotion_during_stream.__name__
         cases[name] = partial(run_on_own_server, name, promotion_during_stream, newer)
         for server in (older, newer):

@@ -26,6 +26,9 @@ def added_topic_partitions(copy: Copy) -> None:
         assert "public.items: the topic has gained partitions" in trace, f"the status says: {trace}"
 
     copy.processes.eventually(is_reported)
+    copy.origin.run("update items set v = 'later'")
+    copy.dismiss_stop("out of order")
+    copy.wait_until_equal()
 
 
 def reattached_partition(copy: Copy) -> None:

@@ -95,6 +95,7 @@ def recreated_topic(copy: Copy) -> None:
     copy.produce(numbered(150))
     copy.resume(copy.sink)
     copy.dismiss_stop("emptied")
+    copy.dismiss_stop("deleted and created again")
     copy.wait_for_rows("select count(*) from items", [(150,)])
 
 

@@ -127,6 +127,13 @@ impl Notes {
         self.add(cause, about, detail, true);
     }
 
+    /// Reports a topic that was deleted and created again. That stops a sink that keeps a copy.
+    pub fn add_recreated(&self, topic: &str, keeps_copy: bool) {
+        let cause = "these topics were deleted and created again, and are read from their start; what the sink had not read of the \
+                     old ones is missing";
+        self.add(cause, topic, topic, keeps_copy);
+    }
+
     fn add(&self, warning: &str, about: &str, detail: &str, stops: bool) {
         let gap = Gap {
             warning: warning.into(),

@@ -10,8 +10,6 @@ use super::topic_info::{ASK_WITHIN, look_up};
 use crate::store::notes::{Note, Notes};
 use crate::{Partition, Result, connector::Topics};
 
-const RECREATED: &str = "these topics were deleted and created again, and are read from their start; what the sink had not \
-    read of the old ones is missing";
 const REMOVED: &str = "records were removed before the sink read them: raise the topic's retention, and repair the copy or have the \
     source send them again. The offsets";
 
@@ -30,17 +28,26 @@ pub(super) struct Continuity<E: Env> {
     group: String,
     notes: Notes,
     topics: Topics,
+    /// The sink keeps a copy, which a missed record leaves wrong.
+    needs_whole_topics: bool,
     /// Where the next record of each partition is expected.
     expected: BTreeMap<Partition, i64>,
 }
 
 impl<E: Env> Continuity<E> {
-    pub(super) fn new(client: &Client<E>, group: &str, notes: &Notes, topics: Topics) -> Continuity<E> {
+    pub(super) fn new(
+        client: &Client<E>,
+        group: &str,
+        notes: &Notes,
+        topics: Topics,
+        needs_whole_topics: bool,
+    ) -> Continuity<E> {
         Continuity {
             client: client.clone(),
             group: group.into(),
             notes: notes.clone(),
             topics,
+            needs_whole_topics,
             expected: BTreeMap::new(),
         }
     }
@@ -53,7 +60,7 @@ impl<E: Env> Continuity<E> {
             let id = info.id.clone();
             if self.topics.lock().insert(name.clone(), info).is_some_and(|earlier| earlier.id != id) {
                 self.expected.retain(|(topic, _), _| *topic != name);
-                self.notes.add_gap(RECREATED, &name, &name);
+                self.notes.add_recreated(&name, self.needs_whole_topics);
                 changed.push(name);
             }
         }

@@ -89,7 +89,6 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
     let (client, settings, group) = group_of(worker, &spec.name, spec.task, config)?;
     let (letters, _) = producer_client(worker, &spec.name, spec.task, config)?;
     let topics = Topics::default();
-    let continuity = Continuity::new(&client, &group, attempt.notes, topics.clone());
     let prepare = async {
         attempt.create_dead_letter_topic(&letters).await?;
         let prober = Some(super::probe::prober(
@@ -97,11 +96,13 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
             group.clone(),
             !settings.is("isolation.level", "read_uncommitted"),
         ));
-        start(crate::Context { prober, ..attempt.context(BTreeMap::new(), topics) }).await
+        start(crate::Context { prober, ..attempt.context(BTreeMap::new(), topics.clone()) }).await
     };
     let Some(sink) = attempt.stop.run_until_cancelled(Box::pin(prepare)).await.transpose()? else {
         return Ok(());
     };
+    let needs_whole_topics = sink.needs_whole_topics() && !settings.is("auto.offset.reset", "latest");
+    let continuity = Continuity::new(&client, &group, attempt.notes, topics, needs_whole_topics);
     let assigned = Arc::<Mutex<BTreeSet<Partition>>>::default();
     let noted = assigned.clone();
     let listener = move |change: Change<'_>| {
@@ -127,7 +128,7 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
         client,
         consumer,
         assigned,
-        needs_whole_topics: sink.needs_whole_topics() && !settings.is("auto.offset.reset", "latest"),
+        needs_whole_topics,
         pipeline: Pipeline::new(attempt)?.for_sink(&*sink),
         sink,
         letters: Producer::create(

@@ -11,6 +11,7 @@ mod names;
 pub(crate) mod offsets;
 mod options;
 mod own_tables;
+mod restores;
 mod settings;
 mod signals;
 mod statements;
@@ -28,6 +29,7 @@ use self::{
     change::{Change, Changes},
     offsets::Offsets,
     options::{Class, Options},
+    restores::LogPosition,
     settings::OFFSETS_TABLE,
     signals::{Flow, Signals, Span},
 };
@@ -61,6 +63,8 @@ struct PostgresSink {
     writer: Writer,
     context: Context,
     offsets: Option<Offsets>,
+    /// Without offsets in the target, the position of its log shows a restore.
+    notes_log_position: bool,
     signals: Signals,
     /// Rows are replaced by their keys, and no setting says that tables are merged.
     needs_single_origins: bool,
@@ -88,18 +92,20 @@ impl PostgresSink {
         let session = writer::connect(&env, class, config).await?;
         let options = Options::new(class, config);
         identity::check_all(&session, context.notes()).await?;
+        let keeps_copy = options.keeps_copy() && options.deletes;
         let offsets = match config.get(OFFSETS_TABLE) {
-            Some(table) => Some(Offsets::open(&session, table, &context).await?),
-            None => Offsets::open_default(&session, &context, options.creates_tables).await?,
+            Some(table) => Some(Offsets::open(&session, table, &context, keeps_copy).await?),
+            None => Offsets::open_default(&session, &context, keeps_copy, options.creates_tables).await?,
         };
         Ok(PostgresSink {
+            notes_log_position: offsets.is_none() && restores::check(&session, &context).await,
             signals: Signals::open(&session, &options, &context, options.creates_tables).await?,
             needs_single_origins: options.keeps_copy()
                 && options.table_format.contains("${")
                 && !headers::regroups(config),
             flows: BTreeSet::new(),
             class,
-            keeps_copy: options.keeps_copy() && options.deletes,
+            keeps_copy,
             changes: Changes::new(&options, &context),
             writer: Writer::new(session, &options, &context, config.is("errors.tolerance", "all")),
             offsets,
@@ -186,7 +192,12 @@ impl PostgresSink {
         for (index, why) in rejected {
             batch.rejections.reject(index, self.class.in_own_terms(&why)).await?;
         }
+        let position = match self.notes_log_position {
+            true => Some(LogPosition::read(&writer.session).await?),
+            false => None,
+        };
         writer.session.end("COMMIT").await?;
+        position.iter().for_each(|position| position.store(&self.context));
         self.offsets.iter().filter(|_| obstacle.is_none()).for_each(|offsets| offsets.track(batch.ends));
         for name in &names {
             identity::accept(notes, name, writer.tables.get(name).map(|table| &table.identity));

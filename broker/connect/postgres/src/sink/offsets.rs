@@ -37,6 +37,7 @@ pub(super) struct Offsets {
     /// The group's offsets decide, unless the table has earlier ones. Otherwise the table alone does.
     is_default: bool,
     context: Context,
+    keeps_copy: bool,
     /// A table from before release 0.3.0 gains the column `topic_id`, if the role may alter it.
     has_ids: bool,
     /// What this task has last read or written.
@@ -44,7 +45,12 @@ pub(super) struct Offsets {
 }
 
 impl Offsets {
-    pub(super) async fn open(session: &Session, table: &str, context: &Context) -> Result<Offsets> {
+    pub(super) async fn open(
+        session: &Session,
+        table: &str,
+        context: &Context,
+        keeps_copy: bool,
+    ) -> Result<Offsets> {
         let table = table.splitn(2, '.').map(identifier).collect::<Result<Vec<_>>>()?.join(".");
         let add_ids = format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS topic_id text");
         let has_ids = match columns::describe(session, &[&table]).await?.pop_first() {
@@ -57,13 +63,21 @@ impl Offsets {
         let warning =
             || format!("the sink would skip records of a recreated topic: run `{add_ids}`, and restart it");
         context.warn("topic ids", (!has_ids).then(warning));
-        Ok(Offsets { table, is_default: false, context: context.clone(), has_ids, known: BTreeMap::new() })
+        Ok(Offsets {
+            table,
+            is_default: false,
+            context: context.clone(),
+            keeps_copy,
+            has_ids,
+            known: BTreeMap::new(),
+        })
     }
 
     /// Returns `None` if the role cannot use the default table.
     pub(super) async fn open_default(
         session: &Session,
         context: &Context,
+        keeps_copy: bool,
         may_create: bool,
     ) -> Result<Option<Offsets>> {
         let table = own_tables::open(session, "offsets", COLUMNS, may_create).await?;
@@ -71,6 +85,7 @@ impl Offsets {
             table,
             is_default: true,
             context: context.clone(),
+            keeps_copy,
             has_ids: true,
             known: BTreeMap::new(),
         }))
@@ -156,14 +171,14 @@ impl Offsets {
         }
         let is_recreated =
             stored_id.flatten().zip(self.id_of(topic)).is_some_and(|(stored, id)| stored != id);
-        if is_recreated {
-            self.context.notes().add_gap(
-                "these topics were deleted and created again, and are read from their start",
-                topic,
-                topic,
-            );
+        if !is_recreated {
+            return Ok(offset);
         }
-        Ok(if is_recreated { Some(0) } else { offset })
+        // It is reported once, so that a stop can be dismissed.
+        self.context.notes().add_recreated(topic, self.keeps_copy);
+        self.context.notes().flush().await?;
+        self.advance(session, &[(partition.clone(), 0)].into()).await?;
+        Ok(Some(0))
     }
 
     /// Is called in the transaction of the rows. It fails if another task has got there first.

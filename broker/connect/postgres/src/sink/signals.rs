@@ -25,7 +25,7 @@ use crate::{
 };
 
 const COLUMNS: &str = "connector text, topic text, target text, truncated_at bigint NOT NULL, PRIMARY KEY (connector, topic, target)";
-const GAP: &str = "rows have changed in the source without events: see its status, and run `ottla connect repair SOURCE SINK --delete`. \
+const GAP: &str = "rows have changed in the source without events, or events may be out of order: see its status, and run `ottla connect repair SOURCE SINK --delete`. \
     The topic";
 pub(super) const TRUNCATED: &str = "the source's table was truncated, and the sink cannot tell which rows to remove: run `ottla connect \
     repair SOURCE SINK --delete`. The topic";

@@ -162,7 +162,8 @@ impl Tracker {
     }
 
     pub(super) fn notify(&mut self, topic: &str, notice: Notice) {
-        if [Notice::Removed, Notice::Stale, Notice::Duplicates, Notice::Reset].contains(&notice)
+        if [Notice::Removed, Notice::Stale, Notice::Duplicates, Notice::Reset, Notice::Reordered]
+            .contains(&notice)
             && self.states.contains_key(topic)
         {
             self.signal_gap(topic);

@@ -1,0 +1,74 @@
+//! Notices that the target has lost the sink's transactions, in a restore or a failover, where no offsets table would show that.
+
+use ottla_connect::{Context, Result, comparison::Note};
+use serde::{Deserialize, Serialize};
+
+use super::columns::Identity;
+use crate::connection::Session;
+
+const RESTORED: &str = "the target was restored or has failed over, and may lack rows that the sink has written: see `ottla connect \
+    repair`. The tables";
+const UNCHECKED: &str = "the server does not report its write-ahead log, so the sink would not notice a restore: create the table \
+    ottla_connect_offsets, and restart the sink";
+const POSITION: &str = "SELECT (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::int8,
+    left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8),
+    (pg_catalog.pg_current_wal_insert_lsn() - '0/0')::int8,
+    (pg_catalog.pg_last_wal_replay_lsn() - '0/0')::int8";
+
+/// A position in the target's write-ahead log. The note has that of a task's last transaction.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct LogPosition {
+    /// When the server was started, in microseconds.
+    started_at: i64,
+    timeline: String,
+    end: i64,
+    /// Where its recovery ended, if it began with one, as after a crash or a promotion.
+    #[serde(skip)]
+    recovered_to: Option<i64>,
+}
+
+impl Note for LogPosition {
+    const KIND: &'static str = "log position";
+}
+
+impl LogPosition {
+    /// Is called in a transaction, after its last write.
+    pub(super) async fn read(session: &Session) -> Result<LogPosition> {
+        let row = session.query_typed(POSITION, &[]).await?.remove(0);
+        Ok(LogPosition {
+            started_at: row.get(0),
+            timeline: row.get(1),
+            end: row.get(2),
+            recovered_to: row.get(3),
+        })
+    }
+
+    /// Is called once that transaction is committed.
+    pub(super) fn store(&self, context: &Context) {
+        context.notes().set(&context.task.to_string(), Some(self));
+    }
+
+    /// Whether the log continues from an earlier position. Where a new timeline began is unknown after a further restart.
+    fn includes(&self, earlier: &LogPosition) -> bool {
+        let continues_from = self.recovered_to.or((self.timeline == earlier.timeline).then_some(self.end));
+        continues_from.is_some_and(|from| from >= earlier.end)
+    }
+}
+
+/// Stops the sink if the target lacks a transaction of one of its tasks. Returns whether the server reports its position.
+pub(super) async fn check(session: &Session, context: &Context) -> bool {
+    let now = LogPosition::read(session).await;
+    context.warn("restores", now.as_ref().err().map(|error| format!("{UNCHECKED} ({error})")));
+    let (Ok(now), notes) = (now, context.notes()) else { return false };
+    for (task, earlier) in notes.all::<LogPosition>() {
+        if earlier.started_at == now.started_at {
+            continue;
+        }
+        let is_included = now.includes(&earlier);
+        if !is_included {
+            notes.all::<Identity>().keys().for_each(|table| notes.add_stop(RESTORED, table, table));
+        }
+        notes.set(&task, is_included.then_some(&LogPosition { end: earlier.end, ..now.clone() }));
+    }
+    true
+}
