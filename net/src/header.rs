@@ -3,7 +3,7 @@
 use ottla_base::limits::STRING_LENGTH_MAX_BYTES;
 
 use crate::{
-    messages::{ApiId, ApiKey},
+    messages::ApiKey,
     wire::{DecodeError, Reader, Str, Writer},
 };
 
@@ -27,19 +27,14 @@ pub fn peek(frame: &[u8]) -> Option<(i16, i16, i32)> {
     Some((short(0), short(2), i32::from_be_bytes(*bytes[4..].first_chunk()?)))
 }
 
-/// The API with this key, if release 0.2.0 had it. [`api_id`] finds later ones too.
-pub fn api(key: i16) -> Option<ApiKey> {
-    api_id(key)?.key()
-}
-
 /// The API with this key.
-pub fn api_id(key: i16) -> Option<ApiId> {
-    ApiId::ALL.iter().copied().find(|api| *api as i16 == key)
+pub fn api(key: i16) -> Option<ApiKey> {
+    ApiKey::ALL.into_iter().find(|api| *api as i16 == key)
 }
 
 /// Whether version `version` of an API has compact and tagged fields.
-pub fn is_flexible(key: impl Into<ApiId>, version: i16) -> bool {
-    key.into().spec().flexible.is_some_and(|first| first <= version)
+pub fn is_flexible(key: ApiKey, version: i16) -> bool {
+    key.spec().flexible.is_some_and(|first| first <= version)
 }
 
 impl RequestHeader {
@@ -76,11 +71,10 @@ impl RequestHeader {
 
 /// Writes the header of a response. ApiVersions always has the oldest: its reader does not know yet what
 /// the broker speaks (KIP-511).
-pub fn encode_response_header(w: &mut Writer<'_>, key: impl Into<ApiId>, version: i16, correlation_id: i32) {
-    let key: ApiId = key.into();
+pub fn encode_response_header(w: &mut Writer<'_>, key: ApiKey, version: i16, correlation_id: i32) {
     w.i32(correlation_id);
     let flexible = is_flexible(key, version);
-    w.set_flexible(flexible && key != ApiId::ApiVersions);
+    w.set_flexible(flexible && key != ApiKey::ApiVersions);
     w.no_tags();
     w.set_flexible(flexible);
 }

@@ -11,7 +11,7 @@ use ottla_core::{
     types::{NodeId, Uuid},
 };
 use ottla_net::messages::{
-    ApiId,
+    ApiKey,
     generated::flush_uploads::{FlushUploadsRequest, FlushUploadsResponse},
 };
 
@@ -92,7 +92,13 @@ impl<E: Env> Backup<E> {
             true => Ok(self.flush(request).await),
             false => {
                 channel
-                    .ask_broker(leader, ConnectionPurpose::Backup, ApiId::FlushUploads, request, DELETION_MAX)
+                    .ask_broker(
+                        leader,
+                        ConnectionPurpose::Backup,
+                        ApiKey::FlushUploads,
+                        request,
+                        DELETION_MAX,
+                    )
                     .await
             }
         };

@@ -10,7 +10,7 @@ use ottla_core::{
     types::{NodeId, PartitionId, PartitionIndex},
 };
 use ottla_net::messages::{
-    ApiId,
+    ApiKey,
     generated::collect_restore_point::{CollectRestorePointRequest, CollectRestorePointResponse},
 };
 use prost::Message as _;
@@ -102,7 +102,7 @@ async fn ask<E: Env>(
     let response = match node == channel.node {
         true => member.step(request).await,
         false => {
-            let (purpose, key) = (ConnectionPurpose::Backup, ApiId::CollectRestorePoint);
+            let (purpose, key) = (ConnectionPurpose::Backup, ApiKey::CollectRestorePoint);
             let asked = channel.ask_broker(node, purpose, key, request, 2 * HOLD_MAX);
             asked.await.map_err(|e| format!("broker {node}: {e}"))?
         }

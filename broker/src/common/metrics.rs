@@ -7,7 +7,7 @@ use std::{array, collections::BTreeMap, sync::OnceLock, time::Duration};
 
 use bytes::Bytes;
 use ottla_core::types::{Mono, Offset};
-use ottla_net::messages::ApiId;
+use ottla_net::messages::ApiKey;
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::{EncodeLabelSet, text},
@@ -149,11 +149,11 @@ struct PhaseLabels {
 /// Takes the timed requests of clients, and must not wait.
 pub(crate) type Tracer = Box<dyn Fn(&Timed<'_>) + Send + Sync>;
 
-const API_KEYS: usize = ApiId::ALL.len();
+const API_KEYS: usize = ApiKey::ALL.len();
 
 /// The place of an API among all. Ottla's own keys lie far above Kafka's.
-fn slot(key: ApiId) -> usize {
-    ApiId::ALL.binary_search(&key).expect("every key is listed in order")
+fn slot(key: ApiKey) -> usize {
+    ApiKey::ALL.binary_search(&key).expect("every key is listed in order")
 }
 
 /// How many requests of each API were answered, and how long each took.
@@ -190,7 +190,7 @@ impl Requests {
     pub(crate) fn timed(&self, timed: &Timed<'_>) {
         let of_phase =
             |phase| self.phases.get_or_create_owned(&PhaseLabels { api: timed.key.spec().name, phase });
-        let histograms = self.phases_by_key[slot(timed.key.id())].get_or_init(|| PHASES.map(of_phase));
+        let histograms = self.phases_by_key[slot(timed.key)].get_or_init(|| PHASES.map(of_phase));
         histograms
             .iter()
             .zip(timed.phases)
@@ -199,7 +199,7 @@ impl Requests {
 
     /// A request was answered after so long.
     #[inline]
-    pub(crate) fn answered(&self, key: ApiId, took: Duration) {
+    pub(crate) fn answered(&self, key: ApiKey, took: Duration) {
         let labels = || ApiLabels { api: key.spec().name };
         let durations = self.by_key[slot(key)].get_or_init(|| self.durations.get_or_create_owned(&labels()));
         durations.observe(took.as_secs_f64());
@@ -421,7 +421,7 @@ mod tests {
         let metrics = Metrics::new(&DiskTimes::new(false));
         metrics.refused(Refusal::TooSlow, 2);
         metrics.refused(Refusal::Batch, 0);
-        metrics.requests.answered(ApiId::Metadata, Duration::from_millis(1));
+        metrics.requests.answered(ApiKey::Metadata, Duration::from_millis(1));
         let text = metrics.text();
         assert!(text.contains("ottla_request_duration_seconds_count{api=\"Metadata\"} 1"), "{text}");
         assert!(text.contains("ottla_refused_total{reason=\"too_slow\"} 2"), "{text}");

@@ -14,10 +14,7 @@ use std::{
 
 use ottla_client::{ClientConfig, ClientError, Security, connection::Connection};
 use ottla_core::env::{Env, until};
-use ottla_net::{
-    messages::{ApiId, ApiKey},
-    wire::Message,
-};
+use ottla_net::{messages::ApiKey, wire::Message};
 use parking_lot::Mutex;
 
 /// The purpose of a connection.
@@ -161,11 +158,10 @@ impl<E: Env> Peers<E> {
         &self,
         address: &str,
         purpose: ConnectionPurpose,
-        key: impl Into<ApiId> + Send,
+        key: ApiKey,
         request: &Q,
         within: Duration,
     ) -> Result<A, ClientError> {
-        let key: ApiId = key.into();
         let line = self.line(address, purpose);
         let connection = self.connection(&line, address, within).await?;
         let version = connection.version(key)?;

@@ -30,7 +30,7 @@ use ottla_core::{
 use ottla_net::messages::generated::change_store::{ChangeStoreRequest, ChangeStoreResponse};
 use ottla_net::{
     messages::{
-        ApiId, ApiKey,
+        ApiKey,
         generated::{
             allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse},
             alter_partition::{
@@ -171,7 +171,7 @@ impl<E: Env> Channel<E> {
     /// No controller is known, or the controller does not respond.
     pub(crate) async fn ask<Q: Message, A: Message>(
         &self,
-        key: impl Into<ApiId> + Send,
+        key: ApiKey,
         request: &Q,
         purpose: ConnectionPurpose,
     ) -> Result<A, ClientError> {
@@ -210,7 +210,7 @@ impl<E: Env> Channel<E> {
         &self,
         node: NodeId,
         purpose: ConnectionPurpose,
-        key: impl Into<ApiId> + Send,
+        key: ApiKey,
         request: &Q,
         within: Duration,
     ) -> Result<A, ClientError> {
@@ -333,7 +333,7 @@ impl<E: Env> Channel<E> {
         }
         let request = ReportHealthRequest { broker_id: self.node.0, report: report.encode_to_vec().into() };
         let response: ReportHealthResponse =
-            self.unless_replaced(self.ask(ApiId::ReportHealth, &request, ConnectionPurpose::Health)).await?;
+            self.unless_replaced(self.ask(ApiKey::ReportHealth, &request, ConnectionPurpose::Health)).await?;
         check(response.error_code)
     }
 
@@ -344,7 +344,7 @@ impl<E: Env> Channel<E> {
             return local.change_store(change).await.map_err(|refusal| refusal.message);
         }
         let request = ChangeStoreRequest { broker_id: self.node.0, change: change.encode_to_vec().into() };
-        let asked = self.ask(ApiId::ChangeStore, &request, ConnectionPurpose::Backup).await;
+        let asked = self.ask(ApiKey::ChangeStore, &request, ConnectionPurpose::Backup).await;
         let check = |r: ChangeStoreResponse| ottla_client::check(r.error_code, r.error_message.as_ref());
         asked.and_then(check).map_err(|e| e.to_string())
     }

@@ -5,7 +5,7 @@
 //! `net/schema` and `cargo codegen`. `cargo twin --api NAME` compares the result with Kafka's.
 
 use ottla_core::quota::QuotaKind;
-use ottla_net::messages::ApiId;
+use ottla_net::messages::ApiKey;
 
 use self::{Decider::*, Served::*};
 use crate::common::topology::ListenerType;
@@ -32,7 +32,7 @@ pub(crate) enum Decider {
 /// The row of an API.
 #[derive(Clone, Copy)]
 pub(crate) struct Api {
-    pub(crate) key: ApiId,
+    pub(crate) key: ApiKey,
     served: Served,
     pub(crate) decider: Decider,
     /// First and last version for clients.
@@ -43,7 +43,7 @@ pub(crate) struct Api {
     pub(crate) only_waits: bool,
 }
 
-const fn api(key: ApiId, served: Served, decider: Decider) -> Api {
+const fn api(key: ApiKey, served: Served, decider: Decider) -> Api {
     let versions = key.spec().versions;
     Api { key, served, decider, clients: versions, nodes: versions, only_waits: false }
 }
@@ -68,7 +68,7 @@ impl Api {
 
     /// Whether clients may ask on a connection beyond the limit: an operator who has set the limit too low can raise it.
     pub(crate) fn is_for_upkeep(&self) -> bool {
-        use ApiId::*;
+        use ApiKey::*;
         matches!(
             self.key,
             ApiVersions
@@ -86,7 +86,7 @@ impl Api {
 
     /// Whether nodes send requests with this key to a broker's listener. Any other request shows that its sender is a client.
     pub(crate) fn is_sent_by_nodes(key: i16) -> bool {
-        use ApiId::*;
+        use ApiKey::*;
         [
             Fetch,
             ListOffsets,
@@ -128,118 +128,118 @@ impl Api {
 }
 
 /// The quota whose delay the response of an API reports, other than those of Produce and Fetch.
-pub(super) fn quota_of(key: ApiId) -> QuotaKind {
+pub(super) fn quota_of(key: ApiKey) -> QuotaKind {
     match key {
-        ApiId::CreateTopics | ApiId::CreatePartitions | ApiId::DeleteTopics => QuotaKind::Mutation,
+        ApiKey::CreateTopics | ApiKey::CreatePartitions | ApiKey::DeleteTopics => QuotaKind::Mutation,
         _ => QuotaKind::Request,
     }
 }
 
 /// The row of Produce, which has a way of its own.
-pub(crate) const PRODUCE: &Api = &APIS[ApiId::Produce as usize];
+pub(crate) const PRODUCE: &Api = &APIS[ApiKey::Produce as usize];
 
 /// All of them, in the order of their keys.
 #[rustfmt::skip]
 pub(crate) const APIS: &[Api] = &[
     // Clients that are still in use turn compression off if the minimum is above 0 (KAFKA-18659); versions below 3 are
     // refused all the same.
-    api(ApiId::Produce,                     Clients,   Asked).for_clients(0, 13),
-    api(ApiId::Fetch,                       Both,      Asked).for_nodes(17, 18).only_waits(),
-    api(ApiId::ListOffsets,                 Clients,   Asked).only_waits(),
-    api(ApiId::Metadata,                    Clients,   Asked),
-    api(ApiId::OffsetCommit,                Clients,   Asked),
-    api(ApiId::OffsetFetch,                 Clients,   Asked),
-    api(ApiId::FindCoordinator,             Clients,   Asked),
-    api(ApiId::JoinGroup,                   Clients,   Asked).only_waits(),
-    api(ApiId::Heartbeat,                   Clients,   Asked),
-    api(ApiId::LeaveGroup,                  Clients,   Asked),
-    api(ApiId::SyncGroup,                   Clients,   Asked).only_waits(),
-    api(ApiId::DescribeGroups,              Clients,   Asked),
-    api(ApiId::ListGroups,                  Clients,   Asked),
-    api(ApiId::SaslHandshake,               Both,      Asked),
-    api(ApiId::ApiVersions,                 Both,      Asked),
-    api(ApiId::CreateTopics,                Both,      Controller),
-    api(ApiId::DeleteTopics,                Both,      Controller),
-    api(ApiId::DeleteRecords,               Clients,   Asked),
-    api(ApiId::InitProducerId,              Clients,   Asked).for_clients(0, 5),
-    api(ApiId::OffsetForLeaderEpoch,        Clients,   Asked),
-    api(ApiId::AddPartitionsToTxn,          Clients,   Asked),
-    api(ApiId::AddOffsetsToTxn,             Clients,   Asked),
-    api(ApiId::EndTxn,                      Clients,   Asked),
-    api(ApiId::WriteTxnMarkers,             Clients,   Asked),
-    api(ApiId::TxnOffsetCommit,             Clients,   Asked),
-    api(ApiId::DescribeAcls,                Both,      Asked),
-    api(ApiId::CreateAcls,                  Both,      Controller),
-    api(ApiId::DeleteAcls,                  Both,      Controller),
-    api(ApiId::DescribeConfigs,             Both,      Asked),
-    api(ApiId::AlterConfigs,                Both,      Controller),
-    api(ApiId::AlterReplicaLogDirs,         Clients,   Asked),
-    api(ApiId::DescribeLogDirs,             Clients,   Asked),
-    api(ApiId::SaslAuthenticate,            Both,      Asked),
-    api(ApiId::CreatePartitions,            Both,      Controller),
-    api(ApiId::DeleteGroups,                Clients,   Asked),
-    api(ApiId::ElectLeaders,                Both,      Controller),
-    api(ApiId::IncrementalAlterConfigs,     Both,      Controller),
-    api(ApiId::AlterPartitionReassignments, Both,      Controller),
-    api(ApiId::ListPartitionReassignments,  Both,      Controller),
-    api(ApiId::OffsetDelete,                Clients,   Asked),
-    api(ApiId::DescribeClientQuotas,        Clients,   Asked),
-    api(ApiId::AlterClientQuotas,           Both,      Controller),
-    api(ApiId::DescribeUserScramCredentials, Both,      Asked),
-    api(ApiId::AlterUserScramCredentials,   Both,      Controller),
-    api(ApiId::Vote,                        Nodes,     Asked),
-    api(ApiId::BeginQuorumEpoch,            Nodes,     Asked),
-    api(ApiId::EndQuorumEpoch,              Nodes,     Asked),
-    api(ApiId::DescribeQuorum,              Both,      Controller),
-    api(ApiId::AlterPartition,              Nodes,     Asked),
-    api(ApiId::UpdateFeatures,              Both,      Controller),
-    api(ApiId::Envelope,                    Nodes,     Asked),
-    api(ApiId::FetchSnapshot,               Nodes,     Asked),
-    api(ApiId::DescribeCluster,             Both,      Asked).for_nodes(1, 2),
-    api(ApiId::DescribeProducers,           Clients,   Asked),
-    api(ApiId::BrokerRegistration,          Nodes,     Asked),
-    api(ApiId::BrokerHeartbeat,             Nodes,     Asked),
-    api(ApiId::UnregisterBroker,            Both,      Controller),
-    api(ApiId::DescribeTransactions,        Clients,   Asked),
-    api(ApiId::ListTransactions,            Clients,   Asked),
-    api(ApiId::AllocateProducerIds,         Nodes,     Asked),
-    api(ApiId::ConsumerGroupHeartbeat,      Clients,   Asked),
-    api(ApiId::ConsumerGroupDescribe,       Clients,   Asked),
-    api(ApiId::AssignReplicasToDirs,        Nodes,     Asked),
-    api(ApiId::ListConfigResources,         Clients,   Asked),
-    api(ApiId::DescribeTopicPartitions,     Clients,   Asked),
-    api(ApiId::ShareGroupHeartbeat,         Clients,   Asked),
-    api(ApiId::ShareGroupDescribe,          Clients,   Asked),
-    api(ApiId::ShareFetch,                  Clients,   Asked).only_waits(),
-    api(ApiId::ShareAcknowledge,            Clients,   Asked),
-    api(ApiId::AddRaftVoter,                Both,      Controller),
-    api(ApiId::RemoveRaftVoter,             Both,      Controller),
-    api(ApiId::UpdateRaftVoter,             Nodes,     Asked),
-    api(ApiId::InitializeShareGroupState,   Clients,   Asked),
-    api(ApiId::ReadShareGroupState,         Clients,   Asked),
-    api(ApiId::WriteShareGroupState,        Clients,   Asked),
-    api(ApiId::DeleteShareGroupState,       Clients,   Asked),
-    api(ApiId::ReadShareGroupStateSummary,  Clients,   Asked),
-    api(ApiId::StreamsGroupHeartbeat,       Clients,   Asked),
-    api(ApiId::StreamsGroupDescribe,        Clients,   Asked),
-    api(ApiId::DescribeShareGroupOffsets,   Clients,   Asked),
-    api(ApiId::AlterShareGroupOffsets,      Clients,   Asked),
-    api(ApiId::DeleteShareGroupOffsets,     Clients,   Asked),
-    api(ApiId::AlterLink,                   Both,      Controller),
-    api(ApiId::DescribeLinks,               Clients,   Asked),
-    api(ApiId::ProbeLink,                   Clients,   Asked).only_waits(),
-    api(ApiId::DescribeQueues,              Clients,   Asked).only_waits(),
-    api(ApiId::DescribeTiers,               Clients,   Asked).only_waits(),
-    api(ApiId::CollectRestorePoint,         Clients,   Asked),
-    api(ApiId::ReportHealth,                Nodes,     Asked),
-    api(ApiId::DescribeHealth,              Clients,   Asked),
-    api(ApiId::AcknowledgeLoss,             Both,      Controller),
-    api(ApiId::AbandonPartitions,           Clients,   Asked),
-    api(ApiId::ChangeStore,                 Nodes,     Asked),
-    api(ApiId::AttachHistory,               Clients,   Asked),
-    api(ApiId::AdoptStore,                  Clients,   Asked),
-    api(ApiId::FlushUploads,                Clients,   Asked),
-    api(ApiId::CountQueues,                 Clients,   Asked),
+    api(ApiKey::Produce,                     Clients,   Asked).for_clients(0, 13),
+    api(ApiKey::Fetch,                       Both,      Asked).for_nodes(17, 18).only_waits(),
+    api(ApiKey::ListOffsets,                 Clients,   Asked).only_waits(),
+    api(ApiKey::Metadata,                    Clients,   Asked),
+    api(ApiKey::OffsetCommit,                Clients,   Asked),
+    api(ApiKey::OffsetFetch,                 Clients,   Asked),
+    api(ApiKey::FindCoordinator,             Clients,   Asked),
+    api(ApiKey::JoinGroup,                   Clients,   Asked).only_waits(),
+    api(ApiKey::Heartbeat,                   Clients,   Asked),
+    api(ApiKey::LeaveGroup,                  Clients,   Asked),
+    api(ApiKey::SyncGroup,                   Clients,   Asked).only_waits(),
+    api(ApiKey::DescribeGroups,              Clients,   Asked),
+    api(ApiKey::ListGroups,                  Clients,   Asked),
+    api(ApiKey::SaslHandshake,               Both,      Asked),
+    api(ApiKey::ApiVersions,                 Both,      Asked),
+    api(ApiKey::CreateTopics,                Both,      Controller),
+    api(ApiKey::DeleteTopics,                Both,      Controller),
+    api(ApiKey::DeleteRecords,               Clients,   Asked),
+    api(ApiKey::InitProducerId,              Clients,   Asked).for_clients(0, 5),
+    api(ApiKey::OffsetForLeaderEpoch,        Clients,   Asked),
+    api(ApiKey::AddPartitionsToTxn,          Clients,   Asked),
+    api(ApiKey::AddOffsetsToTxn,             Clients,   Asked),
+    api(ApiKey::EndTxn,                      Clients,   Asked),
+    api(ApiKey::WriteTxnMarkers,             Clients,   Asked),
+    api(ApiKey::TxnOffsetCommit,             Clients,   Asked),
+    api(ApiKey::DescribeAcls,                Both,      Asked),
+    api(ApiKey::CreateAcls,                  Both,      Controller),
+    api(ApiKey::DeleteAcls,                  Both,      Controller),
+    api(ApiKey::DescribeConfigs,             Both,      Asked),
+    api(ApiKey::AlterConfigs,                Both,      Controller),
+    api(ApiKey::AlterReplicaLogDirs,         Clients,   Asked),
+    api(ApiKey::DescribeLogDirs,             Clients,   Asked),
+    api(ApiKey::SaslAuthenticate,            Both,      Asked),
+    api(ApiKey::CreatePartitions,            Both,      Controller),
+    api(ApiKey::DeleteGroups,                Clients,   Asked),
+    api(ApiKey::ElectLeaders,                Both,      Controller),
+    api(ApiKey::IncrementalAlterConfigs,     Both,      Controller),
+    api(ApiKey::AlterPartitionReassignments, Both,      Controller),
+    api(ApiKey::ListPartitionReassignments,  Both,      Controller),
+    api(ApiKey::OffsetDelete,                Clients,   Asked),
+    api(ApiKey::DescribeClientQuotas,        Clients,   Asked),
+    api(ApiKey::AlterClientQuotas,           Both,      Controller),
+    api(ApiKey::DescribeUserScramCredentials, Both,      Asked),
+    api(ApiKey::AlterUserScramCredentials,   Both,      Controller),
+    api(ApiKey::Vote,                        Nodes,     Asked),
+    api(ApiKey::BeginQuorumEpoch,            Nodes,     Asked),
+    api(ApiKey::EndQuorumEpoch,              Nodes,     Asked),
+    api(ApiKey::DescribeQuorum,              Both,      Controller),
+    api(ApiKey::AlterPartition,              Nodes,     Asked),
+    api(ApiKey::UpdateFeatures,              Both,      Controller),
+    api(ApiKey::Envelope,                    Nodes,     Asked),
+    api(ApiKey::FetchSnapshot,               Nodes,     Asked),
+    api(ApiKey::DescribeCluster,             Both,      Asked).for_nodes(1, 2),
+    api(ApiKey::DescribeProducers,           Clients,   Asked),
+    api(ApiKey::BrokerRegistration,          Nodes,     Asked),
+    api(ApiKey::BrokerHeartbeat,             Nodes,     Asked),
+    api(ApiKey::UnregisterBroker,            Both,      Controller),
+    api(ApiKey::DescribeTransactions,        Clients,   Asked),
+    api(ApiKey::ListTransactions,            Clients,   Asked),
+    api(ApiKey::AllocateProducerIds,         Nodes,     Asked),
+    api(ApiKey::ConsumerGroupHeartbeat,      Clients,   Asked),
+    api(ApiKey::ConsumerGroupDescribe,       Clients,   Asked),
+    api(ApiKey::AssignReplicasToDirs,        Nodes,     Asked),
+    api(ApiKey::ListConfigResources,         Clients,   Asked),
+    api(ApiKey::DescribeTopicPartitions,     Clients,   Asked),
+    api(ApiKey::ShareGroupHeartbeat,         Clients,   Asked),
+    api(ApiKey::ShareGroupDescribe,          Clients,   Asked),
+    api(ApiKey::ShareFetch,                  Clients,   Asked).only_waits(),
+    api(ApiKey::ShareAcknowledge,            Clients,   Asked),
+    api(ApiKey::AddRaftVoter,                Both,      Controller),
+    api(ApiKey::RemoveRaftVoter,             Both,      Controller),
+    api(ApiKey::UpdateRaftVoter,             Nodes,     Asked),
+    api(ApiKey::InitializeShareGroupState,   Clients,   Asked),
+    api(ApiKey::ReadShareGroupState,         Clients,   Asked),
+    api(ApiKey::WriteShareGroupState,        Clients,   Asked),
+    api(ApiKey::DeleteShareGroupState,       Clients,   Asked),
+    api(ApiKey::ReadShareGroupStateSummary,  Clients,   Asked),
+    api(ApiKey::StreamsGroupHeartbeat,       Clients,   Asked),
+    api(ApiKey::StreamsGroupDescribe,        Clients,   Asked),
+    api(ApiKey::DescribeShareGroupOffsets,   Clients,   Asked),
+    api(ApiKey::AlterShareGroupOffsets,      Clients,   Asked),
+    api(ApiKey::DeleteShareGroupOffsets,     Clients,   Asked),
+    api(ApiKey::AlterLink,                   Both,      Controller),
+    api(ApiKey::DescribeLinks,               Clients,   Asked),
+    api(ApiKey::ProbeLink,                   Clients,   Asked).only_waits(),
+    api(ApiKey::DescribeQueues,              Clients,   Asked).only_waits(),
+    api(ApiKey::DescribeTiers,               Clients,   Asked).only_waits(),
+    api(ApiKey::CollectRestorePoint,         Clients,   Asked),
+    api(ApiKey::ReportHealth,                Nodes,     Asked),
+    api(ApiKey::DescribeHealth,              Clients,   Asked),
+    api(ApiKey::AcknowledgeLoss,             Both,      Controller),
+    api(ApiKey::AbandonPartitions,           Clients,   Asked),
+    api(ApiKey::ChangeStore,                 Nodes,     Asked),
+    api(ApiKey::AttachHistory,               Clients,   Asked),
+    api(ApiKey::AdoptStore,                  Clients,   Asked),
+    api(ApiKey::FlushUploads,                Clients,   Asked),
+    api(ApiKey::CountQueues,                 Clients,   Asked),
 ];
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use ottla_core::{
     errors::ErrorCode,
     types::{NodeId, Uuid},
 };
-use ottla_net::messages::ApiId;
+use ottla_net::messages::ApiKey;
 
 use super::request::{Origin, Request};
 use crate::{
@@ -42,7 +42,7 @@ pub(crate) struct Authorizer<'a> {
 }
 
 impl<'a> Caller<'a> {
-    pub(crate) fn new<E: Env>(broker: &'a Broker<E>, origin: &'a Origin, key: ApiId) -> Caller<'a> {
+    pub(crate) fn new<E: Env>(broker: &'a Broker<E>, origin: &'a Origin, key: ApiKey) -> Caller<'a> {
         let authorizer = Authorizer {
             image: broker.quorum.published(),
             policy: &broker.security.policy,

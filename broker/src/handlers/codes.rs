@@ -110,7 +110,7 @@ mod tests {
                     ApiKey::OffsetCommit | ApiKey::OffsetFetch | ApiKey::OffsetDelete | ApiKey::Heartbeat
                 )
         };
-        let served = APIS.iter().filter_map(|api| api.key.key()).filter(is_of_groups);
+        let served = APIS.iter().map(|api| api.key).filter(is_of_groups);
         assert!(served.clone().all(|api| COORDINATORS.iter().any(|row| row.0 == api)));
         assert_eq!(served.count(), COORDINATORS.len());
     }

@@ -9,7 +9,7 @@ use ottla_core::{env::Env, errors::ErrorCode, quota::QuotaKind, types::NodeId};
 use ottla_net::{
     header::is_flexible,
     messages::{
-        ApiId,
+        ApiKey,
         generated::{self as m},
     },
 };
@@ -58,7 +58,7 @@ impl<E: Env> Forwarder<'_, E> {
         reply: &mut Reply<E>,
     ) -> Result<(), Close> {
         let envelope = envelope::seal(frame, origin, self.quorum.image().access().acls());
-        let patience = if request.key == ApiId::DescribeQuorum { DESCRIBE_MAX } else { FORWARD_MAX };
+        let patience = if request.key == ApiKey::DescribeQuorum { DESCRIBE_MAX } else { FORWARD_MAX };
         let deadline = self.env.now() + patience;
         let mut has_asked = false;
         // A broker that is cut off, or whose disk hangs, lets its client ask another one soon.
@@ -72,7 +72,7 @@ impl<E: Env> Forwarder<'_, E> {
                 Ok(answer) => answer,
                 // The topic may be deleted, and another one may have its name by now.
                 Err(ClientError::Timeout | ClientError::Disconnected)
-                    if request.key == ApiId::DeleteTopics =>
+                    if request.key == ApiKey::DeleteTopics =>
                 {
                     return refuse(request, ErrorCode::RequestTimedOut, DELETED_OR_NOT, reply);
                 }

@@ -37,7 +37,7 @@ use ottla_core::{env::Env, errors::ErrorCode, limits::STRING_LENGTH_MAX_BYTES};
 use ottla_net::{
     header::{RequestHeader, is_flexible, peek},
     messages::{
-        ApiId,
+        ApiKey,
         generated::{
             self as m,
             envelope::{EnvelopeRequest, EnvelopeResponse},
@@ -85,9 +85,9 @@ pub(crate) fn decode(frame: &Bytes, listener_type: ListenerType) -> Result<Decod
     let found = Api::of(key).and_then(|api| Some((api, api.versions(listener_type)?)));
     let (api, (min, max)) = found.ok_or(Close::Refused(Refusal::UnknownApi))?;
     let key = api.key;
-    let is_known = (min..=max).contains(&version) && key != ApiId::Produce;
+    let is_known = (min..=max).contains(&version) && key != ApiKey::Produce;
     let mut body = Reader::new(frame.clone(), false);
-    if key == ApiId::ApiVersions && !is_known {
+    if key == ApiKey::ApiVersions && !is_known {
         // The client learns what it may ask with instead, if its header is the one of new versions (KIP-511).
         let header = RequestHeader::decode(&mut body, true);
         header.map_err(|_| Close::Refused(Refusal::UnknownVersion))?;
@@ -112,37 +112,37 @@ pub(crate) fn refuse<E: Env>(
         reply.answer(r, r.unguarded::<Q>()?.refused(error))
     }
     let refuse = match r.key {
-        ApiId::AcknowledgeLoss => with::<E, m::acknowledge_loss::AcknowledgeLossRequest>,
-        ApiId::AddRaftVoter => with::<E, m::add_raft_voter::AddRaftVoterRequest>,
-        ApiId::AlterClientQuotas => with::<E, m::alter_client_quotas::AlterClientQuotasRequest>,
-        ApiId::AlterConfigs => with::<E, m::alter_configs::AlterConfigsRequest>,
-        ApiId::AlterLink => with::<E, m::alter_link::AlterLinkRequest>,
-        ApiId::AlterPartitionReassignments => {
+        ApiKey::AcknowledgeLoss => with::<E, m::acknowledge_loss::AcknowledgeLossRequest>,
+        ApiKey::AddRaftVoter => with::<E, m::add_raft_voter::AddRaftVoterRequest>,
+        ApiKey::AlterClientQuotas => with::<E, m::alter_client_quotas::AlterClientQuotasRequest>,
+        ApiKey::AlterConfigs => with::<E, m::alter_configs::AlterConfigsRequest>,
+        ApiKey::AlterLink => with::<E, m::alter_link::AlterLinkRequest>,
+        ApiKey::AlterPartitionReassignments => {
             with::<E, m::alter_partition_reassignments::AlterPartitionReassignmentsRequest>
         }
-        ApiId::AlterUserScramCredentials => {
+        ApiKey::AlterUserScramCredentials => {
             with::<E, m::alter_user_scram_credentials::AlterUserScramCredentialsRequest>
         }
-        ApiId::ApiVersions => with::<E, m::api_versions::ApiVersionsRequest>,
-        ApiId::CreateAcls => with::<E, m::create_acls::CreateAclsRequest>,
-        ApiId::CreatePartitions => with::<E, m::create_partitions::CreatePartitionsRequest>,
-        ApiId::CreateTopics => with::<E, m::create_topics::CreateTopicsRequest>,
-        ApiId::DeleteAcls => with::<E, m::delete_acls::DeleteAclsRequest>,
-        ApiId::DeleteTopics => with::<E, m::delete_topics::DeleteTopicsRequest>,
-        ApiId::DescribeQuorum => with::<E, m::describe_quorum::DescribeQuorumRequest>,
-        ApiId::ElectLeaders => with::<E, m::elect_leaders::ElectLeadersRequest>,
-        ApiId::IncrementalAlterConfigs => {
+        ApiKey::ApiVersions => with::<E, m::api_versions::ApiVersionsRequest>,
+        ApiKey::CreateAcls => with::<E, m::create_acls::CreateAclsRequest>,
+        ApiKey::CreatePartitions => with::<E, m::create_partitions::CreatePartitionsRequest>,
+        ApiKey::CreateTopics => with::<E, m::create_topics::CreateTopicsRequest>,
+        ApiKey::DeleteAcls => with::<E, m::delete_acls::DeleteAclsRequest>,
+        ApiKey::DeleteTopics => with::<E, m::delete_topics::DeleteTopicsRequest>,
+        ApiKey::DescribeQuorum => with::<E, m::describe_quorum::DescribeQuorumRequest>,
+        ApiKey::ElectLeaders => with::<E, m::elect_leaders::ElectLeadersRequest>,
+        ApiKey::IncrementalAlterConfigs => {
             with::<E, m::incremental_alter_configs::IncrementalAlterConfigsRequest>
         }
-        ApiId::ListPartitionReassignments => {
+        ApiKey::ListPartitionReassignments => {
             with::<E, m::list_partition_reassignments::ListPartitionReassignmentsRequest>
         }
-        ApiId::Metadata => with::<E, m::metadata::MetadataRequest>,
-        ApiId::RemoveRaftVoter => with::<E, m::remove_raft_voter::RemoveRaftVoterRequest>,
-        ApiId::SaslAuthenticate => with::<E, m::sasl_authenticate::SaslAuthenticateRequest>,
-        ApiId::SaslHandshake => with::<E, m::sasl_handshake::SaslHandshakeRequest>,
-        ApiId::UnregisterBroker => with::<E, m::unregister_broker::UnregisterBrokerRequest>,
-        ApiId::UpdateFeatures => with::<E, m::update_features::UpdateFeaturesRequest>,
+        ApiKey::Metadata => with::<E, m::metadata::MetadataRequest>,
+        ApiKey::RemoveRaftVoter => with::<E, m::remove_raft_voter::RemoveRaftVoterRequest>,
+        ApiKey::SaslAuthenticate => with::<E, m::sasl_authenticate::SaslAuthenticateRequest>,
+        ApiKey::SaslHandshake => with::<E, m::sasl_handshake::SaslHandshakeRequest>,
+        ApiKey::UnregisterBroker => with::<E, m::unregister_broker::UnregisterBrokerRequest>,
+        ApiKey::UpdateFeatures => with::<E, m::update_features::UpdateFeaturesRequest>,
         _ => return Err(Close::Done),
     };
     refuse(r, &Error { code: code.code(), message: message(why) }, reply)
@@ -165,13 +165,14 @@ impl<E: Env> Broker<E> {
         if !origin.requester.is_unrestricted && !self.quorum.has_caught_up() {
             return Err(Close::Refused(Refusal::AclsNotLoaded));
         }
-        if matches!(api.key, ApiId::AlterConfigs | ApiId::IncrementalAlterConfigs) && !origin.is_forwarded {
+        if matches!(api.key, ApiKey::AlterConfigs | ApiKey::IncrementalAlterConfigs) && !origin.is_forwarded {
             let caller = Caller::of(self, origin, &request);
             if let Err(why) = Box::pin(configs::stores::check(self, &caller, &request)).await {
                 return refuse(&request, ErrorCode::InvalidRequest, &why, reply);
             }
         }
-        if api.key == ApiId::DeleteTopics && !origin.is_forwarded && self.settings.latest().remote.is_some() {
+        if api.key == ApiKey::DeleteTopics && !origin.is_forwarded && self.settings.latest().remote.is_some()
+        {
             let topics = store::deleted_topics(&Caller::of(self, origin, &request), &request.unguarded()?);
             Box::pin(self.backup.before_deletion(topics)).await;
         }
@@ -181,11 +182,11 @@ impl<E: Env> Broker<E> {
         // A connection has room for all that it may wait in, idle or not: only fetches wait in place.
         if is_for_another {
             Box::pin(Forwarder::of(self).forward(&request, frame, origin, reply)).await?;
-        } else if api.key == ApiId::Fetch && origin.listener_type != ListenerType::Controllers {
+        } else if api.key == ApiKey::Fetch && origin.listener_type != ListenerType::Controllers {
             FetchApi::of(self, Caller::of(self, origin, &request))
                 .fetch(&request, origin, signal, reply)
                 .await?;
-        } else if api.key == ApiId::ShareFetch {
+        } else if api.key == ApiKey::ShareFetch {
             Box::pin(self.share_fetch(&request, origin, reply)).await?;
         } else {
             Box::pin(self.call(&request, origin, signal, reply)).await?;
@@ -211,7 +212,7 @@ impl<E: Env> Broker<E> {
                 reply.answer(&r, response).map(|()| true)
             }
             Decoded::NewerClient(correlation_id) => {
-                reply.frame(ApiId::ApiVersions, 0, correlation_id, |w| {
+                reply.frame(ApiKey::ApiVersions, 0, correlation_id, |w| {
                     metadata::unsupported_api_versions().encode(w, 0)
                 });
                 Ok(false)
@@ -259,181 +260,181 @@ impl<E: Env> Broker<E> {
             }};
         }
         match r.key {
-            ApiId::Fetch if is_for_controller => {
+            ApiKey::Fetch if is_for_controller => {
                 serve!(|q| QuorumApis::of(self).metadata_fetch(q, signal).await)
             }
-            ApiId::ListOffsets => serve!(|q| OffsetApis::of(self).list_offsets(q, v).await),
-            ApiId::Metadata => {
+            ApiKey::ListOffsets => serve!(|q| OffsetApis::of(self).list_offsets(q, v).await),
+            ApiKey::Metadata => {
                 serve!(|q| MetadataApis::of(self, caller).metadata(q, v, listener).await)
             }
-            ApiId::OffsetCommit => serve!(|q| GroupApis::of(self).offset_commit(q, v).await),
-            ApiId::OffsetFetch => serve!(|q| GroupApis::of(self).offset_fetch(q, v).await),
-            ApiId::FindCoordinator => {
+            ApiKey::OffsetCommit => serve!(|q| GroupApis::of(self).offset_commit(q, v).await),
+            ApiKey::OffsetFetch => serve!(|q| GroupApis::of(self).offset_fetch(q, v).await),
+            ApiKey::FindCoordinator => {
                 serve!(|q| GroupApis::of(self).find_coordinator(q, v, listener).await)
             }
-            ApiId::JoinGroup => {
+            ApiKey::JoinGroup => {
                 serve!(|q| GroupApis::of(self).join_group(q, &client, v).await)
             }
-            ApiId::ConsumerGroupHeartbeat => {
+            ApiKey::ConsumerGroupHeartbeat => {
                 serve!(|q| GroupApis::of(self).consumer_group_heartbeat(q, &client, v).await)
             }
-            ApiId::ConsumerGroupDescribe => {
+            ApiKey::ConsumerGroupDescribe => {
                 serve!(|q| GroupApis::of(self).consumer_group_describe(q).await)
             }
-            ApiId::StreamsGroupHeartbeat => {
+            ApiKey::StreamsGroupHeartbeat => {
                 serve!(|q| GroupApis::of(self).streams_group_heartbeat(q, &client, caller).await)
             }
-            ApiId::StreamsGroupDescribe => serve!(|q| GroupApis::of(self).streams_group_describe(q).await),
-            ApiId::ShareGroupHeartbeat => serve!(|q| ShareGroupApis::of(self).heartbeat(q, &client).await),
-            ApiId::ShareGroupDescribe => serve!(|q| ShareGroupApis::of(self).describe(q).await),
-            ApiId::ShareAcknowledge => serve!(|q| QueueApis::of(self, caller).acknowledge(q).await),
-            ApiId::CountQueues => serve!(|q| QueueApis::of(self, caller).count(q)),
-            ApiId::DescribeQueues => serve!(|q| Box::pin(QueueApis::of(self, caller).describe(q)).await),
-            ApiId::DescribeTiers => serve!(|q| Box::pin(tiers::TierReport::of(self).describe(q)).await),
-            ApiId::ReportHealth => serve!(|q| Box::pin(health::report(self, q)).await),
-            ApiId::DescribeHealth => serve!(|q| Box::pin(health::describe(self, q)).await),
-            ApiId::AcknowledgeLoss => serve!(|q| Box::pin(health::acknowledge(self, q)).await),
-            ApiId::AbandonPartitions => serve!(|q| Box::pin(health::abandon(self, q)).await),
-            ApiId::ChangeStore => serve!(|q| Box::pin(store::change(self, q)).await),
-            ApiId::AttachHistory => serve!(|q| Box::pin(store::attach(self, q)).await),
-            ApiId::AdoptStore => serve!(|q| Box::pin(store::adopt(self, q)).await),
-            ApiId::FlushUploads => serve!(|q| Box::pin(self.backup.flush(q)).await),
-            ApiId::CollectRestorePoint => serve!(|q| Box::pin(self.backup.member.step(q)).await),
-            ApiId::DescribeShareGroupOffsets => {
+            ApiKey::StreamsGroupDescribe => serve!(|q| GroupApis::of(self).streams_group_describe(q).await),
+            ApiKey::ShareGroupHeartbeat => serve!(|q| ShareGroupApis::of(self).heartbeat(q, &client).await),
+            ApiKey::ShareGroupDescribe => serve!(|q| ShareGroupApis::of(self).describe(q).await),
+            ApiKey::ShareAcknowledge => serve!(|q| QueueApis::of(self, caller).acknowledge(q).await),
+            ApiKey::CountQueues => serve!(|q| QueueApis::of(self, caller).count(q)),
+            ApiKey::DescribeQueues => serve!(|q| Box::pin(QueueApis::of(self, caller).describe(q)).await),
+            ApiKey::DescribeTiers => serve!(|q| Box::pin(tiers::TierReport::of(self).describe(q)).await),
+            ApiKey::ReportHealth => serve!(|q| Box::pin(health::report(self, q)).await),
+            ApiKey::DescribeHealth => serve!(|q| Box::pin(health::describe(self, q)).await),
+            ApiKey::AcknowledgeLoss => serve!(|q| Box::pin(health::acknowledge(self, q)).await),
+            ApiKey::AbandonPartitions => serve!(|q| Box::pin(health::abandon(self, q)).await),
+            ApiKey::ChangeStore => serve!(|q| Box::pin(store::change(self, q)).await),
+            ApiKey::AttachHistory => serve!(|q| Box::pin(store::attach(self, q)).await),
+            ApiKey::AdoptStore => serve!(|q| Box::pin(store::adopt(self, q)).await),
+            ApiKey::FlushUploads => serve!(|q| Box::pin(self.backup.flush(q)).await),
+            ApiKey::CollectRestorePoint => serve!(|q| Box::pin(self.backup.member.step(q)).await),
+            ApiKey::DescribeShareGroupOffsets => {
                 serve!(|q| Box::pin(ShareGroupApis::of(self).describe_offsets(q)).await)
             }
-            ApiId::AlterShareGroupOffsets => serve!(|q| ShareGroupApis::of(self).alter_offsets(q).await),
-            ApiId::DeleteShareGroupOffsets => serve!(|q| ShareGroupApis::of(self).delete_offsets(q).await),
-            ApiId::InitializeShareGroupState => serve!(|q| ShareStateApis::of(self).initialize(q).await),
-            ApiId::ReadShareGroupState => serve!(|q| ShareStateApis::of(self).read(q).await),
-            ApiId::WriteShareGroupState => serve!(|q| ShareStateApis::of(self).write(q).await),
-            ApiId::DeleteShareGroupState => serve!(|q| ShareStateApis::of(self).delete(q).await),
-            ApiId::ReadShareGroupStateSummary => serve!(|q| ShareStateApis::of(self).summarize(q).await),
-            ApiId::SyncGroup => serve!(|q| GroupApis::of(self).sync_group(q, v).await),
-            ApiId::Heartbeat => serve!(|q| GroupApis::of(self).heartbeat_group(q).await),
-            ApiId::LeaveGroup => serve!(|q| GroupApis::of(self).leave_group(q, v).await),
-            ApiId::DescribeGroups => {
+            ApiKey::AlterShareGroupOffsets => serve!(|q| ShareGroupApis::of(self).alter_offsets(q).await),
+            ApiKey::DeleteShareGroupOffsets => serve!(|q| ShareGroupApis::of(self).delete_offsets(q).await),
+            ApiKey::InitializeShareGroupState => serve!(|q| ShareStateApis::of(self).initialize(q).await),
+            ApiKey::ReadShareGroupState => serve!(|q| ShareStateApis::of(self).read(q).await),
+            ApiKey::WriteShareGroupState => serve!(|q| ShareStateApis::of(self).write(q).await),
+            ApiKey::DeleteShareGroupState => serve!(|q| ShareStateApis::of(self).delete(q).await),
+            ApiKey::ReadShareGroupStateSummary => serve!(|q| ShareStateApis::of(self).summarize(q).await),
+            ApiKey::SyncGroup => serve!(|q| GroupApis::of(self).sync_group(q, v).await),
+            ApiKey::Heartbeat => serve!(|q| GroupApis::of(self).heartbeat_group(q).await),
+            ApiKey::LeaveGroup => serve!(|q| GroupApis::of(self).leave_group(q, v).await),
+            ApiKey::DescribeGroups => {
                 serve!(|q| GroupApis::of(self).describe_groups(q, v).await)
             }
-            ApiId::ListGroups => serve!(|q| GroupApis::of(self).list_groups(q).await),
-            ApiId::DeleteGroups => serve!(|q| GroupApis::of(self).delete_groups(q).await),
-            ApiId::OffsetDelete => serve!(|q| GroupApis::of(self).offset_delete(q).await),
-            ApiId::ApiVersions => {
+            ApiKey::ListGroups => serve!(|q| GroupApis::of(self).list_groups(q).await),
+            ApiKey::DeleteGroups => serve!(|q| GroupApis::of(self).delete_groups(q).await),
+            ApiKey::OffsetDelete => serve!(|q| GroupApis::of(self).offset_delete(q).await),
+            ApiKey::ApiVersions => {
                 serve!(|q| MetadataApis::of(self, caller).api_versions(q, v, origin.listener_type))
             }
-            ApiId::CreateTopics => serve!(|q| TopicApis::of(self, caller).create_topics(q, v).await),
-            ApiId::DeleteTopics => serve!(|q| TopicApis::of(self, caller).delete_topics(q, v).await),
-            ApiId::DeleteRecords => serve!(|q| TopicApis::of(self, caller).delete_records(q).await),
-            ApiId::InitProducerId => {
+            ApiKey::CreateTopics => serve!(|q| TopicApis::of(self, caller).create_topics(q, v).await),
+            ApiKey::DeleteTopics => serve!(|q| TopicApis::of(self, caller).delete_topics(q, v).await),
+            ApiKey::DeleteRecords => serve!(|q| TopicApis::of(self, caller).delete_records(q).await),
+            ApiKey::InitProducerId => {
                 serve!(|q| TransactionApis::of(self).init_producer_id(q, v).await)
             }
-            ApiId::AddPartitionsToTxn => {
+            ApiKey::AddPartitionsToTxn => {
                 serve!(|q| TransactionApis::of(self).add_partitions_to_txn(q, caller).await)
             }
-            ApiId::AddOffsetsToTxn => {
+            ApiKey::AddOffsetsToTxn => {
                 serve!(|q| TransactionApis::of(self).add_offsets_to_txn(q, v).await)
             }
-            ApiId::EndTxn => serve!(|q| TransactionApis::of(self).end_txn(q, v).await),
-            ApiId::WriteTxnMarkers => {
+            ApiKey::EndTxn => serve!(|q| TransactionApis::of(self).end_txn(q, v).await),
+            ApiKey::WriteTxnMarkers => {
                 serve!(|q| TransactionApis::of(self).write_txn_markers(q).await)
             }
-            ApiId::TxnOffsetCommit => {
+            ApiKey::TxnOffsetCommit => {
                 serve!(|q| GroupApis::of(self).txn_offset_commit(q, v).await)
             }
-            ApiId::DescribeProducers => {
+            ApiKey::DescribeProducers => {
                 serve!(|q| TransactionApis::of(self).describe_producers(q))
             }
-            ApiId::DescribeTransactions => {
+            ApiKey::DescribeTransactions => {
                 serve!(|q| TransactionApis::of(self).describe_transactions(q).await)
             }
-            ApiId::ListTransactions => {
+            ApiKey::ListTransactions => {
                 serve!(|q| TransactionApis::of(self).list_transactions(q).await)
             }
-            ApiId::OffsetForLeaderEpoch => {
+            ApiKey::OffsetForLeaderEpoch => {
                 serve!(|q| OffsetApis::of(self).offset_for_leader_epoch(q))
             }
-            ApiId::DescribeTopicPartitions => {
+            ApiKey::DescribeTopicPartitions => {
                 serve!(|q| MetadataApis::of(self, caller).describe_topic_partitions(q, listener))
             }
-            ApiId::ListConfigResources => {
+            ApiKey::ListConfigResources => {
                 serve!(|q| ConfigApis::of(self).list_config_resources(q, v))
             }
-            ApiId::DescribeConfigs => serve!(|q| ConfigApis::of(self).describe_configs(q)),
-            ApiId::AlterConfigs => serve!(|q| ConfigApis::of(self).alter_configs(caller, q).await),
-            ApiId::IncrementalAlterConfigs => {
+            ApiKey::DescribeConfigs => serve!(|q| ConfigApis::of(self).describe_configs(q)),
+            ApiKey::AlterConfigs => serve!(|q| ConfigApis::of(self).alter_configs(caller, q).await),
+            ApiKey::IncrementalAlterConfigs => {
                 serve!(|q| ConfigApis::of(self).incremental_alter_configs(caller, q).await)
             }
-            ApiId::AlterReplicaLogDirs => {
+            ApiKey::AlterReplicaLogDirs => {
                 serve!(|q| LogDirApis::of(self).alter_replica_log_dirs(q).await)
             }
-            ApiId::DescribeLogDirs => serve!(|q| LogDirApis::of(self).describe_log_dirs(q)),
-            ApiId::CreatePartitions => {
+            ApiKey::DescribeLogDirs => serve!(|q| LogDirApis::of(self).describe_log_dirs(q)),
+            ApiKey::CreatePartitions => {
                 serve!(|q| TopicApis::of(self, caller).create_partitions(q).await)
             }
-            ApiId::DescribeCluster if is_for_controller => {
+            ApiKey::DescribeCluster if is_for_controller => {
                 serve!(|q| QuorumApis::of(self).describe_controllers(q))
             }
-            ApiId::DescribeCluster => {
+            ApiKey::DescribeCluster => {
                 serve!(|q| MetadataApis::of(self, caller).describe_cluster(q, listener))
             }
-            ApiId::ElectLeaders => {
+            ApiKey::ElectLeaders => {
                 serve!(|q| ControllerApis::of(self).elect_leaders(q, v).await)
             }
-            ApiId::AlterPartitionReassignments => {
+            ApiKey::AlterPartitionReassignments => {
                 serve!(|q| ControllerApis::of(self).alter_partition_reassignments(q).await)
             }
-            ApiId::ListPartitionReassignments => {
+            ApiKey::ListPartitionReassignments => {
                 serve!(|q| ControllerApis::of(self).list_partition_reassignments(q).await)
             }
-            ApiId::DescribeQuorum => serve!(|q| QuorumApis::of(self).describe_quorum(q)),
-            ApiId::AddRaftVoter => serve!(|q| QuorumApis::of(self).add_raft_voter(q).await),
-            ApiId::RemoveRaftVoter => {
+            ApiKey::DescribeQuorum => serve!(|q| QuorumApis::of(self).describe_quorum(q)),
+            ApiKey::AddRaftVoter => serve!(|q| QuorumApis::of(self).add_raft_voter(q).await),
+            ApiKey::RemoveRaftVoter => {
                 serve!(|q| QuorumApis::of(self).remove_raft_voter(q).await)
             }
-            ApiId::UnregisterBroker => {
+            ApiKey::UnregisterBroker => {
                 serve!(|q| ControllerApis::of(self).unregister_broker(q).await)
             }
-            ApiId::UpdateFeatures => {
+            ApiKey::UpdateFeatures => {
                 serve!(|q| ControllerApis::of(self).update_features(q, v).await)
             }
-            ApiId::Vote => serve!(|q| QuorumApis::of(self).vote(q).await),
-            ApiId::BeginQuorumEpoch => serve!(|q| QuorumApis::of(self).begin_quorum_epoch(q)),
-            ApiId::EndQuorumEpoch => serve!(|q| QuorumApis::of(self).end_quorum_epoch(q)),
-            ApiId::FetchSnapshot => serve!(|q| QuorumApis::of(self).fetch_snapshot(q)),
-            ApiId::UpdateRaftVoter => {
+            ApiKey::Vote => serve!(|q| QuorumApis::of(self).vote(q).await),
+            ApiKey::BeginQuorumEpoch => serve!(|q| QuorumApis::of(self).begin_quorum_epoch(q)),
+            ApiKey::EndQuorumEpoch => serve!(|q| QuorumApis::of(self).end_quorum_epoch(q)),
+            ApiKey::FetchSnapshot => serve!(|q| QuorumApis::of(self).fetch_snapshot(q)),
+            ApiKey::UpdateRaftVoter => {
                 serve!(|q| QuorumApis::of(self).update_raft_voter(q).await)
             }
-            ApiId::BrokerRegistration => {
+            ApiKey::BrokerRegistration => {
                 serve!(|q| ControllerApis::of(self).broker_registration(q, origin).await)
             }
-            ApiId::BrokerHeartbeat => {
+            ApiKey::BrokerHeartbeat => {
                 serve!(|q| ControllerApis::of(self).broker_heartbeat(q, origin).await)
             }
-            ApiId::AlterPartition => {
+            ApiKey::AlterPartition => {
                 serve!(|q| ControllerApis::of(self).alter_partition(q, v).await)
             }
-            ApiId::AssignReplicasToDirs => {
+            ApiKey::AssignReplicasToDirs => {
                 serve!(|q| ControllerApis::of(self).assign_replicas_to_dirs(q).await)
             }
-            ApiId::AllocateProducerIds => {
+            ApiKey::AllocateProducerIds => {
                 serve!(|q| ControllerApis::of(self).allocate_producer_ids(q).await)
             }
-            ApiId::Envelope => serve!(|q| self.envelope(q, origin, signal).await),
-            ApiId::CreateAcls => serve!(|q| AccessApis::of(self, caller).create_acls(q).await),
-            ApiId::DescribeAcls => serve!(|q| AccessApis::of(self, caller).describe_acls(q)),
-            ApiId::DeleteAcls => serve!(|q| AccessApis::of(self, caller).delete_acls(q).await),
-            ApiId::AlterUserScramCredentials => {
+            ApiKey::Envelope => serve!(|q| self.envelope(q, origin, signal).await),
+            ApiKey::CreateAcls => serve!(|q| AccessApis::of(self, caller).create_acls(q).await),
+            ApiKey::DescribeAcls => serve!(|q| AccessApis::of(self, caller).describe_acls(q)),
+            ApiKey::DeleteAcls => serve!(|q| AccessApis::of(self, caller).delete_acls(q).await),
+            ApiKey::AlterUserScramCredentials => {
                 serve!(|q| AccessApis::of(self, caller).alter_users(q).await)
             }
-            ApiId::DescribeUserScramCredentials => {
+            ApiKey::DescribeUserScramCredentials => {
                 serve!(|q| AccessApis::of(self, caller).describe_users(q))
             }
-            ApiId::AlterClientQuotas => serve!(|q| AccessApis::of(self, caller).alter_quotas(q).await),
-            ApiId::DescribeClientQuotas => serve!(|q| AccessApis::of(self, caller).describe_quotas(q)),
-            ApiId::AlterLink => serve!(|q| LinkApis::of(self).alter_link(q).await),
-            ApiId::DescribeLinks => serve!(|q| LinkApis::of(self).describe_links(q).await),
-            ApiId::ProbeLink => serve!(|q| Box::pin(LinkApis::of(self).probe_link(q)).await),
-            ApiId::SaslHandshake | ApiId::SaslAuthenticate => refuse(
+            ApiKey::AlterClientQuotas => serve!(|q| AccessApis::of(self, caller).alter_quotas(q).await),
+            ApiKey::DescribeClientQuotas => serve!(|q| AccessApis::of(self, caller).describe_quotas(q)),
+            ApiKey::AlterLink => serve!(|q| LinkApis::of(self).alter_link(q).await),
+            ApiKey::DescribeLinks => serve!(|q| LinkApis::of(self).describe_links(q).await),
+            ApiKey::ProbeLink => serve!(|q| Box::pin(LinkApis::of(self).probe_link(q)).await),
+            ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => refuse(
                 r,
                 ErrorCode::IllegalSaslState,
                 "No authentication is in progress on this connection.",

@@ -19,7 +19,7 @@ use ottla_core::{
 use ottla_net::{
     frame::BadLength,
     header::{RequestHeader, encode_response_header},
-    messages::ApiId,
+    messages::ApiKey,
     wire::{Message, Reader, Writer},
 };
 
@@ -172,7 +172,7 @@ impl<E: Env> Reply<E> {
     /// Writes a frame: length, header, and the body that `body` writes.
     pub(crate) fn frame(
         &mut self,
-        key: ApiId,
+        key: ApiKey,
         version: i16,
         correlation_id: i32,
         body: impl FnOnce(&mut Writer<'_>),
@@ -234,7 +234,7 @@ impl<E: Env> Reply<E> {
 
 /// A request with its header read.
 pub(crate) struct Request {
-    pub(crate) key: ApiId,
+    pub(crate) key: ApiKey,
     pub(crate) header: RequestHeader,
     pub(crate) version: i16,
     pub(super) body: Reader,

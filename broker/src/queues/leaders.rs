@@ -9,7 +9,7 @@ use ottla_core::{
     types::{NodeId, PartitionId, PartitionIndex},
 };
 use ottla_net::messages::{
-    ApiId,
+    ApiKey,
     generated::{
         count_queues::{
             CountQueuesRequest, CountQueuesResponse, request::CountedPartition, response::QueueCounts,
@@ -81,7 +81,7 @@ async fn ask_remote<E: Env>(table: &Table<E>, leader: NodeId, keys: &[ShareKey])
     }));
     let request = DescribeQueuesRequest { group_id: (&**group).into(), topics: Some(topics) };
     let response: DescribeQueuesResponse =
-        channel.ask_broker(leader, purpose, ApiId::DescribeQueues, &request, WITHIN).await.ok()?;
+        channel.ask_broker(leader, purpose, ApiKey::DescribeQueues, &request, WITHIN).await.ok()?;
     let (mut described, mut partitions) = (Described::new(), Vec::new());
     for topic in response.topics {
         for queue in topic.partitions {
@@ -92,7 +92,7 @@ async fn ask_remote<E: Env>(table: &Table<E>, leader: NodeId, keys: &[ShareKey])
     }
     let request = CountQueuesRequest { group_id: request.group_id, partitions };
     let response: CountQueuesResponse =
-        channel.ask_broker(leader, purpose, ApiId::CountQueues, &request, WITHIN).await.unwrap_or_default();
+        channel.ask_broker(leader, purpose, ApiKey::CountQueues, &request, WITHIN).await.unwrap_or_default();
     for (entry, counts) in described.iter_mut().zip(response.partitions) {
         entry.2 = (counts.error_code == 0).then_some(counts);
     }

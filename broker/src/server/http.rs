@@ -15,7 +15,7 @@ use ottla_http::{
     server::{Server, Service},
     text,
 };
-use ottla_net::messages::ApiId;
+use ottla_net::messages::ApiKey;
 
 use super::{
     http_users::HttpUsers,
@@ -116,7 +116,7 @@ impl<E: Env> Endpoints<E> {
         };
         let origin = self.users.authenticate(broker, listener, head, peer).await;
         let is_allowed = origin.map(|origin| {
-            let caller = Caller { action: "HTTP", ..Caller::new(broker, &origin, ApiId::DescribeCluster) };
+            let caller = Caller { action: "HTTP", ..Caller::new(broker, &origin, ApiKey::DescribeCluster) };
             (origin.requester.is_unrestricted || broker.quorum.has_caught_up())
                 && if is_probe {
                     caller.may_on_cluster(Operation::Describe)

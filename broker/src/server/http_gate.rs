@@ -7,7 +7,7 @@ use ottla_core::{
     env::Env,
 };
 use ottla_http::{Parts, Peer};
-use ottla_net::messages::ApiId;
+use ottla_net::messages::ApiKey;
 use ottla_security::tls::Tls;
 
 use super::http_users::HttpUsers;
@@ -56,7 +56,7 @@ impl<E: Env> HttpGate<E> {
 
 impl<E: Env> HttpUser<E> {
     fn caller(&self) -> Caller<'_> {
-        Caller { action: self.service, ..Caller::new(&self.broker, &self.origin, ApiId::Metadata) }
+        Caller { action: self.service, ..Caller::new(&self.broker, &self.origin, ApiKey::Metadata) }
     }
 
     /// Whether the ACLs allow an operation.

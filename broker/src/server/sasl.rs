@@ -12,7 +12,7 @@ use ottla_core::{
     types::{Mono, Timestamp},
 };
 use ottla_net::messages::{
-    ApiId,
+    ApiKey,
     generated::{
         sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse},
         sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},
@@ -143,8 +143,8 @@ impl Dialog {
             return Err(Close::Refused(Refusal::Unauthenticated));
         };
         match (self.mechanism, request.key) {
-            (None, ApiId::SaslHandshake) => self.handshake(users, origin, &request, reply),
-            (Some(mechanism), ApiId::SaslAuthenticate) => {
+            (None, ApiKey::SaslHandshake) => self.handshake(users, origin, &request, reply),
+            (Some(mechanism), ApiKey::SaslAuthenticate) => {
                 let (progress, response) = self
                     .authenticate(
                         users,
@@ -156,7 +156,7 @@ impl Dialog {
                 reply.answer(&request, response).map(|()| progress)
             }
             // Some clients ignore the challenge about their token, and learn of the failure only from this.
-            (Some(_), ApiId::ApiVersions | ApiId::Metadata | ApiId::SaslHandshake)
+            (Some(_), ApiKey::ApiVersions | ApiKey::Metadata | ApiKey::SaslHandshake)
                 if frame.len() <= 4_096 =>
             {
                 users.broker.refuse(&origin.host, Refusal::Unauthenticated);

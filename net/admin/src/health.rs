@@ -6,7 +6,7 @@ use ottla_client::{
     Client, ClientConfig, ClientError, Env, ErrorCode, check,
     cluster_admin::Place,
     messages::{
-        ApiId,
+        ApiKey,
         generated::{
             abandon_partitions::{
                 AbandonPartitionsRequest, AbandonPartitionsResponse, request::LostPartition,
@@ -33,7 +33,7 @@ pub(crate) async fn describe<E: Env>(
     address: &str,
     include_replicas: bool,
 ) -> Result<Option<Description>, ClientError> {
-    decode(nodes.call_api(address, ApiId::DescribeHealth, &DescribeHealthRequest { include_replicas }).await)
+    decode(nodes.call(address, ApiKey::DescribeHealth, &DescribeHealthRequest { include_replicas }).await)
 }
 
 fn decode(response: Result<DescribeHealthResponse, ClientError>) -> Result<Option<Description>, ClientError> {
@@ -60,7 +60,7 @@ pub(crate) async fn describe_fenced<E: Env>(
 
 /// The controller's conditions, and the losses.
 pub(crate) async fn of_controller<E: Env>(client: &Client<E>) -> Result<Vec<Condition>, ClientError> {
-    let response = client.call(ApiId::DescribeHealth, &DescribeHealthRequest::default()).await;
+    let response = client.call(ApiKey::DescribeHealth, &DescribeHealthRequest::default()).await;
     Ok(decode(response)?.map(|description| description.conditions).unwrap_or_default())
 }
 
@@ -70,7 +70,7 @@ pub(crate) async fn of_controller<E: Env>(client: &Client<E>) -> Result<Vec<Cond
 /// The client may not describe the cluster, or no broker responds.
 #[doc(hidden)]
 pub async fn is_balancing<E: Env>(client: &Client<E>) -> Result<bool, ClientError> {
-    let response = client.call(ApiId::DescribeHealth, &DescribeHealthRequest::default()).await;
+    let response = client.call(ApiKey::DescribeHealth, &DescribeHealthRequest::default()).await;
     Ok(decode(response)?.is_some_and(|description| description.is_balancing))
 }
 
@@ -95,7 +95,7 @@ pub async fn acknowledge<E: Env>(
         id: id.to_owned().into(),
         subject: subject.map(|subject| subject.to_owned().into()),
     };
-    let response: AcknowledgeLossResponse = client.call(ApiId::AcknowledgeLoss, &request).await?;
+    let response: AcknowledgeLossResponse = client.call(ApiKey::AcknowledgeLoss, &request).await?;
     check(response.error_code, response.error_message.as_ref())?;
     Ok(response.subjects.iter().map(ToString::to_string).collect())
 }
@@ -115,7 +115,7 @@ pub async fn abandon<E: Env>(
     for broker in client.describe_cluster().await?.brokers.iter().filter(|broker| !broker.is_fenced) {
         let direct =
             client.reconfigured(ClientConfig { bootstrap: vec![address(broker)], ..client.config().clone() });
-        let response: AbandonPartitionsResponse = direct.call(ApiId::AbandonPartitions, &request).await?;
+        let response: AbandonPartitionsResponse = direct.call(ApiKey::AbandonPartitions, &request).await?;
         check(response.error_code, response.error_message.as_ref())?;
         started.extend(
             response.partitions.iter().map(|partition| (partition.topic.to_string(), partition.index)),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use ottla_client::{
     Client, ClientConfig, ClientError, Env,
-    messages::{ApiId, ApiKey, generated::describe_cluster::response::DescribeClusterBroker},
+    messages::{ApiKey, generated::describe_cluster::response::DescribeClusterBroker},
 };
 use ottla_core::env::net::join_address;
 use ottla_net::wire::Message;
@@ -47,26 +47,10 @@ impl<E: Env> Nodes<E> {
         key: ApiKey,
         request: &Q,
     ) -> Result<A, ClientError> {
-        self.call_api(address, key.into(), request).await
-    }
-
-    /// The same for an API that has no `ApiKey`.
-    pub(crate) async fn call_api<Q: Message, A: Message>(
-        &self,
-        address: &str,
-        key: ApiId,
-        request: &Q,
-    ) -> Result<A, ClientError> {
         let new = || client_at(&self.client, address);
         let client = self.direct.lock().entry(address.to_owned()).or_insert_with(new).clone();
         let response = client.call(key, request).await;
-        if response.as_ref().is_err_and(|e| {
-            !matches!(
-                e,
-                ClientError::Unsupported(_)
-                    | ClientError::Broker(ottla_client::ErrorCode::UnsupportedVersion, _)
-            )
-        }) {
+        if response.as_ref().is_err_and(|e| !matches!(e, ClientError::Unsupported(_))) {
             // After a failure, the client may have learned of other brokers, and would ask those.
             self.direct.lock().remove(address);
         }

@@ -232,7 +232,7 @@ impl Queue {
 }
 
 fn is_unsupported(error: &ClientError) -> bool {
-    matches!(error, ClientError::Broker(ErrorCode::UnsupportedVersion, _))
+    matches!(error, ClientError::Unsupported(_))
 }
 
 /// Where a share group stands in the partitions in which it has a start.
@@ -429,7 +429,7 @@ mod tests {
         );
         queue
             .partitions
-            .push(partition(1, Err(ClientError::Broker(ErrorCode::UnsupportedVersion, String::new()))));
+            .push(partition(1, Err(ClientError::Unsupported(ottla_net::messages::ApiKey::DescribeQueues))));
         assert_eq!(
             (queue.total(|s| s.in_flight), queue.oldest_age_ms(5_000), queue.lag()),
             (None, None, None)

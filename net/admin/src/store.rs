@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use ottla_client::{
     Client, ClientConfig, ClientError, Env, check,
     messages::{
-        ApiId,
+        ApiKey,
         generated::{
             adopt_store::{AdoptStoreRequest, AdoptStoreResponse},
             attach_history::{AttachHistoryRequest, AttachHistoryResponse, response::AttachedPartition},
@@ -69,7 +69,7 @@ pub async fn attach<E: Env>(
             ..client.config().clone()
         };
         let response: AttachHistoryResponse =
-            client.reconfigured(config).call(ApiId::AttachHistory, &request).await?;
+            client.reconfigured(config).call(ApiKey::AttachHistory, &request).await?;
         check(response.error_code, response.error_message.as_ref())?;
         partitions.extend(response.partitions.into_iter().map(|partition| (partition.index, partition)));
     }
@@ -83,7 +83,7 @@ pub async fn attach<E: Env>(
 pub async fn adopt<E: Env>(client: &Client<E>, take_over: bool) -> Result<Vec<String>, ClientError> {
     let patient = client.reconfigured(ClientConfig { request_timeout: TIMEOUT, ..client.config().clone() });
     let response: AdoptStoreResponse =
-        patient.call(ApiId::AdoptStore, &AdoptStoreRequest { take_over }).await?;
+        patient.call(ApiKey::AdoptStore, &AdoptStoreRequest { take_over }).await?;
     check(response.error_code, response.error_message.as_ref())?;
     Ok(response.notes.iter().map(ToString::to_string).collect())
 }

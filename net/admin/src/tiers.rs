@@ -7,7 +7,7 @@ pub use ottla_client::tiers::{TierStatus, Tiers};
 use ottla_client::{
     Env, Str,
     messages::{
-        ApiId,
+        ApiKey,
         generated::describe_tiers::{DescribeTiersRequest, DescribeTiersResponse},
     },
 };
@@ -25,7 +25,7 @@ pub async fn ask<E: Env>(nodes: &Nodes<E>, brokers: &BTreeMap<i32, String>, topi
     let request = DescribeTiersRequest { topics: topic.map(|name| vec![Str::from(name)]) };
     let mut calls = Vec::new();
     for address in brokers.values() {
-        calls.push(nodes.call_api::<_, DescribeTiersResponse>(address, ApiId::DescribeTiers, &request));
+        calls.push(nodes.call::<_, DescribeTiersResponse>(address, ApiKey::DescribeTiers, &request));
     }
     let mut tiers = Tiers::default();
     for (response, broker) in join_all(calls).await.into_iter().zip(brokers.keys()) {
@@ -165,7 +165,7 @@ mod tests {
         };
         let mut tiers = Tiers::default();
         tiers.add(1, response(known));
-        tiers.add(9, Err(ClientError::Broker(ErrorCode::UnsupportedVersion, String::new())));
+        tiers.add(9, Err(ClientError::Unsupported(ApiKey::DescribeTiers)));
         let whole = TopicTiers { local_bytes: Some(5), remote_bytes: Some(70), pending_age_ms: Some(3_000) };
         assert_eq!((TopicTiers::of(&tiers, "t", 1, 4_000), why_unknown(&tiers)), (Some(whole), None));
         assert_eq!(TopicTiers::of(&tiers, "t", 2, 4_000), Some(TopicTiers::default()));

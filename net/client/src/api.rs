@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use ottla_net::{
     header::is_flexible,
-    messages::{ApiId, ApiKey},
+    messages::ApiKey,
     wire::{Message, Reader, Writer},
 };
 
@@ -50,26 +50,22 @@ impl Response {
 }
 
 /// Reads a response's frame.
-pub(crate) fn decode<A: Message>(
-    key: impl Into<ApiId>,
-    version: i16,
-    frame: Bytes,
-) -> Result<A, ClientError> {
-    let (mut r, version) = skip_header(key.into(), version, frame)?;
+pub(crate) fn decode<A: Message>(key: ApiKey, version: i16, frame: Bytes) -> Result<A, ClientError> {
+    let (mut r, version) = skip_header(key, version, frame)?;
     A::decode(&mut r, version).map_err(|_| ClientError::Decode)
 }
 
 /// Returns a reader at the response's body, and the version that the body has.
-fn skip_header(key: ApiId, version: i16, frame: Bytes) -> Result<(Reader, i16), ClientError> {
+fn skip_header(key: ApiKey, version: i16, frame: Bytes) -> Result<(Reader, i16), ClientError> {
     let flexible = is_flexible(key, version);
     let mut r = Reader::new(frame, false);
     let header = r.i32().and_then(|_| {
-        r.set_flexible(flexible && key != ApiId::ApiVersions);
+        r.set_flexible(flexible && key != ApiKey::ApiVersions);
         r.skip_tags()
     });
     header.map_err(|_| ClientError::Decode)?;
     r.set_flexible(flexible);
-    if key == ApiId::ApiVersions && version != 0 {
+    if key == ApiKey::ApiVersions && version != 0 {
         // A broker that does not know the version answers in the oldest (KIP-511).
         let error = r.clone().i16().unwrap_or_default();
         if error == ottla_base::errors::ErrorCode::UnsupportedVersion.code() {

@@ -77,7 +77,7 @@ pub use ottla_net::messages;
 pub use ottla_net::{env::TokioEnv, wire::Str};
 use ottla_net::{
     messages::{
-        ApiId, ApiKey,
+        ApiKey,
         generated::metadata::{MetadataRequest, MetadataResponse},
     },
     wire::Message,
@@ -188,6 +188,14 @@ impl fmt::Display for ClientError {
             }
             ClientError::Broker(code, message) => write!(f, "{message} [{code}]"),
             ClientError::Decode => write!(f, "the broker's response cannot be decoded"),
+            // Ottla's own APIs have keys from 20,000.
+            ClientError::Unsupported(api) if *api as i16 >= 20_000 => {
+                write!(
+                    f,
+                    "the broker does not support {}: it is not Ottla, or an earlier release",
+                    api.spec().name
+                )
+            }
             ClientError::Unsupported(api) => write!(f, "the broker does not support {}", api.spec().name),
             ClientError::Misuse(why) => f.write_str(why),
         }
@@ -620,12 +628,7 @@ impl<E: Env> Client<E> {
     ///
     /// # Errors
     /// No broker can be reached, or the request fails.
-    pub async fn call<Q: Message, A: Message>(
-        &self,
-        key: impl Into<ApiId>,
-        request: &Q,
-    ) -> Result<A, ClientError> {
-        let key: ApiId = key.into();
+    pub async fn call<Q: Message, A: Message>(&self, key: ApiKey, request: &Q) -> Result<A, ClientError> {
         let connection = self.any().await?;
         let failure = match connection.call(key, request).await {
             Ok(response) => return Ok(response),

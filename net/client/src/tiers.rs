@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use ottla_base::{env::Env, errors::ErrorCode};
 use ottla_net::{
     messages::{
-        ApiId,
+        ApiKey,
         generated::describe_tiers::{
             DescribeTiersRequest, DescribeTiersResponse, response::DescribedTierPartition,
         },
@@ -66,7 +66,7 @@ impl Tiers {
         let response = response.and_then(|r| check(r.error_code, r.error_message.as_ref()).map(|()| r));
         let response = match response {
             Ok(response) => response,
-            Err(ClientError::Broker(ErrorCode::UnsupportedVersion, _)) => return,
+            Err(ClientError::Unsupported(_)) => return,
             Err(e) => {
                 self.brokers.insert(broker, Err(e));
                 return;
@@ -142,6 +142,6 @@ impl<E: Env> Client<E> {
         address: String,
         request: &DescribeTiersRequest,
     ) -> Result<DescribeTiersResponse, ClientError> {
-        self.connection_to(&address).await?.call(ApiId::DescribeTiers, request).await
+        self.connection_to(&address).await?.call(ApiKey::DescribeTiers, request).await
     }
 }

@@ -362,96 +362,44 @@ pub fn index(apis: &[Api]) -> String {
     for api in apis {
         let _ = writeln!(out, "pub mod {};", api.module);
     }
-    let all: Vec<&Api> = apis.iter().collect();
-    let frozen: Vec<&Api> = apis.iter().filter(|api| is_frozen(api)).collect();
-    print_keys(&mut out, &frozen, &FROZEN);
-    print_keys(&mut out, &all, &GROWING);
-    print_conversions(&mut out, &frozen);
+    print_keys(&mut out, apis);
     print_specs(&mut out, apis);
     for part in ["Request", "Response"] {
-        print_enum(&mut out, &frozen, &FROZEN, part);
-        print_enum(&mut out, &all, &GROWING, part);
+        print_enum(&mut out, apis, part);
     }
     out
 }
 
-/// The names of one set of enums: an API's key, its request and its response.
-struct Family {
-    key: &'static str,
-    /// Stands before `Request` and `Response`.
-    prefix: &'static str,
-    attribute: &'static str,
-    /// Which APIs it has.
-    scope: &'static str,
-}
-
-/// Users may match on these enums exhaustively, so they never gain a variant.
-const FROZEN: Family = Family { key: "ApiKey", prefix: "", attribute: "", scope: "release 0.2.0" };
-const GROWING: Family =
-    Family { key: "ApiId", prefix: "Any", attribute: "#[non_exhaustive]\n", scope: "this release" };
-
-/// Whether release 0.2.0 had the API.
-fn is_frozen(api: &Api) -> bool {
-    matches!(api.key, 0..=92 | 20_000..=20_002)
-}
-
-fn print_keys(out: &mut String, apis: &[&Api], family: &Family) {
-    let Family { key, attribute, scope, .. } = family;
+fn print_keys(out: &mut String, apis: &[Api]) {
     let _ = writeln!(
         out,
-        "\n/// The key of an API of {scope}.\n#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]\n#[repr(i16)]\n{attribute}pub enum {key} {{"
+        "\n/// The key of an API.\n#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]\n#[repr(i16)]\npub enum ApiKey {{"
     );
     for api in apis {
         let _ = writeln!(out, "    /// {}, key {}.\n    {} = {},", api.name, api.key, api.name, api.key);
     }
-    // The length of an array is part of its type, so a list that grows is a slice.
-    let (list, by) = if attribute.is_empty() {
-        (format!("[{key}; {}]", apis.len()), "")
-    } else {
-        (format!("&[{key}]"), "&")
-    };
     let _ = writeln!(
         out,
-        "}}\n\nimpl {key} {{\n    /// Every API of {scope}, in the order of keys.\n    pub const ALL: {list} = {by}["
+        "}}\n\nimpl ApiKey {{\n    /// Every API, in the order of keys.\n    pub const ALL: [ApiKey; {}] = [",
+        apis.len()
     );
     for api in apis {
-        let _ = writeln!(out, "        {key}::{},", api.name);
+        let _ = writeln!(out, "        ApiKey::{},", api.name);
     }
     let _ = writeln!(out, "    ];\n}}");
-}
-
-fn print_conversions(out: &mut String, frozen: &[&Api]) {
-    let _ = writeln!(
-        out,
-        "\nimpl From<ApiKey> for ApiId {{\n    fn from(key: ApiKey) -> ApiId {{\n        key.id()\n    }}\n}}\n\n\
-         impl ApiKey {{\n    /// What the schema says of the API.\n    pub const fn spec(self) -> ApiSpec {{\n        self.id().spec()\n    }}\n\n    \
-         /// The same API in the enum that also has those of later releases.\n    #[inline]\n    pub const fn id(self) -> ApiId {{\n        match self {{"
-    );
-    for api in frozen {
-        let _ = writeln!(out, "            ApiKey::{0} => ApiId::{0},", api.name);
-    }
-    let _ = writeln!(
-        out,
-        "        }}\n    }}\n}}\n\nimpl ApiId {{\n    /// The same API as an [`ApiKey`], unless it is newer than that enum.\n    #[inline]\n    \
-         pub const fn key(self) -> Option<ApiKey> {{\n        Some(match self {{"
-    );
-    for api in frozen {
-        let _ = writeln!(out, "            ApiId::{0} => ApiKey::{0},", api.name);
-    }
-    let _ = writeln!(out, "            _ => return None,\n        }})\n    }}\n}}");
 }
 
 fn print_specs(out: &mut String, apis: &[Api]) {
     let _ = writeln!(
         out,
-        "\nimpl ApiId {{\n    /// What the schema says of the API.\n    pub const fn spec(self) -> ApiSpec {{\n        match self {{"
+        "\nimpl ApiKey {{\n    /// What the schema says of the API.\n    pub const fn spec(self) -> ApiSpec {{\n        match self {{"
     );
     for api in apis {
         let flexible = api.flexible.map_or("None".into(), |v| format!("Some({v})"));
         let on = |kind: &str| api.listeners.iter().any(|l| l == kind);
         let _ = writeln!(
             out,
-            "            ApiId::{} => ApiSpec {{ name: {:?}, versions: ({}, {}), flexible: {flexible}, on_broker: {}, on_controller: {} }},",
+            "            ApiKey::{} => ApiSpec {{ name: {:?}, versions: ({}, {}), flexible: {flexible}, on_broker: {}, on_controller: {} }},",
             api.name,
             api.name,
             api.versions.0,
@@ -470,28 +418,27 @@ fn print_specs(out: &mut String, apis: &[Api]) {
     );
 }
 
-fn print_enum(out: &mut String, apis: &[&Api], family: &Family, part: &str) {
-    let Family { key, prefix, attribute, scope } = family;
+fn print_enum(out: &mut String, apis: &[Api], part: &str) {
     let lower = part.to_lowercase();
     let _ = writeln!(
         out,
-        "\n/// Any {lower} of {scope}.\n#[derive(Clone, Debug, PartialEq)]\n#[allow(clippy::large_enum_variant)]\n{attribute}pub enum {prefix}{part} {{"
+        "\n/// Any {lower}.\n#[derive(Clone, Debug, PartialEq)]\n#[allow(clippy::large_enum_variant)]\npub enum {part} {{"
     );
     for api in apis {
         let _ = writeln!(out, "    /// {}.\n    {}({}::{}{part}),", api.name, api.name, api.module, api.name);
     }
     let _ = writeln!(
         out,
-        "}}\n\nimpl {prefix}{part} {{\n    /// Reads the body of a {lower}.\n    ///\n    /// # Errors\n    /// The bytes are no {lower} of that API and version."
+        "}}\n\nimpl {part} {{\n    /// Reads the body of a {lower}.\n    ///\n    /// # Errors\n    /// The bytes are no {lower} of that API and version."
     );
     let _ = writeln!(
         out,
-        "    pub fn decode(key: {key}, version: i16, r: &mut Reader) -> Result<Self, DecodeError> {{\n        Ok(match key {{"
+        "    pub fn decode(key: ApiKey, version: i16, r: &mut Reader) -> Result<Self, DecodeError> {{\n        Ok(match key {{"
     );
     for api in apis {
         let _ = writeln!(
             out,
-            "            {key}::{} => Self::{}(Message::decode(r, version)?),",
+            "            ApiKey::{} => Self::{}(Message::decode(r, version)?),",
             api.name, api.name
         );
     }
@@ -504,19 +451,19 @@ fn print_enum(out: &mut String, apis: &[&Api], family: &Family, part: &str) {
     }
     let _ = writeln!(
         out,
-        "        }}\n    }}\n\n    /// The API it belongs to.\n    pub fn key(&self) -> {key} {{\n        match self {{"
+        "        }}\n    }}\n\n    /// The API it belongs to.\n    pub fn key(&self) -> ApiKey {{\n        match self {{"
     );
     for api in apis {
-        let _ = writeln!(out, "            Self::{}(_) => {key}::{},", api.name, api.name);
+        let _ = writeln!(out, "            Self::{}(_) => ApiKey::{},", api.name, api.name);
     }
     let _ = writeln!(
         out,
-        "        }}\n    }}\n\n    /// Draws a {lower} of that API and version.\n    #[inline]\n    pub fn sample(key: {key}, version: i16, s: &mut dyn Sampler) -> Self {{\n        match key {{"
+        "        }}\n    }}\n\n    /// Draws a {lower} of that API and version.\n    #[inline]\n    pub fn sample(key: ApiKey, version: i16, s: &mut dyn Sampler) -> Self {{\n        match key {{"
     );
     for api in apis {
         let _ = writeln!(
             out,
-            "            {key}::{} => Self::{}(Message::sample(s, version)),",
+            "            ApiKey::{} => Self::{}(Message::sample(s, version)),",
             api.name, api.name
         );
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_client::{
     Client, ClientConfig, TokioEnv,
     messages::{
-        ApiId,
+        ApiKey,
         generated::api_versions::{ApiVersionsRequest, ApiVersionsResponse},
     },
 };
@@ -198,7 +198,7 @@ fn apis() {
             ApiVersionsRequest { client_software_name: "manual".into(), client_software_version: "1".into() };
         let response: ApiVersionsResponse = TokioEnv::run(1, async |env| {
             Client::new(env, ClientConfig::new(&format!("127.0.0.1:{at}")))
-                .call(ApiId::ApiVersions, &request)
+                .call(ApiKey::ApiVersions, &request)
                 .await
                 .unwrap()
         });
@@ -211,7 +211,7 @@ fn apis() {
          advertised but\nrefused. See also the [differences from Kafka](differences.md).\n\n| key | API | broker | controller |\n|---:|---|---|---|\n",
     );
     let mut missing = Vec::new();
-    for &key in ApiId::ALL {
+    for key in ApiKey::ALL {
         match rows.get(&(key as i16)) {
             Some([broker, controller]) => {
                 page += &format!("| {} | {} | {broker} | {controller} |\n", key as i16, key.spec().name)

@@ -12,7 +12,7 @@ use ottla_core::{
 };
 use ottla_net::{
     messages::{
-        ApiId,
+        ApiKey,
         generated::{
             alter_configs::{
                 self, AlterConfigsRequest, AlterConfigsResponse,
@@ -183,7 +183,7 @@ fn subject<'a>(kind: i8, name: &'a Str, broker: &'a BrokerConfig) -> Result<Subj
 
 /// Whether a request changes loggers alone: the broker that was asked does that itself.
 pub(in crate::handlers) fn is_about_loggers(request: &Request) -> bool {
-    request.key == ApiId::IncrementalAlterConfigs
+    request.key == ApiKey::IncrementalAlterConfigs
         && request.unguarded::<IncrementalAlterConfigsRequest>().is_ok_and(|request| {
             let resources = &request.resources;
             !resources.is_empty() && resources.iter().all(|resource| resource.resource_type == LOGGER)

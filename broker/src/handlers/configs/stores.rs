@@ -7,7 +7,7 @@ use ottla_core::{
     acl::Operation, collect::CollectTree, config::is_listener_store, env::Env, errors::ErrorCode,
 };
 use ottla_net::messages::{
-    ApiId,
+    ApiKey,
     generated::{
         alter_configs::AlterConfigsRequest, incremental_alter_configs::IncrementalAlterConfigsRequest,
     },
@@ -32,7 +32,7 @@ struct Asked {
 /// A request that cannot be decoded is left to its handler.
 fn asked(request: &Request) -> Option<Vec<Asked>> {
     let owned = |value: Option<&str>| value.map(str::to_owned);
-    if request.key == ApiId::AlterConfigs {
+    if request.key == ApiKey::AlterConfigs {
         let AlterConfigsRequest { resources, validate_only } = request.unguarded().ok()?;
         let all =
             resources.iter().filter(|resource| resource.resource_type == BROKER).map(|resource| Asked {

@@ -347,10 +347,9 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         let (stream, origin, signal) = (&self.stream, &self.origin, &self.signal);
         let asked = peek(&frame).and_then(|(key, _, correlation_id)| Some((Api::of(key)?, correlation_id)));
         let waits = asked.is_some_and(|(api, _)| api.only_waits);
-        // `Timed` has an `ApiKey`, so the phases of newer APIs are not sampled.
-        let is_timed = asked.and_then(|(api, id)| Some((api.key.key()?, id))).is_some_and(|(key, id)| {
+        let is_timed = asked.is_some_and(|(api, id)| {
             self.watch.begin(
-                key,
+                api.key,
                 id,
                 origin.meters.throttle_ms(QuotaKind::Request, 0.0, || broker.env.now()),
                 broker.env.now(),

@@ -7,7 +7,7 @@ use ottla_core::{
     env::{Env, Stream, until},
     quota::QuotaKind,
 };
-use ottla_net::{header::client_id, messages::ApiId};
+use ottla_net::{header::client_id, messages::ApiKey};
 
 use super::Connection;
 use crate::{
@@ -31,7 +31,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
     fn caller<'a>(&'a self, frame: &'a [u8]) -> Caller<'a> {
         Caller {
             client_id: str::from_utf8(client_id(frame)).unwrap_or_default(),
-            ..Caller::new(&self.broker, &self.origin, ApiId::Fetch)
+            ..Caller::new(&self.broker, &self.origin, ApiKey::Fetch)
         }
     }
 
@@ -61,7 +61,7 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
     /// The debt that the connection's first Produce, Fetch or ShareFetch request has to wait out. Otherwise a client could
     /// escape its quota by reconnecting.
     pub(super) fn inherited_delay(&mut self, key: i16) -> Option<Duration> {
-        let key = if key == ApiId::ShareFetch as i16 { ApiId::Fetch as i16 } else { key };
+        let key = if key == ApiKey::ShareFetch as i16 { ApiKey::Fetch as i16 } else { key };
         let kind = self.unchecked_quotas.get_mut(key as usize)?.take()?;
         Some(self.origin.meters.charge(kind, 0.0, || self.broker.env.now())).filter(|delay| !delay.is_zero())
     }

@@ -12,7 +12,7 @@ use std::{future::pending, sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures_util::future::join;
 use ottla_base::{env::until, errors::ErrorCode, limits::REQUEST_SIZE_MAX_BYTES};
-use ottla_net::messages::{ApiId, generated::fetch::FetchResponse};
+use ottla_net::messages::{ApiKey, generated::fetch::FetchResponse};
 use tokio::{
     io::AsyncWriteExt,
     net::{
@@ -114,7 +114,7 @@ async fn send_requests(
 
 /// Finds out which partitions a fetch is about. If that cannot be known, returns a response that asks for a full fetch.
 fn follow_session(session: &mut FetchSession, request: &mut Request) -> Option<Bytes> {
-    if request.api != ApiId::Fetch {
+    if request.api != ApiKey::Fetch {
         return None;
     }
     let Some(fetched) = session.advance(&request.body()?) else {

@@ -55,7 +55,7 @@ pub(super) fn is_supported(api: ApiKey) -> bool {
 
 /// The frame of a response that fails `request`; `None` if the request is malformed, or its response has no place for the error.
 pub(super) fn response(request: &Request, code: ErrorCode, brokers: &Brokers) -> Option<Bytes> {
-    builder(request.api.key()?)?(request, &Failure { code: code.code(), brokers })
+    builder(request.api)?(request, &Failure { code: code.code(), brokers })
 }
 
 fn builder(api: ApiKey) -> Option<Build> {

@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 use ottla_base::types::Uuid;
 use ottla_net::{
     header::{self, RequestHeader, encode_response_header, is_flexible},
-    messages::{ApiId, generated as m},
+    messages::{ApiKey, generated as m},
     wire::{Message, Reader, Str, Writer},
 };
 
@@ -31,7 +31,7 @@ impl Topic {
 pub(super) struct Request {
     /// The node that it was sent to.
     pub(super) node: i32,
-    pub(super) api: ApiId,
+    pub(super) api: ApiKey,
     pub(super) version: i16,
     correlation_id: i32,
     /// With the length prefix.
@@ -44,7 +44,7 @@ impl Request {
     /// `None` if the frame has no header, or no API has its key.
     pub(super) fn new(node: i32, frame: Bytes) -> Option<Request> {
         let (key, version, correlation_id) = header::peek(&frame[PREFIX_BYTES..])?;
-        Some(Request { node, api: header::api_id(key)?, version, correlation_id, frame, fetched: Vec::new() })
+        Some(Request { node, api: header::api(key)?, version, correlation_id, frame, fetched: Vec::new() })
     }
 
     pub(super) fn client_id(&self) -> &[u8] {
@@ -68,7 +68,7 @@ impl Request {
 
     /// Whether the client waits for a response, as it does unless it produces with `acks=0`.
     pub(super) fn has_response(&self) -> bool {
-        self.api != ApiId::Produce || self.acks() != Some(0)
+        self.api != ApiKey::Produce || self.acks() != Some(0)
     }
 
     fn acks(&self) -> Option<i16> {
@@ -103,20 +103,20 @@ impl Request {
 
     fn write_errors(&self, frame: &Bytes) -> Option<Vec<i16>> {
         Some(match self.api {
-            ApiId::Produce => {
+            ApiKey::Produce => {
                 let topics = self.decode_response::<m::produce::ProduceResponse>(frame)?.responses;
                 topics.iter().flat_map(|t| &t.partition_responses).map(|p| p.error_code).collect()
             }
-            ApiId::OffsetCommit => {
+            ApiKey::OffsetCommit => {
                 let topics = self.decode_response::<m::offset_commit::OffsetCommitResponse>(frame)?.topics;
                 topics.iter().flat_map(|t| &t.partitions).map(|p| p.error_code).collect()
             }
-            ApiId::TxnOffsetCommit => {
+            ApiKey::TxnOffsetCommit => {
                 let topics =
                     self.decode_response::<m::txn_offset_commit::TxnOffsetCommitResponse>(frame)?.topics;
                 topics.iter().flat_map(|t| &t.partitions).map(|p| p.error_code).collect()
             }
-            ApiId::EndTxn => vec![self.decode_response::<m::end_txn::EndTxnResponse>(frame)?.error_code],
+            ApiKey::EndTxn => vec![self.decode_response::<m::end_txn::EndTxnResponse>(frame)?.error_code],
             _ => return None,
         })
     }

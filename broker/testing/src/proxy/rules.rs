@@ -11,7 +11,7 @@ use std::{
 
 use bytes::Bytes;
 use ottla_base::errors::ErrorCode;
-use ottla_net::messages::{ApiId, ApiKey, generated as m};
+use ottla_net::messages::{ApiKey, generated as m};
 use parking_lot::Mutex;
 use tokio::{
     sync::oneshot,
@@ -161,7 +161,7 @@ enum Action {
 
 impl Selector {
     fn matches(&self, request: &Request, names: &TopicNames) -> bool {
-        self.api.id() == request.api
+        self.api == request.api
             && self.client_id.as_ref().is_none_or(|id| id.as_bytes() == request.client_id())
             && self.topic.as_ref().is_none_or(|name| names.is_among(name, &topics::of(request)))
     }
@@ -178,7 +178,10 @@ impl Entry {
     /// wait at the node for other clients.
     fn orders(&self, request: &Request, names: &TopicNames) -> bool {
         matches!(self.action, Action::Watch(_, Some(_)))
-            && !matches!(request.api, ApiId::Fetch | ApiId::ShareFetch | ApiId::JoinGroup | ApiId::SyncGroup)
+            && !matches!(
+                request.api,
+                ApiKey::Fetch | ApiKey::ShareFetch | ApiKey::JoinGroup | ApiKey::SyncGroup
+            )
             && self.selector.matches(request, names)
     }
 
@@ -199,7 +202,7 @@ impl Entry {
     /// Whether this rule has a count, and `response` is that of a fetch without records of its topic. An idle consumer gets such
     /// responses all the time, and they must not use the rule up.
     fn skips(&self, request: &Request, response: &Bytes, names: &TopicNames) -> bool {
-        if request.api != ApiId::Fetch || self.count_max.is_none() {
+        if request.api != ApiKey::Fetch || self.count_max.is_none() {
             return false;
         }
         let topics = topics::with_records(request, response);
@@ -262,7 +265,7 @@ impl Rules {
     pub(super) fn learn(&self, request: &Request, frame: &Bytes) {
         let learn = |name: Option<&str>, id| self.0.lock().names.learn(name.unwrap_or_default(), id);
         match request.api {
-            ApiId::Metadata => {
+            ApiKey::Metadata => {
                 let response: m::metadata::MetadataResponse =
                     request.decode_response(frame).unwrap_or_default();
                 response.topics.iter().for_each(|topic| learn(topic.name.as_deref(), topic.topic_id));
@@ -270,12 +273,12 @@ impl Rules {
                     self.0.lock().brokers.cluster_id.get_or_insert_with(|| id.to_string().into());
                 }
             }
-            ApiId::DescribeTopicPartitions => {
+            ApiKey::DescribeTopicPartitions => {
                 let response: m::describe_topic_partitions::DescribeTopicPartitionsResponse =
                     request.decode_response(frame).unwrap_or_default();
                 response.topics.iter().for_each(|topic| learn(topic.name.as_deref(), topic.topic_id));
             }
-            ApiId::CreateTopics => {
+            ApiKey::CreateTopics => {
                 let response: m::create_topics::CreateTopicsResponse =
                     request.decode_response(frame).unwrap_or_default();
                 response.topics.iter().for_each(|topic| learn(Some(&*topic.name), topic.topic_id));
@@ -389,7 +392,7 @@ impl Rules {
         self.judge(request, Some(response), |effect, brokers| match effect {
             Effect::LoseResponse => (!request.is_rejected_by(response)).then_some(Verdict::Lose),
             // A consumer nearly always has a fetch waiting at the node. It changes nothing there, so it can still be failed.
-            Effect::Fail(code) if request.api == ApiId::Fetch => {
+            Effect::Fail(code) if request.api == ApiKey::Fetch => {
                 failure::response(request, code, brokers).map(Verdict::Respond)
             }
             Effect::Fail(_) | Effect::LoseRequest | Effect::Delay(_) => None,

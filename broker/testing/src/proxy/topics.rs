@@ -38,7 +38,7 @@ pub(super) fn are_named_by(api: ApiKey) -> bool {
 }
 
 pub(super) fn of(request: &Request) -> Vec<Topic> {
-    request.api.key().and_then(finder).and_then(|find| find(request)).unwrap_or_default()
+    finder(request.api).and_then(|find| find(request)).unwrap_or_default()
 }
 
 /// The topics for which the response to a fetch has records.

@@ -14,7 +14,7 @@ use ottla_base::{
 };
 use ottla_net::{
     messages::{
-        ApiId,
+        ApiKey,
         generated::{
             sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse},
             sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},
@@ -109,9 +109,9 @@ impl<E: Env> Line<E> {
 
     async fn handshake(&self, stream: &StreamOf<E>, mechanism: Mechanism) -> Result<(), ClientError> {
         const NO_SASL: &str = "the listener does not use SASL: check the port and security.protocol";
-        self.version(ApiId::SaslAuthenticate).map_err(|_| self.refused(NO_SASL))?;
+        self.version(ApiKey::SaslAuthenticate).map_err(|_| self.refused(NO_SASL))?;
         let request = SaslHandshakeRequest { mechanism: mechanism.name().into() };
-        let response: SaslHandshakeResponse = self.exchange(stream, ApiId::SaslHandshake, &request).await?;
+        let response: SaslHandshakeResponse = self.exchange(stream, ApiKey::SaslHandshake, &request).await?;
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => Ok(()),
             code @ ErrorCode::UnsupportedSaslMechanism => {
@@ -133,7 +133,7 @@ impl<E: Env> Line<E> {
     ) -> Result<SaslAuthenticateResponse, ClientError> {
         let request = SaslAuthenticateRequest { auth_bytes: Bytes::copy_from_slice(message) };
         let response: SaslAuthenticateResponse =
-            self.exchange(stream, ApiId::SaslAuthenticate, &request).await?;
+            self.exchange(stream, ApiKey::SaslAuthenticate, &request).await?;
         if response.error_code == 0 {
             Ok(response)
         } else {
@@ -144,7 +144,7 @@ impl<E: Env> Line<E> {
     async fn exchange<A: Message>(
         &self,
         stream: &StreamOf<E>,
-        key: ApiId,
+        key: ApiKey,
         request: Request<'_>,
     ) -> Result<A, ClientError> {
         let (version, (sender, response), mut frame) =

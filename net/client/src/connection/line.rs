@@ -17,7 +17,7 @@ use ottla_base::{
     limits::{ANSWER_SIZE_MAX_BYTES, RECEIVE_LOW_WATER_MAX_MS},
     types::Mono,
 };
-use ottla_net::{frame::BadLength, messages::ApiId, receive::ReceiveBuffer};
+use ottla_net::{frame::BadLength, messages::ApiKey, receive::ReceiveBuffer};
 use ottla_security::tls::Transport;
 use tokio::sync::{Notify, oneshot};
 
@@ -141,19 +141,10 @@ impl<E: Env> Line<E> {
         self.state.lock().expect(crate::NO_PANIC)
     }
 
-    pub(super) fn version(&self, key: ApiId) -> Result<i16, ClientError> {
+    pub(super) fn version(&self, key: ApiKey) -> Result<i16, ClientError> {
         let ours = key.spec().versions;
         let theirs = self.versions.lock().expect(crate::NO_PANIC).get(&(key as i16)).copied();
-        let unsupported = || match key.key() {
-            Some(key) => ClientError::Unsupported(key),
-            None => ClientError::Broker(
-                ErrorCode::UnsupportedVersion,
-                format!(
-                    "the broker does not support {}: it is not Ottla, or an earlier release",
-                    key.spec().name
-                ),
-            ),
-        };
+        let unsupported = || ClientError::Unsupported(key);
         let (min, max) = theirs.ok_or_else(unsupported)?;
         let version = max.min(ours.1);
         if version < min || version < ours.0 { Err(unsupported()) } else { Ok(version) }

@@ -31,7 +31,7 @@ use ottla_base::{
 use ottla_net::{
     header::{RequestHeader, is_flexible},
     messages::{
-        ApiId, ApiKey,
+        ApiKey,
         generated::api_versions::{ApiVersionsRequest, ApiVersionsResponse},
     },
     wire::{Message, Str, Writer},
@@ -272,8 +272,8 @@ impl<E: Env> Connection<E> {
     ///
     /// # Errors
     /// The client and the broker have no version in common.
-    pub fn version(&self, key: impl Into<ApiId>) -> Result<i16, ClientError> {
-        self.0.version(key.into())
+    pub fn version(&self, key: ApiKey) -> Result<i16, ClientError> {
+        self.0.version(key)
     }
 
     /// The level of a feature of the cluster; 0 if it has none.
@@ -299,12 +299,7 @@ impl<E: Env> Connection<E> {
     ///
     /// # Errors
     /// There is no common version, or no response arrives.
-    pub async fn call<Q: Message, A: Message>(
-        &self,
-        key: impl Into<ApiId>,
-        request: &Q,
-    ) -> Result<A, ClientError> {
-        let key: ApiId = key.into();
+    pub async fn call<Q: Message, A: Message>(&self, key: ApiKey, request: &Q) -> Result<A, ClientError> {
         self.call_within(key, self.version(key)?, request, self.0.config.request_timeout).await
     }
 
@@ -326,11 +321,10 @@ impl<E: Env> Connection<E> {
     /// No response arrives.
     pub async fn call_version<Q: Message, A: Message>(
         &self,
-        key: impl Into<ApiId>,
+        key: ApiKey,
         version: i16,
         request: &Q,
     ) -> Result<A, ClientError> {
-        let key: ApiId = key.into();
         self.call_within(key, version, request, self.0.config.request_timeout).await
     }
 
@@ -356,12 +350,11 @@ impl<E: Env> Connection<E> {
     /// No response arrives in time.
     pub async fn call_within<Q: Message, A: Message>(
         &self,
-        key: impl Into<ApiId>,
+        key: ApiKey,
         version: i16,
         request: &Q,
         within: Duration,
     ) -> Result<A, ClientError> {
-        let key: ApiId = key.into();
         let waiting = self.send(key, version, request)?;
         decode(key, version, self.response_within(waiting, within).await?)
     }
@@ -426,12 +419,11 @@ impl<E: Env> Connection<E> {
     /// Either timeout expires, or the connection closes.
     pub async fn call_while_heard<Q: Message, A: Message>(
         &self,
-        (key, version): (impl Into<ApiId>, i16),
+        (key, version): (ApiKey, i16),
         request: &Q,
         silence: Duration,
         within: Duration,
     ) -> Result<A, ClientError> {
-        let key: ApiId = key.into();
         let waiting = self.send(key, version, request)?;
         decode(key, version, self.response_while_heard(waiting, silence, within).await?)
     }
@@ -475,27 +467,27 @@ impl<E: Env> Connection<E> {
     /// The connection is closed.
     pub fn post<Q: Message>(
         &self,
-        key: impl Into<ApiId>,
+        key: ApiKey,
         version: i16,
         request: &Q,
         answered: bool,
     ) -> Result<Option<oneshot::Receiver<Bytes>>, ClientError> {
-        self.enqueue(key.into(), version, request, answered)
+        self.enqueue(key, version, request, answered)
     }
 
     /// Posts a request that gets a response.
     pub(crate) fn send(
         &self,
-        key: impl Into<ApiId>,
+        key: ApiKey,
         version: i16,
         request: &dyn Encode,
     ) -> Result<oneshot::Receiver<Bytes>, ClientError> {
-        Ok(self.enqueue(key.into(), version, request, true)?.expect("a response is expected"))
+        Ok(self.enqueue(key, version, request, true)?.expect("a response is expected"))
     }
 
     fn enqueue(
         &self,
-        key: ApiId,
+        key: ApiKey,
         version: i16,
         request: &dyn Encode,
         answered: bool,
@@ -567,7 +559,7 @@ impl<E: Env> Drop for Connection<E> {
 /// Appends the frame of a request, and returns its length.
 fn encode(
     out: &mut BytesMut,
-    key: ApiId,
+    key: ApiKey,
     version: i16,
     correlation_id: i32,
     client_id: &str,

@@ -18,7 +18,7 @@ use ottla_net::messages::generated::count_queues::{
 };
 use ottla_net::{
     messages::{
-        ApiId, ApiKey,
+        ApiKey,
         generated::{
             alter_share_group_offsets::{
                 AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse,
@@ -337,7 +337,7 @@ async fn describe_at<E: Env>(
     };
     let topics = Some(partitions.chunk_by(|a, b| a.0 == b.0).map(topic).collect());
     let request = DescribeQueuesRequest { group_id: Str::from(group), topics };
-    let response: Result<DescribeQueuesResponse, _> = leader.call(ApiId::DescribeQueues, &request).await;
+    let response: Result<DescribeQueuesResponse, _> = leader.call(ApiKey::DescribeQueues, &request).await;
     let response = response.and_then(|r| check(r.error_code, r.error_message.as_ref()).map(|()| r));
     let missing = response.as_ref().err().cloned().unwrap_or(ClientError::Decode);
     let mut statuses: QueueStatuses =
@@ -356,7 +356,7 @@ async fn describe_at<E: Env>(
     let counted: CountQueuesResponse = if described.is_empty() {
         Default::default()
     } else {
-        leader.call(ApiId::CountQueues, &request).await.unwrap_or_default()
+        leader.call(ApiKey::CountQueues, &request).await.unwrap_or_default()
     };
     for (at, (topic, partition)) in described.into_iter().enumerate() {
         let totals = counted.partitions.get(at).and_then(QueueTotals::of);

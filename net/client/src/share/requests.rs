@@ -6,7 +6,6 @@ use std::{
 };
 
 use ottla_base::{collect::CollectTree, env::Env};
-use ottla_net::messages::ApiId;
 use ottla_net::messages::{
     ApiKey,
     generated::{
@@ -83,7 +82,7 @@ impl<E: Env> Channel<E> {
             );
             return Err(ClientError::Misuse(why));
         }
-        let takes_back = version >= RENEWS && connection.connection().version(ApiId::CountQueues).is_ok();
+        let takes_back = version >= RENEWS && connection.connection().version(ApiKey::CountQueues).is_ok();
         Ok(Channel { connection, takes_back, version, epoch: OPEN, partitions: BTreeSet::new() })
     }
 

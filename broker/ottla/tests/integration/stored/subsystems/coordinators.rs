@@ -5,7 +5,7 @@ use std::time::Duration;
 use ottla_client::{
     ClientError, TokioEnv, check,
     messages::{
-        ApiId,
+        ApiKey,
         generated::streams_group_heartbeat::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse},
     },
 };
@@ -67,7 +67,7 @@ fn a_member_of_a_streams_group_goes_on_with_its_task() {
             let client = site.client(env);
             let heartbeat = || async {
                 let response: StreamsGroupHeartbeatResponse =
-                    client.call(ApiId::StreamsGroupHeartbeat, &request).await?;
+                    client.call(ApiKey::StreamsGroupHeartbeat, &request).await?;
                 check(response.error_code, response.error_message.as_ref())?;
                 Ok::<_, ClientError>(response)
             };
