@@ -34,7 +34,7 @@ fn main() {
         "../sim",
         "../broker/src",
         "../broker/connect/src",
-        "../broker/harness/src",
+        "harness/src",
         "../broker/mirror/src",
         "../broker/registry/src",
         "../Cargo.lock",

@@ -1,6 +1,6 @@
 """The ports of 127.0.0.1 on which each script may listen, so that scripts can run at the same time.
 
-They avoid those of the Rust tests (14000 to 15999 and 24000 to 31999, see broker/harness/src/ports.rs). They are also below
+They avoid those of the Rust tests (14000 to 15999 and 24000 to 31999, see chaos/harness/src/ports.rs). They are also below
 the kernel's ephemeral range, which starts at 32768, so that no outgoing connection takes the port of a killed broker."""
 
 from __future__ import annotations
