@@ -5,7 +5,6 @@ pub mod config;
 pub mod controller;
 mod fields;
 pub mod framed;
-pub mod gather;
 pub mod group;
 pub mod health;
 pub mod link;

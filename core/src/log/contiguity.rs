@@ -300,12 +300,6 @@ impl<D: Disk> Log<D> {
     pub fn after_first_segment(&self, offset: Offset) -> Option<Offset> {
         self.segments.get(1).map(|second| second.base).filter(|second| offset < *second)
     }
-
-    #[doc(hidden)]
-    #[deprecated = "renamed to `after_first_segment`"]
-    pub fn behind_first_segment(&self, offset: Offset) -> Option<Offset> {
-        self.after_first_segment(offset)
-    }
 }
 
 #[cfg(test)]

@@ -352,12 +352,6 @@ impl<D: Disk> Log<D> {
         Ok(if next < limit { next } else { from })
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `skip_empty_batches`"]
-    pub fn behind_empty(&self, from: Offset, limit: Offset) -> io::Result<Offset> {
-        self.skip_empty_batches(from, limit)
-    }
-
     /// Returns the aborted transactions that overlap `slice`, which was read at offset `from`.
     ///
     /// # Errors

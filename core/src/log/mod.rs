@@ -420,12 +420,6 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `write_aux_file`"]
-    pub fn write_beside(&mut self, name: &str, contents: Bytes) -> io::Result<()> {
-        self.write_aux_file(name, contents)
-    }
-
     /// Records that this node's leader epoch `epoch` begins at the log end offset.
     pub fn begin_epoch(&mut self, epoch: LeaderEpoch) {
         self.epochs_dirty |= self.epochs.assign(epoch, self.log_end);
@@ -552,21 +546,9 @@ impl<D: Disk> Log<D> {
         self.retries_when_full = true;
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `retry_when_full`"]
-    pub fn await_room(&mut self) {
-        self.retry_when_full()
-    }
-
     /// Whether a write has run out of space and is waiting for [`Log::retry_write`].
     pub fn is_out_of_space(&self) -> bool {
         self.writes.front().is_some_and(|write| write.ticket.is_none())
-    }
-
-    #[doc(hidden)]
-    #[deprecated = "renamed to `is_out_of_space`"]
-    pub fn lacks_room(&self) -> bool {
-        self.is_out_of_space()
     }
 
     /// Retries the write that ran out of space. Later writes are unaffected.
@@ -583,12 +565,6 @@ impl<D: Disk> Log<D> {
         self.durability.write_retried();
         write.ticket = Some(self.disk.submit(&segment.file(&self.disk)?, *at, &mut bytes.clone()));
         Ok(())
-    }
-
-    #[doc(hidden)]
-    #[deprecated = "renamed to `retry_write`"]
-    pub fn write_again(&mut self) -> io::Result<()> {
-        self.retry_write()
     }
 
     /// Completes writes in submission order. Returns `Ready` once none is in flight.

@@ -255,18 +255,6 @@ impl ProducerState {
         judged
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `check_marker`"]
-    pub fn judge_marker(
-        &self,
-        id: ProducerId,
-        epoch: i16,
-        marker: Marker,
-        version: i8,
-    ) -> Result<bool, ErrorCode> {
-        self.check_marker(id, epoch, marker, version)
-    }
-
     /// Checks a batch's producer epoch and sequence numbers. An unknown producer may start at any sequence number
     /// (KIP-360). As in Kafka, so may a producer whose last batch had no epoch.
     #[inline]

@@ -325,12 +325,6 @@ impl<D: Disk> Log<D> {
         self.load_epochs(None)
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `rebuild_epochs`"]
-    pub fn distrust_epochs(&mut self) -> Result<(), OpenError> {
-        self.rebuild_epochs()
-    }
-
     /// `trusted_from` is the checkpointed start of the local records, or `None` if the epoch file is to be ignored.
     fn load_epochs(&mut self, trusted_from: Option<Offset>) -> Result<(), OpenError> {
         let read = || read_file(&self.disk, &format!("{}/{EPOCHS_FILE}", self.dir));

@@ -58,9 +58,6 @@ pub enum ClockStatus {
     },
 }
 
-#[doc(hidden)]
-pub use ClockStatus as Belief;
-
 /// The maximum number of jumps tracked separately. Beyond it, the oldest are merged.
 const JUMPS_MAX: usize = 100;
 
@@ -347,9 +344,6 @@ pub struct TimestampBounds {
     pub after: Option<Mono>,
 }
 
-#[doc(hidden)]
-pub use TimestampBounds as Stamps;
-
 impl RetentionTime {
     /// Returns the age of `timestamp` in milliseconds, which is negative for a future time. Uses the clock
     /// whose reading is nearest, on the assumption that the timestamp came from that clock.
@@ -408,17 +402,6 @@ impl RetentionTime {
         let is_ahead = stamps.ahead_max_ms.max(DIFFERENCE_MAX_MS) < ahead_ms;
         let is_from_unset_clock = || newest_ms < SET_FROM.0 && written().is_some_and(|at| at < SET_FROM);
         if is_ahead || is_from_unset_clock() { self.known_since_ms(stamps.after) } else { newest_ms }
-    }
-
-    #[doc(hidden)]
-    #[deprecated = "renamed to `plausible_timestamp_ms`"]
-    pub fn believable_ms(
-        self,
-        newest_ms: i64,
-        written: impl Fn() -> Option<Timestamp>,
-        stamps: TimestampBounds,
-    ) -> i64 {
-        self.plausible_timestamp_ms(newest_ms, written, stamps)
     }
 
     /// Returns the time used to expire group offsets and transactional ids. It is the earlier of the wall

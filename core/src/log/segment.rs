@@ -348,12 +348,6 @@ impl<D: Disk> Segment<D> {
         walked.is_ok() && is_old(newest)
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `confirm_expired`"]
-    pub fn is_truly(&self, disk: &D, is_old: impl Fn(i64) -> bool) -> bool {
-        self.confirm_expired(disk, is_old)
-    }
-
     /// Whether the segment is known to have records without a timestamp.
     pub fn is_untimed(&self) -> bool {
         self.has_untimed || self.first_timestamp.is_some_and(|first| first < 0)
@@ -366,12 +360,6 @@ impl<D: Disk> Segment<D> {
         if 0 <= timestamp && self.times.last_key().is_none_or(|last| last < timestamp) {
             self.times.push(entry);
         }
-    }
-
-    #[doc(hidden)]
-    #[deprecated = "renamed to `index_max_timestamp`"]
-    pub fn time_entry_due(&mut self) {
-        self.index_max_timestamp()
     }
 
     /// Finds the first batch whose last offset is at least `offset`. Neither base offsets nor the index have a

@@ -43,9 +43,6 @@ pub enum RejectedBatch {
     Epoch,
 }
 
-#[doc(hidden)]
-pub use RejectedBatch as Unfit;
-
 impl<D: Disk> Log<D> {
     /// Stages a fetched batch for the next [`Log::submit`], keeping its offsets and leader epoch. An epoch
     /// above `fetched_in` is rejected, because it shows that the leader's log changed while the response was

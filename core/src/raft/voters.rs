@@ -118,12 +118,6 @@ impl VoterSet {
         let lacks = |a: &VoterSet, b: &VoterSet| a.iter().map(key).filter(|replica| !b.has(*replica)).count();
         lacks(self, other) + lacks(other, self) <= 1
     }
-
-    #[doc(hidden)]
-    #[deprecated = "renamed to `differs_by_at_most_one`"]
-    pub fn is_next_to(&self, other: &VoterSet) -> bool {
-        self.differs_by_at_most_one(other)
-    }
 }
 
 impl FromIterator<(NodeId, Voter)> for VoterSet {

@@ -129,12 +129,6 @@ impl Leader {
         self.min_in_sync <= self.in_sync.len()
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `has_min_in_sync`"]
-    pub fn has_enough(&self) -> bool {
-        self.has_min_in_sync()
-    }
-
     /// Returns a set of followers of which at least one learns of any newer leader before that leader can
     /// commit.
     ///
@@ -206,12 +200,6 @@ impl Leader {
             follower.is_damaged = true;
         }
         is_known
-    }
-
-    #[doc(hidden)]
-    #[deprecated = "renamed to `may_rebuild`"]
-    pub fn may_begin(&mut self, node: NodeId) -> bool {
-        self.may_rebuild(node)
     }
 
     /// Records that a follower is fetching from the log start. If its replica was corrupt, the rebuild has

@@ -317,12 +317,6 @@ impl<E: Env> Producer<E> {
         placed.chain(state.unplaced.values().map(|unplaced| &unplaced.hindrance)).flatten().next().cloned()
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `last_retriable_error`"]
-    pub fn hindrance(&self) -> Option<ClientError> {
-        self.last_retriable_error()
-    }
-
     /// Waits until every previously buffered record has been acknowledged or has failed.
     ///
     /// # Errors

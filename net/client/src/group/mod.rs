@@ -424,12 +424,6 @@ impl<E: Env> GroupConsumer<E> {
         self.trouble.as_ref()
     }
 
-    #[doc(hidden)]
-    #[deprecated = "renamed to `last_retriable_error`"]
-    pub fn trouble(&self) -> Option<&ClientError> {
-        self.last_retriable_error()
-    }
-
     /// Returns the partitions assigned to this member.
     ///
     /// ```no_run
