@@ -173,20 +173,12 @@ impl<D: Disk> Log<D> {
         (offset < self.active_base()).then(|| self.segments[self.segment_of(offset)].end)
     }
 
-    /// Returns the range from the batch that contains `from` to the end of its segment, if that is closed and
-    /// durable, and ends at or below `limit`. `from` must not be below the local start.
+    /// Returns the range from the batch that contains the start of `offsets` to the end of its segment, if that is closed
+    /// and durable, and ends at or below `limit`. It stops earlier at the end of `offsets`, which must be a batch boundary.
+    /// The start must not be below the local start.
     ///
     /// # Errors
     /// A disk read fails.
-    pub fn upload_range(&self, from: Offset, limit: Offset) -> io::Result<Option<UploadRange<D>>> {
-        self.upload_part(from..Offset(i64::MAX), limit)
-    }
-
-    /// Like `upload_range`, but also stops at the end of `offsets`, which must be a batch boundary.
-    ///
-    /// # Errors
-    /// A disk read fails.
-    #[doc(hidden)]
     pub fn upload_part(
         &self,
         offsets: std::ops::Range<Offset>,

@@ -339,8 +339,9 @@ fn a_crash_at_any_step_of_a_restart_leaves_the_old_log_or_the_new_one() {
 #[test]
 fn only_closed_durable_and_stable_records_are_uploaded() {
     let mut replica = Replica::filled();
-    let range =
-        |replica: &Replica, from, limit| replica.log.upload_range(Offset(from), Offset(limit)).unwrap();
+    let range = |replica: &Replica, from, limit| {
+        replica.log.upload_part(Offset(from)..Offset(i64::MAX), Offset(limit)).unwrap()
+    };
     assert!(range(&replica, 2, 3).is_none() && range(&replica, 6, 7).is_none());
     assert_eq!(range(&replica, 0, 7).unwrap().aborted, []);
     let mut middle = range(&replica, 3, 7).unwrap();
