@@ -89,10 +89,6 @@ pub struct TokioDisk {
     creations: Arc<Creations>,
 }
 
-// Programs may rely on these. The locks inside lack them, but a caller's panic cannot leave their contents half changed.
-impl std::panic::UnwindSafe for TokioDisk {}
-impl std::panic::RefUnwindSafe for TokioDisk {}
-
 impl TokioDisk {
     /// Opens `dir`, which need not exist: [`Disk::lock`] makes it.
     ///

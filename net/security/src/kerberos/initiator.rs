@@ -36,10 +36,6 @@ pub struct Initiator {
     threads: Arc<Semaphore>,
 }
 
-// A panic leaves the tickets either present or absent.
-impl std::panic::UnwindSafe for Initiator {}
-impl std::panic::RefUnwindSafe for Initiator {}
-
 enum Source {
     /// A keytab file, which is read again for each new ticket.
     File(Identity),

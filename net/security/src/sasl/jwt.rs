@@ -34,9 +34,6 @@ pub struct Validator {
     dropped: Mutex<Vec<String>>,
 }
 
-// Programs may rely on this. The keys are only ever replaced as a whole, so a panic cannot leave them half changed.
-impl std::panic::UnwindSafe for Validator {}
-
 impl Validator {
     /// Reads the `sasl.oauthbearer.*` settings.
     ///
