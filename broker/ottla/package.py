@@ -131,9 +131,7 @@ def deb(program: Path, simulator: Path | None, out: Path) -> Path:
         put(root / "usr/lib/systemd/system/ottla.service", said(program, "generate", "systemd"))
         put(root / "etc/ottla/server.properties", SETTINGS.encode())
         put(root / "usr/share/man/man1/ottla.1", said(program, "generate", "man"))
-        # Version 0.1.0 has man pages only for the first level, and completes no names.
-        is_first = version(program) == "0.1.0"
-        for command in (words for words in commands(program) if len(words) == 1 or not is_first):
+        for command in commands(program):
             put(root / f"usr/share/man/man1/ottla-{'-'.join(command)}.1", said(program, "generate", "man", *command))
         pages = [page for page in (MANUAL.parent / "docs").rglob("*") if page.suffix in (".md", ".png", ".svg")]
         for page in [MANUAL, MANUAL.with_name("CHANGELOG.md"), *pages]:
@@ -144,7 +142,7 @@ def deb(program: Path, simulator: Path | None, out: Path) -> Path:
             "fish": "usr/share/fish/vendor_completions.d/ottla.fish",
         }
         for shell, place in places.items():
-            put(root / place, said(program, "generate", "completions", shell, *([] if is_first else ["--names"])))
+            put(root / place, said(program, "generate", "completions", shell, "--names"))
         put(root / "usr/share/doc/ottla/copyright", (HERE.parents[1] / "LICENSE").read_bytes())
         put(root / "usr/share/doc/ottla/NOTICES", notices(simulator))
         put(root / "DEBIAN/conffiles", b"/etc/ottla/server.properties\n")
@@ -179,11 +177,9 @@ def wheel(program: Path, simulator: Path | None, out: Path) -> Path:
     files = {f"{name}.data/scripts/ottla": (program.read_bytes(), 0o755)}
     if simulator:
         files[f"{name}.data/scripts/{SIMULATOR}"] = (simulator.read_bytes(), 0o755)
-    # The Python package is of no use with an earlier program.
-    if "test" in subcommands(program):
-        for source in sorted([*PYTHON_PACKAGE.glob("*.py"), PYTHON_PACKAGE / "py.typed"]):
-            files[f"ottla/{source.name}"] = (source.read_bytes(), 0o644)
-        files[f"{info}/entry_points.txt"] = (b"[pytest11]\nottla = ottla.pytest_plugin\n", 0o644)
+    for source in sorted([*PYTHON_PACKAGE.glob("*.py"), PYTHON_PACKAGE / "py.typed"]):
+        files[f"ottla/{source.name}"] = (source.read_bytes(), 0o644)
+    files[f"{info}/entry_points.txt"] = (b"[pytest11]\nottla = ottla.pytest_plugin\n", 0o644)
     files |= {
         f"{info}/METADATA": (
             f"Metadata-Version: 2.1\nName: ottla\nVersion: {python_version(program)}\nSummary: {SUMMARY}\n"
@@ -337,8 +333,6 @@ def mistake(program: Path, simulator: Path | None) -> str | None:
         return None
     if not (simulated := build_of(simulator, "chaos")):
         return f"{simulator} is not a built simulator: {BUILD_SIMULATOR}"
-    if "chaos" not in subcommands(program):
-        return f"{program} has no command `chaos` to run the simulator with: leave the simulator out"
     difference = f"the program is {build}, but the simulator is {simulated}"
     if version(simulator) != version(program):
         return f"{difference}: build both from one commit"
@@ -365,7 +359,7 @@ def main() -> int:
     if why := mistake(program, simulator):
         note(why)
         return 2
-    if not simulator and "chaos" in subcommands(program):
+    if not simulator:
         note(f"this {kind} has no simulator, so `ottla chaos` will not run in it. To add it, {BUILD_SIMULATOR}")
     print(kinds[kind](program, simulator, Path.cwd()))
     return 0
