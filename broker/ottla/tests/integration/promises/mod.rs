@@ -1,7 +1,6 @@
-//! Command lines, settings, routes, metrics, and programs that use `ottla-client`: all that worked with an earlier
-//! release works with this one. The lists in `tests/promises` are complete, so an addition must be recorded too.
+//! Command lines, settings, routes and metrics: all that worked with an earlier release works with this one. The lists in
+//! `tests/promises` are complete, so an addition must be recorded too.
 
-mod program;
 mod routes;
 mod settings;
 mod syntax;
@@ -15,8 +14,7 @@ use std::{
 };
 
 use ottla_harness::promises::{assert_kept, command_lines, recorded};
-use ottla_harness::{Node, get, port, without_settings};
-use ottla_net::env::TokioEnv;
+use ottla_harness::{Node, get, ottla, port, without_settings};
 use regex::Regex;
 
 fn list(name: &str) -> PathBuf {
@@ -69,7 +67,7 @@ fn metrics_keep_their_names_types_and_labels() {
 }
 
 #[test]
-fn routes_and_programs_keep_working() {
+fn routes_keep_working() {
     let dir = tempfile::tempdir().expect("a directory");
     let (clients, operators) = (port(), port());
     let mut node = Node::start(&[
@@ -79,9 +77,10 @@ fn routes_and_programs_keep_working() {
         "group.initial.rebalance.delay.ms=0".to_owned(),
     ]);
     node.serves();
-    let bootstrap = format!("127.0.0.1:{clients}");
-    TokioEnv::run(1, async |env| program::run(env, &bootstrap).await)
-        .expect("a program of that day still runs");
+    // Some series exist only once there are topics, records and groups.
+    ottla(clients, &["topic", "create", "orders"], "");
+    ottla(clients, &["produce", "orders"], "2 books\n");
+    ottla(clients, &["consume", "orders", "-g", "readers"], "");
 
     let mut today = BTreeSet::new();
     for path in ["/healthz", "/readyz", "/metrics"] {

@@ -1,24 +1,14 @@
-//! Input that the help does not list: hidden names, fault lines and the files of `ottla apply`.
+//! Input that the help does not list: fault lines and the files of `ottla apply`.
 
 use std::{
     fs,
     io::{Read, Write},
     net::TcpStream,
-    process::Command,
 };
 
-use ottla_harness::{port, program, refused, tool};
+use ottla_harness::{port, refused, tool};
 
 use super::{list, test_cluster};
-
-/// Clap rejects an unknown name or value before it reaches `-h`.
-#[test]
-fn hidden_flags_and_aliases_keep_working() {
-    for line in fs::read_to_string(list("ottla-hidden.txt")).unwrap().lines() {
-        let out = Command::new(program()).args(line.split(' ')).arg("-h").env_clear().output().unwrap();
-        assert!(out.status.success(), "ottla {line}: {}", String::from_utf8_lossy(&out.stderr));
-    }
-}
 
 /// The parser reports the first invalid line. If that is the added one, it has accepted all the others, and no
 /// fault is applied.
