@@ -38,8 +38,8 @@ use std::{
 use ottla_base::{env::Env, record::Codec};
 use tokio::sync::{Notify, Semaphore};
 
-pub use self::record::{Delivery, DeliveryReport, ProducerRecord, Receipt};
-use self::{failures::Failures, placing::Handed, queues::State, reports::Reports};
+pub use self::record::{Delivery, ProducerRecord, Receipt};
+use self::{failures::Failures, placing::Handed, queues::State};
 use crate::{Client, ClientError, TokioEnv, transactional_id::Identified};
 
 /// Configuration of a [`Producer`]. By default, records are written once, in order, to all in-sync replicas.
@@ -158,21 +158,10 @@ impl<E: Env> fmt::Debug for Producer<E> {
 }
 
 impl<E: Env> Producer<E> {
-    /// Creates a producer, and only logs a warning if the configuration is invalid. Prefer [`Producer::create`].
-    ///
-    /// ```
-    /// # use ottla_client::{Client, producer::{Producer, ProducerConfig}};
-    /// struct Shop {
-    ///     orders: Producer,
-    /// }
-    ///
-    /// // The default configuration is always valid.
-    /// fn open(client: Client) -> Shop {
-    ///     Shop { orders: Producer::new(client, ProducerConfig::default()) }
-    /// }
-    /// ```
-    #[deprecated = "it accepts settings that can lose records: use `create`"]
-    pub fn new(client: Client<E>, config: ProducerConfig) -> Producer<E> {
+    /// Creates a producer without validating the configuration. The simulator uses it for plans that combine idempotence
+    /// with `acks=1`, which [`Producer::create`] refuses.
+    #[doc(hidden)]
+    pub fn unchecked(client: Client<E>, config: ProducerConfig) -> Producer<E> {
         if config.idempotent && config.acks != -1 {
             tracing::warn!(
                 "a producer with acks {} can lose or reorder records even though it is idempotent: use -1",
@@ -221,35 +210,6 @@ impl<E: Env> Producer<E> {
         Err(ClientError::Misuse(why.into()))
     }
 
-    /// Buffers a record, first waiting for the topic's metadata if necessary.
-    ///
-    /// Both this call and the returned report can fail. Prefer [`Producer::post`], which reports all errors in one
-    /// place.
-    ///
-    /// # Errors
-    /// The topic or the partition does not exist, the record is larger than the buffer, or no broker can be reached.
-    ///
-    /// ```no_run
-    /// # use ottla_client::{ClientError, producer::{Producer, ProducerRecord}};
-    /// # async fn view(producer: &Producer) -> Result<(), ClientError> {
-    /// // A missing topic fails here. Delivery failures are logged in the background.
-    /// let report = producer.send(ProducerRecord::new("page-views", "/flights")).await?;
-    /// tokio::spawn(async move {
-    ///     if let Ok(Err(why)) = report.await {
-    ///         eprintln!("a page view is lost: {why}");
-    ///     }
-    /// });
-    /// # Ok(())
-    /// # }
-    /// ```
-    #[deprecated = "its `Ok` does not mean that the record is stored: use `deliver`, or `post` and its receipt"]
-    pub async fn send(&self, record: ProducerRecord) -> Result<DeliveryReport, ClientError> {
-        self.find_place(&record).await?;
-        let (Handed::Placed(report) | Handed::Later(report)) =
-            self.0.0.take(record, Reports::channel).await?;
-        Ok(report)
-    }
-
     /// Buffers a record, waiting only if the buffer is full. The receipt resolves to the record's partition and
     /// offset, or to an error.
     ///
@@ -265,7 +225,7 @@ impl<E: Env> Producer<E> {
     /// # }
     /// ```
     pub async fn post(&self, record: ProducerRecord) -> Receipt {
-        let handed = self.0.0.take(record, Reports::ticket).await;
+        let handed = self.0.0.take(record).await;
         let failures = match &handed {
             Ok(Handed::Placed(_)) => None,
             Ok(Handed::Later(_)) => Some(self.0.0.state().failures.clone()),

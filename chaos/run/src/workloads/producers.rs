@@ -152,8 +152,8 @@ pub(crate) async fn produce<E: Env>(
         buffer_bytes: (20 * to.oversized_bytes).max(1 << 20),
         ..ProducerConfig::default()
     };
-    #[expect(deprecated, reason = "a plan may ask what idempotence is worth without all acknowledgements")]
-    let producer = Producer::new(client, config);
+    // A plan may combine idempotence with `acks=1`.
+    let producer = Producer::unchecked(client, config);
     let mut number = 0usize;
     while !stop.load(Ordering::Relaxed) {
         let is_oversized =

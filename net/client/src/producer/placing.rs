@@ -11,9 +11,9 @@ use ottla_base::{
 use tokio::sync::oneshot;
 
 use super::{
-    DeliveryReport, Inner, ProducerConfig, ProducerRecord,
+    Inner, ProducerConfig, ProducerRecord,
     queues::State,
-    reports::Reports,
+    reports::{Reports, Ticket, Told},
     unplaced::{Taken, Unplaced, Waiting},
 };
 use crate::{ClientError, backoff::end_of_try, outlined::outlined, partitioner::partition_of};
@@ -28,11 +28,11 @@ const TOPIC_WITHIN: Duration = Duration::from_secs(10);
 const UNPLACED_BYTES: usize = 512;
 
 /// The way by which a sender gets a record's result.
-pub(super) enum Handed<R> {
+pub(super) enum Handed {
     /// The record is in a batch.
-    Placed(R),
+    Placed(Ticket),
     /// The record waits for its topic.
-    Later(DeliveryReport),
+    Later(oneshot::Receiver<Told>),
 }
 
 fn headers(record: &ProducerRecord) -> Vec<(&[u8], Option<&[u8]>)> {
@@ -103,12 +103,8 @@ impl State {
 }
 
 impl<E: Env> Inner<E> {
-    /// Takes a record, and waits for nothing but room. `report` makes what tells its sender the result.
-    pub(super) async fn take<R>(
-        self: &Arc<Self>,
-        record: ProducerRecord,
-        report: fn(&mut Reports) -> R,
-    ) -> Result<Handed<R>, ClientError> {
+    /// Buffers a record, waiting only for space in the buffer.
+    pub(super) async fn take(self: &Arc<Self>, record: ProducerRecord) -> Result<Handed, ClientError> {
         let (env, size) = (self.client.env(), size_of(&self.config, &record)?);
         let count = self.known_count(&record);
         let held = if count.is_some() { size } else { (size + UNPLACED_BYTES).min(self.config.buffer_bytes) };
@@ -126,12 +122,12 @@ impl<E: Env> Inner<E> {
         let Some(count) = count.filter(|count| *count <= lowest) else {
             return Ok(Handed::Later(self.keep(state, taken)));
         };
-        let (report, idle) = self.place(&mut state, taken, count, report);
+        let (ticket, idle) = self.place(&mut state, taken, count, Reports::ticket);
         drop(state);
         if idle.is_some() {
             self.start(idle);
         }
-        Ok(Handed::Placed(report))
+        Ok(Handed::Placed(ticket))
     }
 
     /// Waits until the partition of a record is known.
@@ -174,7 +170,7 @@ impl<E: Env> Inner<E> {
     }
 
     /// Keeps a record until a broker has told of its topic.
-    fn keep(self: &Arc<Self>, mut state: MutexGuard<'_, State>, record: Taken) -> DeliveryReport {
+    fn keep(self: &Arc<Self>, mut state: MutexGuard<'_, State>, record: Taken) -> oneshot::Receiver<Told> {
         let (topic, number) = (record.record.topic.clone(), state.next_number());
         let (is_first, (sender, report)) = (!state.unplaced.contains_key(&topic), oneshot::channel());
         let unplaced = state.unplaced.entry(topic.clone());

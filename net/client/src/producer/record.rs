@@ -7,9 +7,8 @@ use std::{
 };
 
 use bytes::Bytes;
-use tokio::sync::oneshot;
 
-use super::{failures::Failures, placing::Handed, reports::Ticket};
+use super::{failures::Failures, placing::Handed};
 use crate::ClientError;
 
 /// A record to send.
@@ -126,15 +125,6 @@ pub struct Delivery {
     pub offset: i64,
 }
 
-/// A future that resolves when a record is acknowledged or fails.
-///
-/// ```
-/// async fn is_stored(report: ottla_client::producer::DeliveryReport) -> bool {
-///     matches!(report.await, Ok(Ok(_)))
-/// }
-/// ```
-pub type DeliveryReport = oneshot::Receiver<Result<Delivery, ClientError>>;
-
 /// A future that resolves when a record is acknowledged or fails. Dropping it does not cancel the send.
 ///
 /// ```no_run
@@ -153,7 +143,7 @@ pub type DeliveryReport = oneshot::Receiver<Result<Delivery, ClientError>>;
 /// ```
 #[must_use = "it says whether the record was stored"]
 pub struct Receipt(
-    pub(super) Result<Handed<Ticket>, ClientError>,
+    pub(super) Result<Handed, ClientError>,
     /// Where a record without a ticket is counted if it fails.
     pub(super) Option<Arc<Failures>>,
 );

@@ -9,7 +9,7 @@ use std::{
 
 use tokio::sync::oneshot;
 
-use super::{Delivery, DeliveryReport, failures::Failures};
+use super::{Delivery, failures::Failures};
 use crate::ClientError;
 
 /// The result of each record, as its sender gets it.
@@ -65,14 +65,7 @@ impl Reports {
         Ticket { outcome: self.outcome.clone(), record: self.count - 1 }
     }
 
-    /// Adds a record whose sender gets a channel.
-    pub(super) fn channel(&mut self) -> DeliveryReport {
-        let (sender, report) = oneshot::channel();
-        self.attach(sender);
-        report
-    }
-
-    /// Adds a record whose sender has a channel already.
+    /// Adds a record whose sender waits on a channel.
     pub(super) fn attach(&mut self, sender: oneshot::Sender<Told>) {
         self.channels.push_back((self.count, sender));
         self.count += 1;
@@ -147,7 +140,9 @@ mod tests {
         };
         let stored = |offset| Ok(Delivery { partition: 0, offset });
         let mut reports = Reports::default();
-        let (first, mut second) = (reports.ticket(), reports.channel());
+        let first = reports.ticket();
+        let (sender, mut second) = oneshot::channel();
+        reports.attach(sender);
         let [third, fourth, fifth] = [(); 3].map(|()| reports.ticket());
         drop(reports.ticket());
         assert_eq!(reports.unheard(6), 1);
