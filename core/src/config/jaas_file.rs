@@ -101,7 +101,7 @@ mod tests {
     fn read(settings: &str, jaas: Option<&str>) -> Read {
         let listeners = "listeners=A://:1,B://:2,C://:3,D://:4\nsasl.enabled.mechanisms=PLAIN\n\
             listener.security.protocol.map=A:SASL_SSL,B:SASL_PLAINTEXT,C:SASL_SSL,D:SSL\n";
-        BrokerConfig::read_with(
+        BrokerConfig::read(
             Some(("f", format!("{listeners}{settings}").as_bytes())),
             [(VARIABLE.to_owned(), "-Djava.security.auth.login.config=jaas".to_owned())],
             &[],

@@ -99,7 +99,8 @@ mod tests {
 
     fn read(flags: &[&str]) -> Read {
         let flags: Vec<String> = flags.iter().map(|flag| (*flag).to_owned()).collect();
-        BrokerConfig::read(Some(("f", SHARED.as_bytes())), [], &flags)
+        let file = Some(("f", SHARED.as_bytes()));
+        BrokerConfig::read(file, [], &flags, &|_| Err(std::io::ErrorKind::Unsupported.into()))
     }
 
     #[test]

@@ -40,17 +40,8 @@ pub struct Read {
 
 impl BrokerConfig {
     /// Reads the settings of a file, given with its name, of the environment and of flags in the form `name=value`.
+    /// References such as `${file:PATH:KEY}`, and the JAAS file that `KAFKA_OPTS` names, are read through `files`.
     pub fn read(
-        file: Option<(&str, &[u8])>,
-        environment: impl IntoIterator<Item = (String, String)>,
-        flags: &[String],
-    ) -> Read {
-        BrokerConfig::read_with(file, environment, flags, &|_| Err(std::io::ErrorKind::Unsupported.into()))
-    }
-
-    /// The same as [`read`](Self::read), where references such as `${file:PATH:KEY}` and the JAAS file that `KAFKA_OPTS`
-    /// names are read through `files`.
-    pub fn read_with(
         file: Option<(&str, &[u8])>,
         environment: impl IntoIterator<Item = (String, String)>,
         flags: &[String],
@@ -295,8 +286,9 @@ mod tests {
     ) -> Result<(BrokerConfig, String), String> {
         let environment = environment.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned()));
         let flags: Vec<String> = flags.iter().map(|flag| (*flag).to_owned()).collect();
+        let file = (!file.is_empty()).then_some(("f", file.as_bytes()));
         let read =
-            BrokerConfig::read((!file.is_empty()).then_some(("f", file.as_bytes())), environment, &flags);
+            BrokerConfig::read(file, environment, &flags, &|_| Err(std::io::ErrorKind::Unsupported.into()));
         if read.mistakes.is_empty() {
             Ok((read.config, read.warnings.join("\n")))
         } else {

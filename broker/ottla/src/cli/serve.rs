@@ -134,7 +134,7 @@ fn settings(arguments: &SettingsArguments, is_check: bool) -> Result<Read, Vec<S
             .map(|_| format!("ottla.scram.initial.users={}", arguments.add_scram.join(";"))),
     );
     let Read { mut config, mut warnings, mut mistakes, origins } =
-        BrokerConfig::read_with(file, environment, &flags, &read_config_file);
+        BrokerConfig::read(file, environment, &flags, &read_config_file);
     let faults = lines.faults().into_iter().map(|fault| format!("{prefix}{fault}"));
     if is_check {
         mistakes.extend(faults)

@@ -73,7 +73,8 @@ fn the_lines_run_in_their_order() {
 #[test]
 fn the_settings_are_accepted() {
     for block in blocks("properties") {
-        let read = BrokerConfig::read(Some(("README.md", block.as_bytes())), [], &[]);
+        let file = Some(("README.md", block.as_bytes()));
+        let read = BrokerConfig::read(file, [], &[], &|_| Err(std::io::ErrorKind::Unsupported.into()));
         assert_eq!((read.mistakes, read.warnings), (Vec::new(), Vec::new()));
     }
 }

@@ -42,7 +42,8 @@ fn start_pod(world: &World, node: i32, may_form: bool) {
         format!("advertised.listeners=PLAINTEXT://{name}:9092,CONTROLLER://{name}:9093"),
         format!("ottla.form.cluster={may_form}"),
     ];
-    let settings = BrokerConfig::read(Some(("shared", SHARED.as_bytes())), [], &flags);
+    let file = Some(("shared", SHARED.as_bytes()));
+    let settings = BrokerConfig::read(file, [], &flags, &|_| Err(std::io::ErrorKind::Unsupported.into()));
     assert!(settings.mistakes.is_empty(), "{:?}", settings.mistakes);
     let env = world.boot(&name);
     world.spawn(&name, serve(env, settings.config));

@@ -62,7 +62,7 @@ pub(super) fn read_config(name: &str, text: &str) -> (BrokerConfig, Vec<String>)
         .filter_map(|(key, value)| Some((key.into_string().ok()?, value.into_string().ok()?)))
         .filter(|(key, _)| !key.starts_with("OTTLA_") && !key.starts_with("KAFKA_"));
     let file = Some((name, text.as_bytes()));
-    let read = BrokerConfig::read_with(file, environment, &[], &ottla_net::env::read_config_file);
+    let read = BrokerConfig::read(file, environment, &[], &ottla_net::env::read_config_file);
     (read.config, read.mistakes)
 }
 
