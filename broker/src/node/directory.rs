@@ -58,6 +58,9 @@ const FOUNDER: &str = "ottla.founder";
 /// The name under which `meta.properties` says that a restored directory has never been started.
 pub(super) const RESTORED: &str = "ottla.restored";
 
+/// Stands in `meta.properties` for the version while a directory is being restored.
+pub(super) const UNFINISHED: &str = "1, unfinished: run ottla restore again";
+
 /// The name under which `meta.properties` says that another directory has the node's metadata.
 pub(super) const SECONDARY: &str = "ottla.secondary";
 
@@ -400,7 +403,7 @@ fn sign_of_kafka<D: Disk>(
         let node = values.get("node.id")?.parse().ok()?;
         Some(meta_properties(cluster.as_ref(), founder_of(values), NodeId(node), id))
     };
-    let is_unfinished = values.get("version").is_some_and(|version| version == super::restore::UNFINISHED);
+    let is_unfinished = values.get("version").is_some_and(|version| version == UNFINISHED);
     let is_ottlas = has_voted || is_unfinished || printed().as_deref() == Some(text);
     Ok((!is_ottlas).then_some("its meta.properties is Kafka's, and it has no Ottla metadata"))
 }

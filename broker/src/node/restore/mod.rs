@@ -55,7 +55,8 @@ use crate::{
         files::{EPOCH_FILE, LOCK_FILE, META_FILE},
     },
     node::directory::{
-        RESTORED, SECONDARY, founder_of, meta_properties, parse_meta, secondary_properties, sign_of_vote,
+        RESTORED, SECONDARY, UNFINISHED, founder_of, meta_properties, parse_meta, secondary_properties,
+        sign_of_vote,
     },
     quorum::{self, METADATA_TOPIC, image::records_of, snapshots},
     storage::{
@@ -65,11 +66,9 @@ use crate::{
     },
 };
 
-/// Stands in `meta.properties` for the version while a directory is being restored.
-pub(super) const UNFINISHED: &str = "1, unfinished: run ottla restore again";
 /// Most partitions that a message names.
 const NAMED_MAX: usize = 5;
-/// Names the new cluster there meanwhile.
+/// Names the new cluster in `meta.properties` while a directory is being restored.
 const UNFINISHED_CLUSTER: &str = "restore.cluster.id";
 
 /// The result of a restore.

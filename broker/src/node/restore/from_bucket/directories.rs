@@ -40,8 +40,8 @@ use crate::{
         files::{LOCK_FILE, META_FILE},
     },
     node::{
-        directory::{RESTORED, founder_of, is_blank, meta_properties, parse_meta},
-        restore::{Source, UNFINISHED, UNFINISHED_CLUSTER, refused, step},
+        directory::{RESTORED, UNFINISHED, founder_of, is_blank, meta_properties, parse_meta},
+        restore::{Source, UNFINISHED_CLUSTER, refused, step},
     },
     storage::{
         original,
