@@ -1,91 +1,18 @@
-//! `ottla topic attach` and `ottla cluster adopt-store`.
+//! `ottla cluster adopt-store`.
 
 use std::io::{Write as _, stdout};
 
-use clap::Args;
-use ottla_admin::store::{self, Attach};
-use ottla_client::{Client, ClientError, Env, ErrorCode};
-use ottla_input::time::parse_argument;
+use ottla_admin::store;
+use ottla_client::{Client, ClientError, ErrorCode};
 use serde_json::json;
 
 use super::{Failure, Output, printable};
 
-#[derive(Args)]
-pub(super) struct AttachArguments {
-    /// The topic's name.
-    name: String,
-    /// A time at which the records still existed: a date such as 2026-12-28T14:30+01:00, or an offset such as -1h (default: all
-    /// that the bucket has).
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
-    at: Option<String>,
-    /// Brings a deleted topic back under this name.
-    #[arg(long = "as", value_name = "NAME")]
-    new_name: Option<String>,
-    /// Only prints what would be attached.
-    #[arg(long)]
-    dry_run: bool,
-}
-
-fn explain(error: ClientError) -> Failure {
+/// Shows a broker's refusal of an operation on the object store without its error code.
+pub(super) fn explain(error: ClientError) -> Failure {
     match error {
         ClientError::Broker(ErrorCode::InvalidRequest, why) => why.into(),
         error => error.into(),
-    }
-}
-
-pub(super) async fn attach(
-    client: &Client,
-    arguments: &AttachArguments,
-    output: Output,
-) -> Result<(), Failure> {
-    let AttachArguments { name, at, new_name, dry_run } = arguments;
-    let at_ms = at
-        .as_deref()
-        .map(|text| parse_argument(text, client.env().wall().0))
-        .transpose()
-        .map_err(|why| format!("--at: {why}"))?;
-    let attach = Attach {
-        topic: name,
-        new_name: new_name.as_deref(),
-        at_ms: at_ms.map(|ms| ms.max(0)),
-        is_dry_run: *dry_run,
-    };
-    let partitions = store::attach(client, &attach).await.map_err(explain)?;
-    let topic = new_name.as_ref().unwrap_or(name);
-    if !dry_run {
-        super::topic::await_brokers(client, topic, |count| count > 0).await;
-    }
-    if output == Output::Json {
-        let rows = partitions.iter().map(|p| json!({ "partition": p.index, "start": p.start_offset, "end": p.end_offset, "problem": p.problem.as_deref() }));
-        writeln!(
-            stdout(),
-            "{}",
-            json!({ "topic": topic, "dry_run": dry_run, "partitions": Vec::from_iter(rows) })
-        )?;
-    } else {
-        let verb = if *dry_run { "would attach" } else { "attached" };
-        for p in &partitions {
-            let what = if p.start_offset < p.end_offset {
-                format!("offsets {} to {}", p.start_offset, p.end_offset - 1)
-            } else {
-                "nothing".into()
-            };
-            let problem = p.problem.as_ref().map_or(String::new(), |why| format!("; {}", printable(why)));
-            writeln!(stdout(), "{topic}-{}: {verb} {what}{problem}", p.index)?;
-        }
-    }
-    if !dry_run && partitions.iter().any(|p| p.start_offset < p.end_offset) {
-        writeln!(
-            std::io::stderr(),
-            "note: a link or a mirror does not go back for these records: check any copy of the topic"
-        )?;
-    }
-    match partitions.iter().filter(|p| p.problem.is_some()).count() {
-        0 if partitions.iter().all(|p| p.start_offset == p.end_offset) && output == Output::Text => {
-            Ok(writeln!(stdout(), "If an earlier topic had this name, attach that one with --as.")?)
-        }
-        0 => Ok(()),
-        count => Err(format!("records may be missing in {count} of {} partitions", partitions.len()).into()),
     }
 }
 

@@ -1,5 +1,6 @@
 //! `ottla topic`.
 
+mod attach;
 mod propagation;
 mod show;
 mod tiers;
@@ -23,7 +24,7 @@ use ottla_core::{
 };
 use ottla_net::env::TokioEnv;
 
-pub(super) use self::propagation::await_brokers;
+use self::propagation::await_brokers;
 use super::{
     Connect, Failure, Output, complete, configuration, consent, missing,
     reassign::{self, Pace},
@@ -101,7 +102,7 @@ enum TopicCommand {
         yes: bool,
     },
     /// Brings a deleted topic, or the deleted records of a tiered one, back from the object store.
-    Attach(super::store::AttachArguments),
+    Attach(attach::AttachArguments),
     /// Lists the topics with their sizes.
     List,
     /// Shows a topic's whole configuration, with the origin of each value.
@@ -264,7 +265,7 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             let what = if output == Output::Text { format!("{name}-{partition}") } else { name };
             done(output, "trimmed", &what)?;
         }
-        TopicCommand::Attach(arguments) => super::store::attach(&client, &arguments, output).await?,
+        TopicCommand::Attach(arguments) => attach::attach(&client, &arguments, output).await?,
         TopicCommand::List => show::list(&client, output).await?,
         TopicCommand::Describe { name } => show::describe(&client, &name, output).await?,
         TopicCommand::Config { name } => {

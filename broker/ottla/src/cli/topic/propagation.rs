@@ -20,7 +20,7 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// Returns once each broker reports a number of partitions that `is_current` accepts. A missing topic has none.
-pub(in crate::cli) async fn await_brokers(
+pub(super) async fn await_brokers(
     client: &Client<TokioEnv>,
     topic: &str,
     is_current: impl Fn(usize) -> bool,
