@@ -28,7 +28,7 @@ mod wire;
 pub use extent::{by_depth, skipped};
 pub use node::{Node, broker};
 pub use ports::{neighbouring_ports, port};
-pub use rounds::{in_turn, median};
+pub use rounds::median;
 pub use server::{Server, Starting, directory};
 pub use tool::{bound_by_permissions, get, ottla, program, refused, run, tool, without_settings};
 pub use watchdog::{Watchdog, wait_for};

@@ -11,17 +11,9 @@ impl Server {
     /// CPU seconds that the process has used, as the scheduler counts them for each thread: its figures in
     /// `stat` are ticks of 10 ms.
     pub fn cpu(&self) -> f64 {
-        self.cpu_of("")
-    }
-
-    /// The same for the threads whose names begin with `name`.
-    pub fn cpu_of(&self, name: &str) -> f64 {
         let tasks = std::fs::read_dir(format!("/proc/{}/task", self.id())).expect("the process lives");
-        let read = |task: &std::fs::DirEntry, file| {
-            std::fs::read_to_string(task.path().join(file)).unwrap_or_default()
-        };
-        let nanoseconds = tasks.flatten().filter(|task| read(task, "comm").starts_with(name)).map(|task| {
-            let line = read(&task, "schedstat");
+        let nanoseconds = tasks.flatten().map(|task| {
+            let line = std::fs::read_to_string(task.path().join("schedstat")).unwrap_or_default();
             line.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).unwrap_or_default()
         });
         nanoseconds.sum::<f64>() / 1e9
