@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{collect::CollectTree, env::ReadFile, properties::decode_text, secret::Secret};
+use crate::{collect::CollectTree, env::ReadFile, secret::Secret, text::decode_text};
 
 /// The environment variable in which Kafka's scripts pass options to the JVM.
 pub const VARIABLE: &str = "KAFKA_OPTS";
@@ -97,7 +97,7 @@ impl File {
         let location = location.trim_start_matches('=');
         let path = location.strip_prefix("file://").or(location.strip_prefix("file:")).unwrap_or(location);
         let read = files(path).map_err(|e| e.to_string()).and_then(|bytes| {
-            let text = Secret::new(decode_text(&bytes));
+            let text = Secret::new(decode_text(&bytes)?);
             let mut rest = text.expose().as_str();
             File::take(&mut rest, &properties).map_err(|why| {
                 let parsed = &text.expose()[..text.expose().len() - rest.len()];

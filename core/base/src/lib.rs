@@ -17,5 +17,6 @@ pub mod record;
 #[doc(hidden)]
 pub mod relay;
 pub mod secret;
+pub mod text;
 pub mod topic_settings;
 pub mod types;

@@ -1,28 +1,7 @@
-//! Java's properties files, as `java.util.Properties` reads them, in any encoding that editors save them in.
+//! Java's properties files, as `java.util.Properties` reads them.
 
 /// The white space of a properties file.
 const BLANK: [char; 3] = [' ', '\t', '\u{c}'];
-
-/// The text of a settings file: UTF-8 or UTF-16, with or without a byte-order mark, else Latin-1.
-pub fn decode_text(bytes: &[u8]) -> String {
-    let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
-        String::from_utf16_lossy(&units)
-    };
-    match bytes {
-        [0xFF, 0xFE, rest @ ..] => wide(rest, u16::from_le_bytes),
-        [0xFE, 0xFF, rest @ ..] => wide(rest, u16::from_be_bytes),
-        // A file begins with an ASCII character: its other byte tells the order.
-        [first, 0, ..] if *first != 0 => wide(bytes, u16::from_le_bytes),
-        [0, second, ..] if *second != 0 => wide(bytes, u16::from_be_bytes),
-        _ => {
-            let bytes = bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(bytes);
-            // Latin-1 has the first 256 characters of Unicode.
-            let latin = |_| bytes.iter().map(|byte| char::from(*byte)).collect();
-            std::str::from_utf8(bytes).map_or_else(latin, str::to_owned)
-        }
-    }
-}
 
 /// Reads names and values in their order. The last of several values for a name counts.
 ///
@@ -145,24 +124,5 @@ mod tests {
         for value in ["mine", "", " a\\b=c:#d\r\n e ", "Zürich 😀\\"] {
             check(&print_property("name", value), &[("name", value)]);
         }
-    }
-
-    #[test]
-    fn the_encoding_is_found() {
-        let text = "# Zürich\r\nbroker.rack=Zürich\r\n";
-        let wide = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
-        let latin = text.chars().map(|c| u8::try_from(u32::from(c)).expect("it is Latin-1")).collect();
-        for bytes in [
-            text.as_bytes().to_vec(),
-            [b"\xEF\xBB\xBF", text.as_bytes()].concat(),
-            latin,
-            wide(u16::to_le_bytes),
-            wide(u16::to_be_bytes),
-            [&[0xFF, 0xFE], &wide(u16::to_le_bytes)[..]].concat(),
-            [&[0xFE, 0xFF], &wide(u16::to_be_bytes)[..]].concat(),
-        ] {
-            assert_eq!(decode_text(&bytes), text, "{bytes:?}");
-        }
-        assert_eq!(decode_text(b""), "");
     }
 }

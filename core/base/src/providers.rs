@@ -1,7 +1,10 @@
 //! Values that a settings file takes from elsewhere: `${env:DATA_DIR}`, with `config.providers=env` (KIP-297).
 
-use crate::properties::{decode_text, parse_properties};
 use crate::{collect::CollectTree, env::ReadFile};
+use crate::{
+    properties::parse_properties,
+    text::{decode_properties, decode_text},
+};
 use std::collections::BTreeMap;
 
 /// The providers that a settings file names.
@@ -77,14 +80,15 @@ impl<'a> Providers<'a> {
 
     fn look_up(&self, class: &str, reference: &str) -> Result<String, String> {
         let (path, key) = reference.rsplit_once(':').unwrap_or(("", reference));
-        let read = |path: &str| {
-            (self.files)(path).map(|bytes| decode_text(&bytes)).map_err(|e| format!("{path}: {e}"))
+        let read = |path: &str, decode: fn(&[u8]) -> Result<String, String>| -> Result<String, String> {
+            let bytes = (self.files)(path).map_err(|e| format!("{path}: {e}"))?;
+            decode(&bytes).map_err(|why| format!("{path}: {why}"))
         };
         match class.rsplit('.').next().unwrap_or_default() {
             name if name.ends_with("EnvVarConfigProvider") => self.environment.get(key).cloned().ok_or_else(|| format!("the variable {key} is not set")),
-            "DirectoryConfigProvider" => read(&format!("{path}/{key}")),
+            "DirectoryConfigProvider" => read(&format!("{path}/{key}"), decode_text),
             "FileConfigProvider" => {
-                let found = parse_properties(&read(path)?).map_err(|line| format!("{path}: line {line} is malformed"))?;
+                let found = parse_properties(&read(path, decode_properties)?).map_err(|line| format!("{path}: line {line} is malformed"))?;
                 found.into_iter().rfind(|(name, _)| name == key).map(|(_, value)| value).ok_or_else(|| format!("{path} has no key {key}"))
             }
             _ => Err("use EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider, or write the value into the file".into()),

@@ -1,7 +1,7 @@
 //! A configuration file by its lines: where each key is, and which lines cannot do what their author meant.
 
 use super::{
-    broker_setting, decode_text, properties::parse_numbered, sources::protects_listeners,
+    broker_setting, decode_properties, properties::parse_numbered, sources::protects_listeners,
     unknown::is_of_a_part,
 };
 
@@ -25,7 +25,7 @@ impl ConfigFile {
                 "it exceeds the limit of {FILE_MAX_BYTES} bytes for a configuration file: {ADVICE}"
             ));
         }
-        let file = ConfigFile(parse_numbered(&decode_text(bytes)).unwrap_or_default());
+        let file = ConfigFile(parse_numbered(&decode_properties(bytes)?).unwrap_or_default());
         let unknown: Vec<usize> =
             file.0.iter().filter(|(_, name, _)| !is_known(name)).map(|(line, ..)| *line).collect();
         if UNKNOWN_MAX.max(10 * (file.0.len() - unknown.len())) < unknown.len() {

@@ -90,7 +90,7 @@ pub use security::Security;
 use backoff::Backoff;
 use connection::Connection;
 use metadata::Cluster;
-use ottla_base::properties::{decode_text, parse_properties};
+use ottla_base::{properties::parse_properties, text::decode_properties};
 use ottla_net::env::read_config_file;
 use reach::Waiter;
 use soon::Left;
@@ -448,8 +448,8 @@ impl Client<TokioEnv> {
     pub fn from_file(path: &str) -> Result<Client, ClientError> {
         let invalid = |why: String| ClientError::Misuse(format!("{path}: {why}"));
         let bytes = read_config_file(path).map_err(|e| invalid(e.to_string()))?;
-        let pairs = parse_properties(&decode_text(&bytes))
-            .map_err(|line| invalid(format!("line {line} is malformed")))?;
+        let text = decode_properties(&bytes).map_err(invalid)?;
+        let pairs = parse_properties(&text).map_err(|line| invalid(format!("line {line} is malformed")))?;
         let properties = pairs.into_iter().collect();
         Client::with_security(
             ClientConfig::from_properties(&properties)?,

@@ -11,7 +11,7 @@ use std::{
 
 use ottla_core::{
     collect::CollectTree,
-    config::{decode_text, parse_properties, print_property, resolve_providers},
+    config::{decode_properties, decode_text, parse_properties, print_property, resolve_providers},
 };
 use ottla_net::env::read_config_file;
 
@@ -90,14 +90,23 @@ pub fn java_property(key: &str, value: &str) -> String {
     line.encode_utf16().map(escaped).collect()
 }
 
+/// Reads a text file with `decode`. An error names the file.
+pub fn read_with(path: &Path, decode: fn(&[u8]) -> Result<String, String>) -> Result<String, String> {
+    let bytes = read_config_file(&path.to_string_lossy()).map_err(|e| format!("{}: {e}", path.display()))?;
+    decode(&bytes).map_err(|why| format!("{}: {why}", path.display()))
+}
+
 pub fn read_text(path: &Path) -> Result<String, String> {
-    read_config_file(&path.to_string_lossy())
-        .map(|bytes| decode_text(&bytes))
-        .map_err(|e| format!("{}: {e}", path.display()))
+    read_with(path, decode_text)
+}
+
+/// Like [`read_text`], for a properties file, which may also be Latin-1.
+pub fn read_properties_text(path: &Path) -> Result<String, String> {
+    read_with(path, decode_properties)
 }
 
 pub fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, String> {
-    parse_properties(&read_text(path)?)
+    parse_properties(&read_properties_text(path)?)
         .map(BTreeMap::from_iter)
         .map_err(|line| format!("{}: line {line} is malformed", path.display()))
 }

@@ -91,8 +91,9 @@ impl Change<'_> {
 
     fn update(&self, path: &Path, name: &str) -> String {
         let written = private_file::read_properties(path).and_then(|properties| {
-            let mut text =
-                private_file::without(&private_file::read_text(path)?, |key| [JAAS, PASSWORD].contains(&key));
+            let mut text = private_file::without(&private_file::read_properties_text(path)?, |key| {
+                [JAAS, PASSWORD].contains(&key)
+            });
             if properties.contains_key(JAAS) {
                 text += &private_file::client_property(
                     JAAS,

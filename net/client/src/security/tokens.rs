@@ -6,8 +6,8 @@ use futures_util::future::BoxFuture;
 use ottla_base::{
     env::{Env, ReadFile},
     errors::ErrorCode,
-    properties::decode_text,
     secret::Secret,
+    text::decode_text,
     types::{Mono, Timestamp},
 };
 use ottla_http::{
@@ -85,10 +85,11 @@ impl Tokens {
 
     pub(crate) async fn current(&self, env: &impl Env) -> Result<Secret, ClientError> {
         match self {
-            Tokens::File(path) => match env.read_config_file(path) {
-                Ok(bytes) => Ok(decode_text(&bytes).trim().into()),
-                Err(e) => Err(ClientError::Misuse(format!("{URL}: {path}: {e}"))),
-            },
+            Tokens::File(path) => {
+                let invalid = |why: String| ClientError::Misuse(format!("{URL}: {path}: {why}"));
+                let bytes = env.read_config_file(path).map_err(|e| invalid(e.to_string()))?;
+                Ok(decode_text(&bytes).map_err(invalid)?.trim().into())
+            }
             Tokens::Issuer(issuer) => issuer.token(env).await,
             Tokens::Provider(provider) => provider().await,
         }

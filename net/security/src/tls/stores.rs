@@ -1,6 +1,6 @@
 //! Key stores and trust stores, as PEM, PKCS#12 or JKS.
 
-use ottla_base::{env::ReadFile, properties::decode_text, secret::Secret};
+use ottla_base::{env::ReadFile, secret::Secret, text::decode_text};
 use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12ImportPolicy};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -76,7 +76,7 @@ impl Source {
     /// Recognizes the format by the contents: Java reads both PKCS#12 and JKS under either type.
     pub(super) fn parse(&self, properties: &Properties) -> Result<Store, String> {
         let (bytes, path) = (self.bytes.expose(), &self.path);
-        let text = Secret::new(decode_text(bytes));
+        let text = decode_text(bytes).map(Secret::new);
         let parsed = match bytes[..] {
             _ if bytes.starts_with(&jks::MAGIC) => self.parse_jks(properties),
             [0xce, 0xce, 0xce, 0xce, ..] => {
@@ -88,14 +88,19 @@ impl Source {
                     quoted(&converted)
                 ))
             }
-            _ if text.expose().contains("-----BEGIN ") => {
+            _ if let Ok(text) = &text
+                && text.expose().contains("-----BEGIN ") =>
+            {
                 from_pem(text.expose(), properties.get("ssl.key.password"))
             }
             _ if x509_parser::parse_x509_certificate(bytes).is_ok() => {
                 Ok(Store { key: None, certificates: vec![bytes.clone().into()] })
             }
             [0x30, ..] => self.parse_pkcs12(properties),
-            _ => Err("this is neither PEM nor PKCS#12 nor JKS".into()),
+            _ => match &text {
+                Ok(_) => Err("this is neither PEM nor PKCS#12 nor JKS".into()),
+                Err(why) => Err(format!("this is neither PEM nor PKCS#12 nor JKS. Read as PEM, {why}")),
+            },
         };
         match parsed {
             Ok(store) if store.certificates.is_empty() => {

@@ -8,7 +8,7 @@ use std::{
 
 use clap::Args;
 use ottla_client::Env;
-use ottla_core::config::parse_properties;
+use ottla_core::config::{decode_properties, decode_text, parse_properties};
 use serde_json::{Map, Value as Json, json};
 
 use super::redaction::{HIDDEN, Redaction};
@@ -58,7 +58,9 @@ struct Request {
 
 /// Reads JSON or properties. The file may be a pipe, which can be read only once.
 fn read_file(file: &Path) -> Result<Json, Failure> {
-    let text = private_file::read_text(file)?;
+    let text = private_file::read_with(file, |bytes| {
+        if bytes.trim_ascii_start().starts_with(b"{") { decode_text(bytes) } else { decode_properties(bytes) }
+    })?;
     let parsed = match text.trim_start().starts_with('{') {
         true => text.parse().map_err(|e: serde_json::Error| e.to_string()),
         false => {

@@ -7,13 +7,10 @@ use std::{
 };
 
 use clap::Args;
-use encoding_rs::WINDOWS_1252;
 use ottla_core::config::decode_text;
 use ottla_schema::{json::Json, limits::TEXT_MAX_BYTES};
 use ottla_serde::{Definition, Reference, SchemaType};
 use serde_json::{Map, Value};
-
-use crate::cli::terminal::note;
 
 #[derive(Args)]
 pub(super) struct Source {
@@ -46,24 +43,6 @@ fn reference(text: &str) -> Result<Reference, &'static str> {
     Ok(Reference { name: name.into(), subject: subject.into(), version })
 }
 
-/// Decodes UTF-8 or UTF-16, or else Windows-1252 with a warning.
-fn decode(file: &Path, bytes: &[u8]) -> Result<String, String> {
-    // Every schema has ASCII characters, and in UTF-16 these have a zero byte.
-    let Some(error) = std::str::from_utf8(bytes).err().filter(|_| !bytes.contains(&0)) else {
-        return Ok(decode_text(bytes));
-    };
-    let (file, line) = (file.display(), bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count());
-    if bytes.utf8_chunks().any(|chunk| !chunk.valid().is_ascii()) {
-        return Err(format!(
-            "{file}: line {line} is not UTF-8, although other parts are: save the file as UTF-8"
-        ));
-    }
-    note(format_args!(
-        "warning: {file}: line {line} is not UTF-8, so the file is read as Windows-1252. If it has another encoding, save it as UTF-8"
-    ));
-    Ok(WINDOWS_1252.decode_without_bom_handling(bytes).0.into_owned())
-}
-
 /// Reads a JSON object. Other keys than `known` are refused, since a registry would ignore them.
 fn read_object(file: &Path, known: &[&str]) -> Result<Value, String> {
     let object: Map<String, Value> = serde_json::from_str(&read_text(file, TEXT_MAX_BYTES)?)
@@ -83,7 +62,7 @@ pub(super) fn read_text(file: &Path, most: usize) -> Result<String, String> {
         File::open(file).map(|file| Box::new(file) as _)
     };
     match source.and_then(|source| source.take(most as u64 + 1).read_to_end(&mut bytes)) {
-        Ok(count) if count <= most => decode(file, &bytes),
+        Ok(count) if count <= most => decode_text(&bytes).map_err(|why| format!("{}: {why}", file.display())),
         Ok(_) => Err(format!("{}: the file exceeds the limit of {most} bytes", file.display())),
         Err(e) => Err(format!("{}: {e}", file.display())),
     }

@@ -234,7 +234,10 @@ fn client_properties(nodes: &[Node], dir: &Path, name: &str, password: &Secret) 
 }
 
 fn read_nodes(files: &[PathBuf]) -> Result<Vec<Node>, Failure> {
-    files.iter().map(|file| Node::read(&file.to_string_lossy(), private_file::read_text(file)?)).collect()
+    files
+        .iter()
+        .map(|file| Node::read(&file.to_string_lossy(), private_file::read_properties_text(file)?))
+        .collect()
 }
 
 impl Issuer {

@@ -91,23 +91,22 @@ fn a_proto_file_is_checked_and_registered_with_its_imports() {
 }
 
 #[test]
-fn metadata_rules_and_files_in_windows_1252_are_registered() {
+fn metadata_and_rules_are_registered_and_files_must_be_utf_8() {
     let (served, dir) = (Served::start(), tempfile::tempdir().unwrap());
     let files: [(&str, &[u8]); 4] = [
-        ("price.json", b"{\"const\":\"5 \x80\"}"),
+        ("price.json", b"{\"const\":\"5 \xe2\x82\xac\"}"),
         ("mixed.json", b"{\"title\":\"\xc3\xa9\",\n\"const\":\"5 \x80\"}"),
         ("metadata.json", br#"{"properties":{"owner":"billing"}}"#),
         ("rules.json", br#"{"domainRules":[{"name":"positive","type":"CEL"}]}"#),
     ];
     files.iter().for_each(|(name, bytes)| std::fs::write(dir.path().join(name), bytes).unwrap());
     let refusal = |line: &str| refused(served.command(line).current_dir(&dir)).1;
-    assert!(refusal("schema register s mixed.json").contains("line 2 is not UTF-8"));
+    assert!(refusal("schema register s mixed.json").contains("mixed.json: line 2 is not UTF-8"));
     assert!(
         refusal("schema register s price.json --metadata rules.json").contains("\"domainRules\" is unknown")
     );
     let line = "schema register s price.json --metadata metadata.json --rules rules.json";
-    let output = served.command(line).current_dir(&dir).output().unwrap();
-    assert!(output.status.success() && String::from_utf8_lossy(&output.stderr).contains("Windows-1252"));
+    ottla_harness::run(served.command(line).current_dir(&dir), "");
     let stored = served.run("schema export", "");
     assert!(["5 €", "billing", "positive"].iter().all(|part| stored.contains(part)), "{stored}");
 }
