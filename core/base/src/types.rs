@@ -3,6 +3,7 @@
 use std::{fmt, ops, str::FromStr, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use jiff::{SignedDuration, civil::DateTime};
 
 /// A position in a partition: the number of a record.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -121,20 +122,14 @@ pub struct ProducerId(pub i64);
 pub struct Timestamp(pub i64);
 
 impl fmt::Display for Timestamp {
-    /// The second in UTC, as RFC 3339 has it. Days become a date as in H. Hinnant's "chrono-Compatible Low-Level Date
-    /// Algorithms": years begin in March there, so that a leap day is a year's last.
+    /// The second in UTC, as RFC 3339 has it. A time whose year has more than four digits is printed as its number.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let seconds = self.0.div_euclid(1000);
-        let (days, second) = (seconds.div_euclid(86_400) + 719_468, seconds.rem_euclid(86_400));
-        let (era, day) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-        let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-        let day = day - (365 * year + year / 4 - year / 100);
-        let month = (5 * day + 2) / 153;
-        let day = day - (153 * month + 2) / 5 + 1;
-        let (month, after) = if month < 10 { (month + 3, 0) } else { (month - 9, 1) };
-        let (hour, minute) = (second / 3_600, second / 60 % 60);
-        let year = 400 * era + year + after;
-        write!(f, "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{:02}Z", second % 60)
+        // `jiff::Timestamp` ends before 9999-12-31, the date of certificates that never expire.
+        const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
+        match EPOCH.checked_add(SignedDuration::from_secs(self.0.div_euclid(1000))) {
+            Ok(time) => write!(f, "{time}Z"),
+            Err(_) => write!(f, "{} ms since 1970", self.0),
+        }
     }
 }
 
@@ -356,6 +351,8 @@ mod tests {
             (951_782_400_000, "2000-02-29T00:00:00Z"),
             (1_798_761_599_999, "2026-12-31T23:59:59Z"),
             (4_107_542_400_000, "2100-03-01T00:00:00Z"),
+            (253_402_300_799_000, "9999-12-31T23:59:59Z"),
+            (i64::MAX, "9223372036854775807 ms since 1970"),
         ] {
             assert_eq!(Timestamp(ms).to_string(), date);
         }

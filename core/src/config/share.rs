@@ -1,5 +1,7 @@
 //! Checks of the share groups' settings that their tables cannot express.
 
+use jiff::{SpanRelativeTo, fmt::temporal::SpanParser};
+
 use super::BrokerConfig;
 use crate::types::TopicName;
 
@@ -87,29 +89,16 @@ pub(crate) fn check_dead_letter_topic(prefix: &str, topic: &str) -> Result<(), S
 /// Reads `by_duration:PnDTnHnMn.nS`, in which each part of the ISO 8601 duration is optional, as milliseconds.
 pub(crate) fn reset_duration_ms(value: &str) -> Option<i64> {
     let duration = value.strip_prefix("by_duration:")?.to_ascii_uppercase();
-    let parts = duration.strip_prefix('P').filter(|parts| !parts.is_empty() && !parts.ends_with('T'))?;
-    let (date, time) = parts.split_once('T').unwrap_or((parts, ""));
-    let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    let mut total_ms = 0_i64;
-    for (mut rest, units) in
-        [(date, &[('D', 86_400_000)][..]), (time, &[('H', 3_600_000), ('M', 60_000), ('S', 1_000)][..])]
-    {
-        for &(unit, unit_ms) in units {
-            let Some((number, later)) = rest.split_once(unit) else { continue };
-            let (whole, fraction) = number.split_once('.').filter(|_| unit == 'S').unwrap_or((number, ""));
-            if !is_digits(whole) || !is_digits(fraction) {
-                return None;
-            }
-            let fraction_ms: i64 = format!("{fraction:0<3.3}").parse().ok()?;
-            let whole_ms = whole.parse::<i64>().ok()?.checked_mul(unit_ms)?;
-            total_ms = total_ms.checked_add(whole_ms)?.checked_add(fraction_ms)?;
-            rest = later;
-        }
-        if !rest.is_empty() {
-            return None;
-        }
+    // ISO 8601 also has signs, weeks, months, years and fractions of hours and minutes, which this form lacks.
+    let (date, time) = duration.split_once('T').unwrap_or((duration.as_str(), ""));
+    let is_in_days = !date.contains(['+', '-', 'Y', 'M', 'W']);
+    let ends_in_unit = duration.ends_with(['D', 'H', 'M', 'S']);
+    let has_other_fraction = time.contains(',') || (time.contains('.') && !time.ends_with('S'));
+    if !is_in_days || !ends_in_unit || has_other_fraction {
+        return None;
     }
-    Some(total_ms)
+    let span = SpanParser::new().parse_span(&duration).ok()?;
+    i64::try_from(span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.as_millis()).ok()
 }
 
 #[cfg(test)]
@@ -123,6 +112,9 @@ mod tests {
         assert_eq!(["P1DT2H3M4.5S", "pt0.0019s", "P2D"].map(read), [93_784_500, 1, 172_800_000].map(Some));
         for wrong in ["", "P", "PT", "P1DT", "P1H", "PT-1S", "PT1.5H", "PT1S1M", "PTS", "P999999999999999D"] {
             assert_eq!(read(wrong), None, "{wrong}");
+        }
+        for only_iso in ["-P1D", "+P1D", "P1W", "P1M", "P1Y", "PT1,5S"] {
+            assert_eq!(read(only_iso), None, "{only_iso}");
         }
     }
 
