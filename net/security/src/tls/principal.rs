@@ -34,12 +34,7 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
     };
     let value = match attribute.as_str() {
         Ok(text) if keyword != id => escape(text),
-        _ => attribute
-            .attr_value()
-            .to_der_vec()
-            .ok()?
-            .iter()
-            .fold("#".to_owned(), |hex, byte| hex + &format!("{byte:02x}")),
+        _ => format!("#{}", hex::encode(attribute.attr_value().to_der_vec().ok()?)),
     };
     Some(format!("{keyword}={value}"))
 }

@@ -34,9 +34,7 @@ pub(crate) fn is_same(form: &Form, original: &str, copy: &str) -> bool {
             Form::Date | Form::Timestamp { .. } | Form::ZonedTimestamp { .. } => {
                 are_equal(both, |text| time::timestamp(&text.replace('T', " ").replace('Z', "")))
             }
-            Form::Raw => {
-                copy == original.bytes().fold("\\x".to_owned(), |hex, byte| hex + &format!("{byte:02x}"))
-            }
+            Form::Raw => copy == format!("\\x{}", hex::encode(original)),
             Form::Hstore => hstore(original).is_some_and(|json| {
                 are_equal([json.as_str().unwrap_or_default(), copy], |text| text.parse::<Json>().ok())
             }),

@@ -116,14 +116,7 @@ impl Form {
             Form::Float32 => Value::Float(text.parse::<f32>().ok()?.into()),
             Form::Float64 => Value::Float(text.parse().ok()?),
             Form::Text | Form::Padded | Form::Raw => Value::Bytes(bytes.clone()),
-            Form::Bytea => {
-                let pairs = text.strip_prefix("\\x")?.as_bytes().chunks(2);
-                Value::Bytes(
-                    pairs
-                        .map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok())
-                        .collect::<Option<_>>()?,
-                )
-            }
+            Form::Bytea => Value::Bytes(hex::decode(text.strip_prefix("\\x")?).ok()?.into()),
             Form::Decimal { .. } | Form::VariableDecimal if special().is_some() => return None,
             Form::Decimal { scale } => Value::decimal(text, *scale)?,
             Form::VariableDecimal => {

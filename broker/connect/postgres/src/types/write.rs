@@ -1,7 +1,5 @@
 //! The SQL type for a value, and the text from which PostgreSQL reads it.
 
-use std::fmt::Write;
-
 use ottla_connect::{
     Error, Result,
     data::{DATE, DECIMAL, Data, Kind, Schema, TIME, TIMESTAMP, Value},
@@ -171,10 +169,7 @@ fn render(schema: Option<&Schema>, value: &Value, target: &str) -> Result<Option
             Vec::from_iter(pairs.into_iter().map(pair)).join(",")
         }
         Value::String(text) => text.to_string(),
-        Value::Bytes(bytes) if target == "bytea" => bytes.iter().fold("\\x".into(), |mut hex, byte| {
-            _ = write!(hex, "{byte:02x}");
-            hex
-        }),
+        Value::Bytes(bytes) if target == "bytea" => format!("\\x{}", hex::encode(bytes)),
         // A type that the source does not know arrives as the bytes of its text.
         Value::Bytes(bytes) => str::from_utf8(bytes)
             .map_err(|_| Error::record(format_args!("binary data does not fit the type {target}")))?
