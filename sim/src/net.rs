@@ -17,7 +17,7 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
-use ottla_base::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream, until};
+use ottla_base::env::{Chunk, Incoming, Listener, Network, OutQueue, Region, Stream, net::split_port, until};
 use tokio::sync::Notify;
 
 use crate::{
@@ -115,8 +115,8 @@ impl SimNetwork {
 
 fn split(address: &str) -> io::Result<(String, u16)> {
     let wrong = || io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is not an address"));
-    let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
-    Ok((host.to_owned(), port.parse().map_err(|_| wrong())?))
+    let (host, port) = split_port(address);
+    Ok((host.to_owned(), port.ok_or_else(wrong)?))
 }
 
 impl Network for SimNetwork {

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use ottla_base::env::net::split_port;
 use ottla_http::{
     Request, Response, StatusCode,
     header::{HeaderName, HeaderValue},
@@ -28,11 +29,7 @@ pub(crate) fn header<'a>(request: &'a Request, name: &str) -> &'a str {
 
 /// The name and the port in the `Host` header.
 pub(crate) fn host(request: &Request) -> (&str, Option<u16>) {
-    let named = header(request, "host");
-    match named.rsplit_once(':').and_then(|(name, port)| Some((name, port.parse().ok()?))) {
-        Some((name, port)) => (name, Some(port)),
-        None => (named, None),
-    }
+    split_port(header(request, "host"))
 }
 
 /// The response to a request that another site may have caused.

@@ -11,6 +11,7 @@ use ottla_core::{
         balancer::{BalancerSettings, PAUSE_SETTING},
         demotion::DemotionSettings,
     },
+    env::net::split_listener,
     group::{
         GroupConfig,
         assignor::Assignor,
@@ -371,7 +372,7 @@ impl ConnectionSettings {
             listeners
                 .iter()
                 .filter_map(|listener| {
-                    let (name, _) = listener.split_once("://")?;
+                    let (name, _) = split_listener(listener)?;
                     Some((name.to_owned(), config.overrides(name).get(key)?.parse().ok()?))
                 })
                 .collect_tree()

@@ -3,7 +3,7 @@
 use ottla_core::{
     config::BrokerConfig,
     controller::records::Endpoint,
-    env::net::{is_loopback, join_address},
+    env::net::{host_of, is_loopback, join_address, split_address, split_listener},
     raft::{Voter, VoterEndpoint, VoterSet},
     types::NodeId,
 };
@@ -92,7 +92,7 @@ pub(crate) fn protocol_of(config: &BrokerConfig, name: &str) -> Result<Protocol,
 /// Once any listener is secured, no other is plaintext by default.
 fn check_protocol(config: &BrokerConfig, name: &str) -> Result<(), StartError> {
     let is_secured = |listener: &String| {
-        listener.split_once("://").is_some_and(|(other, _)| {
+        split_listener(listener).is_some_and(|(other, _)| {
             protocol_of(config, other).is_ok_and(|protocol| protocol != Protocol::Plaintext)
         })
     };
@@ -121,12 +121,11 @@ fn check_controllers(config: &BrokerConfig, names: &[String]) -> Result<(), Star
 fn parse_listeners(config: &BrokerConfig, setting: &str) -> Result<Vec<(String, String, u16)>, StartError> {
     let parse = |item: &String| {
         let form = || StartError::Refused(format!("{setting}: '{item}' is not of the form NAME://host:port"));
-        let (name, address) = item.split_once("://").ok_or_else(form)?;
-        let (host, port) = address.rsplit_once(':').ok_or_else(form)?;
+        let (name, address) = split_listener(item).ok_or_else(form)?;
+        let (host, port) = split_address(address).ok_or_else(form)?;
         check_protocol(config, name)?;
         check_host(setting, item, host)?;
-        let port: u16 = port.parse().map_err(|_| form())?;
-        Ok((name.to_owned(), host.trim_matches(['[', ']']).to_owned(), port))
+        Ok((name.to_owned(), host.to_owned(), port))
     };
     let mut mistakes = Mistakes::default();
     let listeners = config.list(setting).iter().filter_map(|item| mistakes.take(parse(item))).collect();
@@ -135,9 +134,8 @@ fn parse_listeners(config: &BrokerConfig, setting: &str) -> Result<Vec<(String, 
 
 /// Host and port, if a text is of that form.
 pub(crate) fn host_and_port(address: &str) -> Option<(String, u16)> {
-    let (host, port) = address.rsplit_once(':')?;
-    let port = port.parse().ok().filter(|port| *port != 0 && !host.is_empty())?;
-    Some((host.trim_matches(['[', ']']).to_owned(), port))
+    let (host, port) = split_address(address)?;
+    (port != 0 && !host.is_empty()).then(|| (host.to_owned(), port))
 }
 
 fn parse_voters(config: &BrokerConfig) -> Result<VoterSet, StartError> {
@@ -169,11 +167,7 @@ fn parse_bootstrap(config: &BrokerConfig) -> Result<Vec<String>, StartError> {
         ));
     }
     for server in &servers {
-        check_host(
-            "controller.quorum.bootstrap.servers",
-            server,
-            server.rsplit_once(':').map_or(server, |(host, _)| host),
-        )?;
+        check_host("controller.quorum.bootstrap.servers", server, host_of(server))?;
     }
     match servers.iter().find(|server| host_and_port(server).is_none()) {
         None => Ok(servers),

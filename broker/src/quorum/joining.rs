@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_core::{
-    env::{Env, until},
+    env::{Env, net::split_address, until},
     errors::ErrorCode,
     raft::{Membership, Voter, VoterEndpoint, VoterSet},
     types::{LeaderEpoch, NodeId},
@@ -161,11 +161,10 @@ pub(super) async fn find_voters<E: Env>(quorum: Arc<Quorum<E>>) {
 
 /// Returns the node id and endpoint of the controller at `server`.
 async fn identify<E: Env>(quorum: &Quorum<E>, server: &str) -> Option<(NodeId, VoterEndpoint)> {
-    let (host, port) = server.rsplit_once(':')?;
+    let (host, port) = split_address(server)?;
     let own = quorum.members.own.iter().find(|own| own.address() == server);
     let listener = quorum.members.own.first().map_or(String::new(), |own| own.listener.clone());
-    let (host, port) = (host.trim_matches(['[', ']']).to_owned(), port.parse().ok()?);
-    let at = VoterEndpoint { listener, host, port };
+    let at = VoterEndpoint { listener, host: host.to_owned(), port };
     if own.is_some() {
         return Some((quorum.node, at));
     }

@@ -8,7 +8,10 @@ use ottla_core::{
     collect::CollectTree,
     config::{BrokerConfig, Override, default_of},
     controller::{access::credential_record, records::Record},
-    env::{ReadFile, net::is_loopback},
+    env::{
+        ReadFile,
+        net::{is_loopback, split_address},
+    },
     types::Timestamp,
 };
 use ottla_security::{
@@ -64,7 +67,7 @@ fn refused<T>(result: Result<T, String>) -> Result<T, StartError> {
 /// The host of the only voter, if that is a loopback address.
 fn lone_voter_host(config: &BrokerConfig) -> Option<String> {
     let [voter] = &config.list("controller.quorum.voters")[..] else { return None };
-    let host = voter.split_once('@')?.1.rsplit_once(':')?.0.trim_matches(['[', ']']);
+    let (host, _) = split_address(voter.split_once('@')?.1)?;
     is_loopback(host).then(|| host.to_owned())
 }
 

@@ -4,7 +4,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use ottla_core::{
     config::BrokerConfig,
-    env::{Env, Incoming, Listener, Network, Stream, disk::Trouble},
+    env::{Env, Incoming, Listener, Network, Stream, disk::Trouble, net::split_address},
 };
 use ottla_security::Protocol;
 use tokio::sync::watch;
@@ -63,10 +63,9 @@ pub(crate) async fn turn_away<E: Env>(env: &E, listener: Option<&mut ListenerOf<
 /// The address of the operator's endpoints, and its host; `None` if there are to be none.
 pub(crate) fn http_address(config: &BrokerConfig) -> Result<Option<(&str, &str)>, StartError> {
     let at = config.get(HTTP_LISTENER).unwrap_or_default();
-    let host = at.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map(|(host, _)| host);
-    match host {
+    match split_address(at) {
         _ if at.is_empty() => Ok(None),
-        Some(host) if !host.contains('/') => Ok(Some((at, host))),
+        Some((host, _)) if !host.contains('/') => Ok(Some((at, host))),
         _ => Err(StartError::Refused(format!("{HTTP_LISTENER}: '{at}' is not of the form host:port"))),
     }
 }
@@ -81,7 +80,7 @@ pub(crate) async fn listen_http<E: Env>(
     let Some((at, host)) = http_address(config)? else { return Ok(None) };
     let everywhere = if host.is_empty() { "0.0.0.0" } else { "" };
     match env.network().listen(&format!("{everywhere}{at}")).await {
-        Ok(listener) => Ok(Some((listener, host.trim_matches(['[', ']']).to_owned()))),
+        Ok(listener) => Ok(Some((listener, host.to_owned()))),
         Err(e) if e.kind() == io::ErrorKind::AddrInUse && config.given(SETTING).is_none() => {
             tracing::warn!(
                 "{SETTING}: {at} is in use; metrics are disabled: use another address, or leave it empty"

@@ -34,6 +34,7 @@ pub use tiering::{ALL_TOPICS, RemoteConfig, TopicTiering, check_tiering_change, 
 
 use self::{keys::Scope, unknown::unknown};
 use crate::{
+    env::net::{split_listener, split_port},
     limits::{RECORDS_MAX_BYTES, STRING_LENGTH_MAX_BYTES},
     log::LogConfig,
     record::{Codec, compression::Levels},
@@ -319,7 +320,7 @@ impl BrokerConfig {
     pub fn advertise(&mut self, host: &str) -> Vec<String> {
         const SETTING: &str = "advertised.listeners";
         let is_given = self.given(SETTING).is_some();
-        let name_of = |listener: &str| listener.split_once("://").map(|(name, _)| name.to_lowercase());
+        let name_of = |listener: &str| split_listener(listener).map(|(name, _)| name.to_lowercase());
         let named: Vec<_> = self.list(SETTING).iter().map(|listener| name_of(listener)).collect();
         let controllers: Vec<String> =
             self.list("controller.listener.names").iter().map(|name| name.to_lowercase()).collect();
@@ -337,12 +338,12 @@ impl BrokerConfig {
             self.list("listeners").into_iter().filter(|listener| is_missing(listener) && !is_told(listener));
         let mut sent = Vec::new();
         let mut place = |listener: String| {
-            let (name, address) = listener.split_once("://")?;
-            let (own, port) = address.rsplit_once(':')?;
+            let (name, address) = split_listener(&listener)?;
+            let (own, port) = split_port(address);
             let is_everywhere = matches!(own, "" | "0.0.0.0" | "::" | "[::]");
             sent.extend(is_everywhere.then(|| name.to_owned()));
             // The port that the system chooses is not known yet.
-            let port = Some(port).filter(|port| *port != "0")?;
+            let port = port.filter(|port| *port != 0)?;
             Some(format!("{name}://{}:{port}", if is_everywhere { host } else { own }))
         };
         let places: Option<Vec<String>> = self.list(SETTING).into_iter().chain(own).map(&mut place).collect();
@@ -391,10 +392,7 @@ impl BrokerConfig {
     /// Whether clients are told an address that other machines can reach.
     fn is_advertised_to_others(&self) -> bool {
         let advertised = self.given("advertised.listeners").unwrap_or_default();
-        advertised
-            .split(',')
-            .filter_map(|one| one.split_once("://"))
-            .any(|(_, at)| !crate::env::net::is_loopback(at))
+        advertised.split(',').filter_map(split_listener).any(|(_, at)| !crate::env::net::is_loopback(at))
     }
 
     /// The value as a number.

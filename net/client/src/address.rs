@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::collect::CollectTree;
+use ottla_base::{
+    collect::CollectTree,
+    env::net::{split_listener, split_port},
+};
 
 use crate::ClientError;
 
@@ -15,7 +18,7 @@ const PORT: u16 = 9092;
 pub(crate) fn with_port(address: &str) -> String {
     let address = address.trim();
     // Settings of Kafka name a listener so. Another protocol stays, and is refused: nobody's records go out in plain text by that.
-    let address = match address.split_once("://") {
+    let address = match split_listener(address) {
         Some((protocol, address)) if protocol.eq_ignore_ascii_case("PLAINTEXT") => address,
         Some(_) => return address.to_owned(),
         None => address,
@@ -31,19 +34,19 @@ pub(crate) fn with_port(address: &str) -> String {
 
 /// Whether a text is the address of a host, with its port.
 pub(crate) fn is_one(address: &str) -> bool {
-    let Some((host, port)) = address.rsplit_once(':') else { return false };
+    let (host, port) = split_port(address);
     let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
         Some(host) => host.split('%').next().is_some_and(|host| host.parse::<Ipv6Addr>().is_ok()),
         // A number alone is a port without its host.
         None if host.chars().all(|c| c.is_ascii_digit() || c == '.') => host.parse::<Ipv4Addr>().is_ok(),
         None => !host.contains(|c: char| c.is_whitespace() || matches!(c, '/' | ';' | ':')),
     };
-    is_host && port.parse::<u16>().is_ok_and(|port| port != 0)
+    is_host && port.is_some_and(|port| port != 0)
 }
 
 /// Why a text is the address of no broker.
 pub(crate) fn refusal(address: &str) -> String {
-    match address.split_once("://") {
+    match split_listener(address) {
         Some((protocol, _)) => {
             format!("'{address}': give host:port alone, and {protocol} as security.protocol")
         }

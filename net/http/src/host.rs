@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use hyper::{StatusCode, header, http::request::Parts};
+use ottla_base::env::net::host_of;
 
 /// `loopback_host` is the configured host, if it is a loopback one. Any other listener has names that only its clients know.
 pub(crate) fn check(
@@ -29,11 +30,7 @@ pub(crate) fn check(
 }
 
 fn is_ours(named: &str, configured: &str) -> bool {
-    let name = match named.rsplit_once(':') {
-        Some((name, port)) if port.parse::<u16>().is_ok() => name,
-        _ => named,
-    };
-    let name = name.trim_start_matches('[').trim_end_matches(']');
+    let name = host_of(named);
     name == configured || name == "localhost" || name.parse::<IpAddr>().is_ok()
 }
 

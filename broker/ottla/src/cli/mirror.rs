@@ -7,7 +7,7 @@ use std::{
 
 use clap::Args;
 use ottla_client::TokioEnv;
-use ottla_core::env::{Env, Network};
+use ottla_core::env::{Env, Network, net::host_of};
 use ottla_http::server::Server;
 use ottla_mirror::{Config, FlowStatus, real::RealMirror};
 use ottla_net::env::read_config_file;
@@ -111,7 +111,7 @@ async fn serve_http(
     }
     match (env.network().listen(address).await, given) {
         (Ok(listener), _) => {
-            let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+            let host = host_of(address);
             mirror.serve_http(env, Server::new(host), listener, stopping.clone());
         }
         (Err(e), None) => tracing::warn!("no metrics on {address} ({e}): choose another address with --http"),

@@ -7,7 +7,10 @@ use std::{
 
 use clap::{Args, Subcommand};
 use ottla_client::{Client, ClientConfig};
-use ottla_core::{env::Env as _, types::Uuid};
+use ottla_core::{
+    env::{Env as _, net::split_address},
+    types::Uuid,
+};
 use ottla_net::{
     env::TokioEnv,
     messages::{
@@ -135,14 +138,13 @@ async fn change(client: &Client<Env>, command: QuorumCommand) -> Result<(), Fail
         QuorumCommand::Add { voter, directory: given, listener } => {
             let wrong = || format!("'{voter}' is not of the form id@host:port");
             let (node, address) = voter.split_once('@').ok_or_else(wrong)?;
-            let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
-            let (node, port): (i32, u16) =
-                (node.parse().map_err(|_| wrong())?, port.parse().map_err(|_| wrong())?);
+            let (host, port) = split_address(address).ok_or_else(wrong)?;
+            let node: i32 = node.parse().map_err(|_| wrong())?;
             let directory = match given {
                 Some(given) => given,
                 None => directory(client, node, false).await?,
             };
-            client.add_voter(node, directory, (&listener, host.trim_matches(['[', ']']), port)).await?;
+            client.add_voter(node, directory, (&listener, host, port)).await?;
             writeln!(stdout(), "node {node} votes, by its directory {directory}")?;
         }
         QuorumCommand::Remove { node, directory: given } => {

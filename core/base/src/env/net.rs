@@ -200,6 +200,39 @@ pub fn join_address(host: &str, port: impl std::fmt::Display) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
+/// Splits `host:port`, and removes the brackets of an IPv6 host. The host may be empty, and is not checked.
+pub fn split_address(address: &str) -> Option<(&str, u16)> {
+    let (host, port) = split_port(address);
+    Some((host.trim_matches(['[', ']']), port?))
+}
+
+/// The host of `host` or `host:port`, without the brackets of IPv6.
+pub fn host_of(address: &str) -> &str {
+    split_port(address).0.trim_matches(['[', ']'])
+}
+
+/// Splits off the port, if the text ends with one. The host stays as it is written.
+pub fn split_port(address: &str) -> (&str, Option<u16>) {
+    if let Some((host, port)) = address.rsplit_once(':')
+        && let Ok(port) = port.parse::<u16>()
+    {
+        return (host, Some(port));
+    }
+    (address, None)
+}
+
+/// Splits `NAME://host:port` into the name and the address.
+///
+/// A parser of URLs would refuse what Kafka allows here: `SASL_SSL` is not a scheme, and the host may be empty.
+pub fn split_listener(listener: &str) -> Option<(&str, &str)> {
+    listener.split_once("://")
+}
+
+/// The address in `NAME://host:port`, or the whole text if it has no name.
+pub fn listener_address(listener: &str) -> &str {
+    split_listener(listener).map_or(listener, |(_, address)| address)
+}
+
 /// Whether a host, with or without a port, can only be this machine.
 pub fn is_loopback(address: &str) -> bool {
     let is_own = |host: &str| {
@@ -213,7 +246,29 @@ pub fn is_loopback(address: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::is_loopback;
+    use super::*;
+
+    #[test]
+    fn addresses_are_split_in_each_form_that_kafka_allows() {
+        for (address, host) in [
+            (":9092", ""),
+            ("kafka_1:9092", "kafka_1"),
+            ("[::1]:9092", "::1"),
+            ("[fe80::1%eth0]:9092", "fe80::1%eth0"),
+            (":::9092", "::"),
+        ] {
+            assert_eq!(split_address(address), Some((host, 9092)));
+            assert_eq!(host_of(address), host);
+            assert_eq!(listener_address(address), address);
+            let listener = format!("SASL_SSL://{address}");
+            assert_eq!(split_listener(&listener), Some(("SASL_SSL", address)));
+        }
+        for without_port in ["", "kafka", "kafka:", "kafka:x", "kafka:65536", "[::1]"] {
+            assert_eq!(split_port(without_port), (without_port, None));
+            assert_eq!(split_address(without_port), None);
+        }
+        assert_eq!(host_of("[::1]"), "::1");
+    }
 
     #[test]
     fn loopback_hosts_are_known_in_each_spelling() {

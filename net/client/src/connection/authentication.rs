@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use ottla_base::types::Mono;
 use ottla_base::{
-    env::{Chunk, Env, OutQueue, Stream, until},
+    env::{Chunk, Env, OutQueue, Stream, net::host_of, until},
     errors::ErrorCode,
     relay,
 };
@@ -83,8 +83,7 @@ impl<E: Env> Line<E> {
                 self.refused(&error.to_string())
             }
         };
-        let host =
-            self.address.rsplit_once(':').map_or(&*self.address, |(host, _)| host).trim_matches(['[', ']']);
+        let host = host_of(&self.address);
         let (mut exchange, ticket) = initiator.clone().begin(&self.env, host).await.map_err(failed)?;
         self.handshake(stream, Mechanism::Gssapi).await?;
         let began = self.env.now();

@@ -24,7 +24,7 @@ mod tokens;
 
 use std::{collections::BTreeMap, fmt, future, io, sync::Arc};
 
-use ottla_base::env::{Env, ReadFile, Stream};
+use ottla_base::env::{Env, ReadFile, Stream, net::host_of};
 pub use ottla_base::secret::Secret;
 use ottla_security::kerberos::Initiator;
 pub use ottla_security::{Properties, sasl::Scram};
@@ -181,7 +181,7 @@ impl Security {
             ClientError::Connect(format!("{address}: the connection ended during the TLS handshake ({e}): check that the listener uses TLS"))
         })
         };
-        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+        let host = host_of(address);
         let transport = tls.wrap(stream, &[], host, env.wall()).map_err(failed)?;
         transport.handshake(|_| future::ready(())).await.map_err(failed)?;
         Ok(transport)

@@ -8,7 +8,10 @@ use ottla_client::{ClientConfig, Env, TokioEnv};
 use ottla_console::{Access, ConsoleConfig};
 use ottla_core::{
     config::BrokerConfig,
-    env::{net::is_loopback, until},
+    env::{
+        net::{is_loopback, listener_address, split_address},
+        until,
+    },
 };
 use ottla_http::{Peer, Request, Response, StatusCode, server::Service, text};
 use ottla_net::env::read_config_file;
@@ -161,9 +164,7 @@ fn configure(settings: &BrokerConfig, node: &Running<TokioEnv>, host: &str) -> R
     }
     let advertised =
         node.bootstrap(&shared.listener).into_iter().take(1).chain(settings.list("advertised.listeners"));
-    config
-        .hosts
-        .extend(advertised.filter_map(|at| Some(at.rsplit("://").next()?.rsplit_once(':')?.0.to_owned())));
+    config.hosts.extend(advertised.filter_map(|at| Some(split_address(listener_address(&at))?.0.to_owned())));
     Ok(config)
 }
 

@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::Arc};
 use clap::Args;
 use ottla_client::TokioEnv;
 use ottla_console::{Access, ConsoleConfig, real::RealConsole};
-use ottla_core::env::net::is_loopback;
+use ottla_core::env::net::{is_loopback, split_address};
 use ottla_http::exposure::{Endpoint, Exposure};
 use ottla_net::env::read_config_file;
 use ottla_security::tls::{Role, Tls};
@@ -45,11 +45,10 @@ pub(in crate::cli) struct ConsoleArguments {
 
 impl ConsoleArguments {
     fn address(&self) -> Result<(String, u16), Failure> {
-        let split = self.listen.rsplit_once(':').filter(|(host, _)| !host.contains('/'));
-        let (host, port) = split
-            .and_then(|(host, port)| Some((host, port.parse().ok()?)))
+        let (host, port) = split_address(&self.listen)
+            .filter(|(host, _)| !host.contains('/'))
             .ok_or("--listen: write HOST:PORT, as in 127.0.0.1:9645")?;
-        Ok((if host.is_empty() { "0.0.0.0" } else { host.trim_matches(['[', ']']) }.into(), port))
+        Ok((if host.is_empty() { "0.0.0.0" } else { host }.into(), port))
     }
 
     fn access(&self, host: &str) -> Result<Access, Failure> {

@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use clap::Args;
 use ottla_client::{Client, TokioEnv};
-use ottla_core::collect::CollectTree;
+use ottla_core::{
+    collect::CollectTree,
+    env::net::{listener_address, split_listener},
+};
 use ottla_http::exposure::{Endpoint, Exposure};
 use ottla_net::env::read_config_file;
 use ottla_security::{
@@ -101,15 +104,11 @@ impl RegistryArguments {
             .collect_tree();
         let mut connect = self.connect.clone();
         if let Some(servers) = own.remove("bootstrap.servers") {
-            if let Some((protocol, _)) = servers.split_once("://") {
+            if let Some((protocol, _)) = split_listener(&servers) {
                 own.entry("security.protocol".into()).or_insert(protocol.trim().into());
             }
             if !connect.has_given_address {
-                connect.bootstrap = servers
-                    .split(',')
-                    .filter_map(|server| server.rsplit("://").next())
-                    .collect::<Vec<_>>()
-                    .join(",");
+                connect.bootstrap = servers.split(',').map(listener_address).collect::<Vec<_>>().join(",");
                 connect.properties.retain(|_, _| connect.has_given_properties);
             }
         }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::secret::Secret;
+use crate::{env::net::split_port, secret::Secret};
 
 const URL_FORMS: &str =
     "use s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///DIRECTORY";
@@ -101,15 +101,13 @@ impl StoreConfig {
         }
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-._:[]/".contains(c);
         let authority = rest.split('/').next().unwrap_or(rest);
-        let (host, port) = match authority.rsplit_once(':') {
-            Some((host, port)) if !authority.ends_with(']') => (host, Some(port)),
-            _ => (authority, None),
-        };
+        // An invalid port stays in the host, which is then refused for its colon.
+        let (host, _) = split_port(authority);
         let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
             Some(address) => address.parse::<core::net::Ipv6Addr>().is_ok(),
             None => !host.is_empty() && !host.contains([':', '[', ']']),
         };
-        if !rest.chars().all(is_allowed) || !is_host || port.is_some_and(|p| p.parse::<u16>().is_err()) {
+        if !rest.chars().all(is_allowed) || !is_host {
             return Err("the endpoint needs a host and an optional port, as in http://localhost:8333".into());
         }
         self.endpoint = Some(endpoint.to_owned());
