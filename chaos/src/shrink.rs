@@ -11,7 +11,10 @@ use ottla_sim::Crash;
 
 use crate::{
     Verdict,
-    plan::{ClientPlan, Event, Fault, Plan, QuorumPlan, SharedPlan, Timestamps, Topic, Who},
+    plan::{
+        ClientPlan, ErraticPlan, Event, Fault, MachinePlan, Plan, QuorumPlan, SharedPlan, Timestamps, Topic,
+        Who,
+    },
     report::timed,
     run,
 };
@@ -253,11 +256,11 @@ fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
         ("no writers of transactions", change(|plan| plan.transactional = 0)),
         ("no dropped futures", change(|plan| plan.drops_futures = false)),
         ("no zombies", change(|plan| plan.zombies = 0)),
-        ("no queue", change(|plan| plan.set_queue(None))),
-        ("no tiering", change(|plan| plan.set_tiering(None))),
+        ("no queue", change(|plan| plan.queue = None)),
+        ("no tiering", change(|plan| plan.tiering = None)),
         ("no shared topic", change(|plan| *plan = Plan { shared: None, ..plan.clone() }.without_misfits())),
         ("no auditors", change(|plan| plan.auditors = 0)),
-        ("no settings", change(without_broker_settings)),
+        ("no settings", change(without_settings)),
         ("three nodes", change(|plan| with_nodes(plan, 3))),
     ];
     for at in (0..plan.members.len()).rev() {
@@ -308,17 +311,10 @@ fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
     }
     // Without these, the other settings and the nodes of faults would mean something else.
     let is_structural = |name: &str| ["scenario", "scenario.peers", "scenario.processes"].contains(&name);
-    for (name, _) in plan.settings.clone().into_iter().filter(|(name, _)| !is_structural(name)) {
-        all.push(("a setting less", change(move |plan| plan.settings.retain(|(other, _)| *other != name))));
+    for (name, _) in plan.listed_settings().into_iter().filter(|(name, _)| !is_structural(name)) {
+        all.push(("a setting less", Box::new(move |plan: &Plan| plan.without_setting(&name))));
     }
-    all.push((
-        "one worker",
-        change(|plan| {
-            let mut queue = plan.queue();
-            queue.iter_mut().for_each(|queue| queue.workers = 1);
-            plan.set_queue(queue);
-        }),
-    ));
+    all.push(("one worker", change(|plan| plan.queue.iter_mut().for_each(|queue| queue.workers = 1))));
     let shared =
         |simplify: fn(&mut SharedPlan)| change(move |plan| plan.shared.iter_mut().for_each(simplify));
     all.push(("no group on the shared topic", shared(|shared| shared.members = 0)));
@@ -349,16 +345,19 @@ fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
     all
 }
 
-fn without_broker_settings(plan: &mut Plan) {
-    let (queue, tiering) = (plan.queue(), plan.tiering());
-    plan.settings = plan.scenario_settings().cloned().collect();
-    plan.set_queue(queue);
-    plan.set_tiering(tiering);
+/// Removes the brokers' settings, and all sections but the queue, tiering and the scenario.
+fn without_settings(plan: &mut Plan) {
+    plan.settings.clear();
+    plan.machine = MachinePlan::default();
+    plan.erratic = ErraticPlan::default();
+    plan.hold = None;
+    plan.defaults = None;
 }
 
 /// Takes the last of a scenario's processes out of a plan, and what happens to it.
 fn without_process(plan: &mut Plan) {
-    plan.set_processes(plan.processes().saturating_sub(1));
+    let scenario = plan.scenario_mut();
+    scenario.processes = scenario.processes.saturating_sub(1);
     *plan = plan.clone().without_misfits();
 }
 

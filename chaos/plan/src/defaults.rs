@@ -30,9 +30,9 @@ pub struct DefaultsPlan {
 }
 
 impl Section for DefaultsPlan {
-    const PREFIX: &'static str = "defaults.";
+    const NAME: &'static str = "defaults";
     const NOUN: &'static str = "a plan at default settings";
-    const STORED: &'static str = "odd_file";
+    const ALWAYS_LISTED: &'static str = "odd_file";
 }
 
 impl DefaultsPlan {
@@ -49,11 +49,6 @@ impl DefaultsPlan {
 }
 
 impl Plan {
-    /// The section, if the plan runs at default settings.
-    pub fn defaults(&self) -> Option<DefaultsPlan> {
-        self.section().ok().flatten()
-    }
-
     /// Whether the plan's promises are those of the defaults.
     fn fits_defaults(&self) -> bool {
         let is_replicated = (self.replicas(), self.min_in_sync) == (3, 2) && self.voters() >= 3;
@@ -61,7 +56,7 @@ impl Plan {
     }
 
     pub(super) fn validate_defaults(&self) -> Result<(), String> {
-        if self.section::<DefaultsPlan>()?.is_some() && !self.fits_defaults() {
+        if self.defaults.is_some() && !self.fits_defaults() {
             let needs = "replicas=3, min_in_sync=2, flush=Each, unclean=false and 3 voters or more";
             return Err(format!("a plan at default settings needs {needs}"));
         }
@@ -73,7 +68,7 @@ impl Plan {
         use OddFile::{Compacts, LacksRetention, Same, ShortTime, SmallSize};
         let draw = &mut Draws::new(self.seed).stream("odd file", 0);
         let odd_file = pick(draw, &[Same, LacksRetention, ShortTime, SmallSize, Compacts]);
-        self.set_section(Some(DefaultsPlan { odd_file }));
+        self.defaults = Some(DefaultsPlan { odd_file });
         self.events.retain(|event| !matches!(event.fault, Fault::Reassign { .. } | Fault::Move { .. }));
         self
     }

@@ -133,6 +133,13 @@ impl Plan {
             shared: None,
             postpones: false,
             events: Vec::new(),
+            queue: None,
+            tiering: None,
+            machine: super::MachinePlan::default(),
+            erratic: super::ErraticPlan::default(),
+            hold: None,
+            defaults: None,
+            scenario: None,
         }
     }
 

@@ -16,21 +16,15 @@ pub struct ErraticPlan {
 }
 
 impl Section for ErraticPlan {
-    const PREFIX: &'static str = "erratic.";
+    const NAME: &'static str = "erratic";
     const NOUN: &'static str = "the section erratic";
-    const STORED: &'static str = "members";
+    const ALWAYS_LISTED: &'static str = "members";
 }
 
 impl Plan {
-    /// The plan's erratic clients.
-    pub fn erratic(&self) -> ErraticPlan {
-        self.section().ok().flatten().unwrap_or_default()
-    }
-
     pub(super) fn with_erratic(mut self) -> Plan {
         let draw = &mut Draws::new(self.seed).stream("erratic", 0);
-        let erratic = ErraticPlan { members: draw.below(5) == 0, operator: draw.below(5) == 0 };
-        self.set_section(Some(erratic).filter(|erratic| *erratic != ErraticPlan::default()));
+        self.erratic = ErraticPlan { members: draw.below(5) == 0, operator: draw.below(5) == 0 };
         self
     }
 }

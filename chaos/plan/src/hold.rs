@@ -100,22 +100,12 @@ impl Default for HoldPlan {
 }
 
 impl Section for HoldPlan {
-    const PREFIX: &'static str = "hold.";
+    const NAME: &'static str = "hold";
     const NOUN: &'static str = "a hold";
-    const STORED: &'static str = "operation";
+    const ALWAYS_LISTED: &'static str = "operation";
 }
 
 impl Plan {
-    /// The operation that the plan holds, if any.
-    pub fn hold(&self) -> Option<HoldPlan> {
-        self.section().ok().flatten()
-    }
-
-    /// Replaces the [hold](Plan::hold).
-    pub fn set_hold(&mut self, hold: Option<HoldPlan>) {
-        self.set_section(hold);
-    }
-
     /// Gives a hold to half of the plans.
     pub(super) fn with_hold_by_chance(self) -> Plan {
         if Draws::new(self.seed).stream("has hold", 0).below(2) == 0 { self.with_hold() } else { self }
@@ -129,18 +119,18 @@ impl Plan {
         use Meanwhile::{Crash, Cut, Nothing, Power, Reassign, Trim};
         let draw = &mut Draws::new(self.seed).stream("hold", 0);
         let operations: &[_] = match self.nodes {
-            _ if self.tiering().is_some() => &[Upload, Upload, LocalRetention, RemoteRestart],
-            _ if self.queue().is_some() => &[ShareState, Compaction, Replacement],
+            _ if self.tiering.is_some() => &[Upload, Upload, LocalRetention, RemoteRestart],
+            _ if self.queue.is_some() => &[ShareState, Compaction, Replacement],
             1 => &[Compaction, Replacement, Checkpoint],
             _ => &[Compaction, Compaction, Replacement, Replacement, Checkpoint, Truncation, Snapshot],
         };
-        self.set_hold(Some(HoldPlan {
+        self.hold = Some(HoldPlan {
             operation: pick(draw, operations),
             at_ms: draw.below(500 * self.seconds + 1),
             for_ms: draw.range(300, 3_000),
             times: draw.range(1, 3),
             meanwhile: pick(draw, &[Nothing, Crash, Power, Cut, Trim, Trim, Reassign]),
-        }));
+        });
         self
     }
 }
@@ -153,17 +143,17 @@ mod tests {
     fn any_hundred_seeds_have_every_section() {
         for from in [0, 100, 1_000, 1 << 40] {
             let plans: Vec<_> = (from..from + 100).map(Plan::from_seed).collect();
-            assert!(plans.iter().any(|plan| plan.queue().is_some()));
-            assert!(plans.iter().any(|plan| plan.tiering().is_some() && plan.hold().is_some()));
-            assert!(plans.iter().any(|plan| plan.machine().descriptors > 0));
+            assert!(plans.iter().any(|plan| plan.queue.is_some()));
+            assert!(plans.iter().any(|plan| plan.tiering.is_some() && plan.hold.is_some()));
+            assert!(plans.iter().any(|plan| plan.machine.descriptors > 0));
         }
     }
 
     #[test]
     fn a_hold_is_set_by_its_fields() {
         let plan = Plan::short(3).with([("hold.operation", "Upload")]).unwrap();
-        assert_eq!(plan.hold().unwrap().operation, LongOperation::Upload);
-        assert_eq!(plan.broker_settings().count(), 0);
+        assert_eq!(plan.hold.unwrap().operation, LongOperation::Upload);
+        assert!(plan.settings.is_empty());
         assert!(plan.with([("hold.for_ms", "60000")]).unwrap_err().contains("hold.for_ms"));
     }
 }

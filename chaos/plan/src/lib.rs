@@ -29,7 +29,6 @@ use ottla_core::record::Codec;
 use ottla_sim::Crash;
 use serde::{Deserialize, Serialize};
 
-use self::section::Section;
 pub use self::{
     aim::{Api, Damage, Fate, File, Operations, Point, Step, Topic},
     defaults::{DefaultsPlan, OddFile},
@@ -38,11 +37,15 @@ pub use self::{
     machine::MachinePlan,
     mechanisms::Mechanism,
     queue::{DeadLetters, QueuePlan},
+    scenario::ScenarioPlan,
     shared::SharedPlan,
     tiering::{StoreOutage, TieringPlan},
 };
 
 /// A run. Nodes are numbered from 1, clients, members and partitions from 0; times are milliseconds of the run.
+///
+/// Read and write a plan with [`Plan::parse`] and `Display`. They convert the sections, from `queue` to `scenario`, which a
+/// plan's text lists among its `settings`. Serde alone skips them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
@@ -113,10 +116,7 @@ pub struct Plan {
     pub rebalance_s: u64,
     /// The quorum of the metadata log.
     pub quorum: QuorumPlan,
-    /// Settings of all brokers, which replace the simulator's own. Those that begin with `queue.` or `tiering.` describe
-    /// the [queue](Plan::queue) and [tiered storage](Plan::tiering), and those with `scenario` a [scenario](Plan::scenario).
-    /// `machine.` and `hold.` describe the [machines](Plan::machine) and a [held operation](Plan::hold), and `defaults.`
-    /// a plan at [default settings](Plan::defaults).
+    /// Settings of all brokers, which replace the simulator's own.
     #[serde(default)]
     pub settings: Vec<(String, String)>,
     /// The clients' `request.timeout.ms`.
@@ -139,6 +139,27 @@ pub struct Plan {
     pub postpones: bool,
     /// The faults, by time.
     pub events: Vec<Event>,
+    /// The share group that consumes the shared topic.
+    #[serde(skip)]
+    pub queue: Option<QueuePlan>,
+    /// How the topics are tiered.
+    #[serde(skip)]
+    pub tiering: Option<TieringPlan>,
+    /// The limits of the machines.
+    #[serde(skip)]
+    pub machine: MachinePlan,
+    /// The clients that break the protocol's rules.
+    #[serde(skip)]
+    pub erratic: ErraticPlan,
+    /// The long operation that is held half-way.
+    #[serde(skip)]
+    pub hold: Option<HoldPlan>,
+    /// Present if the plan runs at the brokers' default settings.
+    #[serde(skip)]
+    pub defaults: Option<DefaultsPlan>,
+    /// The subsystem's scenario that the plan runs.
+    #[serde(skip)]
+    pub scenario: Option<ScenarioPlan>,
 }
 
 /// A latency of before plans had one.
@@ -463,23 +484,6 @@ impl Plan {
         if self.voters == 0 { self.nodes } else { self.voters.min(self.nodes) }
     }
 
-    /// The `settings` that are meant for the brokers.
-    pub fn broker_settings(&self) -> impl Iterator<Item = &(String, String)> {
-        let is_of_section = |name: &str| {
-            [
-                QueuePlan::PREFIX,
-                TieringPlan::PREFIX,
-                MachinePlan::PREFIX,
-                HoldPlan::PREFIX,
-                ErraticPlan::PREFIX,
-                DefaultsPlan::PREFIX,
-            ]
-            .iter()
-            .any(|prefix| name.starts_with(prefix))
-        };
-        self.settings.iter().filter(move |(name, _)| !is_of_section(name) && !scenario::is_of_scenario(name))
-    }
-
     /// The value that `settings` gives to a numeric setting of the brokers.
     pub fn setting(&self, name: &str) -> Option<u64> {
         self.settings.iter().rfind(|(given, _)| given == name)?.1.parse().ok()
@@ -507,7 +511,8 @@ impl Plan {
     /// # Errors
     /// The text is no plan: a sentence with the line, or one that names what does not fit together.
     pub fn parse(text: &str) -> Result<Plan, String> {
-        let plan: Plan = ron::from_str(text).map_err(|e| format!("no plan: line {e}"))?;
+        let mut plan: Plan = ron::from_str(text).map_err(|e| format!("no plan: line {e}"))?;
+        plan.read_sections()?;
         plan.validate()?;
         Ok(plan)
     }
@@ -517,7 +522,8 @@ impl fmt::Display for Plan {
     /// The text that [`Plan::parse`] reads: a line for each client, member and event.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let pretty = ron::ser::PrettyConfig::new().depth_limit(2).separate_tuple_members(false);
-        let text = ron::ser::to_string_pretty(self, pretty).map_err(|_| fmt::Error)?;
+        let listed = Plan { settings: self.listed_settings(), ..self.clone() };
+        let text = ron::ser::to_string_pretty(&listed, pretty).map_err(|_| fmt::Error)?;
         writeln!(f, "{text}")
     }
 }

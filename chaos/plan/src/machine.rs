@@ -26,9 +26,9 @@ pub struct MachinePlan {
 }
 
 impl Section for MachinePlan {
-    const PREFIX: &'static str = "machine.";
+    const NAME: &'static str = "machine";
     const NOUN: &'static str = "a machine";
-    const STORED: &'static str = "cold_reads";
+    const ALWAYS_LISTED: &'static str = "cold_reads";
 }
 
 impl MachinePlan {
@@ -41,21 +41,15 @@ impl MachinePlan {
 }
 
 impl Plan {
-    /// The plan's machines.
-    pub fn machine(&self) -> MachinePlan {
-        self.section().ok().flatten().unwrap_or_default()
-    }
-
     pub(super) fn with_machine(mut self) -> Plan {
         let draw = &mut Draws::new(self.seed).stream("machine", 0);
-        let machine = MachinePlan {
+        self.machine = MachinePlan {
             cold_reads: draw.below(4) == 0,
             file_bytes: pick(draw, &[0, 0, 0, 2 * FILE_BYTES_MIN]),
             descriptors: pick(draw, &[0, 0, 0, 4]),
             copies_files: draw.below(2) == 0,
             loses_open_files: draw.below(2) == 0,
         };
-        self.set_section(Some(machine).filter(|machine| *machine != MachinePlan::default()));
         self
     }
 }

@@ -1,4 +1,4 @@
-//! The share group that consumes the shared topic as a queue. A plan stores it among its `settings`, as `queue.FIELD`.
+//! The share group that consumes the shared topic as a queue.
 
 use ottla_client::messages::ApiKey;
 use ottla_sim::draw::{Draws, Stream};
@@ -107,9 +107,9 @@ impl Default for QueuePlan {
 }
 
 impl Section for QueuePlan {
-    const PREFIX: &'static str = "queue.";
+    const NAME: &'static str = "queue";
     const NOUN: &'static str = "a queue";
-    const STORED: &'static str = "workers";
+    const ALWAYS_LISTED: &'static str = "workers";
 }
 
 impl QueuePlan {
@@ -153,24 +153,14 @@ impl QueuePlan {
 }
 
 impl Plan {
-    /// The share group that consumes the shared topic, if the plan has a valid one.
-    pub fn queue(&self) -> Option<QueuePlan> {
-        self.section().ok().flatten()
-    }
-
-    /// Replaces the plan's queue. Fields with their default value are left out of `settings`.
-    pub fn set_queue(&mut self, queue: Option<QueuePlan>) {
-        self.set_section(queue);
-    }
-
     /// Returns the plan with the queue of its seed, and with faults that are aimed at it. A plan that has a queue stays as it is.
     /// One without a shared topic gets that too.
     pub fn with_queue(mut self) -> Plan {
-        if self.queue().is_some() {
+        if self.queue.is_some() {
             return self;
         }
         let draws = Draws::new(self.seed);
-        self.set_queue(Some(QueuePlan::generate(&mut draws.stream("queue", 0), self.seconds.max(1))));
+        self.queue = Some(QueuePlan::generate(&mut draws.stream("queue", 0), self.seconds.max(1)));
         let draw = &mut draws.stream("queue settings", 0);
         let (partitions, every_ms) = (draw.range(1, 2) as i32, self.latency_ms.clamp(60, 1_000));
         let shared = SharedPlan { partitions, every_ms, members: 0, compact: false, ..SharedPlan::default() };
@@ -197,7 +187,7 @@ impl Plan {
         let is_chosen = Draws::new(self.seed).stream("has queue", 0).below(4) == 0;
         let mut plan = if is_chosen && self.shared.is_some() { self.with_queue() } else { self };
         // Isolation is hardest where the transactions of several producers interleave.
-        if plan.queue().is_some_and(|queue| queue.read_committed)
+        if plan.queue.is_some_and(|queue| queue.read_committed)
             && let Some(shared) = &mut plan.shared
         {
             shared.transactional = shared.transactional.max(2);
@@ -241,13 +231,13 @@ mod tests {
 
     #[test]
     fn a_fifth_of_the_seeds_have_a_queue_and_any_can_get_one() {
-        let has_queue = |seed: &u64| Plan::from_seed(*seed).queue().is_some();
+        let has_queue = |seed: &u64| Plan::from_seed(*seed).queue.is_some();
 
         assert!((75..125).contains(&(0..500).filter(has_queue).count()));
         for seed in 50..150 {
             let plain = Plan::from_seed(seed);
             let plan = plain.with([("queue", "Generated")]).expect("every plan can have a queue");
-            assert!(plan.queue().is_some() && plain.events.iter().all(|event| plan.events.contains(event)));
+            assert!(plan.queue.is_some() && plain.events.iter().all(|event| plan.events.contains(event)));
             assert_eq!(plan.clone().with_queue(), plan);
             assert_eq!(Plan::parse(&plan.to_string()), Ok(plan));
         }
@@ -258,7 +248,7 @@ mod tests {
         let plain = Plan { shared: Some(SharedPlan::default()), ..Plan::short(3) };
         let plan = plain.with([("queue.dead_letters", "Late"), ("queue.lock_ms", "1000")]).expect("both fit");
         let expected = QueuePlan { dead_letters: DeadLetters::Late, lock_ms: 1_000, ..QueuePlan::default() };
-        assert_eq!((plan.queue(), plan.broker_settings().count()), (Some(expected), 0));
+        assert_eq!((plan.queue, plan.settings.len()), (Some(expected), 0));
         assert_eq!(plan.with([("queue", "None")]), Ok(plain));
         assert_eq!(plan.with([("shared", "None")]), Ok(Plan::short(3)));
         for (field, value, named) in [

@@ -1,51 +1,60 @@
 //! The part of a plan that names a subsystem's scenario, its further nodes and its features.
-//!
-//! It is stored among the `settings`, as `scenario` and `scenario.NAME`. The features belong to the scenario, which validates them.
 
 use super::{Fault, Plan};
 
-const KEY: &str = "scenario";
-const PREFIX: &str = "scenario.";
-const PEERS: &str = "peers";
-const PROCESSES: &str = "processes";
+/// The setting that names the scenario in a plan's text. The scenario's fields and features follow it, after a dot.
+pub(super) const NAME: &str = "scenario";
 const PROCESSES_MAX: usize = 100;
 
-/// Whether a name in `settings` belongs to a scenario.
-pub(super) fn is_of_scenario(name: &str) -> bool {
-    name == KEY || name.starts_with(PREFIX)
+/// A subsystem's scenario.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ScenarioPlan {
+    /// The name for `--scenario`.
+    pub name: String,
+    /// The number of brokers in a second cluster. Their numbers follow those of the plan's `nodes`.
+    pub peers: usize,
+    /// The number of the subsystem's processes, such as registries. Their numbers follow those of the peers.
+    pub processes: usize,
+    /// The names and values of the features that are set. They belong to the scenario, which validates them.
+    pub features: Vec<(String, String)>,
+}
+
+impl ScenarioPlan {
+    /// The settings that describe the scenario in a plan's text.
+    pub(super) fn listed(&self) -> Vec<(String, String)> {
+        let mut listed = vec![(NAME.to_owned(), self.name.clone())];
+        for (field, count) in [("peers", self.peers), ("processes", self.processes)] {
+            if count > 0 {
+                listed.push((format!("{NAME}.{field}"), count.to_string()));
+            }
+        }
+        listed.extend(self.features.iter().map(|(name, value)| (format!("{NAME}.{name}"), value.clone())));
+        listed
+    }
 }
 
 impl Plan {
     /// The name of the subsystem's scenario that the plan runs, if any.
     pub fn scenario(&self) -> Option<&str> {
-        self.settings.iter().rfind(|(name, _)| name == KEY).map(|(_, value)| value.as_str())
+        self.scenario.as_ref().map(|scenario| scenario.name.as_str())
     }
 
-    /// Makes this the plan of a scenario, with `peers` brokers in a second cluster and `processes` processes of the subsystem.
-    pub fn set_scenario(&mut self, name: &str, peers: usize, processes: usize) {
-        self.put_setting(KEY.to_owned(), name);
-        self.set_peers(peers);
-        self.set_processes(processes);
-    }
-
-    /// The number of brokers in a scenario's second cluster. Their numbers follow those of the plan's `nodes`.
+    /// The number of the scenario's [peers](ScenarioPlan::peers); 0 without a scenario.
     pub fn peers(&self) -> usize {
-        self.count(PEERS)
+        self.scenario.as_ref().map_or(0, |scenario| scenario.peers)
     }
 
-    /// Sets the number of [peers](Plan::peers).
-    pub fn set_peers(&mut self, count: usize) {
-        self.set_count(PEERS, count);
-    }
-
-    /// The number of a subsystem's processes, such as registries. Their numbers follow those of the [peers](Plan::peers).
+    /// The number of the scenario's [processes](ScenarioPlan::processes); 0 without a scenario.
     pub fn processes(&self) -> usize {
-        self.count(PROCESSES)
+        self.scenario.as_ref().map_or(0, |scenario| scenario.processes)
     }
 
-    /// Sets the number of [processes](Plan::processes).
-    pub fn set_processes(&mut self, count: usize) {
-        self.set_count(PROCESSES, count);
+    /// The plan's scenario, to change it.
+    ///
+    /// # Panics
+    /// The plan has none.
+    pub fn scenario_mut(&mut self) -> &mut ScenarioPlan {
+        self.scenario.as_mut().expect("the plan has a scenario")
     }
 
     /// The highest number that a fault can name as its node.
@@ -77,74 +86,52 @@ impl Plan {
         text.split_inclusive(is_end).map(rename).collect()
     }
 
-    /// The features that the plan sets for its scenario, by their names without `scenario.`.
+    /// The names and values of the features that the plan sets for its scenario.
     pub fn features(&self) -> impl Iterator<Item = (&str, &str)> {
-        let all =
-            self.settings.iter().filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, &**value)));
-        all.filter(|(name, _)| ![PEERS, PROCESSES].contains(name))
+        let features = self.scenario.iter().flat_map(|scenario| &scenario.features);
+        features.map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
     /// The value that the plan gives to a feature of its scenario.
     pub fn feature(&self, name: &str) -> Option<&str> {
-        let found = self.settings.iter().rfind(|(given, _)| given.strip_prefix(PREFIX) == Some(name));
-        found.map(|(_, value)| value.as_str())
+        self.features().find(|(given, _)| *given == name).map(|(_, value)| value)
     }
 
     /// Sets a feature of the plan's scenario.
+    ///
+    /// # Panics
+    /// The plan has no scenario.
     pub fn set_feature(&mut self, name: &str, value: &str) {
-        self.put_setting(format!("{PREFIX}{name}"), value);
-    }
-
-    /// The settings that describe the scenario.
-    pub fn scenario_settings(&self) -> impl Iterator<Item = &(String, String)> {
-        self.settings.iter().filter(|(name, _)| is_of_scenario(name))
-    }
-
-    fn put_setting(&mut self, name: String, value: &str) {
-        match self.settings.iter().rposition(|(given, _)| *given == name) {
-            Some(at) => value.clone_into(&mut self.settings[at].1),
-            None => self.settings.push((name, value.to_owned())),
+        let features = &mut self.scenario_mut().features;
+        match features.iter().position(|(given, _)| given == name) {
+            Some(at) => value.clone_into(&mut features[at].1),
+            None => features.push((name.to_owned(), value.to_owned())),
         }
     }
 
-    fn count(&self, name: &str) -> usize {
-        self.feature(name).and_then(|count| count.parse().ok()).unwrap_or(0)
-    }
-
-    fn set_count(&mut self, name: &str, count: usize) {
-        match count {
-            0 => self.settings.retain(|(given, _)| given.strip_prefix(PREFIX) != Some(name)),
-            _ => self.set_feature(name, &count.to_string()),
+    /// Sets `scenario.FIELD`, where the field is `peers`, `processes` or a feature.
+    pub(super) fn set_scenario_field(&mut self, field: &str, value: &str) -> Result<(), String> {
+        if self.scenario.is_none() {
+            return Err(format!("{NAME}.{field} is set, and the plan has no scenario: use --scenario"));
         }
-    }
-
-    /// Applies `--set scenario.FEATURE=VALUE`. `None` for any other field.
-    pub(super) fn with_scenario_field(&self, field: &str, value: &str) -> Option<Result<Plan, String>> {
-        if field == KEY {
-            return Some(Err(format!(
-                "{KEY}={value}: use --scenario {value} to generate a plan of a scenario"
-            )));
+        let count = || {
+            value.parse::<usize>().map_err(|_| format!("{NAME}.{field}={value}: it is a number from 0 on"))
+        };
+        match field {
+            "peers" => self.scenario_mut().peers = count()?,
+            "processes" => self.scenario_mut().processes = count()?,
+            _ => self.set_feature(field, value),
         }
-        let (feature, mut plan) = (field.strip_prefix(PREFIX)?, self.clone());
-        plan.set_feature(feature, value);
-        Some(Ok(plan))
+        Ok(())
     }
 
     pub(super) fn validate_scenario(&self) -> Result<(), String> {
-        let Some(scenario) = self.scenario() else {
-            return match self.scenario_settings().next() {
-                Some((name, _)) => {
-                    Err(format!("{name} is set, and the plan has no scenario: use --scenario"))
-                }
-                None => Ok(()),
-            };
-        };
-        let count = |name: &str| self.feature(name).map_or(Some(0), |count| count.parse::<usize>().ok());
-        if !matches!(count(PEERS), Some(0 | 1 | 3 | 5)) {
-            return Err(format!("{PREFIX}{PEERS} is 0, 1, 3 or 5"));
+        let Some(scenario) = self.scenario() else { return Ok(()) };
+        if !matches!(self.peers(), 0 | 1 | 3 | 5) {
+            return Err(format!("{NAME}.peers is 0, 1, 3 or 5"));
         }
-        if count(PROCESSES).is_none_or(|count| PROCESSES_MAX < count) {
-            return Err(format!("{PREFIX}{PROCESSES} is 0 to {PROCESSES_MAX}"));
+        if self.processes() > PROCESSES_MAX {
+            return Err(format!("{NAME}.processes is 0 to {PROCESSES_MAX}"));
         }
         if self.unclean {
             return Err(format!(
@@ -174,18 +161,19 @@ impl Plan {
 
 #[cfg(test)]
 mod tests {
-    use crate::{Event, Fault, Plan};
+    use crate::{Event, Fault, Plan, ScenarioPlan};
 
     #[test]
     fn faults_name_the_nodes_of_a_scenario() {
         let mut plan = Plan::short(3);
-        plan.set_scenario("mirror", 1, 2);
+        plan.scenario =
+            Some(ScenarioPlan { name: "mirror".into(), peers: 1, processes: 2, features: Vec::new() });
         plan.events = vec![Event { at_ms: 5, fault: Fault::Block { from: 4, to: 6, for_ms: 7 } }];
         let plan = plan.with([("scenario.operator", "true"), ("settings", "[]")]).expect("all fits");
         assert_eq!(Plan::parse(&plan.to_string()).as_ref(), Ok(&plan));
         assert_eq!(plan.in_words(&plan.events[0]), "at 0.005 s mirror2 does not hear peer1 for 7 ms");
         assert_eq!(Vec::from_iter(plan.features()), [("operator", "true")]);
-        assert_eq!(plan.broker_settings().count(), 0);
+        assert!(plan.settings.is_empty());
         for (field, value) in [("scenario.processes", "1"), ("scenario.peers", "2"), ("scenario", "link")] {
             assert!(plan.with([(field, value)]).is_err(), "{field}");
         }

@@ -1,28 +1,19 @@
 //! Changes fields of a plan by their names, in the plan's text.
 
-use super::{DefaultsPlan, ErraticPlan, HoldPlan, MachinePlan, Plan, QueuePlan, TieringPlan};
+use super::{Plan, ScenarioPlan, scenario};
 
 impl Plan {
     /// Returns the plan with other values in some fields, written as in the plan's text. A field is one of the plan (`flush`,
     /// `events`), one inside of it (`quorum.is_found`), one of all items of a list (`clients.acks`), or of one (`clients.0.acks`).
     /// `queue` is `Generated` or `None`, and `queue.workers` is a field of the [queue](Plan::queue). [`tiering`](Plan::tiering) is set in the same way.
-    /// `scenario.FEATURE` is a feature of the plan's [scenario](Plan::scenario).
+    /// `scenario.FEATURE` is a feature of the plan's [scenario](ScenarioPlan).
     ///
     /// # Errors
     /// The plan has no such field, or the values do not fit.
     pub fn with<'a>(&self, fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Plan, String> {
         let mut plan = self.clone();
         for (field, value) in fields {
-            let of_section = plan
-                .with_section_field::<QueuePlan>(field, value, Plan::with_queue)
-                .or_else(|| plan.with_section_field::<TieringPlan>(field, value, Plan::with_tiering))
-                .or_else(|| plan.with_section_field::<DefaultsPlan>(field, value, Plan::with_defaults))
-                .or_else(|| plan.with_section_field::<MachinePlan>(field, value, Plan::with_machine))
-                .or_else(|| plan.with_section_field::<HoldPlan>(field, value, Plan::with_hold))
-                .or_else(|| plan.with_section_field::<ErraticPlan>(field, value, Plan::with_erratic))
-                .or_else(|| plan.with_scenario_field(field, value));
-            if let Some(changed) = of_section {
-                plan = changed?;
+            if plan.set_section(field, value)? || plan.set_section_field(field, value)? {
                 continue;
             }
             // The words of `ask`, and of Kafka's clients.
@@ -35,18 +26,19 @@ impl Plan {
             let text = replace(&plan.to_string(), field, value).ok_or_else(|| {
                 format!("this plan has no field {field}: `run` prints them all; name inner ones as in clients.acks")
             })?;
-            let scenario: Vec<_> = plan.scenario_settings().cloned().collect();
+            let of_scenario = plan.scenario.as_ref().map(ScenarioPlan::listed).unwrap_or_default();
             plan = ron::from_str(&text).map_err(|e| format!("{field}={value}: {}", e.code))?;
             // Other settings for the brokers do not make it the plan of another subsystem.
-            if plan.scenario().is_none() {
-                plan.settings.splice(..0, scenario);
+            if !plan.settings.iter().any(|(name, _)| name == scenario::NAME) {
+                plan.settings.splice(..0, of_scenario);
             }
+            plan.read_sections()?;
             // The workers are clients of the shared topic, and go with it.
             if field == "shared" && plan.shared.is_none() {
-                plan.set_queue(None);
+                plan.queue = None;
             }
             if field.starts_with("shared") && !plan.has_tierable_shared_topic() {
-                plan.set_tiering(plan.tiering().map(|tiering| TieringPlan { off_at_ms: 0, ..tiering }));
+                plan.tiering.iter_mut().for_each(|tiering| tiering.off_at_ms = 0);
             }
         }
         // Each partition has a client. If only their number was set, the clients follow it.

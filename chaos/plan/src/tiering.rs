@@ -1,4 +1,4 @@
-//! Tiered storage and the faults of its object store. A plan stores them among its `settings`, as `tiering.FIELD`.
+//! Tiered storage and the faults of its object store.
 
 use ottla_sim::draw::{Draws, Stream};
 use serde::{Deserialize, Serialize};
@@ -117,9 +117,9 @@ impl Default for TieringPlan {
 }
 
 impl Section for TieringPlan {
-    const PREFIX: &'static str = "tiering.";
+    const NAME: &'static str = "tiering";
     const NOUN: &'static str = "tiering";
-    const STORED: &'static str = "upload_delay_ms";
+    const ALWAYS_LISTED: &'static str = "upload_delay_ms";
 }
 
 impl TieringPlan {
@@ -185,16 +185,6 @@ impl TieringPlan {
 }
 
 impl Plan {
-    /// How the plan's topics are tiered, if they are, and the fields are valid.
-    pub fn tiering(&self) -> Option<TieringPlan> {
-        self.section().ok().flatten()
-    }
-
-    /// Replaces the plan's tiering. Fields with their default value are left out of `settings`.
-    pub fn set_tiering(&mut self, tiering: Option<TieringPlan>) {
-        self.set_section(tiering);
-    }
-
     /// Whether the plan has a shared topic that is not compacted.
     pub fn has_tierable_shared_topic(&self) -> bool {
         self.shared.is_some_and(|shared| !shared.compact)
@@ -202,13 +192,13 @@ impl Plan {
 
     /// Returns the plan with the tiering of its seed, with topics and faults that suit it. A tiered plan stays as it is.
     pub fn with_tiering(mut self) -> Plan {
-        if self.tiering().is_some() {
+        if self.tiering.is_some() {
             return self;
         }
         let draws = Draws::new(self.seed);
         self.adapt_topics(&mut draws.stream("tiered topics", 0));
         let tiering = TieringPlan::generate(&mut draws.stream("tiering", 0), &self);
-        self.set_tiering(Some(tiering));
+        self.tiering = Some(tiering);
         // Fewer records make up for the work in the store.
         let has_long_outage = 1_000 * self.seconds + 10_000 < tiering.outage_at_ms + tiering.outage_ms;
         self.slow_down(if has_long_outage { 8 } else { 2 });
@@ -245,7 +235,7 @@ impl Plan {
 
     /// A leader uploads records that its only follower lacks, and that follower takes over. The old leader may then lead again.
     fn add_unclean_election(&mut self, draw: &mut Stream) {
-        if self.nodes == 1 || !self.members.is_empty() || draw.below(4) != 0 || self.defaults().is_some() {
+        if self.nodes == 1 || !self.members.is_empty() || draw.below(4) != 0 || self.defaults.is_some() {
             return;
         }
         (self.unclean, self.replicas, self.min_in_sync, self.transactional) = (true, 2, 1, 0);
@@ -303,14 +293,14 @@ mod tests {
 
     #[test]
     fn a_sixth_of_the_seeds_are_tiered_and_any_can_be() {
-        let is_tiered = |seed: &u64| Plan::from_seed(*seed).tiering().is_some();
+        let is_tiered = |seed: &u64| Plan::from_seed(*seed).tiering.is_some();
 
         assert!((30..70).contains(&(0..300).filter(is_tiered).count()));
         for seed in 100..160 {
             let plain = Plan::from_seed(seed);
             let plan = plain.with([("tiering", "Generated")]).expect("every plan can be tiered");
-            assert!(plan.tiering().is_some() && plan.queue() == plain.queue());
-            assert!(plan.broker_settings().eq(plain.broker_settings()));
+            assert!(plan.tiering.is_some() && plan.queue == plain.queue);
+            assert_eq!(plan.settings, plain.settings);
             assert_eq!(plan.clone().with_tiering(), plan);
             assert_eq!(Plan::parse(&plan.to_string()), Ok(plan));
         }
@@ -319,10 +309,7 @@ mod tests {
     #[test]
     fn fields_are_set_by_name_and_mistakes_are_named() {
         let plan = Plan::short(3).with([("tiering.outage", "Silent")]).expect("it fits");
-        assert_eq!(
-            plan.tiering(),
-            Some(TieringPlan { outage: StoreOutage::Silent, ..TieringPlan::default() })
-        );
+        assert_eq!(plan.tiering, Some(TieringPlan { outage: StoreOutage::Silent, ..TieringPlan::default() }));
         assert_eq!(plan.with([("tiering", "None")]), Ok(Plan::short(3)));
         for (field, value, named) in [
             ("tiering", "true", "Generated or None"),

@@ -3,8 +3,8 @@
 use ottla_core::config::BrokerConfig;
 
 use super::{
-    Api, BrokerSetting, ErraticPlan, Event, Fate, Fault, Harm, HoldPlan, MachinePlan, Plan, QueuePlan,
-    Setting, SharedPlan, TieringPlan, Topic, Who,
+    Api, BrokerSetting, Event, Fate, Fault, Harm, Plan, QueuePlan, Setting, SharedPlan, TieringPlan, Topic,
+    Who,
 };
 
 /// The longest time that a plan can have, in milliseconds: a day.
@@ -151,21 +151,20 @@ impl Plan {
             ("auditors", self.auditors as u64, 0..=100),
         ])?;
         self.validate_scenario()?;
-        self.section::<ErraticPlan>()?;
         self.validate_defaults()?;
-        self.section::<MachinePlan>()?.map_or(Ok(()), MachinePlan::validate)?;
-        if let Some(hold) = self.section::<HoldPlan>()? {
+        self.machine.validate()?;
+        if let Some(hold) = self.hold {
             within(&[("hold.for_ms", hold.for_ms, 1..=5_000), ("hold.times", hold.times, 1..=100)])?;
         }
         self.shared.iter().try_for_each(SharedPlan::validate)?;
-        if let Some(queue) = self.section::<QueuePlan>()? {
+        if let Some(queue) = self.queue {
             queue.validate()?;
             if self.shared.is_none() {
                 return Err("the queue consumes the shared topic, and shared is None: use Some(())".into());
             }
         }
-        self.section::<TieringPlan>()?.iter().try_for_each(|tiering| tiering.validate(self))?;
-        for (name, value) in self.broker_settings() {
+        self.tiering.iter().try_for_each(|tiering| tiering.validate(self))?;
+        for (name, value) in &self.settings {
             if let Some((_, field)) = RESERVED.iter().find(|(reserved, _)| reserved == name) {
                 return Err(format!("settings: {name} follows from the plan's field {field}"));
             }

@@ -258,7 +258,7 @@ impl super::Plan {
                     shared.producers, shared.transactional, shared.members, shared.compact
                 ))
                 .unwrap_or_default(),
-            self.settings.iter().map(|(name, value)| format!(" {name}={value}")).collect::<String>()
+            self.listed_settings().iter().map(|(name, value)| format!(" {name}={value}")).collect::<String>()
         )
     }
 }

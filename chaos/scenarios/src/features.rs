@@ -2,7 +2,7 @@
 
 use ottla_chaos_plan::Plan;
 
-/// A choice of a scenario. A plan stores it as the setting `scenario.NAME`.
+/// A choice of a scenario. A plan's text lists it as the setting `scenario.NAME`.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Feature {

@@ -1,6 +1,6 @@
 //! Generates, varies and validates the plans of a scenario.
 
-use ottla_chaos_plan::{ClientPlan, Event, Plan};
+use ottla_chaos_plan::{ClientPlan, Event, Plan, ScenarioPlan};
 use ottla_sim::draw::Draws;
 
 use crate::{
@@ -38,7 +38,12 @@ impl Scenario {
             postpones: true,
             ..Plan::calm()
         };
-        plan.set_scenario(self.name, pick(draw, self.peers), pick(draw, self.processes));
+        plan.scenario = Some(ScenarioPlan {
+            name: self.name.to_owned(),
+            peers: pick(draw, self.peers),
+            processes: pick(draw, self.processes),
+            features: Vec::new(),
+        });
         for feature in self.features {
             plan.set_feature(feature.name, pick(&mut draws.stream(feature.name, 1), feature.values));
         }

@@ -106,7 +106,7 @@ impl Total {
             .relaxed()
             .chain(unmodelled)
             .for_each(|check| *self.relaxed.entry(check.to_owned()).or_default() += 1);
-        self.faults += plan.events.len() as u64 + u64::from(plan.hold().is_some());
+        self.faults += plan.events.len() as u64 + u64::from(plan.hold.is_some());
         self.counts += verdict.counts;
         self.groups += verdict.groups;
         self.seen.generations += verdict.seen.generations;

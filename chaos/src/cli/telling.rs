@@ -60,7 +60,7 @@ pub(super) fn tell(plan: &Plan, file: Option<&Path>, verdict: &Verdict, telling:
         tell_counts("coordinators", &verdict.groups);
         tell_counts("members", &verdict.seen);
         if let Some(told) = unlike_the_plan(
-            plan.events.len() as u64 + u64::from(plan.hold().is_some()),
+            plan.events.len() as u64 + u64::from(plan.hold.is_some()),
             verdict.missed,
             verdict.softened,
         ) {

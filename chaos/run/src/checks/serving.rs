@@ -83,10 +83,10 @@ impl Checker<'_> {
             .partition(|failure| failure.id == "retention-differs");
         missing.extend(failures.iter().map(|failure| format!("health says that {}", failure.cause)));
         // Health must name the broker whose file has a line of its own, and no other.
-        let odd_line = self.plan.defaults().and_then(|defaults| defaults.retention_line(true));
+        let odd_line = self.plan.defaults.and_then(|defaults| defaults.retention_line(true));
         let expected = Vec::from_iter(odd_line.map(|_| format!("broker {}", self.plan.nodes)));
         let named = Vec::from_iter(disagreements.into_iter().map(|condition| condition.subject));
-        if self.plan.defaults().is_some() && named != expected {
+        if self.plan.defaults.is_some() && named != expected {
             missing
                 .push(format!("health names {named:?} for their retention settings, and not {expected:?}"));
         }

@@ -132,7 +132,7 @@ pub(crate) fn settings(
         ("group.consumer.session.timeout.ms", plan.group_session_ms.to_string()),
         ("group.consumer.heartbeat.interval.ms", "1000".to_owned()),
     ]);
-    if plan.queue().is_some() {
+    if plan.queue.is_some() {
         all.extend([
             ("share.coordinator.state.topic.replication.factor", plan.replicas().to_string()),
             ("share.coordinator.state.topic.min.isr", plan.min_in_sync.to_string()),
@@ -146,7 +146,7 @@ pub(crate) fn settings(
             ("group.share.max.record.lock.duration.ms", "3600000".to_owned()),
         ]);
     }
-    if let Some(defaults) = plan.defaults() {
+    if let Some(defaults) = plan.defaults {
         let endings =
             ["replication.factor", "min.isr", "min.insync.replicas", "election.enable", "interval.messages"];
         all.retain(|(name, _)| !endings.iter().any(|ending| name.ends_with(ending)));
@@ -156,10 +156,9 @@ pub(crate) fn settings(
                 .map(|(name, value)| (name, value.to_owned())),
         );
     }
-    all.extend(plan.tiering().iter().flat_map(|tiering| broker_settings(tiering, URL)));
+    all.extend(plan.tiering.iter().flat_map(|tiering| broker_settings(tiering, URL)));
     all.extend(
-        plan.broker_settings()
-            .map(|(name, value)| (name.as_str(), value.replace("{node}", &node.to_string()))),
+        plan.settings.iter().map(|(name, value)| (name.as_str(), value.replace("{node}", &node.to_string()))),
     );
     all
 }

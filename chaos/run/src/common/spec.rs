@@ -6,19 +6,12 @@ use super::{
     hosts::name,
     settings::{LOG_DIR, producer_expiry},
 };
-use crate::plan::{ErraticPlan, HoldPlan, MachinePlan, Plan, QueuePlan, TieringPlan};
+use crate::plan::Plan;
 
-/// A plan with its sections parsed. The public [`Plan`] cannot gain fields, and keeps them among its settings.
+/// A plan, with the values that a run derives from it once.
 pub(crate) struct Spec {
     plan: Plan,
-    pub(crate) queue: Option<QueuePlan>,
-    pub(crate) tiering: Option<TieringPlan>,
-    pub(crate) machine: MachinePlan,
-    pub(crate) erratic: ErraticPlan,
-    pub(crate) hold: Option<HoldPlan>,
     pub(crate) producer_expiry: Duration,
-    /// The number of brokers in a scenario's second cluster.
-    pub(crate) peers: usize,
     /// The names of the brokers, and then of a scenario's peers and processes.
     pub(crate) hosts: Vec<String>,
     /// The names of each node's disks in the world, by node id.
@@ -31,12 +24,6 @@ impl Spec {
             plan.settings.iter().rfind(|(name, _)| name == "log.dirs").map_or(LOG_DIR, |(_, dirs)| dirs);
         let disks_of = |node| dirs.split(',').map(|dir| format!("{}:{dir}", name(node)).into()).collect();
         Spec {
-            queue: plan.queue(),
-            tiering: plan.tiering(),
-            machine: plan.machine(),
-            erratic: plan.erratic(),
-            hold: plan.hold(),
-            peers: plan.peers(),
             hosts: (1..=plan.hosts()).map(|node| plan.host(node)).collect(),
             producer_expiry: producer_expiry(&plan),
             disks: (0..=plan.nodes).map(disks_of).collect(),

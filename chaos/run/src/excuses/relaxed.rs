@@ -38,7 +38,7 @@ impl Relaxed {
         let is_everything = plan.oracle == Oracle::Everything;
         let all = [
             (Relaxed::Everything, is_everything),
-            (Relaxed::ErraticGroup, plan.erratic().members),
+            (Relaxed::ErraticGroup, plan.erratic.members),
             (Relaxed::NoAcks, !is_everything && plan.clients.iter().any(|client| client.acks == 0)),
             (Relaxed::PageCache, !is_everything && plan.flush == Flush::PageCache),
         ];

@@ -85,8 +85,8 @@ pub fn feasible(plan: &Plan, hosts: bool) -> (Plan, usize) {
     };
     let mut feasible = plan.clone();
     feasible.events.retain(|event| can(&event.fault));
-    feasible.set_tiering(None);
-    let left_out = plan.events.len() - feasible.events.len() + usize::from(plan.tiering().is_some());
+    feasible.tiering = None;
+    let left_out = plan.events.len() - feasible.events.len() + usize::from(plan.tiering.is_some());
     (feasible, left_out)
 }
 
@@ -99,7 +99,7 @@ pub fn run(plan: &Plan, options: &Options, told: impl FnMut(&str)) -> Result<Ver
     if let Some(scenario) = plan.scenario() {
         return Err(format!("the scenario {scenario} runs only in the simulator: use `replay`"));
     }
-    if plan.tiering().is_some() {
+    if plan.tiering.is_some() {
         return Err("tiering needs the simulated object store: use --set tiering=None".into());
     }
     TokioEnv::run(1, async |env| {

@@ -77,7 +77,7 @@ impl Target {
         let is_old = |client: &ClientPlan| matches!(client.timestamps, Timestamps::Past | Timestamps::Mixed);
         match plan.retained_ms {
             // At default settings, records with timestamps of years ago must stay without this.
-            0 if plan.clients.iter().any(is_old) && plan.defaults().is_none() => {
+            0 if plan.clients.iter().any(is_old) && plan.defaults.is_none() => {
                 settings.push(("retention.ms".to_owned(), "-1".to_owned()))
             }
             0 => {}
@@ -88,7 +88,7 @@ impl Target {
             Fault::Configure { setting: Setting::MessageBytes(bytes) } => *bytes < oversized_bytes as u64,
             _ => true,
         };
-        let tiering = plan.tiering();
+        let tiering = plan.tiering;
         let tiered = [
             Some((Topic::History, plan.partitions)),
             plan.shared.filter(|shared| !shared.compact).map(|shared| (Topic::Shared, shared.partitions)),
@@ -97,7 +97,7 @@ impl Target {
         Target {
             bootstrap: all.join(","),
             partitions: plan.partitions,
-            replicas: if plan.defaults().is_some() { -1 } else { plan.replicas() as i16 },
+            replicas: if plan.defaults.is_some() { -1 } else { plan.replicas() as i16 },
             brokers: if plan.oracle == Oracle::Everything { plan.nodes } else { 1 },
             settings: topic_configs(tiering, TOPIC, settings),
             oversized_bytes,

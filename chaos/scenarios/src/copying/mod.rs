@@ -72,7 +72,7 @@ fn shape(plan: &mut Plan, draw: &mut Stream) {
     }
     misplaced_elections(plan).into_iter().for_each(|step| plan.set_feature(step, "write"));
     if has_step(plan, "unclean") {
-        plan.set_peers(3);
+        plan.scenario_mut().peers = 3;
     }
 }
 

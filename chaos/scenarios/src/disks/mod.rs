@@ -90,7 +90,7 @@ fn shape(plan: &mut Plan, draw: &mut Stream) {
     hold.times = draw.below(4);
     hold.meanwhile =
         faults::pick(draw, &[Meanwhile::Nothing, Meanwhile::Crash, Meanwhile::Power, Meanwhile::Cut]);
-    plan.set_hold(Some(hold).filter(|hold| hold.times > 0));
+    plan.hold = Some(hold).filter(|hold| hold.times > 0);
 }
 
 pub(crate) fn fits(plan: &Plan) -> Result<(), String> {

@@ -62,7 +62,7 @@ fn simulate(
 ) -> Outcome {
     let seconds = conditions.faults_last.map_or(1, |time| time.as_secs().clamp(1, 86_400));
     let mut plan = Plan { seconds, ..SCENARIO.plan(seed) };
-    plan.set_processes(conditions.instances);
+    plan.scenario_mut().processes = conditions.instances;
     plan.set_feature("rebalances", &conditions.faults_last.is_some().to_string());
     // They make runs longer, and an application chooses its commit interval itself.
     ["evictions", "slow_commits"].into_iter().for_each(|feature| plan.set_feature(feature, "false"));

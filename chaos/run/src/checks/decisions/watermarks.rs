@@ -20,7 +20,7 @@ pub(super) struct Watermarks {
 
 impl Watermarks {
     pub(super) fn new(plan: &Plan) -> Watermarks {
-        Watermarks { last: BTreeMap::new(), nodes_at_defaults: plan.defaults().map(|_| plan.nodes as i32) }
+        Watermarks { last: BTreeMap::new(), nodes_at_defaults: plan.defaults.map(|_| plan.nodes as i32) }
     }
 
     /// Whether a high watermark is known for this epoch, and is at least `end`.

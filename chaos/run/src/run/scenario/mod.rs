@@ -237,7 +237,7 @@ impl Run<'_> {
                 "STUCK: the workload has not ended {WORKLOAD_MAX:?} after the plan's faults"
             ));
         }
-        let peers = &scenario.hosts[..self.plan.peers];
+        let peers = &scenario.hosts[..self.plan.peers()];
         if peers.is_empty() || self.plan.oracle == Oracle::Everything {
             return Ok(());
         }

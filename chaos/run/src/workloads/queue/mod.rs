@@ -73,7 +73,7 @@ impl Queue {
             plan.events.iter().filter(|e| matches!(e.fault, Fault::Jump { .. } | Fault::WrongClock { .. }));
         let delays_until = jumps.map(|e| Duration::from_millis(e.at_ms)).min().unwrap_or(Duration::MAX);
         let board = Arc::new(Mutex::new(Board { delays_until, ..Board::default() }));
-        Some(Queue { plan: plan.queue()?, partitions: plan.shared?.partitions, board })
+        Some(Queue { plan: plan.queue?, partitions: plan.shared?.partitions, board })
     }
 
     pub(crate) fn board(&self) -> MutexGuard<'_, Board> {

@@ -90,7 +90,7 @@ mod tests {
     /// Runs one step without faults, and requires that these things have happened.
     fn passes(step: &str, peers: usize, counts: &[&str]) {
         let mut plan = SCENARIO.short_plan(1);
-        plan.set_peers(peers);
+        plan.scenario_mut().peers = peers;
         SCENARIO.features.iter().for_each(|feature| plan.set_feature(feature.name, feature.values[0]));
         plan.set_feature(STEPS[1], step);
         let verdict = crate::run(&plan, 0);
