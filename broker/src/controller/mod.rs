@@ -326,7 +326,7 @@ impl<E: Env> Controller<E> {
         }
         let decide = |image: &Image| {
             let (records, outcomes) =
-                controller::create_topics_with(image, new, self.defaults(), &self.settings.latest().config);
+                controller::create_topics(image, new, self.defaults(), &self.settings.latest().config);
             let mut preview = image.clone();
             records.iter().for_each(|record| preview.replay(record));
             let created = |((new, _), outcome): (&(NewTopic, Uuid), Result<(), Refusal>)| {

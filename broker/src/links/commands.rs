@@ -11,8 +11,7 @@ use ottla_core::{
     collect::CollectTree,
     controller::{
         Refusal,
-        link_changes::{LinkChange, LinkedPartition, SourceTopic, change_link_at},
-        link_updates::{LinkUpdate, update_link},
+        link_changes::{LinkChange, LinkedPartition, SourceTopic, change_link},
         links::{LinkSettings, Unverified},
         refuse,
     },
@@ -56,28 +55,6 @@ fn at(partition: &LinkPartition) -> LinkedPartition {
     }
 }
 
-/// The request as an update, if it is one. A change to an ACL or quota has `=` and its value, or nothing to remove it.
-fn update(request: &AlterLinkRequest) -> Option<LinkUpdate> {
-    let (settings, partitions) = (request.settings.iter(), request.partitions.iter());
-    Some(match Operation::from_code(request.operation)? {
-        Operation::Promote => LinkUpdate::Promote(
-            request.topics.iter().map(|topic| (topic.name.to_string(), topic.end_offsets.clone())).collect(),
-            request.settings.iter().any(|setting| setting.name == PARTIAL),
-        ),
-        Operation::MarkUnverified => LinkUpdate::MarkUnverified(
-            partitions.map(|p| (at(p), (!p.reason.is_empty()).then(|| Unverified::of(&p.reason)))).collect(),
-        ),
-        Operation::CopyAgain => LinkUpdate::CopyAgain(partitions.map(at).collect()),
-        Operation::CopyAccess => {
-            let value = |bytes: &[u8]| Some(String::from_utf8_lossy(bytes.strip_prefix(b"=")?).into_owned());
-            LinkUpdate::CopyAccess(
-                settings.map(|change| (change.name.to_string(), value(&change.value))).collect(),
-            )
-        }
-        _ => return None,
-    })
-}
-
 fn change(request: &AlterLinkRequest) -> Result<LinkChange, Refusal> {
     let settings = || settings(request.settings.iter().map(|setting| (&*setting.name, &*setting.value)));
     let topic = |topic: &LinkTopic| SourceTopic {
@@ -94,6 +71,10 @@ fn change(request: &AlterLinkRequest) -> Result<LinkChange, Refusal> {
         Some(Operation::Create) => LinkChange::Create(settings()?, topics.map(topic).collect()),
         Some(Operation::Alter) => LinkChange::Alter(settings()?),
         Some(Operation::Follow) => LinkChange::Follow(topics.map(topic).collect()),
+        Some(Operation::Promote) => LinkChange::Promote(
+            topics.map(|topic| (topic.name.to_string(), topic.end_offsets.clone())).collect(),
+            request.settings.iter().any(|setting| setting.name == PARTIAL),
+        ),
         Some(Operation::Remove) => LinkChange::Remove,
         Some(Operation::Mark) => LinkChange::Mark(
             partitions
@@ -102,6 +83,18 @@ fn change(request: &AlterLinkRequest) -> Result<LinkChange, Refusal> {
         ),
         Some(Operation::Resync) => {
             LinkChange::Resync(partitions.map(|p| (at(p), Offset(p.offset), p.truncates)).collect())
+        }
+        Some(Operation::MarkUnverified) => LinkChange::MarkUnverified(
+            partitions.map(|p| (at(p), (!p.reason.is_empty()).then(|| Unverified::of(&p.reason)))).collect(),
+        ),
+        Some(Operation::CopyAgain) => LinkChange::CopyAgain(partitions.map(at).collect()),
+        Some(Operation::CopyAccess) => {
+            // A change to an ACL or quota has `=` and its value, or nothing to remove it.
+            let value = |bytes: &[u8]| Some(String::from_utf8_lossy(bytes.strip_prefix(b"=")?).into_owned());
+            let changes = request.settings.iter();
+            LinkChange::CopyAccess(
+                changes.map(|change| (change.name.to_string(), value(&change.value))).collect(),
+            )
         }
         _ => {
             return refuse(
@@ -124,9 +117,6 @@ pub(crate) async fn decide<E: Env>(
     let (link, config, defaults) = (&*request.link, controller.given_config(), controller.defaults());
     let requests = [request];
     let decided = controller.configure(&requests, false, |image, request| {
-        if let Some(update) = update(request) {
-            return update_link(image, link, &update, env.wall());
-        }
         let mut change = change(request)?;
         if let (LinkChange::Alter(given), Some(stored)) = (&mut change, image.links().all().get(link)) {
             check_change(stored, given).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
@@ -137,7 +127,7 @@ pub(crate) async fn decide<E: Env>(
         if let LinkChange::Create(given, _) | LinkChange::Alter(given) = &mut change {
             credentials::seal(image, &config, link, given, || env.random_u64())?;
         }
-        change_link_at(image, link, &change, defaults, || Uuid::from_random(|| env.random_u64()), env.wall())
+        change_link(image, link, &change, defaults, || Uuid::from_random(|| env.random_u64()), env.wall())
     });
     decided.await.remove(0)
 }

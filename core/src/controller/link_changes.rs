@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use super::partitions::next_epoch;
 use super::{
     ConfigChange, Image, NewTopic, PartitionImage, Refusal, Subject, TopicDefaults, TopicImage,
-    alter_configs, create_topics,
+    alter_configs, create_topics, link_access,
     links::{
-        CREATED, DIVERGED, FOLLOWING, FOLLOWING_SINCE, INITIAL_END, LinkSettings, LinkedTopic, OF_LINK,
-        RESYNC, SEARCHING, SOURCE_ID, STOPPED, TOPIC_ID, UNVERIFIED, WRITABLE_FROM, access_record,
-        setting_record, topic_record,
+        COPIED_END, CREATED, DIVERGED, FOLLOWING, FOLLOWING_SINCE, INITIAL_END, LinkSettings, LinkedTopic,
+        OF_LINK, RESYNC, SEARCHING, SOURCE_ID, STOPPED, TOPIC_ID, UNVERIFIED, Unverified, WRITABLE_FROM,
+        access_record, setting_record, topic_record,
     },
     records::{Nodes, PartitionChange, Record},
     refuse,
@@ -20,6 +20,7 @@ use super::{
     version::finalized,
 };
 use crate::{
+    config::BrokerConfig,
     errors::ErrorCode,
     limits::{LINK_SETTINGS_MAX_BYTES, LINKS_MAX},
     link::configs,
@@ -64,43 +65,39 @@ pub enum LinkChange {
     Alter(LinkSettings),
     /// Creates topics, and updates the partitions and configuration of those that follow.
     Follow(Vec<SourceTopic>),
-    /// Makes these topics writable.
-    Promote(Vec<String>),
+    /// Makes topics writable. Each comes with the offsets below which its partitions are known to have the
+    /// source's records, or -1. With the flag, the link goes on looking for topics even if none follows any more.
+    Promote(Vec<(String, Vec<i64>)>, bool),
     /// Makes all its topics writable, and forgets it.
     Remove,
     /// Records why partitions have stopped or, without a reason, that they match the source again.
     Mark(Vec<(LinkedPartition, Option<String>)>),
     /// Lets partitions continue from these offsets. The flag says whether their logs are truncated there.
     Resync(Vec<(LinkedPartition, Offset, bool)>),
+    /// Records that the keys of partitions have to be compared with the source's or, without a value, that
+    /// they are equal.
+    MarkUnverified(Vec<(LinkedPartition, Option<Unverified>)>),
+    /// Truncates partitions that have missed deletions, so that they are copied again.
+    CopyAgain(Vec<LinkedPartition>),
+    /// Applies [changes](link_access::changes) to the copied ACLs and quotas.
+    CopyAccess(Vec<(String, Option<String>)>),
 }
 
 /// Records, and the image as it is after them.
-pub(super) struct Decision<'a> {
-    pub(super) link: &'a str,
-    pub(super) image: Image,
+struct Decision<'a> {
+    link: &'a str,
+    image: Image,
     records: Vec<Record>,
     now: Timestamp,
 }
 
 /// Decides about a change to a link, as a whole.
 ///
-/// # Errors
-/// Kafka's code and a sentence.
-pub fn change_link(
-    image: &Image,
-    link: &str,
-    change: &LinkChange,
-    defaults: TopicDefaults,
-    new_id: impl FnMut() -> Uuid,
-) -> Result<Vec<Record>, Refusal> {
-    change_link_at(image, link, change, defaults, new_id, Timestamp(0))
-}
-
-/// The same, and stores the time. It tells the offsets that groups had before from those that they commit afterwards.
+/// `now` is stored. It separates the offsets that groups had before from those that they commit afterwards.
 ///
 /// # Errors
 /// Kafka's code and a sentence.
-pub fn change_link_at(
+pub fn change_link(
     image: &Image,
     link: &str,
     change: &LinkChange,
@@ -116,9 +113,9 @@ pub fn change_link_at(
             );
         }
         (LinkChange::Create(..), false) | (_, true) => {}
-        (_, false) => return no_link(link),
+        (_, false) => return refuse(ErrorCode::ResourceNotFound, format!("There is no link {link}.")),
     }
-    let mut decision = Decision::new(image, link, now);
+    let mut decision = Decision { link, image: image.clone(), records: Vec::new(), now };
     match change {
         LinkChange::Create(settings, topics) => {
             check_new(image, link)?;
@@ -133,7 +130,10 @@ pub fn change_link_at(
             }
         }
         LinkChange::Follow(topics) => decision.follow(topics, defaults, new_id)?,
-        LinkChange::Promote(topics) => topics.iter().try_for_each(|topic| decision.promote(topic))?,
+        LinkChange::Promote(topics, keeps_searching) => {
+            topics.iter().try_for_each(|(topic, ends)| decision.promote(topic, ends))?;
+            decision.search(*keeps_searching);
+        }
         LinkChange::Remove => decision.remove()?,
         LinkChange::Mark(partitions) => {
             for (at, reason) in partitions {
@@ -147,12 +147,24 @@ pub fn change_link_at(
                 .iter()
                 .try_for_each(|(at, offset, truncates)| decision.resync(at, *offset, *truncates))?;
         }
+        LinkChange::MarkUnverified(partitions) => {
+            for (at, mark) in partitions {
+                // A leader relies on a new mark, which its successor may have missed.
+                match decision.current(at) {
+                    Err(refusal) if mark.is_some() => return Err(refusal),
+                    Err(_) => {}
+                    Ok(_) => decision.set_unverified(at, *mark),
+                }
+            }
+        }
+        LinkChange::CopyAgain(partitions) => partitions.iter().try_for_each(|at| decision.copy_again(at))?,
+        LinkChange::CopyAccess(changes) => {
+            for (key, value) in changes {
+                decision.extend(link_access::apply(&decision.image, link, key, value.as_deref())?);
+            }
+        }
     }
-    decision.finish(image)
-}
-
-pub(super) fn no_link<T>(link: &str) -> Result<T, Refusal> {
-    refuse(ErrorCode::ResourceNotFound, format!("There is no link {link}."))
+    finalized(image, "Links", decision.records)
 }
 
 fn check_new(image: &Image, link: &str) -> Result<(), Refusal> {
@@ -229,17 +241,9 @@ fn config_changes(
         .collect()
 }
 
-impl<'a> Decision<'a> {
-    pub(super) fn new(image: &Image, link: &'a str, now: Timestamp) -> Decision<'a> {
-        Decision { link, image: image.clone(), records: Vec::new(), now }
-    }
-
-    pub(super) fn finish(self, before: &Image) -> Result<Vec<Record>, Refusal> {
-        finalized(before, "Links", self.records)
-    }
-
+impl Decision<'_> {
     /// Decides whether a link whose topics are all promoted goes on looking for others.
-    pub(super) fn search(&mut self, is_searching: bool) {
+    fn search(&mut self, is_searching: bool) {
         let links = self.image.links();
         let is_set = links.all().get(self.link).is_some_and(|settings| settings.contains_key(SEARCHING));
         if is_set != is_searching && (is_set || links.is_promoted(self.link)) {
@@ -247,14 +251,14 @@ impl<'a> Decision<'a> {
         }
     }
 
-    pub(super) fn extend(&mut self, records: impl IntoIterator<Item = Record>) {
+    fn extend(&mut self, records: impl IntoIterator<Item = Record>) {
         for record in records {
             self.image.replay(&record);
             self.records.push(record);
         }
     }
 
-    pub(super) fn set(&mut self, topic: &str, field: &str, value: Option<String>) {
+    fn set(&mut self, topic: &str, field: &str, value: Option<String>) {
         self.extend([topic_record(topic, field, value)]);
     }
 
@@ -369,7 +373,7 @@ impl<'a> Decision<'a> {
                 .collect(),
         };
         let planned: Vec<_> = new.values().map(|source| (plan(source), new_id())).collect();
-        let (records, outcomes) = create_topics(&self.image, &planned, defaults);
+        let (records, outcomes) = create_topics(&self.image, &planned, defaults, &BrokerConfig::default());
         outcomes.into_iter().collect::<Result<(), _>>()?;
         self.extend(records);
         for (source, (_, id)) in new.values().zip(planned) {
@@ -389,7 +393,7 @@ impl<'a> Decision<'a> {
         Ok(())
     }
 
-    pub(super) fn following(&self, name: &str) -> Result<(&TopicImage, &LinkedTopic), Refusal> {
+    fn following(&self, name: &str) -> Result<(&TopicImage, &LinkedTopic), Refusal> {
         let found =
             self.image.topic(name).and_then(|topic| Some((topic, self.image.links().topic(name, topic.id)?)));
         match found.filter(|(_, entry)| entry.is_following() && entry.link() == Some(self.link)) {
@@ -401,7 +405,7 @@ impl<'a> Decision<'a> {
         }
     }
 
-    pub(super) fn current(&self, at: &LinkedPartition) -> Result<(&TopicImage, &PartitionImage), Refusal> {
+    fn current(&self, at: &LinkedPartition) -> Result<(&TopicImage, &PartitionImage), Refusal> {
         let (topic, _) = self.following(&at.topic)?;
         match topic
             .partition(at.index)
@@ -415,7 +419,7 @@ impl<'a> Decision<'a> {
         }
     }
 
-    pub(super) fn promote(&mut self, name: &str) -> Result<(), Refusal> {
+    fn promote(&mut self, name: &str, copied_ends: &[i64]) -> Result<(), Refusal> {
         // A request may be repeated after its response was lost.
         if self
             .image
@@ -437,6 +441,10 @@ impl<'a> Decision<'a> {
             );
             self.extend([Record::PartitionChange(next_epoch(&topic, index, partition))]);
         }
+        let ends = copied_ends.iter().enumerate().take(topic.partitions.len());
+        for (index, end) in ends.filter(|(_, end)| **end >= 0) {
+            self.set(name, &format!("{COPIED_END}{index}"), Some(end.to_string()));
+        }
         Ok(())
     }
 
@@ -445,7 +453,7 @@ impl<'a> Decision<'a> {
         for (name, entry) in before.links().topics_of(link) {
             let exists = before.topic_by_id(entry.id()).is_some();
             if exists {
-                self.promote(name)?;
+                self.promote(name, &[])?;
             }
             // The log of a topic is still replayed by the epochs from which it was writable.
             self.clear(name, |field| field == OF_LINK || !exists);
@@ -467,18 +475,39 @@ impl<'a> Decision<'a> {
         let copies_again = truncates && (is_compacted || entry.unverified(at.index).is_some());
         if truncates {
             self.note_divergence(at, offset);
-            self.set(&at.topic, &format!("{UNVERIFIED}{}", at.index), None);
+            self.set_unverified(at, None);
         }
         self.continue_from(at, if copies_again { Offset(0) } else { offset }, truncates)
     }
 
+    fn set_unverified(&mut self, at: &LinkedPartition, mark: Option<Unverified>) {
+        self.set(&at.topic, &format!("{UNVERIFIED}{}", at.index), mark.map(|mark| mark.name().into()));
+    }
+
+    fn copy_again(&mut self, at: &LinkedPartition) -> Result<(), Refusal> {
+        self.current(at)?;
+        let (_, entry) = self.following(&at.topic)?;
+        if entry.stopped(at.index).is_some() || entry.unverified(at.index) != Some(Unverified::CopyAgain) {
+            let why = format!("Only an operator may delete the records of {}-{}.", at.topic, at.index);
+            return refuse(ErrorCode::InvalidRequest, why);
+        }
+        // The offsets of groups stay valid, but those that an earlier resync has made invalid must still be
+        // corrected.
+        if !entry.has_divergence(at.index) {
+            let earlier = entry.divergence(at.index).map(|divergence| divergence.offset);
+            self.note_divergence(at, earlier.unwrap_or(Offset(i64::MAX)));
+        }
+        self.set_unverified(at, Some(Unverified::Stop));
+        self.continue_from(at, Offset(0), true)
+    }
+
     /// Records the offset from which groups may have read other records than the source's.
-    pub(super) fn note_divergence(&mut self, at: &LinkedPartition, offset: Offset) {
+    fn note_divergence(&mut self, at: &LinkedPartition, offset: Offset) {
         let value = format!("{offset} {} {}", at.epoch.0 + 2, self.now.0);
         self.set(&at.topic, &format!("{DIVERGED}{}", at.index), Some(value));
     }
 
-    pub(super) fn continue_from(
+    fn continue_from(
         &mut self,
         at: &LinkedPartition,
         offset: Offset,

@@ -26,7 +26,6 @@ pub mod health_view;
 pub mod image;
 pub mod link_access;
 pub mod link_changes;
-pub mod link_updates;
 pub mod links;
 pub mod partitions;
 pub mod placement;
@@ -55,7 +54,7 @@ pub use sessions::Sessions;
 pub use tiering::{check_tiering, raise_leader_epoch};
 pub use topics::{
     METADATA_TOPIC, NewTopic, REPLICAS_DEFAULT, TopicDefaults, allocate_producer_ids, create_partitions,
-    create_topics, create_topics_with, delete_topic,
+    create_topics, delete_topic,
 };
 
 use crate::errors::ErrorCode;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Image, NewTopic, Refusal, TopicDefaults, TopicImage, create_topics_with, raise_leader_epoch,
+    Image, NewTopic, Refusal, TopicDefaults, TopicImage, create_topics, raise_leader_epoch,
     records::uuid,
     records::{Config, Feature, Record},
     refuse,
@@ -231,7 +231,7 @@ impl Undelete {
             assignments: Vec::new(),
             configs: self.configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
         };
-        let (mut records, outcomes) = create_topics_with(image, &[(new, id)], defaults, node);
+        let (mut records, outcomes) = create_topics(image, &[(new, id)], defaults, node);
         outcomes.into_iter().collect::<Result<(), Refusal>>()?;
         for record in &mut records {
             if let Record::Partition(partition) = record {

@@ -50,17 +50,9 @@ pub const REPLICAS_DEFAULT: usize = 3;
 ///
 /// Each topic is checked against the image from before the request. As in Kafka, two topics whose names
 /// collide only with each other are therefore both created.
+///
+/// The controller's settings in `node` determine whether a topic may be tiered.
 pub fn create_topics(
-    image: &Image,
-    new: &[(NewTopic, Uuid)],
-    defaults: TopicDefaults,
-) -> (Vec<Record>, Vec<Result<(), Refusal>>) {
-    create_topics_with(image, new, defaults, &config::BrokerConfig::default())
-}
-
-/// Like `create_topics`, with the controller's settings in `node`, which determine whether a topic may be
-/// tiered.
-pub fn create_topics_with(
     image: &Image,
     new: &[(NewTopic, Uuid)],
     defaults: TopicDefaults,
@@ -426,7 +418,12 @@ mod tests {
     #[test]
     fn an_internal_topic_that_is_made_by_hand_is_compacted() {
         let (mut image, name) = (image(), "__consumer_offsets");
-        let (records, _) = create_topics(&image, &[(topic(name, 1, 1), Uuid([9; 16]))], DEFAULTS);
+        let (records, _) = create_topics(
+            &image,
+            &[(topic(name, 1, 1), Uuid([9; 16]))],
+            DEFAULTS,
+            &config::BrokerConfig::default(),
+        );
         records.iter().for_each(|record| image.replay(record));
         assert_eq!(image.topic(name).unwrap().configs[POLICY], "compact");
     }
@@ -508,7 +505,7 @@ mod tests {
         let mut image = image();
         let new = |name: &str, id| (topic(name, 1, 1), Uuid([id; 16]));
         let new = [new("c.d", 1), new("c_d", 2), new("a_b", 3), new("a", 4)];
-        let (records, outcomes) = create_topics(&image, &new, DEFAULTS);
+        let (records, outcomes) = create_topics(&image, &new, DEFAULTS, &config::BrokerConfig::default());
         let codes: Vec<_> = outcomes.into_iter().map(|o| o.map_err(|r| r.code.code())).collect();
         assert_eq!(codes, [Ok(()), Ok(()), Err(17), Ok(())]);
         records.iter().for_each(|record| image.replay(record));
@@ -521,7 +518,7 @@ mod tests {
         let many = |count| -> Vec<_> {
             (0..count).map(|i| (topic(&format!("t{i}"), 9_999, 1), Uuid([i as u8; 16]))).collect()
         };
-        let (_, outcomes) = create_topics(&image, &many(21), DEFAULTS);
+        let (_, outcomes) = create_topics(&image, &many(21), DEFAULTS, &config::BrokerConfig::default());
         assert_eq!(outcomes.iter().filter(|o| o.is_ok()).count(), 20);
     }
 }

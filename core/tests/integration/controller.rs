@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::golden::{Line, show};
 use ottla_core::{
+    config::BrokerConfig,
     controller::{
         Image, NewTopic, PartitionImage, Refusal, Sessions, TopicDefaults,
         brokers::{self, Heartbeat, Registration},
@@ -215,7 +216,8 @@ impl Stage {
             configs: settings.into_iter().filter_map(config).collect(),
         };
         let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1) };
-        let (records, outcomes) = create_topics(&self.image, &[(new, Uuid([self.topics; 16]))], defaults);
+        let (records, outcomes) =
+            create_topics(&self.image, &[(new, Uuid([self.topics; 16]))], defaults, &BrokerConfig::default());
         self.write(records);
         outcomes.into_iter().filter_map(Result::err).for_each(|refusal| self.refused(refusal));
     }
@@ -319,7 +321,8 @@ fn golden_scripts() {
 fn no_topic_takes_the_directory_of_the_metadata_log() {
     let new = NewTopic { name: "__cluster_metadata".into(), ..NewTopic::default() };
     let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1) };
-    let (records, outcomes) = create_topics(&Image::default(), &[(new, Uuid([1; 16]))], defaults);
+    let (records, outcomes) =
+        create_topics(&Image::default(), &[(new, Uuid([1; 16]))], defaults, &BrokerConfig::default());
     assert_eq!(records, []);
     // Kafka's code.
     assert_eq!(outcomes[0].as_ref().unwrap_err().code, ErrorCode::TopicAuthorizationFailed);

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_core::{
+    config::BrokerConfig,
     controller::{
         Image, NewTopic, PartitionImage, Sessions, TopicDefaults,
         balancer::{Balancer, BalancerSettings},
@@ -73,7 +74,9 @@ impl Cluster {
             configs: vec![("min.insync.replicas".into(), Some("2".into()))],
         };
         let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1) };
-        cluster.write(create_topics(&cluster.image, &[(topic, Uuid([9; 16]))], defaults).0);
+        cluster.write(
+            create_topics(&cluster.image, &[(topic, Uuid([9; 16]))], defaults, &BrokerConfig::default()).0,
+        );
         cluster
     }
 
