@@ -70,7 +70,7 @@ pub(super) async fn positions<E: Env>(
     }
     for ((at, first, end), outcome) in trimmed.into_iter().zip(states.ask(reads).await) {
         match (&mut positions[at], outcome) {
-            (Ok(position), Ok(Reply::FullState(state, ..)))
+            (Ok(position), Ok(Reply::State(state, ..)))
                 if state.state_epoch == position.summary.state_epoch =>
             {
                 position.lag = Some(unfinished(&state, first, end));

@@ -62,7 +62,7 @@ impl<E: Env> StateClient<E> {
         leader_epoch: LeaderEpoch,
     ) -> Result<(StoredState, EpochHistory, Totals), ErrorCode> {
         match self.ask_one(key, Call::Read(leader_epoch)).await {
-            Ok(Reply::FullState(state, history, totals)) => Ok((state, history, totals)),
+            Ok(Reply::State(state, history, totals)) => Ok((state, history, totals)),
             Ok(_) => Err(ErrorCode::UnknownServerError),
             Err(ErrorCode::InvalidRequest) => Err(ErrorCode::GroupIdNotFound),
             Err(code) => Err(code),

@@ -157,14 +157,11 @@ impl<E: Env> StateShards<E> {
         }
         let may_pack = image.feature(Feature::VERSION) >= Feature::VERSION_SAFE_QUEUES;
         let asked = driver.ask_with(|shard| match call {
-            Call::Initialize { state_epoch, start: Some(start), leader_epoch: Some(leader_epoch) } => {
-                Request::InitializeInLog { key, state_epoch, start, leader_epoch }
+            Call::Initialize { state_epoch, start, leader_epoch } => {
+                Request::Initialize { key, state_epoch, start, leader_epoch }
             }
-            Call::Initialize { state_epoch, start, .. } => Request::Initialize { key, state_epoch, start },
-            Call::Read(epoch) => Request::ReadInFull(key, epoch),
-            Call::Write(write, history, totals) => {
-                Request::WriteInFull { key, write, history, totals, may_pack }
-            }
+            Call::Read(epoch) => Request::Read(key, epoch),
+            Call::Write(write, history, totals) => Request::Write { key, write, history, totals, may_pack },
             // The key was initialized again, so this deletion is late.
             Call::Delete { below: Some(below) } if below <= shard.summary(&key).state_epoch => {
                 Request::Summarize(key)

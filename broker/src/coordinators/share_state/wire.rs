@@ -270,7 +270,7 @@ fn state_of(result: &read::response::PartitionResult) -> Outcome {
     let (batches, Extras { skipped, writer_epoch, history, totals, .. }) = decode_batches(wire)?;
     let start = decode_start(result.start_offset);
     let state = StoredState { state_epoch: result.state_epoch, start, batches, skipped, writer_epoch };
-    Ok(Reply::FullState(state, history, totals))
+    Ok(Reply::State(state, history, totals))
 }
 
 /// The count of skipped offsets is not part of this response.

@@ -216,7 +216,7 @@ fn read_result((partition, outcome): (i32, Outcome)) -> read::response::Partitio
     let (error_code, error_message) = error(&outcome);
     let mut result =
         read::response::PartitionResult { partition, error_code, error_message, ..Default::default() };
-    if let Ok(Reply::FullState(state, history, totals)) = outcome {
+    if let Ok(Reply::State(state, history, totals)) = outcome {
         let batch = |(first_offset, last_offset, delivery_state, delivery_count): WireBatch| {
             read::response::StateBatch { first_offset, last_offset, delivery_state, delivery_count }
         };

@@ -2,8 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
-use super::totals::Totals;
-use super::{history::EpochHistory, ranges::StateBatch};
+use super::{history::EpochHistory, ranges::StateBatch, totals::Totals};
 use crate::{
     share::Refusal,
     types::{LeaderEpoch, Offset, PartitionId},
@@ -104,23 +103,25 @@ pub enum Request {
         state_epoch: i32,
         /// The new start; `None` leaves the choice to the leader.
         start: Option<Offset>,
-    },
-    /// As [`Request::Initialize`], with a start that lies in the log of a known leader. That leader counts as having read and
-    /// written the state, so a later one notices if the log has lost records below the start.
-    InitializeInLog {
-        /// The share partition.
-        key: ShareKey,
-        /// The new state epoch.
-        state_epoch: i32,
-        /// The new start.
-        start: Offset,
-        /// The epoch of a leader whose log has reached `start`.
-        leader_epoch: LeaderEpoch,
+        /// The epoch of a leader whose log has reached `start`; ignored without a start. That leader counts as having
+        /// read and written the state, so a later one notices if the log has lost records below the start.
+        leader_epoch: Option<LeaderEpoch>,
     },
     /// Reads the state for a leader (key 84), and fences older leaders. Answered with [`Reply::State`].
     Read(ShareKey, LeaderEpoch),
     /// Stores a leader's changes (key 85). Answered with [`Reply::Done`].
-    Write(ShareKey, StateWrite),
+    Write {
+        /// The share partition.
+        key: ShareKey,
+        /// The changes.
+        write: StateWrite,
+        /// The epochs of the leader's log. Only its first write needs them.
+        history: EpochHistory,
+        /// The totals, including these changes.
+        totals: Totals,
+        /// Whether the cluster's format version allows packed ranges.
+        may_pack: bool,
+    },
     /// Deletes the state, if there is any (key 86). Answered with [`Reply::Done`].
     Delete(ShareKey),
     /// Reads the summary (key 87), which is empty for an unknown key. Answered with [`Reply::Summary`].
@@ -129,25 +130,6 @@ pub enum Request {
     Prune,
     /// Applies [`ShareStates::fitted_to`](super::ShareStates::fitted_to) with these log ends. Answered with [`Reply::Done`].
     FitToLogs(BTreeMap<PartitionId, Offset>),
-    /// As [`Request::Read`], but answered with [`Reply::StateWithHistory`].
-    ReadWithHistory(ShareKey, LeaderEpoch),
-    /// As [`Request::Write`], with the epochs of the leader's log. Only its first write needs them.
-    WriteWithHistory(ShareKey, StateWrite, EpochHistory),
-    /// As [`Request::Read`], but answered with [`Reply::FullState`].
-    ReadInFull(ShareKey, LeaderEpoch),
-    /// As [`Request::WriteWithHistory`], with the leader's totals.
-    WriteInFull {
-        /// The share partition.
-        key: ShareKey,
-        /// The changes.
-        write: StateWrite,
-        /// The epochs of the leader's log.
-        history: EpochHistory,
-        /// The totals, including these changes.
-        totals: Totals,
-        /// Whether the cluster's format version allows packed ranges.
-        may_pack: bool,
-    },
 }
 
 /// A reply of the share coordinator.
@@ -156,16 +138,12 @@ pub enum Request {
 pub enum Reply {
     /// The change is stored.
     Done,
-    /// The stored state.
-    State(StoredState),
+    /// The stored state, the epochs of its writer's log, and the totals.
+    State(StoredState, EpochHistory, Totals),
     /// The summary.
     Summary(Summary),
     /// The records of the shard's log below this offset are not needed any more.
     Pruned(Offset),
     /// The request was refused.
     Refused(Refusal),
-    /// The stored state, and the epochs of its writer's log.
-    StateWithHistory(StoredState, EpochHistory),
-    /// The same, and the totals.
-    FullState(StoredState, EpochHistory, Totals),
 }

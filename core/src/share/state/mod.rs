@@ -266,16 +266,9 @@ impl Shard for ShareStates {
     fn only_reads(&self, request: &Request) -> bool {
         match request {
             Request::Summarize(_) => true,
-            Request::Read(key, epoch)
-            | Request::ReadWithHistory(key, epoch)
-            | Request::ReadInFull(key, epoch) => {
-                self.entry(key).is_none_or(|e| Some(*epoch) <= e.leader_epoch)
-            }
+            Request::Read(key, epoch) => self.entry(key).is_none_or(|e| Some(*epoch) <= e.leader_epoch),
             Request::Initialize { .. }
-            | Request::InitializeInLog { .. }
-            | Request::Write(..)
-            | Request::WriteWithHistory(..)
-            | Request::WriteInFull { .. }
+            | Request::Write { .. }
             | Request::Delete(_)
             | Request::Prune
             | Request::FitToLogs(_) => false,
@@ -291,34 +284,17 @@ impl Shard for ShareStates {
             Reply::Done
         };
         let reply = match request {
-            Request::Initialize { key, state_epoch, start } => {
-                self.initialize(now.wall, key, state_epoch, start, None).map(|record| {
+            Request::Initialize { key, state_epoch, start, leader_epoch } => {
+                let writer_epoch = start.and(leader_epoch);
+                self.initialize(now.wall, key, state_epoch, start, writer_epoch).map(|record| {
                     records.extend(record);
                     Reply::Done
                 })
             }
-            Request::InitializeInLog { key, state_epoch, start, leader_epoch } => {
-                self.initialize(now.wall, key, state_epoch, Some(start), Some(leader_epoch)).map(|record| {
-                    records.extend(record);
-                    Reply::Done
-                })
-            }
-            Request::Read(key, epoch) => {
-                self.read(now.wall, key, epoch, records).map(|entry| Reply::State(entry.state()))
-            }
-            Request::ReadWithHistory(key, epoch) => self
+            Request::Read(key, epoch) => self
                 .read(now.wall, key, epoch, records)
-                .map(|entry| Reply::StateWithHistory(entry.state(), entry.history.clone())),
-            Request::ReadInFull(key, epoch) => self
-                .read(now.wall, key, epoch, records)
-                .map(|entry| Reply::FullState(entry.state(), entry.history.clone(), entry.totals)),
-            Request::Write(key, write) => {
-                self.write(now.wall, key, write, EpochHistory::default(), Totals::default(), false).map(store)
-            }
-            Request::WriteWithHistory(key, write, history) => {
-                self.write(now.wall, key, write, history, Totals::default(), false).map(store)
-            }
-            Request::WriteInFull { key, write, history, totals, may_pack } => {
+                .map(|entry| Reply::State(entry.state(), entry.history.clone(), entry.totals)),
+            Request::Write { key, write, history, totals, may_pack } => {
                 self.write(now.wall, key, write, history, totals, may_pack).map(store)
             }
             Request::Delete(key) => {

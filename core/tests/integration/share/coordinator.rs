@@ -26,7 +26,7 @@ fn changes(start: i64, batches: &[StateBatch]) -> StateWrite {
 }
 
 fn write(store: &mut Store, write: StateWrite) -> ErrorCode {
-    code(store.ask(Request::Write(key(0), write)))
+    code(store.write(key(0), write))
 }
 
 fn code(reply: Reply) -> ErrorCode {
@@ -119,15 +119,26 @@ fn only_a_leaders_first_write_can_truncate() {
 fn the_epoch_history_is_stored_until_another_leader_writes() {
     let stored_history = |store: &mut Store, leader| {
         store.reload();
-        match store.ask(Request::ReadWithHistory(key(0), LeaderEpoch(leader))) {
-            Reply::StateWithHistory(_, history) => history,
+        match store.ask(Request::Read(key(0), LeaderEpoch(leader))) {
+            Reply::State(_, history, _) => history,
             other => panic!("the read got {other:?}"),
         }
     };
     let (mut store, leader_epoch) = (Store::new(2), LeaderEpoch(3));
-    store.ask(Request::InitializeInLog { key: key(0), state_epoch: 1, start: Offset(0), leader_epoch });
+    store.ask(Request::Initialize {
+        key: key(0),
+        state_epoch: 1,
+        start: Some(Offset(0)),
+        leader_epoch: Some(leader_epoch),
+    });
     let history = EpochHistory::from_iter([(LeaderEpoch(1), Offset(0)), (leader_epoch, Offset(7))]);
-    store.ask(Request::WriteWithHistory(key(0), changes(1, &[]), history.clone()));
+    store.ask(Request::Write {
+        key: key(0),
+        write: changes(1, &[]),
+        history: history.clone(),
+        totals: Default::default(),
+        may_pack: true,
+    });
     for start in 2..8 {
         assert_eq!(write(&mut store, changes(start, &[])), ErrorCode::None);
     }
@@ -144,6 +155,7 @@ fn the_stored_ranges_are_bounded() {
     assert_eq!(write(&mut store, changes(0, &finished)), ErrorCode::None);
     assert!(store.read(key(0), 3).batches.len() <= EXACT_RANGES_MAX + 1);
     assert_eq!(store.shard.summary(&key(0)).finished, Some(4_999));
+    assert_eq!(write(&mut store, changes(0, &[batch(5_500, 5_500, Available, 1)])), ErrorCode::None);
     let apart = (0..STORED_RANGES_MAX as i64).map(|n| batch(6_000 + 2 * n, 6_000 + 2 * n, Available, 1));
     assert_eq!(write(&mut store, changes(0, &apart.collect::<Vec<_>>())), ErrorCode::InvalidRequest);
     for bad in [batch(3, 2, Available, 1), batch(-1, 2, Available, 1), batch(0, i64::MAX, Available, 1)] {

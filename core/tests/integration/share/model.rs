@@ -8,7 +8,7 @@ use ottla_core::{
         config::{BackoffMode, ShareGroupConfig},
         partition::{Acknowledgement, AcquireMode, Contents, Fetch, LogBatch, SharePartition, Time, WriteId},
         sessions::{SessionFetch, SessionKey, ShareSessions},
-        state::{DeliveryState, Reply, Request, StateWrite, StoredState},
+        state::{DeliveryState, Reply, StateWrite, StoredState},
     },
     types::{LeaderEpoch, Mono, Offset, Timestamp},
 };
@@ -311,7 +311,7 @@ impl World {
     fn store_write(&mut self) -> Option<WriteId> {
         let (id, write, saved) = self.writing.take()?;
         for _ in 0..1 + self.below(2) {
-            assert_eq!(self.store.ask(Request::Write(key(0), write.clone())), Reply::Done);
+            assert_eq!(self.store.write(key(0), write.clone()), Reply::Done);
         }
         self.saved = saved;
         let state = self.store.shard.state(&key(0)).unwrap();
@@ -403,7 +403,7 @@ impl World {
         self.leader_epoch += 1;
         self.load();
         if let Some((_, write, _)) = late {
-            let reply = self.store.ask(Request::Write(key(0), write));
+            let reply = self.store.write(key(0), write);
             let is_fenced =
                 matches!(reply, Reply::Refused(refusal) if refusal.code == ErrorCode::FencedLeaderEpoch);
             assert!(is_fenced, "the former leader is not fenced");

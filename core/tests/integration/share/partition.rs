@@ -69,7 +69,7 @@ impl Queue {
     fn flush(&mut self) {
         while let Some((id, write)) = self.partition.take_write() {
             let may_pack = self.partition.config().packs_ranges;
-            let request = Request::WriteInFull {
+            let request = Request::Write {
                 key: key(0),
                 write,
                 history: Default::default(),

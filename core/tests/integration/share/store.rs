@@ -3,7 +3,9 @@
 use ottla_core::{
     log::retention_clock::Expiry,
     shard::{Decision, LogRecord, Now, Shard, Ticket},
-    share::state::{Record, Reply, Request, ShareKey, ShareStates, StoredState},
+    share::state::{
+        EpochHistory, Record, Reply, Request, ShareKey, ShareStates, StateWrite, StoredState, Totals,
+    },
     types::{LeaderEpoch, Mono, Offset, PartitionId, PartitionIndex, Timestamp, Uuid},
 };
 
@@ -48,12 +50,18 @@ impl Store {
     }
 
     pub(crate) fn initialize(&mut self, key: ShareKey, state_epoch: i32, start: Option<i64>) -> Reply {
-        self.ask(Request::Initialize { key, state_epoch, start: start.map(Offset) })
+        self.ask(Request::Initialize { key, state_epoch, start: start.map(Offset), leader_epoch: None })
+    }
+
+    /// Writes without a history, totals or packing.
+    pub(crate) fn write(&mut self, key: ShareKey, write: StateWrite) -> Reply {
+        let history = EpochHistory::default();
+        self.ask(Request::Write { key, write, history, totals: Totals::default(), may_pack: false })
     }
 
     pub(crate) fn read(&mut self, key: ShareKey, leader_epoch: i32) -> StoredState {
         match self.ask(Request::Read(key, LeaderEpoch(leader_epoch))) {
-            Reply::State(state) => state,
+            Reply::State(state, ..) => state,
             other => panic!("the read got {other:?}"),
         }
     }

@@ -14,7 +14,7 @@ use ottla_core::{
             AcknowledgeType, Acknowledgement, AcquireMode, Contents, Fetch, LogBatch, SharePartition, Time,
             WriteId,
         },
-        state::{Reply, Request, ShareKey, ShareStates, StateWrite, StoredState},
+        state::{EpochHistory, Reply, Request, ShareKey, ShareStates, StateWrite, StoredState, Totals},
     },
     types::{LeaderEpoch, Offset, PartitionId},
 };
@@ -82,13 +82,37 @@ enum Step {
     },
 }
 
+/// A write that is under way.
+#[derive(Clone, Hash)]
+struct Writing {
+    id: WriteId,
+    write: StateWrite,
+    history: EpochHistory,
+    totals: Totals,
+    /// The states that it must store.
+    expected: Vec<Durable>,
+}
+
+impl Writing {
+    fn request(&self) -> Request {
+        Request::Write {
+            key: key(),
+            write: self.write.clone(),
+            history: self.history.clone(),
+            totals: self.totals,
+            may_pack: true,
+        }
+    }
+}
+
 #[derive(Clone, Hash)]
 struct Queue {
     partition: Shared<SharePartition>,
     store: Shared<ShareStates>,
     records: Vec<Entry>,
-    /// The write that is under way, and the states that it must store.
-    writing: Option<Shared<(WriteId, StateWrite, Vec<Durable>)>>,
+    /// The leader's totals, including the changes that are not stored yet.
+    totals: Totals,
+    writing: Option<Shared<Writing>>,
     /// The write that will have the next change.
     next_write: WriteId,
     leader_epoch: LeaderEpoch,
@@ -106,6 +130,11 @@ fn key() -> ShareKey {
 
 fn offset(at: usize) -> Offset {
     Offset(at as i64)
+}
+
+/// The epochs of a leader's log. All its records are from epoch 0.
+fn epoch_history(leader_epoch: LeaderEpoch, records: usize) -> EpochHistory {
+    EpochHistory::from_iter([(LeaderEpoch(0), Offset(0)), (leader_epoch, offset(records))])
 }
 
 fn name(member: u8) -> String {
@@ -128,12 +157,19 @@ impl Queue {
         Time { mono: now.mono, wall: now.wall }
     }
 
+    /// Reads the stored state as the current leader.
+    fn read(&mut self) -> Result<(StoredState, EpochHistory, Totals), Halt> {
+        match handle(&mut self.store, Request::Read(key(), self.leader_epoch))? {
+            Reply::State(stored, history, totals) => Ok((stored, history, totals)),
+            _ => Err(Halt::Violation("STUCK: the leader cannot read the state".into())),
+        }
+    }
+
     /// Makes the share partition of a new leader.
     fn load(&mut self) -> Checked {
         self.leader_epoch.0 += 1;
-        let Reply::State(stored) = handle(&mut self.store, Request::Read(key(), self.leader_epoch))? else {
-            return Err(Halt::Violation("STUCK: the new leader cannot read the state".into()));
-        };
+        let (stored, _, totals) = self.read()?;
+        self.totals = totals;
         let config = self.partition.config().clone();
         self.partition = Shared::new(SharePartition::load(config, self.leader_epoch, &stored, Offset(0)));
         for (at, record) in self.records.iter_mut().enumerate() {
@@ -146,11 +182,12 @@ impl Queue {
     /// Lets the share coordinator store the write that is under way, and returns its id.
     fn store(&mut self) -> Result<WriteId, Halt> {
         let writing = self.writing.take().expect("the step is possible");
-        let (id, write, expected) = &*writing;
-        let reply = handle(&mut self.store, Request::Write(key(), write.clone()))?;
+        let reply = handle(&mut self.store, writing.request())?;
         check!(reply == Reply::Done, "STUCK", "the leader's write is refused: {reply:?}");
-        let stored = self.store.state(&key()).unwrap_or_default();
-        for (at, expected) in expected.iter().enumerate().filter(|(at, _)| !self.records[*at].is_aborted) {
+        let (stored, history, totals) = self.read()?;
+        for (at, expected) in
+            writing.expected.iter().enumerate().filter(|(at, _)| !self.records[*at].is_aborted)
+        {
             let found = Durable::of(&stored, offset(at));
             check!(
                 found == *expected,
@@ -158,7 +195,13 @@ impl Queue {
                 "offset {at} is stored as {found:?} instead of {expected:?}"
             );
         }
-        Ok(*id)
+        check!(
+            history == epoch_history(self.leader_epoch, self.records.len()),
+            "NOT STORED",
+            "the stored epochs {history:?} are not those of the leader's log"
+        );
+        check!(totals == writing.totals, "NOT STORED", "the stored totals {totals:?} are not the leader's");
+        Ok(writing.id)
     }
 
     fn fetch(&mut self, member: u8, is_single: bool, notes: &mut Notes) -> Checked {
@@ -267,8 +310,8 @@ impl Queue {
     /// Compares the share partition with the reference model, and starts its next write.
     fn settle(&mut self, notes: &mut Notes) -> Checked {
         let (records, partition) = (&self.records, &mut *self.partition);
-        // Metrics must not distinguish states.
-        partition.take_counters();
+        // The other counters are metrics, which must not distinguish states.
+        partition.take_counters().add_to(&mut self.totals);
         let (held, locked) =
             (records.iter().filter(|record| record.holder.is_some()).count(), partition.status().in_flight);
         check!(locked == held as i64, "QUEUE-2", "{locked} records are locked instead of {held}");
@@ -290,8 +333,13 @@ impl Queue {
         );
         if let Some((id, write)) = partition.take_write() {
             self.next_write = WriteId(id.0 + 1);
-            self.writing =
-                Some(Shared::new((id, write, records.iter().map(|record| record.state).collect())));
+            // As in the broker, only a leader's first write has the epochs of its log.
+            let history = match id {
+                WriteId(1) => epoch_history(self.leader_epoch, records.len()),
+                _ => EpochHistory::default(),
+            };
+            let expected = records.iter().map(|record| record.state).collect();
+            self.writing = Some(Shared::new(Writing { id, write, history, totals: self.totals, expected }));
         }
         let has_changes = records.iter().any(|record| record.write.is_some());
         check!(
@@ -315,7 +363,8 @@ impl Machine for Queue {
         (config.allows_renew, config.backoff_mode) = (true, BackoffMode::Off);
         config.dead_letter_topic = (bounds.get("dead_letters") == 1).then(|| "dlq.orders".into());
         let mut store = ShareStates::new(2);
-        let initialize = Request::Initialize { key: key(), state_epoch: 1, start: Some(Offset(0)) };
+        let initialize =
+            Request::Initialize { key: key(), state_epoch: 1, start: Some(Offset(0)), leader_epoch: None };
         handle(&mut store, initialize).map_err(|_| "the share coordinator cannot read its first record")?;
         let entry = |at: usize| Entry {
             is_aborted: bounds.get("aborted") == 1 && at / batch == 1,
@@ -332,6 +381,7 @@ impl Machine for Queue {
             )),
             store: Shared::new(store),
             records: (0..usize::from(bounds.get("records"))).map(entry).collect(),
+            totals: Totals::default(),
             writing: None,
             next_write: WriteId(1),
             leader_epoch: LeaderEpoch(0),
@@ -452,8 +502,7 @@ impl Machine for Queue {
                 }
                 self.load()?;
                 if let Some(late) = self.writing.take() {
-                    let (_, write, _) = &*late;
-                    let reply = handle(&mut self.store, Request::Write(key(), write.clone()))?;
+                    let reply = handle(&mut self.store, late.request())?;
                     check!(
                         reply != Reply::Done,
                         "ZOMBIE",
