@@ -6,12 +6,14 @@ use ottla_client::batches::visible;
 use ottla_core::{
     collect::CollectTree,
     config::{BrokerConfig, has_effect},
-    controller::store,
     types::NodeId,
 };
 use ottla_core::{
     config::{Kind, keys::Scope},
-    controller::{Image, health::is_about_health, links::is_about_links, records::Record},
+    controller::{
+        Image,
+        records::{Record, StoreRecord},
+    },
     env::Env,
     limits::DECOMPRESSED_SIZE_MAX_BYTES,
     record::{
@@ -123,11 +125,10 @@ pub(super) fn build(image: &Image, schemas: &Schemas, config: &BrokerConfig, vot
     };
     for record in image.snapshot() {
         match &record {
-            Record::RegisterBroker(_) => {}
-            Record::Config(config)
-                if is_about_links(config)
-                    || is_about_health(config)
-                    || config.resource_type == store::RESOURCE && !store::is_backed_up(config) => {}
+            Record::RegisterBroker(_) | Record::Link(_) | Record::Health(_) => {}
+            Record::Store(store) if !store.is_backed_up() => {}
+            // A later release has added this field, and it may hold only for this cluster.
+            Record::Config(config) if config.resource_type == StoreRecord::RESOURCE => {}
             Record::Config(config) if is_password(&config.name) => {
                 catalog.passwords.push(config.name.clone())
             }

@@ -7,9 +7,7 @@ use std::{
 
 use ottla_core::{
     config::{self, ALL_TOPICS},
-    controller::{
-        Image, PartitionImage, health::is_about_brokers, records::Record, retention_defaults, store,
-    },
+    controller::{Image, PartitionImage, records::Record, retention_defaults, store},
     env::Env,
     log::recovery::Report,
     planted,
@@ -132,7 +130,7 @@ impl<E: Env> Broker<E> {
         let (delta, changes_brokers) = match committed {
             Committed::Records(records) => {
                 let is_of_broker = |record: &Record| match record {
-                    Record::Config(config) => is_about_brokers(config),
+                    Record::Health(health) => health.is_about_brokers(),
                     _ => matches!(record, Record::BrokerChange(_) | Record::RegisterBroker(_)),
                 };
                 (Delta::of(records, image), records.iter().any(is_of_broker))

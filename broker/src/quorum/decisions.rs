@@ -5,7 +5,7 @@ use std::fmt;
 use ottla_core::types::BrokerEpoch;
 use ottla_core::{
     controller::{
-        Image, PartitionImage, access, health, links,
+        Image, PartitionImage,
         records::{PartitionChange, Record, uuid},
         routing::Routing,
     },
@@ -140,7 +140,7 @@ impl Decision<'_> {
 
 fn of_broker(record: &Record) -> Option<String> {
     let (node, what) = match record {
-        Record::Config(config) if health::is_about_health(config) => return Some(health::describe(config)),
+        Record::Health(health) => return Some(health.to_string()),
         Record::RegisterBroker(broker) => (broker.node, "has started"),
         Record::BrokerChange(change) => match (change.is_fenced, change.is_stopping, change.is_disk_full) {
             (Some(true), ..) => (change.node, "is fenced"),
@@ -174,8 +174,8 @@ impl fmt::Display for Decision<'_> {
                     topic.name, new.index, new.replicas, new.leader, new.in_sync, new.eligible
                 )
             }),
-            Record::Config(config) if access::is_about_access(config) => Some(access::describe(config)),
-            Record::Config(config) if links::is_about_links(config) => Some(links::describe(config)),
+            Record::Access(access) => Some(access.to_string()),
+            Record::Link(link) => Some(link.to_string()),
             other => of_broker(other),
         };
         match words {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_core::controller::{Image, access, records::Record};
+use ottla_core::controller::{Image, records::Record};
 
 use super::{
     logs::{self, BROKERS, Logs},
@@ -35,7 +35,7 @@ fn committed<'a>(logs: &'a Logs<'a>, journal: &[Entry]) -> Option<Vec<(&'a logs:
 
 fn step(stored: &logs::Record<'_>, record: &Record) -> Step {
     let what = match record {
-        Record::Config(config) if access::is_about_access(config) => access::describe(config),
+        Record::Access(access) => access.to_string(),
         record => format!("{:.160}", format!("{record:?}")),
     };
     stored.step(&format!("\"{what}\""))
@@ -49,7 +49,16 @@ pub(super) fn diverging(journal: &[Entry]) -> Option<Cause> {
         image.replay(record);
         // Within a batch, a topic can lack its partitions.
         let ends_write = records.get(at + 1).is_none_or(|(next, _)| !std::ptr::eq(next.entry, stored.entry));
-        if ends_write || matches!(record, Record::Config(_)) {
+        let is_self_contained = matches!(
+            record,
+            Record::Config(_)
+                | Record::Access(_)
+                | Record::Link(_)
+                | Record::Health(_)
+                | Record::Store(_)
+                | Record::Retention(_)
+        );
+        if ends_write || is_self_contained {
             let mut restored = Image::default();
             image.snapshot().iter().for_each(|record| restored.replay(record));
             if restored != image {
@@ -71,13 +80,14 @@ pub(super) fn ignored_change_of_access(journal: &[Entry]) -> Option<Cause> {
     for (stored, record) in &records {
         let before = image.access().clone();
         image.replay(record);
-        let Record::Config(config) = record else { continue };
-        if !access::is_about_access(config) || config.resource.is_empty() {
+        let Record::Access(access) = record else { continue };
+        let config = access.to_config();
+        if config.resource.is_empty() {
             continue;
         }
-        let key = (config.resource_type, &config.resource, &config.name);
-        let earlier = last.insert(key, (config.value.as_ref(), step(stored, record)));
-        if earlier.as_ref().and_then(|(value, _)| *value) != config.value.as_ref()
+        let key = (config.resource_type, config.resource, config.name);
+        let earlier = last.insert(key, (config.value.clone(), step(stored, record)));
+        if earlier.as_ref().and_then(|(value, _)| value.as_ref()) != config.value.as_ref()
             && before == *image.access()
         {
             let finding = format!(

@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use super::records::STORE_RESOURCE;
 use super::{
-    access::{Access, is_about_access},
-    health::{Health, is_about_health},
-    links::{Links, is_about_links},
-    records::{self, AbsentDirectory, Endpoint, Record, uuid},
+    access::Access,
+    health::Health,
+    links::Links,
+    records::{self, AbsentDirectory, Endpoint, Record, RetentionRecord, uuid},
+    store_state::StoreState,
 };
 use crate::{
     collect::CollectTree,
@@ -165,6 +165,8 @@ pub struct Image {
     access: Access,
     links: Links,
     pub(super) health: Health,
+    pub(super) store: StoreState,
+    retention: BTreeMap<Option<NodeId>, String>,
 }
 
 /// The settings of whatever has none.
@@ -190,6 +192,8 @@ impl Image {
     pub fn is_finalized(&self) -> bool {
         !self.features.is_empty()
             || !self.configs.is_empty()
+            || !self.store.is_empty()
+            || !self.retention.is_empty()
             || self.founder.is_some()
             || self.topics.contains_key("__transaction_state")
     }
@@ -220,13 +224,9 @@ impl Image {
         self.configs.get(&(BROKER, name)).unwrap_or(&NO_CONFIGS)
     }
 
-    pub(super) fn store_fields(&self) -> &BTreeMap<String, String> {
-        self.configs.get(&(STORE_RESOURCE, String::new())).unwrap_or(&NO_CONFIGS)
-    }
-
-    /// The stored retention defaults: the cluster's, and those that each broker has stated.
-    pub(super) fn retention_fields(&self) -> &BTreeMap<String, String> {
-        self.configs.get(&(super::retention_defaults::RESOURCE, String::new())).unwrap_or(&NO_CONFIGS)
+    /// The stored retention defaults: those that each broker has stated, and the cluster's under `None`.
+    pub(super) fn retention_fields(&self) -> &BTreeMap<Option<NodeId>, String> {
+        &self.retention
     }
 
     /// The settings that a group has of its own.
@@ -377,6 +377,8 @@ impl Image {
             access: self.access.clone(),
             links: self.links.clone(),
             health: self.health.clone(),
+            store: StoreState::default(),
+            retention: BTreeMap::new(),
             configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).collect_tree(),
             ..*self
         }
@@ -473,9 +475,16 @@ impl Image {
             Record::Feature(r) => {
                 self.features.insert(r.name.clone(), (r.level as i16, r.epoch));
             }
-            Record::Config(r) if is_about_access(r) => self.access.replay(r),
-            Record::Config(r) if is_about_links(r) => self.links.replay(r),
-            Record::Config(r) if is_about_health(r) => self.health.replay(r),
+            Record::Access(r) => self.access.replay(r),
+            Record::Link(r) => self.links.replay(r),
+            Record::Health(r) => self.health.replay(r),
+            Record::Store(r) => self.store.replay(*r),
+            Record::Retention(r) => {
+                match &r.values {
+                    Some(values) => self.retention.insert(r.broker, values.clone()),
+                    None => self.retention.remove(&r.broker),
+                };
+            }
             Record::Config(r) => {
                 let key = (r.resource_type, r.resource.clone());
                 let configs = self.configs.entry(key.clone()).or_default();
@@ -582,6 +591,14 @@ impl Image {
                 Record::Config(records::Config { resource_type, resource, name, value })
             }));
         }
+        self.store.snapshot(&mut records);
+        let mut retention = Vec::from_iter(
+            self.retention
+                .iter()
+                .map(|(broker, values)| RetentionRecord { broker: *broker, values: Some(values.clone()) }),
+        );
+        retention.sort_by_cached_key(RetentionRecord::name);
+        records.extend(retention.into_iter().map(Record::Retention));
         self.access.snapshot(&mut records);
         self.links.snapshot(&mut records);
         self.health.snapshot(&mut records);

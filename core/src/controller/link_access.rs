@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Image, Refusal,
-    access::{ACL, QUOTA, acl_record, join, parse_acl, parse_entity, quota_record, split},
+    access::acl_record,
     access_changes::{alter_quotas, create_acl},
     links::access_record,
-    records::{Config, Record},
+    records::{AccessRecord, Config, Record, join, split},
     refuse,
 };
 use crate::{
@@ -44,22 +44,23 @@ enum Entry {
 impl Entry {
     fn key(&self) -> String {
         let record = match self {
-            Entry::Acl(acl) => acl_record(acl, true),
-            Entry::Quota(entity, kind) => quota_record(entity, *kind, None),
+            Entry::Acl(acl) => AccessRecord::Acl { acl: acl.clone(), is_present: true },
+            Entry::Quota(entity, kind) => {
+                AccessRecord::Quota { entity: entity.clone(), kind: *kind, rate: None }
+            }
         };
-        let Record::Config(Config { resource_type, resource, name, .. }) = record else {
-            unreachable!("ACLs and quotas are configuration records")
-        };
+        let Config { resource_type, resource, name, .. } = record.to_config();
         join([&resource_type.to_string(), &resource, &name])
     }
 
     fn of(key: &str) -> Option<Entry> {
         let [resource_type, resource, name] = split(key)?;
-        match resource_type.parse().ok()? {
-            ACL => parse_acl(&Config { resource: resource.into(), name: name.into(), ..Default::default() })
-                .map(Entry::Acl),
-            QUOTA => Some(Entry::Quota(parse_entity(resource)?, QuotaKind::from_key(name)?)),
-            _ => None,
+        let resource_type = resource_type.parse().ok()?;
+        let config = Config { resource_type, resource: resource.into(), name: name.into(), value: None };
+        match AccessRecord::from_config(&config)? {
+            AccessRecord::Acl { acl, .. } => Some(Entry::Acl(acl)),
+            AccessRecord::Quota { entity, kind, .. } => Some(Entry::Quota(entity, kind)),
+            AccessRecord::Credential { .. } | AccessRecord::HadUsers => None,
         }
     }
 }

@@ -1,18 +1,12 @@
 //! Links to other clusters, and the topics that follow them, as the metadata stores them.
-//!
-//! Like ACLs, they are configuration records with resource types of their own, so they need no new format version.
 
 use std::{collections::BTreeMap, fmt, ops::Bound, sync::Arc};
 
-use super::records::{Config, Record};
+use super::records::{LinkRecord, Record};
 use crate::{
     secret::Secret,
     types::{LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid},
 };
-
-const LINK: i32 = 2_000;
-const LINKED_TOPIC: i32 = 2_001;
-const COPIED_ACCESS: i32 = 2_002;
 
 /// A setting of a link: it looks for topics although all that it has are promoted.
 pub(super) const SEARCHING: &str = "searching";
@@ -143,23 +137,25 @@ impl Links {
         self.access.get(link).into_iter().flat_map(|all| all.keys().map(String::as_str))
     }
 
-    /// Applies a record for which [`is_about_links`] holds.
-    pub(super) fn replay(&mut self, record: &Config) {
-        let Config { resource_type, resource, name, value } = record;
-        if *resource_type == LINK {
-            let all = Arc::make_mut(&mut self.settings);
-            if set(all.entry(resource.clone()).or_default(), name, value.as_deref().map(Secret::from)) {
-                all.remove(resource);
+    pub(super) fn replay(&mut self, record: &LinkRecord) {
+        match record {
+            LinkRecord::Setting { link, name, value } => {
+                let all = Arc::make_mut(&mut self.settings);
+                if set(all.entry(link.clone()).or_default(), name, value.clone()) {
+                    all.remove(link);
+                }
             }
-        } else if *resource_type == COPIED_ACCESS {
-            let all = Arc::make_mut(&mut self.access);
-            if set(all.entry(resource.clone()).or_default(), name, value.clone()) {
-                all.remove(resource);
+            LinkRecord::TopicField { topic, name, value } => {
+                let all = Arc::make_mut(&mut self.topics);
+                if set(&mut Arc::make_mut(all.entry(topic.clone()).or_default()).0, name, value.clone()) {
+                    all.remove(topic);
+                }
             }
-        } else {
-            let all = Arc::make_mut(&mut self.topics);
-            if set(&mut Arc::make_mut(all.entry(resource.clone()).or_default()).0, name, value.clone()) {
-                all.remove(resource);
+            LinkRecord::CopiedAccess { link, key, is_copied } => {
+                let all = Arc::make_mut(&mut self.access);
+                if set(all.entry(link.clone()).or_default(), key, is_copied.then(String::new)) {
+                    all.remove(link);
+                }
             }
         }
     }
@@ -297,32 +293,14 @@ impl LinkedTopic {
     }
 }
 
-/// Whether a configuration record belongs to a link.
-pub fn is_about_links(record: &Config) -> bool {
-    matches!(record.resource_type, LINK | LINKED_TOPIC | COPIED_ACCESS)
-}
-
-/// Describes a record for a trace, without any secret.
-pub fn describe(record: &Config) -> String {
-    let Config { resource_type, resource, name, value } = record;
-    match value {
-        Some(_) if *resource_type == LINK => format!("{name} of link {resource} is set"),
-        Some(_) if *resource_type == COPIED_ACCESS => format!("link {resource} has copied {name}"),
-        Some(value) => format!("linked topic {resource} has {name}={value}"),
-        None => format!("{name} of {resource} is removed"),
-    }
-}
-
 pub(super) fn setting_record(link: &str, name: &str, value: Option<&Secret>) -> Record {
-    let value = value.map(|value| value.expose().clone());
-    Record::Config(Config { resource_type: LINK, resource: link.into(), name: name.into(), value })
+    Record::Link(LinkRecord::Setting { link: link.into(), name: name.into(), value: value.cloned() })
 }
 
 pub(super) fn access_record(link: &str, key: &str, is_copied: bool) -> Record {
-    let value = is_copied.then(String::new);
-    Record::Config(Config { resource_type: COPIED_ACCESS, resource: link.into(), name: key.into(), value })
+    Record::Link(LinkRecord::CopiedAccess { link: link.into(), key: key.into(), is_copied })
 }
 
 pub(super) fn topic_record(topic: &str, name: &str, value: Option<String>) -> Record {
-    Record::Config(Config { resource_type: LINKED_TOPIC, resource: topic.into(), name: name.into(), value })
+    Record::Link(LinkRecord::TopicField { topic: topic.into(), name: name.into(), value })
 }

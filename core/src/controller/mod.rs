@@ -41,6 +41,7 @@ pub mod sessions;
 pub mod snapshot;
 #[doc(hidden)]
 pub mod store;
+mod store_state;
 mod tiering;
 mod topics;
 pub mod version;

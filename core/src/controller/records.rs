@@ -3,11 +3,29 @@
 //! A reader that meets a kind or version it does not know stops: skipping one, as protobuf would, makes
 //! two nodes disagree.
 //!
+//! Access control, links, health, the object store and the retention defaults have typed records, which are
+//! stored as [`Config`] records with resource types of their own. A release preserves a `Config` record of a
+//! resource type that it does not know.
+//!
 //! Snapshots hold the same records. Voters and epochs are Kafka's control records. The vote, in the file `quorum-state`, is
 //! protobuf behind a length and a CRC-32.
 
+mod access;
+mod health;
+mod links;
+mod retention;
+mod store;
+
 use prost::Message as _;
 
+pub(super) use self::access::{join, split};
+pub use self::{
+    access::AccessRecord,
+    health::HealthRecord,
+    links::LinkRecord,
+    retention::RetentionRecord,
+    store::{Binding, StoreRecord},
+};
 use crate::{
     framed::{frame, unframe},
     types::{BrokerEpoch, LeaderEpoch, NodeId, Uuid},
@@ -376,6 +394,39 @@ pub struct Config {
     pub value: Option<String>,
 }
 
+impl Config {
+    fn new(resource_type: i32, resource: &str, name: &str, value: Option<String>) -> Config {
+        Config { resource_type, resource: resource.to_owned(), name: name.to_owned(), value }
+    }
+
+    /// Parses the value, which is absent in a removal. The outer `None` means that it is invalid.
+    fn parse_value<T>(&self, parse: impl FnOnce(&str) -> Option<T>) -> Option<Option<T>> {
+        match self.value.as_deref() {
+            Some(text) => parse(text).map(Some),
+            None => Some(None),
+        }
+    }
+
+    /// Returns the record that is stored in this form.
+    fn into_record(self) -> Result<Record, String> {
+        let record = match self.resource_type {
+            access::ACL..=access::HAD_USERS => AccessRecord::from_config(&self).map(Record::Access),
+            links::LINK..=links::COPIED_ACCESS => LinkRecord::from_config(&self).map(Record::Link),
+            health::BROKER_STATE..=health::CONDITION => HealthRecord::from_config(&self).map(Record::Health),
+            StoreRecord::RESOURCE if StoreRecord::is_known(&self) => {
+                StoreRecord::from_config(&self).map(Record::Store)
+            }
+            retention::RETENTION => RetentionRecord::from_config(&self).map(Record::Retention),
+            _ => return Ok(Record::Config(self)),
+        };
+        // The value may be a secret.
+        let Config { resource_type, resource, name, .. } = self;
+        record.ok_or_else(|| {
+            format!("a metadata record of resource type {resource_type} is invalid: resource {resource:?}, name {name:?}")
+        })
+    }
+}
+
 /// The newest kind of record that this release reads. Brokers register with it, so it also tells which format versions they
 /// read: 14 means version 2, and 15 to 19, which no record has, mean versions 3 to 7.
 pub const NEWEST_KIND: i32 = 19;
@@ -398,6 +449,11 @@ pub enum Record {
     Counters(Counters),
     Feature(Feature),
     Config(Config),
+    Access(AccessRecord),
+    Link(LinkRecord),
+    Health(HealthRecord),
+    Store(StoreRecord),
+    Retention(RetentionRecord),
 }
 
 /// The version of every record so far.
@@ -421,6 +477,11 @@ impl Record {
             Record::Counters(r) => (12, r.encode_to_vec()),
             Record::Feature(r) => (13, r.encode_to_vec()),
             Record::Config(r) => (14, r.encode_to_vec()),
+            Record::Access(r) => (14, r.to_config().encode_to_vec()),
+            Record::Link(r) => (14, r.to_config().encode_to_vec()),
+            Record::Health(r) => (14, r.to_config().encode_to_vec()),
+            Record::Store(r) => (14, r.to_config().encode_to_vec()),
+            Record::Retention(r) => (14, r.to_config().encode_to_vec()),
         };
         [&kind.to_be_bytes()[..], &VERSION.to_be_bytes(), &body].concat()
     }
@@ -428,7 +489,7 @@ impl Record {
     /// Reads a record.
     ///
     /// # Errors
-    /// A kind or version that this release does not know, or a body that is none.
+    /// A kind or version that this release does not know, or an invalid body.
     pub fn decode(bytes: &[u8]) -> Result<Record, String> {
         let (head, body) = bytes.split_first_chunk::<4>().ok_or("a metadata record is truncated")?;
         let (kind, version) =
@@ -456,7 +517,7 @@ impl Record {
             11 => Record::Cluster(Cluster::decode(body).map_err(wrong)?),
             12 => Record::Counters(Counters::decode(body).map_err(wrong)?),
             13 => Record::Feature(Feature::decode(body).map_err(wrong)?.known()?),
-            14 => Record::Config(Config::decode(body).map_err(wrong)?),
+            14 => Config::decode(body).map_err(wrong)?.into_record()?,
             _ => return Err(unknown()),
         })
     }
@@ -504,9 +565,6 @@ impl QuorumState {
     }
 }
 
-/// The resource type of the configuration record that binds a cluster to its object store.
-pub(super) const STORE_RESOURCE: i32 = 4_000;
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -517,6 +575,78 @@ mod tests {
         assert_eq!(Record::decode(&bytes), Ok(Record::ProducerIds(ProducerIds { next: 1000 })));
         assert!(Record::decode(&[0, 99, 0, 0]).unwrap_err().contains("kind 99"));
         assert!(Record::decode(&[0, 1, 0, 7]).unwrap_err().contains("version 7"));
+    }
+
+    const ID: &str = "AQEBAQEBAQEBAQEBAQEBAQ";
+
+    fn stored(resource_type: i32, resource: &str, name: &str, value: Option<&str>) -> Vec<u8> {
+        Record::Config(Config::new(resource_type, resource, name, value.map(str::to_owned))).encode()
+    }
+
+    #[test]
+    fn typed_records_keep_their_stored_form() {
+        let binding = format!("{ID} 3 {ID}");
+        let deleted = format!("deleted.{ID}");
+        for (resource_type, resource, name, value) in [
+            (1_000, "1:21:36:orders", "1:31:36:User:a1:*", ""),
+            (1_001, "alice", "SCRAM-SHA-256", "salt=x"),
+            (1_002, "6:=alice1:*0:", "producer_byte_rate", "1024"),
+            (2_000, "east", "topics", "orders"),
+            (2_001, "orders", "stopped.0", "why"),
+            (2_002, "east", "key", ""),
+            (3_000, "1", "", "CAc"),
+            (3_001, "1", ID, ""),
+            (3_002, "CAE", "", "CAc"),
+            (3_003, "a", "", "CgFh"),
+            (4_000, "", "binding", binding.as_str()),
+            (4_000, "", "backs.up.all", "true"),
+            (4_000, "", "stale.producers.below", "1000"),
+            (4_000, "", deleted.as_str(), "77"),
+            (5_000, "", "cluster", "log.retention.ms=5 later=1"),
+            (5_000, "", "2", ""),
+        ] {
+            for value in [Some(value), None] {
+                let bytes = stored(resource_type, resource, name, value);
+                let record = Record::decode(&bytes).unwrap();
+                assert!(!matches!(record, Record::Config(_)), "{record:?}");
+                assert_eq!(record.encode(), bytes, "{record:?}");
+            }
+        }
+        assert_eq!(
+            Record::decode(&stored(1_003, "", "", Some(""))),
+            Ok(Record::Access(AccessRecord::HadUsers))
+        );
+    }
+
+    #[test]
+    fn unknown_resource_types_and_store_fields_are_preserved() {
+        for resource_type in [1_004, 4_000, 6_000] {
+            let record = Record::Config(Config::new(resource_type, "", "later", Some("x".to_owned())));
+            assert_eq!(Record::decode(&record.encode()), Ok(record));
+        }
+    }
+
+    #[test]
+    fn an_invalid_typed_record_stops_the_reader() {
+        for (resource_type, resource, name, value) in [
+            (1_000, "orders", "", ""),
+            (1_002, "6:=alice1:*0:", "producer_byte_rate", "fast"),
+            (3_000, "one", "", "CAc"),
+            (3_003, "a", "", "not base64"),
+            (4_000, "", "binding", ID),
+            (5_000, "", "one", ""),
+        ] {
+            let error = Record::decode(&stored(resource_type, resource, name, Some(value))).unwrap_err();
+            assert!(error.contains(&format!("resource type {resource_type}")), "{error}");
+        }
+    }
+
+    #[test]
+    fn debug_output_has_no_secrets() {
+        for resource_type in [1_001, 2_000] {
+            let record = Record::decode(&stored(resource_type, "a", "b", Some("hunter2"))).unwrap();
+            assert!(!format!("{record:?}").contains("hunter2"));
+        }
     }
 
     #[test]

@@ -66,7 +66,7 @@ pub fn restore(
     for record in image.snapshot() {
         let record = match record {
             Record::RegisterBroker(_) | Record::Cluster(_) => continue,
-            Record::Config(config) if super::health::is_about_brokers(&config) => continue,
+            Record::Health(health) if health.is_about_brokers() => continue,
             Record::ProducerIds(_) => {
                 Record::ProducerIds(ProducerIds { next: restored_producer_id(image).0 })
             }
@@ -85,7 +85,12 @@ pub fn restore(
             | Record::Defaults(_)
             | Record::Counters(_)
             | Record::Feature(_)
-            | Record::Config(_) => record,
+            | Record::Config(_)
+            | Record::Access(_)
+            | Record::Link(_)
+            | Record::Health(_)
+            | Record::Store(_)
+            | Record::Retention(_) => record,
             Record::RemoveTopic(_)
             | Record::PartitionChange(_)
             | Record::BrokerChange(_)

@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, fmt};
 
 use super::{
     BrokerImage, Image,
-    records::{self, Feature, Record},
+    records::{Feature, Record, RetentionRecord},
     version::highest_level,
 };
 use crate::{
@@ -28,10 +28,6 @@ use crate::{
     health::Condition,
     types::NodeId,
 };
-
-/// The resource type of the records. Their names are [`CLUSTER`] and the brokers' ids.
-pub(super) const RESOURCE: i32 = 5_000;
-const CLUSTER: &str = "cluster";
 
 /// The id of the [`disagreements`].
 pub const DIFFERS: &str = "retention-differs";
@@ -152,7 +148,7 @@ impl Statements {
     fn of(image: &Image, own: Option<(NodeId, &RetentionValues)>) -> Statements {
         let stored = |broker: &BrokerImage| {
             let is_current = highest_level(broker) >= Feature::VERSION_SAFE_DEFAULTS;
-            let text = image.retention_fields().get(&broker.node.to_string()).filter(|_| is_current);
+            let text = image.retention_fields().get(&Some(broker.node)).filter(|_| is_current);
             (broker.node, text.map(|text| RetentionValues::parse(text)))
         };
         let own = own.map(|(node, values)| (node, Some(values.clone())));
@@ -189,7 +185,7 @@ impl Statements {
 }
 
 fn stored(image: &Image) -> Option<RetentionValues> {
-    image.retention_fields().get(CLUSTER).map(|text| RetentionValues::parse(text))
+    image.retention_fields().get(&None).map(|text| RetentionValues::parse(text))
 }
 
 /// Returns the records that store what a broker has `stated`, and the cluster's values if they change.
@@ -199,9 +195,10 @@ pub fn update(image: &Image, node: NodeId, stated: &RetentionValues) -> Vec<Reco
         return Vec::new();
     }
     let fields = image.retention_fields();
-    let is_unregistered = |name: &&String| name.parse().is_ok_and(|id| image.broker(NodeId(id)).is_none());
-    let mut changes = Vec::from_iter(fields.keys().filter(is_unregistered).map(|name| (name.clone(), None)));
-    changes.push((node.to_string(), Some(stated.to_string())));
+    let unregistered = fields.keys().flatten().filter(|broker| image.broker(**broker).is_none());
+    let mut changes =
+        Vec::from_iter(unregistered.map(|broker| RetentionRecord { broker: Some(*broker), values: None }));
+    changes.push(RetentionRecord { broker: Some(node), values: Some(stated.to_string()) });
     let (statements, previous) = (Statements::of(image, Some((node, stated))), stored(image));
     // The first value waits for the first topic, so that it does not depend on which of the founding brokers starts first.
     if previous.is_some() || statements.are_complete() && image.topics().next().is_some() {
@@ -211,13 +208,10 @@ pub fn update(image: &Image, node: NodeId, stated: &RetentionValues) -> Vec<Reco
         if values.get(POLICY) == Some("") && !statements.stated(POLICY).contains(&"") {
             values.set(POLICY, previous.get(POLICY).unwrap_or("delete"));
         }
-        changes.push((CLUSTER.to_owned(), Some(values.to_string())));
+        changes.push(RetentionRecord { broker: None, values: Some(values.to_string()) });
     }
-    changes.retain(|(name, value)| fields.get(name) != value.as_ref());
-    let record = |(name, value)| {
-        Record::Config(records::Config { resource_type: RESOURCE, resource: String::new(), name, value })
-    };
-    changes.into_iter().map(record).collect()
+    changes.retain(|change| fields.get(&change.broker) != change.values.as_ref());
+    changes.into_iter().map(Record::Retention).collect()
 }
 
 /// Returns the cluster's values where they differ from those that a broker would apply with the settings `file` and its dynamic

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{
     Image, NewTopic, Refusal, TopicDefaults, TopicImage, create_topics, raise_leader_epoch,
-    records::uuid,
-    records::{Config, Feature, Record},
+    records::{Feature, Record, StoreRecord, uuid},
     refuse,
     restore::skip_producer_ids,
 };
@@ -16,36 +15,15 @@ use crate::{
     types::{LeaderEpoch, PartitionId, PartitionIndex, Timestamp, Uuid},
 };
 
-/// The resource type of the configuration record that holds the [`Binding`].
-pub const RESOURCE: i32 = super::records::STORE_RESOURCE;
-const BINDING: &str = "binding";
-const STALE_PRODUCERS: &str = "stale.producers.below";
-/// The field that a cluster gets when it begins to use an empty store.
-pub const BACKS_UP_ALL: &str = "backs.up.all";
-/// The start of the fields that record deleted topics, by id, with the time of each deletion.
-const DELETED: &str = "deleted.";
+pub use super::records::Binding;
+
 /// How long a deletion stays recorded. By then it has a marker in the store, which carries on.
 const DELETION_KEPT_MS: i64 = 30 * 86_400_000;
 
-/// The store that a cluster uses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Binding {
-    /// A random id, which is also recorded in the store.
-    pub store: Uuid,
-    /// The generation in which the cluster owns the store.
-    pub generation: u32,
-    /// That cluster's founder. Metadata from a file backup still has the original's binding.
-    pub founder: Uuid,
-}
-
 impl Binding {
+    /// The binding in the metadata, which may be inherited from another cluster.
     pub fn of(image: &Image) -> Option<Binding> {
-        let mut words = image.store_fields().get(BINDING)?.split(' ');
-        Some(Binding {
-            store: words.next()?.parse().ok()?,
-            generation: words.next()?.parse().ok()?,
-            founder: words.next()?.parse().ok()?,
-        })
+        image.store.binding
     }
 
     /// The binding, unless it is inherited from another cluster.
@@ -53,33 +31,24 @@ impl Binding {
         Binding::of(image).filter(|binding| binding.founder == image.founder().unwrap_or_default())
     }
 
+    /// The record that stores this binding.
     pub fn record(&self) -> Record {
-        field(BINDING, format!("{} {} {}", self.store, self.generation, self.founder))
+        Record::Store(StoreRecord::Binding(Some(*self)))
     }
 }
 
-fn field(name: &str, value: impl Into<Option<String>>) -> Record {
-    Record::Config(Config {
-        resource_type: RESOURCE,
-        resource: String::new(),
-        name: name.into(),
-        value: value.into(),
-    })
-}
-
-/// Whether a field holds for a restored cluster too, and so belongs in a backup.
-pub fn is_backed_up(field: &Config) -> bool {
-    field.name == BACKS_UP_ALL || field.name.starts_with(DELETED)
+fn deletion(topic: Uuid, at: Option<Timestamp>) -> Record {
+    Record::Store(StoreRecord::Deleted { topic, at })
 }
 
 /// Whether `ottla.remote.backup.all.topics` is on where no setting decides it.
 pub fn backs_up_all(image: &Image) -> bool {
-    image.store_fields().contains_key(BACKS_UP_ALL)
+    image.store.backs_up_all
 }
 
 /// Whether the deletion of this topic is recorded. A topic that is merely unknown may be newer than this metadata.
 pub fn is_deleted(image: &Image, topic: Uuid) -> bool {
-    image.store_fields().contains_key(&format!("{DELETED}{topic}"))
+    image.store.deleted.contains_key(&topic)
 }
 
 /// Returns the records that permit the removal of a deleted topic's objects, and forget old deletions.
@@ -87,10 +56,8 @@ pub fn record_deletion(image: &Image, topic: &TopicImage, now: Timestamp) -> Vec
     if !is_tracked(image) || Binding::of(image).is_none() && !is_tiered(&topic.configs) {
         return Vec::new();
     }
-    let is_old = |at: &String| at.parse().is_ok_and(|at: i64| at < now.0 - DELETION_KEPT_MS);
-    let old = image.store_fields().iter().filter(|(name, at)| name.starts_with(DELETED) && is_old(at));
-    let own = field(&format!("{DELETED}{}", topic.id), now.0.to_string());
-    old.map(|(name, _)| field(name, None)).chain([own]).collect()
+    let old = image.store.deletions().into_iter().filter(|(_, at)| at.0 < now.0 - DELETION_KEPT_MS);
+    old.map(|(id, _)| deletion(id, None)).chain([deletion(topic.id, Some(now))]).collect()
 }
 
 /// Returns the bound below which producer ids were assigned before a log last resumed from the store.
@@ -98,7 +65,7 @@ pub fn record_deletion(image: &Image, topic: &TopicImage, now: Timestamp) -> Vec
 /// That log may have later epochs for those producers than their coordinator does, if the coordinator's disk
 /// is as stale as the log's was.
 pub fn stale_producers_below(image: &Image) -> Option<i64> {
-    image.store_fields().get(STALE_PRODUCERS)?.parse().ok()
+    image.store.stale_producers_below
 }
 
 /// Whether all nodes support `Binding` and `Change`.
@@ -181,7 +148,7 @@ impl Change {
                 // An upgrade uploads nothing new, so only a new store gets this default.
                 let is_current = image.feature(Feature::VERSION) >= Feature::VERSION_SAFE_DEFAULTS;
                 if bind.is_unused && is_current && Binding::of(image).is_none() {
-                    records.push(field(BACKS_UP_ALL, "true".to_owned()));
+                    records.push(Record::Store(StoreRecord::BacksUpAll(true)));
                 }
                 Ok(records)
             }
@@ -196,13 +163,13 @@ impl Change {
                 let mut records = raise_leader_epoch(image, id, LeaderEpoch(raise.used));
                 // The uploaded records may have producer ids that this metadata would assign again.
                 records.push(skip_producer_ids(image, random));
-                records.push(field(STALE_PRODUCERS, image.next_producer_id().to_string()));
+                records.push(Record::Store(StoreRecord::StaleProducersBelow(Some(image.next_producer_id()))));
                 Ok(records)
             }
             Change { undelete: Some(topic), .. } if topic.topic_id.len() == 16 => {
                 let mut records = topic.decide(image, defaults, node)?;
                 let id = uuid(&topic.topic_id);
-                records.extend(is_deleted(image, id).then(|| field(&format!("{DELETED}{id}"), None)));
+                records.extend(is_deleted(image, id).then(|| deletion(id, None)));
                 Ok(records)
             }
             _ => refuse(ErrorCode::InvalidRequest, "The controller does not know this change."),

@@ -6,8 +6,7 @@ use ottla_core::{
     collect::CollectTree,
     controller::{
         Image,
-        records::{Record, uuid},
-        store::BACKS_UP_ALL,
+        records::{HealthRecord, Record, StoreRecord, uuid},
     },
     health::METADATA_OUTDATED,
     types::{PartitionIndex, Uuid},
@@ -37,20 +36,16 @@ impl Delta {
         for record in records {
             match record {
                 Record::TopicConfig(c) => drop(delta.touched.insert(uuid(&c.topic_id), None)),
-                Record::Config(config)
-                    if config.resource == METADATA_OUTDATED || config.name == BACKS_UP_ALL =>
-                {
-                    delta.touch_all(image);
+                Record::Health(HealthRecord::Condition { id, .. }) if id == METADATA_OUTDATED => {
+                    delta.touch_all(image)
                 }
-                // Registrations start new leader epochs, and topics inherit defaults from the broker's
-                // settings. Both affect all topics, except for the config records that are skipped here.
-                Record::Config(config) if ottla_core::controller::access::is_about_access(config) => {}
-                // A topic that begins or ceases to follow a link also gets new leader epochs.
-                Record::Config(config) if ottla_core::controller::links::is_about_links(config) => {}
-                Record::Config(config) if ottla_core::controller::health::is_about_health(config) => {}
-                Record::Config(config) if config.resource_type == ottla_core::controller::store::RESOURCE => {
-                }
-                Record::RegisterBroker(_) | Record::Defaults(_) | Record::Config(_) => delta.touch_all(image),
+                // Registrations start new leader epochs, and the other records change what topics inherit.
+                Record::RegisterBroker(_)
+                | Record::Defaults(_)
+                | Record::Config(_)
+                | Record::Retention(_)
+                | Record::Store(StoreRecord::BacksUpAll(_)) => delta.touch_all(image),
+                // Links need no arm: a topic that begins or ceases to follow one also gets new leader epochs.
                 _ => {}
             }
         }
