@@ -14,6 +14,7 @@ use ottla_core::{
         BrokerImage,
         brokers::{Heartbeat, HeartbeatReply, Registration},
         records::{Endpoint, NEWEST_KIND},
+        version,
     },
     env::{Env, disk::replace_file, until},
     errors::ErrorCode,
@@ -300,15 +301,52 @@ impl<E: Env> Lifecycle<E> {
             match self.heartbeat(wants_fence, false).await {
                 Ok(response) if wants_fence || !response.is_fenced => return Ok(()),
                 Err(ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered) => {
-                    let why = "the controller unregistered it, or registered another broker with its \
-                         node.id: restart it";
-                    let doing = format!("registering broker {}", self.node);
-                    return Err(StartError::Failed { doing, source: std::io::Error::other(why) });
+                    return Err(self.unregistered());
                 }
                 _ => self.env.sleep(BACKOFF / 5).await,
             }
         }
         Ok(())
+    }
+
+    fn unregistered(&self) -> StartError {
+        let why = "the controller unregistered it, or registered another broker with its node.id: restart it";
+        let doing = format!("registering broker {}", self.node);
+        StartError::Failed { doing, source: std::io::Error::other(why) }
+    }
+
+    /// Asks the controller to raise the format version to the lowest that is served.
+    ///
+    /// # Errors
+    /// Which nodes are too old, or why the controller has not agreed.
+    pub(crate) async fn request_format(&self) -> Result<(), String> {
+        let mut outdated = version::outdated_brokers(&self.quorum.image());
+        // A controller of format version 1 does not record what this broker reads.
+        outdated.retain(|node| *node != self.node);
+        if !outdated.is_empty() {
+            let names: Vec<String> = outdated.iter().map(|node| format!("broker {node}")).collect();
+            return Err(format!(
+                "{} last registered with a release before 0.3.0. Upgrade each, or run `ottla cluster unregister` \
+                 for one that is gone",
+                names.join(", ")
+            ));
+        }
+        self.channel.raise_format().await.map_err(|why| match self.quorum.leader().1 {
+            Some(leader) => format!("the active controller, node {leader}, has not raised it: {why}"),
+            None => self.quorum.why_waiting(),
+        })
+    }
+
+    /// Sends a heartbeat that keeps this broker fenced. It tells a new controller which formats the broker reads, if the
+    /// controller that registered it did not record them.
+    ///
+    /// # Errors
+    /// The controller no longer knows this registration.
+    pub(crate) async fn stay_fenced(&self) -> Result<(), StartError> {
+        match self.heartbeat(true, false).await {
+            Err(ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered) => Err(self.unregistered()),
+            _ => Ok(()),
+        }
     }
 
     /// Sends a heartbeat at each interval, and at once when the controller changes or the disk becomes full

@@ -1,6 +1,7 @@
 //! The parts of a broker, put together for those who answer requests.
 
 pub(crate) mod fetch_session;
+pub(crate) mod format_wait;
 pub(crate) mod lifecycle;
 pub(crate) mod pages;
 pub(crate) mod session_tracking;
@@ -91,6 +92,7 @@ pub struct Broker<E: Env> {
     pub(crate) pages: std::sync::OnceLock<Box<dyn pages::HttpPages>>,
     /// Clients are served.
     pub(crate) is_ready: AtomicBool,
+    pub(crate) format_wait: format_wait::FormatWait,
     pub(crate) lifecycle: Arc<lifecycle::Lifecycle<E>>,
     /// Notified when a secondary log directory has gone offline.
     pub(crate) wake_withdrawals: Arc<Notify>,
@@ -182,6 +184,7 @@ impl<E: Env> Broker<E> {
             taken_in: tokio::sync::Mutex::default(),
             pages: std::sync::OnceLock::new(),
             is_ready: false.into(),
+            format_wait: format_wait::FormatWait::default(),
             lifecycle,
             wake_withdrawals: Arc::default(),
             stopping,

@@ -21,6 +21,7 @@ use ottla_core::{
         partitions::Outage,
         records::{self, Endpoint},
         retention_defaults::RetentionValues,
+        version,
     },
     env::{Env, until},
     errors::ErrorCode,
@@ -433,12 +434,13 @@ impl<E: Env> Channel<E> {
         Ok(first..first + i64::from(response.producer_id_len))
     }
 
-    /// Raises `ottla.version` to the level that transactions need.
+    /// Raises `ottla.version` to the lowest level at which brokers serve.
     ///
     /// # Errors
     /// A node runs an earlier release, or the controller is unreachable.
-    pub(crate) async fn finalize(&self) -> Result<(), String> {
-        let (name, level) = (records::Feature::VERSION, records::Feature::VERSION_TRANSACTIONS);
+    pub(crate) async fn raise_format(&self) -> Result<(), String> {
+        let name = records::Feature::VERSION;
+        let level = version::SERVED_MIN;
         if let Some(local) = self.active_here() {
             let change = FeatureChange { name: name.into(), level, may_lower: false };
             return local.update_features(&[change], false).await.map_err(|refusal| refusal.message);

@@ -10,6 +10,7 @@ use ottla_core::{
         health_changes,
         health_view::HealthView,
         partitions::reroute,
+        version,
     },
     env::Env,
     errors::ErrorCode,
@@ -18,6 +19,7 @@ use ottla_core::{
 };
 use parking_lot::Mutex;
 
+use super::readable;
 use crate::{common::settings::Settings, quorum::Quorum};
 
 const REVIEW_EVERY: Duration = Duration::from_secs(1);
@@ -84,12 +86,26 @@ impl<E: Env> Supervisor<E> {
     pub(crate) async fn run(&self) {
         loop {
             self.env.next_tick(REVIEW_EVERY).await;
+            if version::is_too_old(&self.quorum.image()) {
+                self.raise_format().await;
+            }
             let has_complaints = self.env.now() < self.state.lock().reviews_until;
             if has_complaints || !HealthView::of(&self.quorum.image()).is_calm() {
                 // This fails on any node but the controller.
                 let _ = self.review(None).await;
             }
         }
+    }
+
+    /// Raises the format version to the lowest that is served, if this node is the controller and all nodes can read it.
+    /// Brokers of this release ask for that at their start, but all brokers may still run an earlier one.
+    async fn raise_format(&self) {
+        let oldest = self.quorum.oldest_voter();
+        let raised = self.quorum.command(|image, _, _| {
+            let record = version::raise(image, version::SERVED_MIN, "").ok().flatten();
+            (readable(oldest, Vec::from_iter(record)).unwrap_or_default(), ())
+        });
+        let _ = raised.await;
     }
 
     /// Processes a broker's report, if any, and updates the verdicts. Returns once the resulting records are

@@ -206,24 +206,11 @@ impl<E: Env> Transactions<E> {
         self.coordinators.creation_error()
     }
 
-    /// Whether the cluster is still at a format version without transactions.
-    pub(crate) fn awaits_upgrade(&self) -> bool {
-        !self.common.channel.quorum.image().is_finalized()
-    }
-
     /// Creates the internal topic if it does not exist.
     ///
     /// # Errors
     /// The reason why the topic cannot be created.
     pub(crate) async fn ensure_topic(&self) -> Result<(), String> {
-        // A broker of the first release would write no markers, and serve aborted records.
-        if self.awaits_upgrade()
-            && let Err(why) = self.common.channel.finalize().await
-        {
-            let why = format!("Transactions are available once all nodes are upgraded. {why}");
-            self.common.metrics.warn_once(&why, self.common.env.now());
-            return Err(why);
-        }
         self.coordinators.ensure_topic(&self.common.settings.latest().transactions.topic).await
     }
 

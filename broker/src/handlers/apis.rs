@@ -84,6 +84,23 @@ impl Api {
         )
     }
 
+    /// Whether clients may ask while the format version is too old to serve: an operator can find the node that holds it back,
+    /// and remove one that is gone.
+    pub(crate) fn is_for_upgrade(&self) -> bool {
+        use ApiKey::*;
+        matches!(
+            self.key,
+            ApiVersions
+                | Metadata
+                | DescribeCluster
+                | DescribeHealth
+                | DescribeQuorum
+                | RemoveRaftVoter
+                | UnregisterBroker
+                | UpdateFeatures
+        )
+    }
+
     /// Whether nodes send requests with this key to a broker's listener. Any other request shows that its sender is a client.
     pub(crate) fn is_sent_by_nodes(key: i16) -> bool {
         use ApiKey::*;

@@ -33,7 +33,9 @@ mod transactions;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ottla_core::{env::Env, errors::ErrorCode, limits::STRING_LENGTH_MAX_BYTES};
+use ottla_core::{
+    controller::version::is_too_old, env::Env, errors::ErrorCode, limits::STRING_LENGTH_MAX_BYTES,
+};
 use ottla_net::{
     header::{RequestHeader, is_flexible, peek},
     messages::{
@@ -164,6 +166,11 @@ impl<E: Env> Broker<E> {
         // A controller listens before it has caught up, when its ACLs may be stale.
         if !origin.requester.is_unrestricted && !self.quorum.has_caught_up() {
             return Err(Close::Refused(Refusal::AclsNotLoaded));
+        }
+        // Brokers of earlier releases forward changes, whose records they might not be able to read.
+        if api.decider == Decider::Controller && !api.is_for_upgrade() && is_too_old(&self.quorum.image()) {
+            let why = "The cluster's format version is below 6: upgrade all nodes first.";
+            return refuse(&request, ErrorCode::NotController, why, reply);
         }
         if matches!(api.key, ApiKey::AlterConfigs | ApiKey::IncrementalAlterConfigs) && !origin.is_forwarded {
             let caller = Caller::of(self, origin, &request);

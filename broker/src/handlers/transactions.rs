@@ -129,12 +129,6 @@ impl<E: Env> TransactionApis<'_, E> {
             Some(_) if !(1..=longest_ms).contains(&request.transaction_timeout_ms) => {
                 Err(ErrorCode::InvalidTransactionTimeout)
             }
-            // The client looks for the coordinator again, which exists once the upgrade is finalized.
-            Some(_) if self.transactions.awaits_upgrade() => Err(self
-                .transactions
-                .ensure_topic()
-                .await
-                .map_or(ErrorCode::CoordinatorNotAvailable, |()| ErrorCode::NotCoordinator)),
             Some(id) => {
                 let timeout_ms = request.transaction_timeout_ms;
                 let make = |fresh| Request::Begin { id: id.to_owned(), timeout_ms, known, fresh };
@@ -385,13 +379,11 @@ impl<E: Env> TransactionApis<'_, E> {
         let mut response = DescribeTransactionsResponse::default();
         for id in &request.transactional_ids {
             let mut state = TransactionState { transactional_id: id.clone(), ..Default::default() };
-            let described = match id.is_empty() {
-                true => Err(ErrorCode::InvalidRequest),
-                false if self.transactions.awaits_upgrade() => Err(ErrorCode::TransactionalIdNotFound),
-                false => {
-                    let asked = self.transactions.ask(id, Request::Describe(id.to_string())).await;
-                    asked.map_err(|why| of_coordinator(ApiKey::DescribeTransactions, why))
-                }
+            let described = if id.is_empty() {
+                Err(ErrorCode::InvalidRequest)
+            } else {
+                let asked = self.transactions.ask(id, Request::Describe(id.to_string())).await;
+                asked.map_err(|why| of_coordinator(ApiKey::DescribeTransactions, why))
             };
             match described {
                 Ok(Answer::Described(Some(known))) => {

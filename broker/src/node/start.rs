@@ -11,6 +11,7 @@ use ottla_core::{
     config::BrokerConfig,
     controller::health_view::HealthView,
     controller::restore::PRODUCER_IDS_BETWEEN,
+    controller::{records::Feature, version::SERVED_MIN},
     env::{Disk, Env, OpenMode, disk::replace_file, until},
     health::Condition,
     log::unsynced::cache_id,
@@ -418,11 +419,10 @@ impl<E: Env> Broker<E> {
         self: &Arc<Self>,
         topology: &Topology,
         directory: &Directory,
-        entrance: Entrance<'_, E>,
+        mut entrance: Entrance<'_, E>,
         checkpoints: &mut [Checkpoints],
         owners: &[Directory],
     ) -> Result<(), StartError> {
-        let Entrance { ports, listeners, connections } = entrance;
         // The node's own listener answers by now, unless another process has its address.
         self.quorum.refuse_copy().await?;
         self.quorum.refuse_foreign_controllers().await?;
@@ -464,7 +464,7 @@ impl<E: Env> Broker<E> {
         env.spawn("balancer", balancing::run_on_controller(self.clone()));
         let joined = async {
             if topology.is_broker {
-                self.join(topology, directory.id, ports, checkpoints, owners).await?;
+                self.join(topology, directory.id, &mut entrance, checkpoints, owners).await?;
             }
             self.keep_cluster_id(topology, directory).await?;
             if !topology.is_broker {
@@ -478,15 +478,8 @@ impl<E: Env> Broker<E> {
             false => Err(StartError::Refused(self.quorum.why_ended())),
         };
         self.quorum.ended.run_until_cancelled(joined).await.unwrap_or_else(ended)?;
-        for (listener, spec) in listeners {
-            if !topology.is_broker {
-                let at = address(&spec.host, spec.port);
-                tracing::warn!(
-                    "listeners: this node is only a controller: clients of {at} find no topics there"
-                );
-            }
-            self.spawn_accept(listener, spec, topology.is_for_nodes(spec), connections);
-        }
+        self.format_wait.admit_clients();
+        self.accept_clients(topology, &mut entrance);
         if topology.is_broker {
             self.lifecycle.wait_until_active().await?;
             self.remote.start();
@@ -504,16 +497,58 @@ impl<E: Env> Broker<E> {
         Ok(())
     }
 
+    /// Begins to accept connections on the listeners that are not for controllers. Only the first call has an effect.
+    fn accept_clients(self: &Arc<Self>, topology: &Topology, entrance: &mut Entrance<'_, E>) {
+        for (listener, spec) in std::mem::take(&mut entrance.listeners) {
+            if !topology.is_broker {
+                let at = address(&spec.host, spec.port);
+                tracing::warn!(
+                    "listeners: this node is only a controller: clients of {at} find no topics there"
+                );
+            }
+            self.spawn_accept(listener, spec, topology.is_for_nodes(spec), entrance.connections);
+        }
+    }
+
+    /// Has a format version below [`SERVED_MIN`] raised, and waits until that is applied here. No log of a partition is open
+    /// yet, so the node can return to its earlier release during the wait.
+    async fn await_format(
+        self: &Arc<Self>,
+        topology: &Topology,
+        entrance: &mut Entrance<'_, E>,
+    ) -> Result<(), StartError> {
+        while self.quorum.image().feature(Feature::VERSION) < SERVED_MIN {
+            if self.stopping.is_cancelled() {
+                // If the quorum has ended, the caller reports that cause instead.
+                self.env.yield_now().await;
+                return Err(StartError::Refused("shutdown was requested before it could serve".into()));
+            }
+            let Err(why) = self.lifecycle.request_format().await else {
+                self.env.sleep(RAISED_PAUSE).await;
+                continue;
+            };
+            let why = format!("serving no clients until the format version is {SERVED_MIN}: {why}");
+            if self.format_wait.wait_for(&why) {
+                tracing::warn!("{why} (docs/operations/upgrade.md)");
+            }
+            self.accept_clients(topology, entrance);
+            self.lifecycle.stay_fenced().await?;
+            self.env.sleep(FORMAT_PAUSE).await;
+        }
+        self.format_wait.end();
+        Ok(())
+    }
+
     /// Registers, opens what the metadata gives to this broker, and begins to replicate.
     async fn join(
         self: &Arc<Self>,
         topology: &Topology,
         directory: Uuid,
-        ports: &[u16],
+        entrance: &mut Entrance<'_, E>,
         checkpoints: &mut [Checkpoints],
         owners: &[Directory],
     ) -> Result<(), StartError> {
-        let endpoints = topology.endpoints(&self.settings.latest().config, ports)?;
+        let endpoints = topology.endpoints(&self.settings.latest().config, entrance.ports)?;
         let incarnation = self.quorum.incarnation();
         let mut identity = Identity { incarnation, endpoints, directory, in_doubt: BTreeMap::new() };
         let last_epoch = read_epoch(&self.disk)?;
@@ -528,6 +563,7 @@ impl<E: Env> Broker<E> {
             )));
         }
         self.check_secondaries(owners)?;
+        self.await_format(topology, entrance).await?;
         let (opened, report) = self.open_replicas(checkpoints).await?;
         let served_epoch = opened.broker(self.node).map_or(BrokerEpoch::NONE, |broker| broker.active_epoch);
         if checkpoints[0].is_copy || last_epoch != BrokerEpoch::NONE && last_epoch < served_epoch {
@@ -739,3 +775,7 @@ impl<E: Env> Running<E> {
 
 /// The pause before the controller is asked again for producer ids that no copy has used.
 const COPY_PAUSE: Duration = Duration::from_millis(50);
+/// The pause before the controller is asked again to raise the format version.
+const FORMAT_PAUSE: Duration = Duration::from_millis(500);
+/// The time allowed for a raised format version to arrive in this node's metadata.
+const RAISED_PAUSE: Duration = Duration::from_millis(50);

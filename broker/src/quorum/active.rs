@@ -119,7 +119,7 @@ impl<E: Env> ActiveController<E> {
             }
         } else if !self.initial_users.is_empty() {
             tracing::warn!(
-                "ottla.scram.initial.users needs format version 2: run `ottla cluster finalize`, and restart this node"
+                "ottla.scram.initial.users is not applied at format version 1: restart this node once the cluster serves"
             );
         }
         // If this controller does not configure `min.insync.replicas`, keep the previous controller's value

@@ -34,6 +34,8 @@ impl<E: Env> Readiness<E> {
             Some(self.broker.quorum.why_waiting())
         } else if self.broker.channel.epoch() == BrokerEpoch::NONE {
             Some("waiting to register with the controller".into())
+        } else if let Some(why) = self.broker.format_wait.reason() {
+            Some(why)
         } else {
             Some("opening the logs".into())
         }

@@ -12,14 +12,27 @@
 //! | 7 | an unset `min.insync.replicas`, which is 2 from three replicas on |
 //!
 //! A node stops when it replays a level that its release does not support, before it serves any data in that
-//! format.
+//! format. A broker opens every level, but serves only from [`SERVED_MIN`] on, to which the nodes raise a lower one.
 
 use super::{
     BrokerImage, Image, Refusal,
     records::{Feature, Record},
     refuse,
 };
-use crate::errors::ErrorCode;
+use crate::{errors::ErrorCode, types::NodeId};
+
+/// The lowest level at which a broker opens its logs and serves clients.
+pub const SERVED_MIN: i16 = 6;
+
+/// Whether the cluster's level is below [`SERVED_MIN`]. An image that is still empty has no level.
+pub fn is_too_old(image: &Image) -> bool {
+    image.feature(Feature::VERSION) < SERVED_MIN && image.cluster_id().is_some()
+}
+
+/// The brokers whose registrations keep the level below [`SERVED_MIN`].
+pub fn outdated_brokers(image: &Image) -> Vec<NodeId> {
+    image.brokers().filter(|broker| highest_level(broker) < SERVED_MIN).map(|broker| broker.node).collect()
+}
 
 /// Returns the record that raises the level to the newest, or `None` if it is already there.
 ///

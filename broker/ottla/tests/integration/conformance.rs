@@ -1,6 +1,6 @@
 //! Behaviour of Kafka on which real clients and tools rely.
 
-use std::{net::TcpStream, process::Command, thread, time::Duration};
+use std::{net::TcpStream, thread, time::Duration};
 
 use ottla_client::{
     Client, ClientConfig, Env, TokioEnv,
@@ -22,7 +22,7 @@ use ottla_core::{
 };
 use ottla_harness::{
     Node, Server, ask, assert_accepted, batch, broker, cluster::Cluster, directory, fetch, get, ottla, port,
-    produce, refused, run, tool, wait_for,
+    produce, refused, tool, wait_for,
 };
 use tempfile::TempDir;
 
@@ -165,18 +165,6 @@ fn a_transaction_times_out_from_its_stored_start() {
     thread::sleep(Duration::from_secs(3));
     let (_node, at) = start_in(&dir, settings);
     wait_for("the abort", || command(at, "txn describe shop", "").contains("CompleteAbort").then_some(()));
-}
-
-#[test]
-fn only_a_write_finalizes_an_upgrade() {
-    let dir = tempfile::tempdir().unwrap();
-    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/format-1/one-stopped.tar.gz");
-    run(Command::new("tar").args(["-xzf", archive, "--strip-components=2", "-C"]).arg(dir.path()), "");
-    let (_node, at) = start_in(&dir, "");
-    assert!(refused(&mut tool(at, &["txn", "describe", "none"])).1.contains("no transactional id"));
-    assert!(!command(at, "topic list", "").contains("__transaction_state"));
-    command(at, "produce new --transaction", "x\n");
-    assert!(command(at, "topic list", "").contains("__transaction_state"));
 }
 
 #[test]

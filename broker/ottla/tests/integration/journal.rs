@@ -241,17 +241,12 @@ fn buffered_records_are_served_and_are_in_their_segments_after_a_clean_stop() {
 }
 
 #[test]
-fn an_upgraded_cluster_has_none_until_it_is_finalized() {
+fn a_cluster_of_the_first_format_has_one_after_its_start() {
     let dir = tempfile::tempdir().unwrap();
     let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/format-1/one-stopped.tar.gz");
     run(Command::new("tar").args(["-xzf", archive, "--strip-components=2", "-C"]).arg(dir.path()), "");
     let (_node, at) = broker(&dir, &settings());
     ottla(at, &["topic", "create", "bench", "-p", &PARTITIONS.to_string()], "");
-    // A transaction raises the format version to 2.
-    ottla(at, &["produce", "other", "--transaction"], "x\n");
-    (0..3).for_each(|_| write_to_all(at));
-    assert_eq!(journal_files(dir.path()), [""; 0]);
-    assert_eq!(ottla(at, &["cluster", "finalize"], ""), "the cluster has ottla.version 7\n");
     wait_for("a journal", || {
         write_to_all(at);
         journal_files(dir.path()).pop()

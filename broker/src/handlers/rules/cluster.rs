@@ -79,7 +79,7 @@ impl Rule for UnregisterBrokerRequest {
 
 impl Rule for UpdateFeaturesRequest {
     fn admit(&mut self, caller: &Caller<'_>, _: &mut Self::Response) -> Result<(), ErrorCode> {
-        // A broker finalizes an upgrade for the first transaction.
+        // A starting broker raises a format version that is too old to serve.
         if caller.is_node() { Ok(()) } else { caller.require_on_cluster(Alter) }
     }
 

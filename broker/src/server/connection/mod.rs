@@ -254,6 +254,12 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
             if self.origin.listener_type != ListenerType::Controllers && !Api::is_sent_by_nodes(key) {
                 self.origin.note_client();
             }
+            if self.broker.format_wait.is_restricting()
+                && self.origin.listener_type != ListenerType::Controllers
+                && !Api::of(key).is_some_and(Api::is_for_upgrade)
+            {
+                return Err(Close::Done);
+            }
             if self.is_extra {
                 self.check_extra(&frame, key)?;
             } else if self.is_kept_as_node && self.origin.is_client() {

@@ -6,7 +6,7 @@
 //! The module `subsystems` has the archives of later releases.
 
 mod contents;
-mod rollback;
+mod raise;
 mod subsystems;
 
 use std::{
@@ -43,12 +43,18 @@ impl Cluster {
     }
 
     fn start_nodes(&mut self) {
+        self.spawn_nodes(self.clients.len());
+        self.nodes.iter_mut().for_each(Node::serves);
+    }
+
+    /// Starts the processes of the first nodes, and does not wait for them.
+    fn spawn_nodes(&mut self, running: usize) {
         let count = self.clients.len();
         // All controllers move at each start: the settings say where they are now.
         let controllers: Vec<u16> = (0..count).map(|_| port()).collect();
         let voters: Vec<String> =
             controllers.iter().zip(1..).map(|(port, node)| format!("{node}@127.0.0.1:{port}")).collect();
-        for (at, clients) in self.clients.iter().enumerate() {
+        for (at, clients) in self.clients.iter().enumerate().take(running) {
             let mut settings = vec![
                 format!("node.id={}", at + 1),
                 format!("log.dirs={}", self.dir.path().join(format!("node-{}", at + 1)).display()),
@@ -72,7 +78,6 @@ impl Cluster {
             }
             self.nodes.push(Node::start_program(&self.program, &settings));
         }
-        self.nodes.iter_mut().for_each(Node::serves);
     }
 
     fn client(&self, env: &TokioEnv) -> Client<TokioEnv> {
