@@ -425,9 +425,8 @@ fn keep_failure(file: &PathBuf, plan: &Plan, violation: &str) -> Result<(), Stri
 
 /// A path as a word of a shell.
 fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let is_plain = text.chars().all(|sign| sign.is_alphanumeric() || "/._-".contains(sign));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    // Only a NUL byte cannot be quoted, and no file has one in its path.
+    shlex::try_quote(&path.to_string_lossy()).unwrap_or_default().into_owned()
 }
 
 fn exit_code(holds: bool) -> ExitCode {
