@@ -386,6 +386,37 @@ fn the_nodes_of_a_live_run_end_when_it_is_killed() {
 }
 
 #[test]
+fn live_kills_and_pauses_real_brokers() {
+    let dir = tempdir().unwrap();
+    let [printed, _] = chaos(&dir, "live --seed 3 --print", 0);
+    assert_eq!(Plan::parse(&printed).unwrap().nodes, 3);
+
+    // A seed's plan takes half a minute. A real clock cannot jump, so the last fault is left out.
+    let events = "[(at_ms: 1500, fault: Pause(node: 2, for_ms: 200)), \
+        (at_ms: 2000, fault: Down(node: 3, how: Process, for_ms: 200)), \
+        (at_ms: 2500, fault: Jump(node: 1, by_ms: 5000))]";
+    let short = Plan::short(3);
+    let plan = Plan {
+        seconds: 3,
+        nodes: 3,
+        partitions: short.partitions,
+        min_in_sync: 2,
+        clients: short.clients,
+        readers: 1,
+        session_ms: 3_000,
+        ..Plan::calm()
+    };
+    fs::write(dir.path().join("plan.ron"), plan.with([("events", events)]).unwrap().to_string()).unwrap();
+    let mut live = command(&dir, "live --plan plan.ron --binary \"$1\"");
+    ottla_harness::without_settings(&mut live);
+
+    let output = ottla_harness::run(live.arg(ottla_harness::program()), "");
+
+    assert!(output.contains("2 faults done, 1 left out") && output.ends_with("\nholds\n"), "{output}");
+    assert!(dir.path().join("target/chaos/live/nodes/node-3.log").exists());
+}
+
+#[test]
 fn a_scenario_takes_the_commands_of_plans() {
     let dir = tempdir().unwrap();
     let short = "--scenario registry --set seconds=3 --set 'events=[]' --set scenario.records=none";

@@ -35,10 +35,12 @@ impl Nodes {
         }
         fs::create_dir_all(&dir).map_err(failed)?;
         let hosts = if options.hosts { Some(Hosts::new(plan.nodes)?) } else { None };
-        let place = |node: usize| -> Result<(String, String), String> {
+        // The ports stay bound until all are chosen, so that none is chosen twice.
+        let mut listeners = Vec::new();
+        let mut place = |node: usize| -> Result<(String, String), String> {
             match &hosts {
                 Some(_) => Ok(["9092", "9093"].map(|port| format!("{}:{port}", Hosts::address(node))).into()),
-                None => Ok((free_address()?, free_address()?)),
+                None => Ok((free_address(&mut listeners)?, free_address(&mut listeners)?)),
             }
         };
         let places = (1..=plan.nodes).map(|node| Ok((node, place(node)?)));
@@ -171,8 +173,11 @@ impl Drop for Nodes {
     }
 }
 
-/// An address of this machine that nobody listens on.
-fn free_address() -> Result<String, String> {
-    let bound = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-    bound.map(|address| address.to_string()).map_err(|e| format!("no port is free: {e}"))
+/// An address of this machine that is free once `listeners` is dropped.
+fn free_address(listeners: &mut Vec<TcpListener>) -> Result<String, String> {
+    let failed = |e: std::io::Error| format!("no port is free: {e}");
+    let listener = TcpListener::bind("127.0.0.1:0").map_err(failed)?;
+    let address = listener.local_addr().map_err(failed)?;
+    listeners.push(listener);
+    Ok(address.to_string())
 }
