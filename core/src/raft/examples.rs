@@ -1,13 +1,13 @@
 //! Raft by example: the inputs of node 1 in a quorum of three, and what it decides.
 
-use std::time::Duration;
+use std::{ops::RangeInclusive, time::Duration};
 
 use super::{
     Ballot,
     Effect::{self, *},
     ElectionState,
     Input::{self, *},
-    LogEnd, Membership, Raft, ReplicaKey, Timing, Vote, Voter,
+    LogEnd, Membership, Raft, ReplicaKey, Timing, Vote, Voter, VoterSet,
 };
 use crate::types::{LeaderEpoch, Mono, NodeId, Offset, Uuid};
 
@@ -80,6 +80,49 @@ fn a_returning_node_cannot_depose_a_working_leader() {
     node.on(Asked(Ballot { is_pre_vote: true, ..ballot(3, 4, LOG) }), [Answer(NodeId(3), refusal)]);
 }
 
+/// Node 1 has appended its own removal as leader, and may be the only one with that record (dissertation, §4.2.2).
+#[test]
+fn a_removed_voter_leads_until_its_removal_is_committed() {
+    let mut node = Node::start();
+    let before = voters(1..=3);
+    node.on(Members(Membership { voters: voters(2..=3), at: Some(Offset(9)), before, is_formed: true }), []);
+    node.wins_without_its_own_vote();
+    node.on(EpochBegan(Offset(10)), []);
+    node.on(Log(log(5, 11), Offset(11)), []);
+    node.on(Fetched(replica(2), EPOCH, Offset(11)), []);
+    let resignation = EndEpoch(EPOCH, vec![NodeId(3), NodeId(2)]);
+    node.on(Fetched(replica(3), EPOCH, Offset(11)), [Commit(Offset(11)), resignation, StepDown, FindLeader]);
+    node.times_out([FindLeader]);
+}
+
+/// The voter set in the log names node 1 with its earlier directory.
+#[test]
+fn a_node_with_a_new_disk_does_not_count_its_own_vote() {
+    let mut node = Node::start();
+    node.raft.set_directory(Uuid([9; 16]));
+    node.times_out([FindLeader]);
+    node.refuses_a_shorter_log();
+    node.wins_without_its_own_vote();
+}
+
+#[test]
+fn a_node_with_a_new_disk_does_not_count_towards_a_commit() {
+    let mut node = elected();
+    node.on(Log(log(5, 11), Offset(11)), []);
+    node.on(Fetched(ReplicaKey { directory: Uuid([9; 16]), ..replica(2) }, EPOCH, Offset(11)), []);
+    node.on(Fetched(replica(3), EPOCH, Offset(11)), [Commit(Offset(11))]);
+}
+
+/// Node 2 counts node 1 as a voter, by a change that no other node has. It needs that vote, and cannot get it.
+#[test]
+fn an_observer_campaigns_once_a_candidate_with_a_shorter_log_needs_it() {
+    let mut node = Node::start();
+    node.on(Members(membership(2..=3)), []);
+    node.times_out([FindLeader]);
+    node.refuses_a_shorter_log();
+    node.wins_without_its_own_vote();
+}
+
 struct Node {
     raft: Raft,
     now: Mono,
@@ -87,13 +130,7 @@ struct Node {
 
 impl Node {
     fn start() -> Node {
-        let voter = |id| (NodeId(id), Voter { directory: replica(id).directory, endpoints: Vec::new() });
-        let members = Membership {
-            voters: (1..=3).map(voter).collect(),
-            at: Some(Offset(0)),
-            is_formed: true,
-            ..Membership::default()
-        };
+        let members = membership(1..=3);
         let timing =
             Timing { election_timeout: Duration::from_secs(1), fetch_timeout: Duration::from_secs(2) };
         let mut node =
@@ -101,6 +138,23 @@ impl Node {
         node.on(Log(LOG, LOG.offset), []);
         node.on(Start, [FindLeader]);
         node
+    }
+
+    fn refuses_a_shorter_log(&mut self) {
+        let refusal = Vote { is_pre_vote: true, ..vote(1, 4, false) };
+        self.on(Asked(Ballot { is_pre_vote: true, ..ballot(2, 4, log(4, 8)) }), [Answer(NodeId(2), refusal)]);
+    }
+
+    /// Campaigns, and needs both other nodes in the pre-vote and in the vote.
+    fn wins_without_its_own_vote(&mut self) {
+        let pre_vote = Ballot { is_pre_vote: true, ..ballot(1, 4, LOG) };
+        self.times_out([Ask(replica(2), pre_vote), Ask(replica(3), pre_vote)]);
+        self.on(Answered(Vote { is_pre_vote: true, ..vote(2, 4, true) }), []);
+        self.on(Answered(Vote { is_pre_vote: true, ..vote(3, 4, true) }), [Persist(state(5, Some(1)))]);
+        let request = ballot(1, 5, LOG);
+        self.on(Persisted(state(5, Some(1))), [Ask(replica(2), request), Ask(replica(3), request)]);
+        self.on(Answered(vote(2, 5, true)), []);
+        self.on(Answered(vote(3, 5, true)), [Lead(EPOCH)]);
     }
 
     #[track_caller]
@@ -123,6 +177,15 @@ const fn log(epoch: i32, end: i64) -> LogEnd {
 
 fn replica(id: i32) -> ReplicaKey {
     ReplicaKey { node: NodeId(id), directory: Uuid([id as u8; 16]) }
+}
+
+fn voters(ids: RangeInclusive<i32>) -> VoterSet {
+    ids.map(|id| (NodeId(id), Voter { directory: replica(id).directory, endpoints: Vec::new() })).collect()
+}
+
+/// A formed quorum whose voter set is committed.
+fn membership(ids: RangeInclusive<i32>) -> Membership {
+    Membership { voters: voters(ids), at: Some(Offset(0)), is_formed: true, ..Membership::default() }
 }
 
 fn state(epoch: i32, voted_for: Option<i32>) -> ElectionState {
