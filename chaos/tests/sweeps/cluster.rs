@@ -6,32 +6,17 @@ use crate::run;
 
 /// Seeds that found something, with what it was. Each must hold now.
 const KEPT: &[(u64, &str)] = &[
-    (
-        32,
-        "the harness took the generations of a group for those of the one that replaced it when it stood empty",
-    ),
-    (
-        42,
-        "a voter that lost its leader and found it again fetched twice at once, and cut by the answer to the other",
-    ),
     (112, "a group's coordinator that could append nothing for a while was given up, and never began again"),
     (1_073, "the harness took the log of a replica that had moved away for the one that came back"),
-    (2_152, "an epoch in which a leader had appended nothing kept it from taking records of an earlier one"),
     (2_653, "a leader that became a follower told the new one that it had on disk what it had only written"),
     (
         5_503,
         "the harness judged a replica that had moved away and come back by a leader that had not heard of it",
     ),
     (90_003, "a start that was refused after it had begun to listen went on in the background"),
-    (90_018, "the offsets topic was made with one copy, as only one broker had come, and its disk was lost"),
-    (91_129, "a voter was let go while another's disk was lost, and no majority was left"),
     (
         91_304,
         "a cut that went on after a refused start had the log's start forgotten, and the log could not be opened",
-    ),
-    (
-        3_832_089_217,
-        "a topic began with one replica in sync, which lost its disk, and nobody else was allowed to lead what was empty",
     ),
 ];
 

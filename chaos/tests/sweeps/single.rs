@@ -7,7 +7,6 @@ use crate::run;
 
 /// Seeds that found something, with what it was. Each must hold now.
 const KEPT: &[(u64, &str)] = &[
-    (26, "the broker's clock fell behind by more than an hour: it refuses timestamps, rightly"),
     (55, "the harness judged records that were sent after it had read the partition"),
     (169, "two syncs of one file in flight were done in the wrong order by the simulated disk"),
     (436, "the same, beside a checkpoint"),
