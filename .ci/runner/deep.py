@@ -107,7 +107,7 @@ SUITES = [
     computing("sweeps", "Fixed seeds with plans of full length", "cargo test --workspace --test sweeps"),
     computing("counted", "Allocations and copies on hot paths", "cargo test --workspace --test counted"),
     computing("fuzz", "Coverage-guided fuzzing of the decoders", ".ci/launch fuzz 60", ("programs",)),
-    computing("semver", "The libraries keep what earlier releases promised", ".ci/launch semver", ("programs",)),
+    computing("semver", "Programs that follow an earlier manual still compile", ".ci/launch semver", ("programs",)),
     Step(
         "twin",
         "Responses beside Apache Kafka's, to fresh requests",

@@ -1,1 +1,1 @@
-"""The public items of the Rust libraries, compared with those of earlier commits."""
+"""What the manual of an earlier release shows of the Rust libraries, checked against the working tree."""
