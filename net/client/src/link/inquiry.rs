@@ -1,7 +1,7 @@
 //! Further questions to a broker about links, and their responses.
 //!
-//! They travel in `ProbeLink`, as a setting named `inquiry`. A new API or field would break programs that match on `ApiKey` or
-//! build the messages. The request names the topic `""`, so that a broker of 0.2.0 refuses it without contacting the source.
+//! They travel in `ProbeLink`, as a setting named `inquiry`, because that is what clients and brokers of 0.3.0 understand.
+//! The request names the topic `""`, so that a broker of 0.2.0 refuses it without contacting the source.
 
 use std::collections::BTreeSet;
 use std::{ops::Range, str::FromStr, time::Duration};
