@@ -9,6 +9,7 @@
 //! built by replay.
 
 use crate::{
+    controller::Image,
     log::retention_clock::Expiry,
     types::{Mono, Offset, ProducerId, Timestamp},
 };
@@ -138,5 +139,6 @@ pub trait Shard {
     }
 
     /// Called once the whole log has been replayed, to initialize volatile state such as sessions and timers.
-    fn loaded(&mut self, now: Now);
+    /// `image` is the cluster's metadata, which has the groups' own settings.
+    fn loaded(&mut self, now: Now, image: &Image);
 }

@@ -184,7 +184,7 @@ impl<E: Env> Member<E> {
         for driver in self.groups.start_all() {
             coordinators.push(led(&driver));
             let found = self.look(&driver, |coordinator| {
-                let (_, offsets) = coordinator.base().durable();
+                let (_, offsets) = coordinator.durable();
                 for group in offsets.groups() {
                     let committed = offsets.of(group).into_iter().flatten();
                     let tiered = committed.filter_map(|((name, index), committed)| {

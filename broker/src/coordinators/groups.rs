@@ -12,14 +12,7 @@ use std::{
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
-    group::{
-        GroupCoordinator,
-        messages::{Answer, Request},
-    },
-    share::{
-        config::ShareGroupConfig,
-        group::{self as share, Coordinator},
-    },
+    group::{GroupCoordinator, messages::Request},
     types::{Mono, PartitionIndex, Uuid},
 };
 use tokio::sync::Notify;
@@ -42,36 +35,12 @@ use crate::{
 const SHARDS_AT_ONCE: u32 = 8;
 
 /// A coordinator of the groups of one partition.
-pub(crate) type GroupDriver<E> = ShardDriver<E, Coordinator>;
-
-impl<E: Env> GroupDriver<E> {
-    /// Sends a request for a classic, consumer or streams group.
-    ///
-    /// # Errors
-    /// As [`ShardDriver::ask`].
-    pub(crate) async fn ask_base(&self, request: Request) -> Result<Answer, ShardError> {
-        self.ask_base_with(|_| request).await
-    }
-
-    /// Like `ask_base`, but builds the request under the shard's lock.
-    ///
-    /// # Errors
-    /// As [`ShardDriver::ask`].
-    pub(crate) async fn ask_base_with(
-        &self,
-        make: impl FnOnce(&mut GroupCoordinator) -> Request,
-    ) -> Result<Answer, ShardError> {
-        match self.ask_with(|coordinator| share::Request::Base(make(coordinator.base_mut()))).await? {
-            share::Answer::Base(answer) => Ok(answer),
-            other => unreachable!("{other:?} is about a share group"),
-        }
-    }
-}
+pub(crate) type GroupDriver<E> = ShardDriver<E, GroupCoordinator>;
 
 /// The group coordinators that this broker runs.
 pub(crate) struct Groups<E: Env> {
     common: Common<E>,
-    coordinators: Coordinators<E, Coordinator>,
+    coordinators: Coordinators<E, GroupCoordinator>,
     /// Notified when share groups may have work without a running task: after a coordinator has loaded, or
     /// the topics have changed.
     pub(crate) may_have_work: Arc<Notify>,
@@ -108,7 +77,6 @@ impl<E: Env> Groups<E> {
         let (settings, replicas) = (common.settings.clone(), common.replicas.clone());
         let may_have_work = Arc::new(Notify::new());
         let loaded = may_have_work.clone();
-        let metadata = common.channel.quorum.published().clone();
         let coordinators = Coordinators::new(
             common,
             OFFSETS_TOPIC,
@@ -118,9 +86,7 @@ impl<E: Env> Groups<E> {
                 let groups = &settings.groups;
                 let mut coordinator = GroupCoordinator::new(groups.config.clone());
                 coordinator.set_streams_config(groups.streams);
-                coordinator.load_with(metadata.latest());
-                let defaults = ShareGroupConfig::with_overrides(&settings.share, &BTreeMap::new());
-                Coordinator::new(coordinator, defaults.session_timeout_ms)
+                coordinator
             },
             move |driver| {
                 let (replicas, loaded) = (replicas.clone(), loaded.clone());
@@ -153,7 +119,7 @@ impl<E: Env> Groups<E> {
     pub(crate) fn stats(&self) -> GroupStats {
         let mut stats = GroupStats::default();
         for driver in self.coordinators.running() {
-            let counts = driver.inspect(Coordinator::counts).unwrap_or_default();
+            let counts = driver.inspect(GroupCoordinator::counts).unwrap_or_default();
             stats.rebalances += counts.rebalances;
             stats.evictions += counts.evictions;
             stats.fenced += counts.fenced;
@@ -167,7 +133,7 @@ impl<E: Env> Groups<E> {
     /// # Errors
     /// A coordinator differs from its log.
     pub(crate) async fn verify(&self) -> Result<(), String> {
-        self.coordinators.verify(Coordinator::stores_the_same_as).await
+        self.coordinators.verify(GroupCoordinator::stores_the_same_as).await
     }
 
     /// Starts and returns the coordinators of all partitions that this broker leads, if the topic exists. New
@@ -196,7 +162,6 @@ impl<E: Env> Groups<E> {
     fn prepare(&self, driver: &GroupDriver<E>) {
         let (settings, mut is_full) = (self.common.settings.latest(), false);
         driver.configure(|coordinator| {
-            let coordinator = coordinator.base_mut();
             coordinator.set_assignment_interval(settings.groups.config.consumer.assignment_interval_ms);
             coordinator.set_streams_config(settings.groups.streams);
             coordinator.set_offsets_retention(settings.groups.config.retention_ms);
@@ -273,7 +238,7 @@ impl<E: Env> Groups<E> {
         for index in 0..self.coordinators.count() {
             while !stopping.is_cancelled() && replicas.find(OFFSETS_TOPIC, PartitionIndex(index)).is_some() {
                 let asked = match self.coordinators.at(PartitionIndex(index)) {
-                    Ok(driver) => driver.ask_base(Request::LogsEnd(ends.clone())).await,
+                    Ok(driver) => driver.ask(Request::LogsEnd(ends.clone())).await,
                     Err(why) => Err(why),
                 };
                 // Retry, because this broker leads no partition until the controller admits it, and the
@@ -297,7 +262,7 @@ impl<E: Env> Groups<E> {
             if n.is_multiple_of(SHARDS_AT_ONCE) {
                 self.common.env.yield_now().await;
             }
-            if let Err(why) = driver.ask_base(Request::TopicDeleted(topic.clone(), Some(id))).await {
+            if let Err(why) = driver.ask(Request::TopicDeleted(topic.clone(), Some(id))).await {
                 tracing::debug!("offsets of deleted topic {topic} remain until they expire: {why}");
             }
         }
@@ -307,9 +272,9 @@ impl<E: Env> Groups<E> {
 /// Deletes the committed offsets of topics that no longer exist. They are left behind if a broker stops
 /// between deleting a topic and deleting its offsets, and must not apply to a new topic with the same name.
 async fn delete_orphaned_offsets<E: Env>(replicas: Arc<ReplicaManager<E>>, driver: Arc<GroupDriver<E>>) {
-    let topics = driver.inspect(|coordinator| coordinator.base().committed_topics()).unwrap_or_default();
+    let topics = driver.inspect(GroupCoordinator::committed_topics).unwrap_or_default();
     for topic in topics.into_iter().filter(|topic| replicas.partition_count(topic) == 0) {
-        if let Err(why) = driver.ask_base(Request::TopicDeleted(topic.clone(), None)).await {
+        if let Err(why) = driver.ask(Request::TopicDeleted(topic.clone(), None)).await {
             tracing::debug!("offsets of deleted topic {topic} remain until they expire: {why}");
         }
     }

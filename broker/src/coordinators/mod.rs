@@ -124,7 +124,7 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
             driver.end();
         }
         let driver = ShardDriver::new(&self.common, partition, epoch, self.commit_timeout);
-        driver.clone().start((self.new_shard)(), &self.loaded);
+        driver.clone().start((self.new_shard)(), self.common.channel.quorum.image(), &self.loaded);
         drivers.insert(index, driver.clone());
         Ok(driver)
     }

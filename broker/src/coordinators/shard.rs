@@ -20,6 +20,7 @@ use std::{
 
 use bytes::BytesMut;
 use ottla_core::{
+    controller::Image,
     env::{Env, until},
     errors::ErrorCode,
     limits::SHARD_BATCH_MAX_BYTES,
@@ -168,17 +169,22 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
 
     /// Replays the partition's log into `shard`, and then serves requests. Runs `loaded` after loading a
     /// non-empty log.
-    pub(super) fn start(self: Arc<Self>, shard: S, loaded: impl FnOnce(Arc<Self>) -> AfterLoad) {
+    pub(super) fn start(
+        self: Arc<Self>,
+        shard: S,
+        image: Arc<Image>,
+        loaded: impl FnOnce(Arc<Self>) -> AfterLoad,
+    ) {
         let is_empty = self.partition.own_end().is_ok_and(|end| end.base == end.end);
         if is_empty {
-            self.activate(shard);
+            self.activate(shard, &image);
             self.env.clone().spawn("shard-alarms", self.run_alarms());
         } else {
             let (env, after) = (self.env.clone(), loaded(self.clone()));
             // Load logs in parallel, but avoid the first core, which handles votes and heartbeats.
             let core = 1 + self.partition.index.0 as usize % (env.cores() - 1).max(1);
             env.spawn_on(core, "load-shard", async move {
-                self.load(shard).await;
+                self.load(shard, image).await;
                 after.await;
                 self.run_alarms().await;
             });
@@ -233,13 +239,10 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
     ///
     /// # Errors
     /// As [`ShardDriver::ask`].
-    pub(crate) async fn ask_with(
-        &self,
-        make: impl FnOnce(&mut S) -> S::Request,
-    ) -> Result<S::Reply, ShardError> {
+    pub(crate) async fn ask_with(&self, make: impl FnOnce(&S) -> S::Request) -> Result<S::Reply, ShardError> {
         let (waiter, reply) = oneshot::channel();
         self.step(|active, now, can_append, decision| {
-            let request = make(&mut active.shard);
+            let request = make(&active.shard);
             if !can_append && !active.shard.only_reads(&request) {
                 active.shard.put_off(now, &request);
                 return Err(ShardError::TooFewInSync);
@@ -443,8 +446,8 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
         Ok(Appended { base: first.unwrap_or(last).base, ..last })
     }
 
-    fn activate(&self, mut shard: S) {
-        shard.loaded(self.now());
+    fn activate(&self, mut shard: S, image: &Image) {
+        shard.loaded(self.now(), image);
         let armed = shard.next_alarm();
         let mut state = self.lock();
         // The shard may have been stopped while it was loading.
@@ -455,7 +458,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
 
     /// Replays the log up to the local log end offset. This leader will commit all those records, so it waits
     /// for that first.
-    async fn load(&self, mut shard: S) {
+    async fn load(&self, mut shard: S, image: Arc<Image>) {
         let own_end = self.partition.own_end();
         planted!("shard/loads-to-a-stale-high-watermark": own_end = own_end.map(|own| Appended { end: self.partition.last_high_watermark(), ..own }));
         let committed = match own_end {
@@ -497,7 +500,7 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
             return;
         }
         self.loads.fetch_add(1, Ordering::Relaxed);
-        self.activate(shard);
+        self.activate(shard, &image);
     }
 
     async fn run_alarms(self: Arc<Self>) {

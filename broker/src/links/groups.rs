@@ -205,7 +205,7 @@ impl<'a, E: Env> Round<'a, E> {
         let mut names = Vec::new();
         if self.has_resynced {
             for coordinator in self.groups.start_all() {
-                match coordinator.ask_base(Request::List).await {
+                match coordinator.ask(Request::List).await {
                     Ok(Answer::Groups(listed)) => names.extend(listed.into_iter().map(|listed| listed.group)),
                     _ => self
                         .problems
@@ -230,7 +230,7 @@ impl<'a, E: Env> Round<'a, E> {
             return Ok(None);
         }
         let fetch = Fetch { group: group.into(), member: None, epoch: -1, places: None, is_stable: false };
-        let Ok(Answer::Offsets(Ok(ours))) = coordinator.ask_base(Request::Fetch(fetch)).await else {
+        let Ok(Answer::Offsets(Ok(ours))) = coordinator.ask(Request::Fetch(fetch)).await else {
             return Err(UNAVAILABLE.into());
         };
         let ours: BTreeMap<Key, CommittedOffset> = ours
@@ -330,7 +330,7 @@ impl<'a, E: Env> Round<'a, E> {
         let who = Identity { member: String::new(), instance: None, generation: -1 };
         let (group, offsets) = (change.group.clone(), change.offsets.clone());
         let commit = Commit { group, who, offsets, knows_epochs: true, within: None };
-        let Ok(Answer::Commit(codes)) = change.coordinator.ask_base(Request::Commit(commit)).await else {
+        let Ok(Answer::Commit(codes)) = change.coordinator.ask(Request::Commit(commit)).await else {
             return Err(UNAVAILABLE.into());
         };
         match codes.into_iter().find(|code| !code.is_none()) {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::{
-    GroupCoordinator, Live, Out, Stored,
+    GroupCoordinator, Live, Out, Stored, Timer,
     classic::ClassicGroup,
     member::State,
     messages::{ConsumerDescription, ConsumerMember, Described, Description, Listed, Refused},
@@ -43,7 +43,7 @@ impl GroupCoordinator {
     /// Deletes an empty group: cancels its timer and emits its tombstones.
     pub(super) fn delete_empty_group(&mut self, name: &str, out: &mut Out<'_>) {
         if let Some(group) = self.groups.remove(name) {
-            self.alarms.remove(&(group.alarm(), name.to_owned()));
+            self.alarms.remove(&(group.alarm(), Timer::Other, name.to_owned()));
         }
         out.decision.records.extend(self.tombstones(name));
     }
@@ -106,7 +106,13 @@ impl GroupCoordinator {
                 kind: "streams",
             },
         };
-        self.groups.iter().map(listed).collect()
+        let share_groups = self.share_groups.iter().map(|(name, group)| Listed {
+            group: name.clone(),
+            protocol_type: "share".to_owned(),
+            state: group.state(),
+            kind: "share",
+        });
+        self.groups.iter().map(listed).chain(share_groups).collect()
     }
 
     pub(super) fn describe_consumers(&self, name: &str) -> Result<Box<ConsumerDescription>, Refused> {

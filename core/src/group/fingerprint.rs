@@ -9,8 +9,6 @@ use super::{GroupCoordinator, Live, Stored};
 impl Hash for GroupCoordinator {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let GroupCoordinator {
-            loading_image: _,
-            requester,
             config: _,
             streams_config: _,
             stored,
@@ -19,14 +17,15 @@ impl Hash for GroupCoordinator {
             open,
             groups,
             share_groups,
+            last_state_epoch,
             alarms,
             next_check,
             checked,
             counts: _,
             news: _,
         } = self;
-        requester.as_ref().map(|requester| format!("{requester:?}")).hash(state);
-        (stored, offsets, open, groups, share_groups, alarms, next_check, checked).hash(state);
+        format!("{share_groups:?}").hash(state);
+        (stored, offsets, open, groups, last_state_epoch, alarms, next_check, checked).hash(state);
     }
 }
 

@@ -20,17 +20,7 @@ use crate::{
 impl GroupCoordinator {
     /// Whether this coordinator has reached its share of `ottla.groups.max`.
     pub fn is_full(&self) -> bool {
-        self.config.groups_max <= self.groups.len() + self.share_groups
-    }
-
-    /// Sets the number of share groups in the same partition, which count towards the limit too.
-    pub(crate) fn set_share_groups(&mut self, count: usize) {
-        self.share_groups = count;
-    }
-
-    /// Whether a group has this name.
-    pub(crate) fn has_group(&self, name: &str) -> bool {
-        self.groups.contains_key(name)
+        self.config.groups_max <= self.groups.len() + self.share_groups.len()
     }
 
     /// Changes the default of `group.consumer.assignment.interval.ms`, also for existing groups.
@@ -233,7 +223,6 @@ impl GroupCoordinator {
             stored: &mut stored,
             live: &mut live,
             config: &self.config,
-            requester: self.requester.as_ref(),
             now,
             records: &mut records,
         };

@@ -10,14 +10,16 @@ use bytes::Bytes;
 use super::{
     member::{PROTOCOL_BYTES, State},
     records::CommittedOffset,
+    share,
     stored::{Classic, Places, Subscription},
     streams_model::messages as streams,
 };
 use crate::{
+    acl::Requester,
     controller::Image,
     errors::ErrorCode,
     shard::Within,
-    types::{PartitionIndex, Uuid},
+    types::{Offset, PartitionId, PartitionIndex, Uuid},
 };
 
 /// A request to a group coordinator.
@@ -43,11 +45,23 @@ pub enum Request {
     Streams(String, Box<streams::Heartbeat>),
     /// StreamsGroupDescribe.
     DescribeStreams(String),
+    /// ShareGroupHeartbeat.
+    Share(String, Box<share::Heartbeat>),
+    /// ShareGroupDescribe.
+    DescribeShare(String),
+    /// Asks for the initialized partitions of a share group.
+    SharePartitions(String),
+    /// AlterShareGroupOffsets, for partitions of the image. Answered with [`Answer::Accepted`].
+    AlterShareOffsets(String, BTreeMap<PartitionId, Option<Offset>>, Arc<Image>),
+    /// DeleteShareGroupOffsets. Answered with [`Answer::Accepted`].
+    DeleteShareOffsets(String, BTreeSet<Uuid>),
+    /// Reports what the driver has done for a share group in the share coordinator. Answered with [`Answer::Work`].
+    AdvanceShare(String, share::Progress, Arc<Image>),
     /// OffsetDelete.
     DeleteOffsets(String, Vec<(String, PartitionIndex)>),
     /// DescribeGroups.
     Describe(String),
-    /// DeleteGroups.
+    /// DeleteGroups. Answered with [`Answer::Accepted`] for a share group.
     Delete(String),
     /// ListGroups.
     List,
@@ -130,6 +144,16 @@ pub enum Answer {
     Streams(Result<Box<streams::Beaten>, Refused>),
     /// The StreamsGroupDescribe response.
     StreamsGroup(Result<Box<streams::Description>, Refused>),
+    /// The ShareGroupHeartbeat response, and whether the group has [`share::Work`] for the driver.
+    Share(Result<Beaten, Refused>, bool),
+    /// The ShareGroupDescribe response. The members have no separate target.
+    ShareGroup(Result<Box<ConsumerDescription>, Refused>),
+    /// The initialized partitions of a share group, in order.
+    SharePartitions(Vec<PartitionId>),
+    /// The change of a share group is stored as [`share::Work`] for the driver. It concerns these topics.
+    Accepted(Result<BTreeSet<Uuid>, Refused>),
+    /// What is left to do for a share group.
+    Work(share::Work),
     /// The DeleteGroups response.
     Delete(ErrorCode),
     /// All groups.
@@ -147,7 +171,7 @@ pub struct Listed {
     pub protocol_type: String,
     /// The name of the group's state.
     pub state: &'static str,
-    /// `classic`, `consumer` or `streams`.
+    /// `classic`, `consumer`, `streams` or `share`.
     pub kind: &'static str,
 }
 
@@ -363,6 +387,8 @@ pub struct Heartbeat {
     pub owned: Option<Places>,
     /// The properties that only a member of the classic protocol has; `None` for others.
     pub classic: Option<Classic>,
+    /// The sender, if ACLs restrict it. Its regular expression matches only the topics that it may describe.
+    pub requester: Option<Requester>,
     /// The current cluster metadata.
     pub image: Arc<Image>,
 }

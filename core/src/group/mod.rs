@@ -20,15 +20,13 @@ pub mod messages;
 mod migration;
 pub mod offsets;
 pub mod records;
+pub mod share;
 pub mod stored;
 pub mod streams;
 mod streams_model;
 pub mod subscription;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use classic::ClassicGroup;
 use consumer::ConsumerConfig;
@@ -38,7 +36,6 @@ use records::{CommittedOffset, Record, StoredGroup};
 use stored::Change;
 
 use crate::{
-    acl::Requester,
     collect::CollectTree,
     controller::Image,
     planted,
@@ -75,6 +72,8 @@ pub struct GroupConfig {
     pub check_interval_ms: u64,
     /// The settings of groups of the consumer protocol.
     pub consumer: ConsumerConfig,
+    /// `group.share.session.timeout.ms`, for the loaded members of share groups that set no timeout of their own.
+    pub share_session_ms: i32,
 }
 
 /// The durable state of a group.
@@ -104,6 +103,13 @@ impl Live {
             Live::Streams(live) => live.alarm(),
         }
     }
+}
+
+/// The kind of group that a timer belongs to. A name is not enough: see [`GroupCoordinator::is_share_group`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Timer {
+    Share,
+    Other,
 }
 
 /// Collects the output of a coordinator step.
@@ -138,12 +144,8 @@ pub(crate) fn log_message(group: &str, what: std::fmt::Arguments<'_>) -> String 
 /// The coordinator for the groups in one partition of `__consumer_offsets`.
 #[derive(Clone)]
 pub struct GroupCoordinator {
-    /// The sender of the current consumer group heartbeat, if ACLs restrict it.
-    requester: Option<Requester>,
     config: GroupConfig,
     streams_config: streams::StreamsConfig,
-    /// The metadata with the groups' own settings, until the partition is loaded.
-    loading_image: Option<Arc<Image>>,
     /// Durable: groups as they are stored.
     stored: BTreeMap<String, Stored>,
     /// Durable: offsets.
@@ -152,9 +154,11 @@ pub struct GroupCoordinator {
     /// Durable: offsets of open transactions.
     open: OpenOffsets,
     groups: BTreeMap<String, Live>,
-    /// How many share groups the same partition has.
-    share_groups: usize,
-    alarms: BTreeSet<(Mono, String)>,
+    /// Share groups, each with its durable and its volatile state.
+    share_groups: BTreeMap<String, share::Group>,
+    /// Durable: see [`Record::StateEpoch`].
+    last_state_epoch: i32,
+    alarms: BTreeSet<(Mono, Timer, String)>,
     next_check: Mono,
     /// The last group that the running expiry check has visited.
     checked: Option<String>,
@@ -169,33 +173,31 @@ impl GroupCoordinator {
         GroupCoordinator {
             config,
             streams_config: streams::StreamsConfig::default(),
-            loading_image: None,
             stored: BTreeMap::new(),
             offsets: Offsets::default(),
             last_changes: Default::default(),
             open: OpenOffsets::default(),
             groups: BTreeMap::new(),
-            share_groups: 0,
+            share_groups: BTreeMap::new(),
+            last_state_epoch: 0,
             alarms: BTreeSet::new(),
             next_check: Mono::NEVER,
             checked: None,
             counts: Counts::default(),
             news: None,
-            requester: None,
         }
     }
 
-    /// Sets the metadata from which loaded groups take their own session timeouts.
-    #[doc(hidden)]
-    pub fn load_with(&mut self, image: Arc<Image>) {
-        self.loading_image = Some(image);
+    /// Whether both have the same durable state, as every replay of the same log must.
+    pub fn stores_the_same_as(&self, other: &GroupCoordinator) -> bool {
+        let is_same = |(a, b): (&share::Group, &share::Group)| a.stored == b.stored && a.topics == b.topics;
+        self.durable() == other.durable()
+            && self.last_state_epoch == other.last_state_epoch
+            && self.share_groups.keys().eq(other.share_groups.keys())
+            && self.share_groups.values().zip(other.share_groups.values()).all(is_same)
     }
 
-    pub(crate) fn loading_image(&self) -> Arc<Image> {
-        self.loading_image.clone().unwrap_or_default()
-    }
-
-    /// Returns the durable state, which is identical for every replay of the same log.
+    /// Returns the stored classic, consumer and streams groups, and the committed offsets.
     pub fn durable(&self) -> (&BTreeMap<String, Stored>, &Offsets) {
         (&self.stored, &self.offsets)
     }
@@ -237,13 +239,8 @@ impl GroupCoordinator {
             self.news = Some(log_message(name, format_args!("generation {} begins", group.generation())));
         }
         let after = group.alarm();
-        self.reschedule(name, before, after);
+        self.reschedule(Timer::Other, name, before, after);
         Some(result)
-    }
-
-    /// Sets the sender of the next consumer group heartbeat.
-    pub fn set_requester(&mut self, requester: &Requester) {
-        self.requester = (!requester.is_unrestricted).then(|| requester.clone());
     }
 
     /// Runs `step` on a consumer group, and updates the group's timer.
@@ -258,30 +255,22 @@ impl GroupCoordinator {
         let Some(Stored::Consumers(stored)) = self.stored.get_mut(name) else { return None };
         let (before, epoch) = (live.alarm(), stored.target_epoch);
         let records = &mut out.decision.records;
-        let mut group = consumer::Group {
-            name,
-            stored,
-            live,
-            config: &self.config,
-            requester: self.requester.as_ref(),
-            now,
-            records,
-        };
+        let mut group = consumer::Group { name, stored, live, config: &self.config, now, records };
         let result = step(&mut group);
         if epoch < stored.target_epoch {
             self.counts.rebalances += 1;
             self.news = Some(log_message(name, format_args!("epoch {} begins", stored.target_epoch)));
         }
         let after = live.alarm();
-        self.reschedule(name, before, after);
+        self.reschedule(Timer::Other, name, before, after);
         Some(result)
     }
 
-    fn reschedule(&mut self, name: &str, before: Mono, after: Mono) {
+    fn reschedule(&mut self, timer: Timer, name: &str, before: Mono, after: Mono) {
         if before != after {
-            self.alarms.remove(&(before, name.to_owned()));
+            self.alarms.remove(&(before, timer, name.to_owned()));
             if after != Mono::NEVER {
-                self.alarms.insert((after, name.to_owned()));
+                self.alarms.insert((after, timer, name.to_owned()));
             }
         }
     }
@@ -290,7 +279,7 @@ impl GroupCoordinator {
     fn begin(&mut self, name: &str, live: Live) {
         let after = live.alarm();
         let before = self.groups.insert(name.to_owned(), live).map_or(Mono::NEVER, |group| group.alarm());
-        self.reschedule(name, before, after);
+        self.reschedule(Timer::Other, name, before, after);
     }
 }
 
@@ -326,6 +315,8 @@ impl Shard for GroupCoordinator {
             | Request::Describe(_)
             | Request::DescribeConsumers(_)
             | Request::DescribeStreams(_)
+            | Request::DescribeShare(_)
+            | Request::SharePartitions(_)
             | Request::List => true,
             // In a consumer group, a classic heartbeat may bump the epoch, which writes a record.
             Request::Heartbeat(group, ..) => !matches!(self.groups.get(group), Some(Live::Consumers(_))),
@@ -333,6 +324,10 @@ impl Shard for GroupCoordinator {
             | Request::Sync(..)
             | Request::Consumer(..)
             | Request::Streams(..)
+            | Request::Share(..)
+            | Request::AlterShareOffsets(..)
+            | Request::DeleteShareOffsets(..)
+            | Request::AdvanceShare(..)
             | Request::Leave(..)
             | Request::Commit(_)
             | Request::DeleteOffsets(..)
@@ -348,6 +343,9 @@ impl Shard for GroupCoordinator {
             Request::Streams(group, beat) => {
                 return self.renew_streams_session(now, group, beat, &mut Out { decision });
             }
+            Request::Share(group, beat) => {
+                return self.renew_share_session(now, group, beat, &mut Out { decision });
+            }
             Request::Consumer(group, beat) => (group, &beat.member),
             Request::Heartbeat(group, who, _) => (group, &who.member),
             Request::Join(..)
@@ -359,6 +357,11 @@ impl Shard for GroupCoordinator {
             | Request::Describe(_)
             | Request::DescribeConsumers(_)
             | Request::DescribeStreams(_)
+            | Request::DescribeShare(_)
+            | Request::SharePartitions(_)
+            | Request::AlterShareOffsets(..)
+            | Request::DeleteShareOffsets(..)
+            | Request::AdvanceShare(..)
             | Request::Delete(_)
             | Request::List
             | Request::TopicDeleted(..)
@@ -370,6 +373,9 @@ impl Shard for GroupCoordinator {
 
     fn handle(&mut self, now: Now, ticket: Ticket, request: Request, decision: &mut Decided<Self>) {
         let out = &mut Out { decision };
+        if let Some(refusal) = self.refuse_other_kind(&request) {
+            return out.reply(ticket, refusal);
+        }
         let answer = match request {
             Request::Join(group, join) => return self.join(now, ticket, group, join, out),
             Request::Sync(group, sync) => return self.sync(now, ticket, &group, sync, out),
@@ -389,6 +395,24 @@ impl Shard for GroupCoordinator {
                 Answer::Streams(self.streams_heartbeat(now, &group, &beat, out).map(Box::new))
             }
             Request::DescribeStreams(group) => Answer::StreamsGroup(self.describe_streams(&group)),
+            Request::Share(group, beat) => {
+                let result = self.share_heartbeat(now, &group, &beat, out);
+                Answer::Share(result, !self.share_work(&group).is_empty())
+            }
+            Request::DescribeShare(group) => Answer::ShareGroup(self.describe_share(&group)),
+            Request::SharePartitions(group) => Answer::SharePartitions(self.share_partitions(&group)),
+            Request::AlterShareOffsets(group, starts, image) => {
+                Answer::Accepted(self.alter_share_offsets(now, &group, &starts, &image, out))
+            }
+            Request::DeleteShareOffsets(group, topics) => {
+                Answer::Accepted(self.delete_share_offsets(now, &group, topics, out))
+            }
+            Request::AdvanceShare(group, progress, image) => {
+                Answer::Work(self.advance_share(now, &group, &progress, &image, out))
+            }
+            Request::Delete(group) if self.is_share_group(&group) => {
+                Answer::Accepted(self.delete_share(now, &group, out))
+            }
             Request::Delete(group) => Answer::Delete(self.delete(&group, out)),
             Request::List => Answer::Groups(self.list()),
             Request::TopicDeleted(topic, id) => {
@@ -416,15 +440,16 @@ impl Shard for GroupCoordinator {
     }
 
     fn next_alarm(&self) -> Mono {
-        self.alarms.first().map_or(Mono::NEVER, |(at, _)| *at).min(self.next_check)
+        self.alarms.first().map_or(Mono::NEVER, |(at, ..)| *at).min(self.next_check)
     }
 
     fn alarm(&mut self, now: Now, decision: &mut Decided<Self>) {
         let out = &mut Out { decision };
         // Handle one group at a time. The driver appends its records before it calls again.
-        let due = self.alarms.first().filter(|(at, _)| *at <= now.mono).map(|(_, name)| name.clone());
-        if let Some(name) = due {
+        let due = self.alarms.first().filter(|(at, ..)| *at <= now.mono).cloned();
+        if let Some((_, timer, name)) = due {
             let gone = match self.groups.get(&name) {
+                _ if timer == Timer::Share => Some(self.wake_share(now, &name, out)),
                 Some(Live::Consumers(_)) => {
                     let before = self.before(&name);
                     let gone = self.with_consumers(&name, now, out, |group| group.wake());
@@ -465,6 +490,13 @@ impl Shard for GroupCoordinator {
             }
             Record::Consumers(name, change) => self.replay_consumers(name, change),
             Record::Streams(name, change) => self.replay_streams(name, change),
+            Record::ShareMembers(name, change) => {
+                self.replay_share(name, |group| group.stored.replay(change))
+            }
+            Record::ShareTopics(name, topics) => {
+                self.replay_share(name, |group| group.topics.clone_from(topics))
+            }
+            Record::StateEpoch(epoch) => self.last_state_epoch = *epoch,
             Record::Offset(key, value) => {
                 self.open.is_followed(key);
                 self.offsets.replay(key, value.as_ref());
@@ -489,15 +521,14 @@ impl Shard for GroupCoordinator {
         }
     }
 
-    fn loaded(&mut self, now: Now) {
+    fn loaded(&mut self, now: Now, image: &Image) {
         self.next_check = now.mono + std::time::Duration::from_millis(self.config.check_interval_ms);
-        let image = self.loading_image.take().unwrap_or_default();
         for (name, stored) in &mut self.stored {
             let live = match stored {
                 Stored::Classic(stored) => Live::Classic(Box::new(ClassicGroup::restore(name, stored, now))),
                 Stored::Streams(stored) => Live::Streams(Box::new(streams::Live::restore(
                     stored,
-                    self.streams_config.of(name, &image).session_ms,
+                    self.streams_config.of(name, image).session_ms,
                     now,
                 ))),
                 Stored::Consumers(stored) => {
@@ -509,7 +540,7 @@ impl Shard for GroupCoordinator {
                 }
             };
             if live.alarm() != Mono::NEVER {
-                self.alarms.insert((live.alarm(), name.clone()));
+                self.alarms.insert((live.alarm(), Timer::Other, name.clone()));
             }
             self.groups.insert(name.clone(), live);
         }
@@ -517,5 +548,6 @@ impl Shard for GroupCoordinator {
             let fresh = || Live::Classic(Box::new(ClassicGroup::new(name, now)));
             self.groups.entry(name.to_owned()).or_insert_with(fresh);
         }
+        self.restore_share_groups(now, image);
     }
 }

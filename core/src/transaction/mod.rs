@@ -21,6 +21,7 @@ use std::{
 
 pub use self::records::Record;
 use crate::{
+    controller::Image,
     errors::ErrorCode,
     limits::TRANSACTIONAL_ID_BYTES,
     planted,
@@ -673,7 +674,7 @@ impl Shard for TransactionCoordinator {
         self.weight -= before.map_or(0, |_| weight(&record.id));
     }
 
-    fn loaded(&mut self, now: Now) {
+    fn loaded(&mut self, now: Now, _: &Image) {
         let open = self.stored.iter().filter(|(_, known)| known.status == Status::Ongoing);
         // The timeout counts from the stored start. A clock that is behind never makes it longer.
         let left_ms = |known: &Transaction| {

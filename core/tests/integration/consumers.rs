@@ -42,6 +42,7 @@ pub(crate) fn config() -> GroupConfig {
         metadata_max_bytes: 10,
         retention_ms: 600_000,
         check_interval_ms: 300_000,
+        share_session_ms: 10_000,
         consumer: ConsumerConfig {
             session_ms: 10_000,
             heartbeat_ms: 1_000,
@@ -92,7 +93,7 @@ struct World {
 impl World {
     fn new() -> World {
         let mut coordinator = GroupCoordinator::new(config());
-        coordinator.loaded(time(0));
+        coordinator.loaded(time(0), &Default::default());
         let (log, image, clients) = (Vec::new(), Arc::default(), BTreeMap::new());
         let (classics, asked) = (BTreeMap::new(), BTreeMap::new());
         let mut world =
@@ -199,8 +200,7 @@ impl World {
             next.replay(&Record::decode(key, value.as_deref()).unwrap().unwrap());
         }
         assert_eq!(next.durable(), self.coordinator.durable(), "the replay is the state");
-        next.load_with(self.image.clone());
-        next.loaded(time(self.now_ms));
+        next.loaded(time(self.now_ms), &self.image);
         self.coordinator = next;
         self.asked.clear();
         self.classics.values_mut().for_each(Classic::lost_answer);
@@ -256,6 +256,7 @@ impl World {
             assignor: None,
             owned: (says_all || client.has_news).then(|| client.owned.clone()),
             classic: None,
+            requester: None,
             image: self.image.clone(),
         };
         let (_, answer) = self.ask(Request::Consumer(GROUP.into(), Box::new(beat)), None);
@@ -298,6 +299,7 @@ impl World {
             assignor: None,
             owned: None,
             classic: None,
+            requester: None,
             image: self.image.clone(),
         };
         self.ask(Request::Consumer(GROUP.into(), Box::new(beat)), None);

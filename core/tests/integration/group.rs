@@ -38,6 +38,7 @@ fn config() -> GroupConfig {
         metadata_max_bytes: 10,
         retention_ms: 600_000,
         check_interval_ms: 300_000,
+        share_session_ms: 45_000,
         consumer: ConsumerConfig {
             session_ms: 45_000,
             heartbeat_ms: 5_000,
@@ -138,7 +139,7 @@ fn time(ms: u64) -> Now {
 impl Stage {
     fn new() -> Stage {
         let mut coordinator = GroupCoordinator::new(config());
-        coordinator.loaded(time(0));
+        coordinator.loaded(time(0), &Default::default());
         Stage {
             coordinator,
             log: Vec::new(),
@@ -207,7 +208,7 @@ impl Stage {
             next.replay(&record.expect("it is known"));
         }
         assert_eq!(next.durable(), self.coordinator.durable(), "the replay is the state");
-        next.loaded(time(self.now_ms));
+        next.loaded(time(self.now_ms), &Default::default());
         self.asked.clear();
         self.coordinator = next;
     }
@@ -370,6 +371,7 @@ impl Stage {
                     assignor: given.get("assignor").map(|name| (*name).to_owned()),
                     owned: given.get("owns").map(owned).or((epoch == 0).then(Places::new)),
                     classic: None,
+                    requester: None,
                     image: self.image.clone(),
                 };
                 self.ask(who, Request::Consumer(group, Box::new(beat)));
@@ -407,7 +409,9 @@ fn show_record(record: &Record) -> String {
             format!("group {name} generation {} led by {leader}: {}", group.generation, members.join(" "))
         }
         Record::Consumers(_, change) => show_change(change),
-        Record::Streams(..) => format!("{record:?}"),
+        Record::Streams(..) | Record::ShareMembers(..) | Record::ShareTopics(..) | Record::StateEpoch(_) => {
+            format!("{record:?}")
+        }
         Record::Offset(key, value) => {
             let offset = value.as_ref().map_or("is gone".to_owned(), |o| o.offset.to_string());
             format!("offset {} {}-{} {offset}", key.group, key.topic, key.partition)
@@ -486,7 +490,13 @@ fn show_answer(answer: &Answer) -> String {
             let assignment = beaten.assignment.as_ref().map(|places| format!(" [{}]", show_places(places)));
             format!("epoch {}{}", beaten.epoch, assignment.unwrap_or_default())
         }
-        Answer::Streams(_) | Answer::StreamsGroup(_) => format!("{answer:?}"),
+        Answer::Streams(_)
+        | Answer::StreamsGroup(_)
+        | Answer::Share(..)
+        | Answer::ShareGroup(_)
+        | Answer::SharePartitions(_)
+        | Answer::Accepted(_)
+        | Answer::Work(_) => format!("{answer:?}"),
         Answer::Consumers(Err(refused)) => format!("{}: {}", refused.code, refused.why),
         Answer::Consumers(Ok(group)) => {
             let members = group.members.iter().map(|m| {
@@ -680,7 +690,7 @@ fn commit(metadata: String, topic_id: Uuid) -> Request {
 #[test]
 fn an_offset_that_is_asked_for_again_and_again_costs_its_size() {
     let mut coordinator = GroupCoordinator::new(GroupConfig { metadata_max_bytes: 30_000, ..config() });
-    coordinator.loaded(time(0));
+    coordinator.loaded(time(0), &Default::default());
     let mut decision = Decision::default();
     coordinator.handle(time(0), Ticket(1), commit("m".repeat(30_000), Uuid::ZERO), &mut decision);
     decision.records.iter().for_each(|record| coordinator.replay(record));
@@ -708,7 +718,7 @@ fn a_deleted_topic_takes_no_offsets_of_the_next_one() {
     let (old, new) = (Uuid([1; 16]), Uuid([2; 16]));
     for (ended, is_kept) in [(Some(old), true), (Some(new), false), (None, false)] {
         let (mut coordinator, mut decision) = (GroupCoordinator::new(config()), Decision::default());
-        coordinator.loaded(time(0));
+        coordinator.loaded(time(0), &Default::default());
         coordinator.handle(time(0), Ticket(1), commit(String::new(), new), &mut decision);
         decision.records.iter().for_each(|record| coordinator.replay(record));
         let (request, mut decision) = (Request::TopicDeleted("t".into(), ended), Decision::default());
@@ -722,7 +732,7 @@ fn without_migration_no_classic_member_joins_a_group_of_the_other_protocol() {
     let mut config = config();
     config.consumer.migration = Migration::of("disabled").expect("there is such a policy");
     let mut stage = Stage { coordinator: GroupCoordinator::new(config), ..Stage::new() };
-    stage.coordinator.loaded(time(0));
+    stage.coordinator.loaded(time(0), &Default::default());
     ["0 x topics t:2", "0 a reads topics=t", "0 b joins id=b-1 topics=t"]
         .into_iter()
         .for_each(|line| stage.run(line));
@@ -738,7 +748,7 @@ fn a_group_migrates_only_in_the_direction_of_the_policy() {
             let mut config = config();
             config.consumer.migration = Migration::of(policy).expect("there is such a policy");
             let mut stage = Stage { coordinator: GroupCoordinator::new(config), ..Stage::new() };
-            stage.coordinator.loaded(time(0));
+            stage.coordinator.loaded(time(0), &Default::default());
             ["0 x topics t:2"].iter().chain(lines).chain(&["5000 x lists"]).for_each(|line| stage.run(line));
             stage.out
         };

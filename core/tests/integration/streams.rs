@@ -121,7 +121,7 @@ impl World {
             now_ms: 1,
             members: BTreeMap::new(),
         };
-        world.coordinator.loaded(time(1));
+        world.coordinator.loaded(time(1), &Default::default());
         world
     }
 
@@ -181,7 +181,7 @@ impl World {
             .iter()
             .for_each(|(key, value)| next.replay(&Record::decode(key, value.as_deref()).unwrap().unwrap()));
         assert_eq!(next.durable(), self.coordinator.durable());
-        next.loaded(time(self.now_ms));
+        next.loaded(time(self.now_ms), &Default::default());
         self.coordinator = next;
     }
 

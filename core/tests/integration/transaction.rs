@@ -144,7 +144,7 @@ impl Stage for Coordinated {
                     let record = Record::decode(key.as_deref(), value.as_deref());
                     next.replay(&record.expect("it is whole").expect("it is known"));
                 }
-                next.loaded(now);
+                next.loaded(now, &Default::default());
                 assert_eq!(next.durable(), self.coordinator.durable());
                 self.coordinator = next;
             }

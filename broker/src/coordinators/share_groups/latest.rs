@@ -9,10 +9,8 @@ use ottla_core::{
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
-    share::{
-        config::ShareGroupConfig,
-        group::{Progress, Start, Work},
-    },
+    group::share::{Progress, Start, Work},
+    share::config::ShareGroupConfig,
     types::PartitionId,
 };
 

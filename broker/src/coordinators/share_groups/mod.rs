@@ -15,14 +15,14 @@ mod round;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use ottla_core::share::group::Start;
 use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
-    share::{
-        group::{Answer, Progress, Request, Work},
-        state::ShareKey,
+    group::{
+        messages::{Answer, Request},
+        share::{Progress, Start, Work},
     },
+    share::state::ShareKey,
 };
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -60,8 +60,9 @@ impl<E: Env> ShareGroups<E> {
         while self.common.stopping.run_until_cancelled(self.groups.may_have_work.notified()).await.is_some() {
             let image = self.common.channel.quorum.image();
             for driver in self.groups.running() {
-                for group in
-                    driver.inspect(|coordinator| coordinator.groups_with_work(&image)).unwrap_or_default()
+                for group in driver
+                    .inspect(|coordinator| coordinator.share_groups_with_work(&image))
+                    .unwrap_or_default()
                 {
                     self.start(&group);
                 }
@@ -202,7 +203,7 @@ impl<E: Env> ShareGroups<E> {
 
     async fn advance(&self, group: &str, progress: Progress) -> Remaining {
         let driver = self.groups.coordinator(group)?;
-        let request = Request::Advance(group.to_owned(), progress, self.common.channel.quorum.image());
+        let request = Request::AdvanceShare(group.to_owned(), progress, self.common.channel.quorum.image());
         match driver.ask(request).await? {
             Answer::Work(work) => Ok(Arc::new(work)),
             other => unreachable!("unexpected response: {other:?}"),

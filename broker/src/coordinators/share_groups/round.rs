@@ -8,10 +8,8 @@ use std::{
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
-    share::{
-        group::{Progress, Start, Work},
-        state::{Reply, ShareKey},
-    },
+    group::share::{Progress, Start, Work},
+    share::state::{Reply, ShareKey},
     types::{LeaderEpoch, Offset, PartitionId, PartitionIndex},
 };
 

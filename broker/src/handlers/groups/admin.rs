@@ -7,7 +7,6 @@ use ottla_core::{
     errors::ErrorCode,
     group::messages::{Answer, Described, Listed, Request},
     limits::GROUP_ANSWER_MAX_BYTES,
-    share::group as share,
 };
 use ottla_net::{
     messages::{
@@ -39,7 +38,7 @@ impl<E: Env> GroupApis<'_, E> {
     pub(in crate::handlers) async fn list_groups(&self, request: &ListGroupsRequest) -> ListGroupsResponse {
         let mut response = ListGroupsResponse::default();
         for driver in self.groups.start_all() {
-            let listed = match driver.ask_base(Request::List).await {
+            let listed = match driver.ask(Request::List).await {
                 Ok(Answer::Groups(listed)) => listed,
                 other => match unanswered(ApiKey::ListGroups, other) {
                     ErrorCode::None => continue,
@@ -119,14 +118,10 @@ impl<E: Env> GroupApis<'_, E> {
 
     /// A share group ends once the share coordinator has deleted its state.
     async fn delete_group(&self, name: &str) -> ErrorCode {
-        let asked = match self.groups.coordinator(name) {
-            Ok(driver) => driver.ask(share::Request::Delete(name.to_owned())).await,
-            Err(why) => Err(why),
-        };
-        match asked {
-            Ok(share::Answer::Base(Answer::Delete(code))) => code,
-            Ok(share::Answer::Accepted(Err(refused))) => refused.code,
-            Ok(share::Answer::Accepted(Ok(topics))) => {
+        match self.ask_group(name, Request::Delete(name.to_owned())).await {
+            Ok(Answer::Delete(code)) => code,
+            Ok(Answer::Accepted(Err(refused))) => refused.code,
+            Ok(Answer::Accepted(Ok(topics))) => {
                 let within = 2 * self.settings.latest().share.write_timeout;
                 let is_done = topics.is_empty()
                     || self.share_groups.wait(name, within, &|work| work.delete.is_empty()).await;

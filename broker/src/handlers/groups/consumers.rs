@@ -108,20 +108,15 @@ impl<E: Env> GroupApis<'_, E> {
             assignor: kept(&request.server_assignor),
             owned: request.topic_partitions.as_ref().map(owned),
             classic: None,
+            requester: (!client.requester.is_unrestricted).then(|| client.requester.clone()),
             image: Arc::default(),
         });
         let group = request.group_id.to_string();
-        // The topics as they are once it is this request's turn: no request is older than the one before it.
-        let make = |coordinator: &mut ottla_core::group::GroupCoordinator| {
-            coordinator.set_requester(client.requester);
-            beat.image = self.quorum.image();
+        let make = move |image: Arc<Image>| {
+            beat.image = image;
             Request::Consumer(group, beat)
         };
-        let asked = match self.groups.coordinator(&request.group_id) {
-            Ok(driver) => driver.ask_base_with(make).await,
-            Err(code) => Err(code),
-        };
-        match asked {
+        match self.ask_group_with(&request.group_id, make).await {
             Ok(Answer::Consumer(answer)) => answer,
             other => refused(
                 unanswered(ApiKey::ConsumerGroupHeartbeat, other),

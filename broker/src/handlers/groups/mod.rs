@@ -124,7 +124,7 @@ impl<E: Env> GroupApis<'_, E> {
     /// # Errors
     /// The coordinator cannot answer now.
     pub(super) async fn ask_group(&self, group: &str, request: Request) -> Result<Answer, ShardError> {
-        self.groups.coordinator(group)?.ask_base(request).await
+        self.groups.coordinator(group)?.ask(request).await
     }
 
     /// Asks with the topics as they are once it is this request's turn: no request is older than the one before it.
@@ -133,7 +133,7 @@ impl<E: Env> GroupApis<'_, E> {
         group: &str,
         make: impl FnOnce(Arc<Image>) -> Request,
     ) -> Result<Answer, ShardError> {
-        self.groups.coordinator(group)?.ask_base_with(|_| make(self.quorum.image())).await
+        self.groups.coordinator(group)?.ask_with(|_| make(self.quorum.image())).await
     }
 
     pub(super) async fn find_coordinator(

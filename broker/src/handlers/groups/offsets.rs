@@ -426,7 +426,7 @@ impl<E: Env> GroupApis<'_, E> {
         };
         let coordinator = coordinator.map_err(|why| unanswered(ApiKey::OffsetFetch, Err(why)))?;
         let fetch = Fetch { group: group.to_string(), member, epoch, places, is_stable: stable_at.is_some() };
-        let found = match coordinator.ask_base(Request::Fetch(fetch)).await {
+        let found = match coordinator.ask(Request::Fetch(fetch)).await {
             Ok(Answer::Offsets(found)) => found?,
             other => return Err(unanswered(ApiKey::OffsetFetch, other)),
         };

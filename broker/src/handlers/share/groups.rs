@@ -7,13 +7,12 @@ use ottla_core::{
     controller::{Image, version::check_share_groups},
     env::Env,
     errors::ErrorCode,
-    group::messages::{Beaten, ConsumerDescription, ConsumerMember, Refused},
-    limits::GROUP_ANSWER_MAX_BYTES,
-    share::{
-        config::ShareGroupConfig,
-        group::{Answer, Heartbeat, Request},
-        limits::MEMBER_ID_MAX_BYTES,
+    group::{
+        messages::{Answer, Beaten, ConsumerDescription, ConsumerMember, Refused, Request},
+        share::Heartbeat,
     },
+    limits::GROUP_ANSWER_MAX_BYTES,
+    share::{config::ShareGroupConfig, limits::MEMBER_ID_MAX_BYTES},
 };
 use ottla_net::{
     messages::{
@@ -139,8 +138,8 @@ impl<'a, E: Env> ShareGroupApis<'a, E> {
             .subscribed_topic_names
             .as_ref()
             .map(|names| names.iter().map(Str::to_string).collect_tree());
-        let asked = Request::Heartbeat(group.to_owned(), Box::new(beat));
-        let Answer::Heartbeat(result, has_work) = self.ask(ApiKey::ShareGroupHeartbeat, group, asked).await?
+        let asked = Request::Share(group.to_owned(), Box::new(beat));
+        let Answer::Share(result, has_work) = self.ask(ApiKey::ShareGroupHeartbeat, group, asked).await?
         else {
             return refused(ErrorCode::UnknownServerError, "");
         };
@@ -188,8 +187,8 @@ impl<'a, E: Env> ShareGroupApis<'a, E> {
         if name.is_empty() {
             return refused(ErrorCode::InvalidGroupId, "");
         }
-        match self.ask(ApiKey::ShareGroupDescribe, name, Request::Describe(name.to_owned())).await? {
-            Answer::Description(found) => found,
+        match self.ask(ApiKey::ShareGroupDescribe, name, Request::DescribeShare(name.to_owned())).await? {
+            Answer::ShareGroup(found) => found,
             _ => refused(ErrorCode::UnknownServerError, ""),
         }
     }

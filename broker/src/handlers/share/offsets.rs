@@ -10,12 +10,12 @@ use ottla_core::{
     controller::Image,
     env::Env,
     errors::ErrorCode,
-    group::messages::Refused,
-    limits::GROUP_ANSWER_MAX_BYTES,
-    share::{
-        group::{Answer, Request, Work},
-        state::ShareKey,
+    group::{
+        messages::{Answer, Refused, Request},
+        share::Work,
     },
+    limits::GROUP_ANSWER_MAX_BYTES,
+    share::state::ShareKey,
     types::{PartitionId, PartitionIndex, Uuid},
 };
 use ottla_net::{
@@ -100,8 +100,8 @@ impl<E: Env> ShareGroupApis<'_, E> {
                 topics.sort_by_key(|topic| topic.topic_id == Uuid::ZERO);
             }
             None => {
-                let request = Request::Partitions(name.to_owned());
-                if let Answer::Partitions(all) =
+                let request = Request::SharePartitions(name.to_owned());
+                if let Answer::SharePartitions(all) =
                     self.ask(ApiKey::DescribeShareGroupOffsets, name, request).await?
                 {
                     topics = by_topic(&all, &image);
@@ -175,7 +175,7 @@ impl<E: Env> ShareGroupApis<'_, E> {
             responses.push(AlteredTopic { topic_name: topic.topic_name.clone(), topic_id, partitions });
         }
         let group = &*request.group_id;
-        let asked = Request::AlterOffsets(group.to_owned(), starts.clone(), image);
+        let asked = Request::AlterShareOffsets(group.to_owned(), starts.clone(), image);
         let is_done =
             |work: &Work| !work.initialize.iter().any(|(partition, _)| starts.contains_key(partition));
         match self.change(ApiKey::AlterShareGroupOffsets, group, asked, &is_done).await {
@@ -195,7 +195,7 @@ impl<E: Env> ShareGroupApis<'_, E> {
         let (group, image) = (&*request.group_id, self.quorum.image());
         let ids: BTreeSet<Uuid> =
             request.topics.iter().filter_map(|topic| Some(image.topic(&topic.topic_name)?.id)).collect_tree();
-        let asked = Request::DeleteOffsets(group.to_owned(), ids.clone());
+        let asked = Request::DeleteShareOffsets(group.to_owned(), ids.clone());
         let is_done = |work: &Work| !work.delete.iter().any(|(topic, _)| ids.contains(topic));
         let mut response = DeleteShareGroupOffsetsResponse::default();
         let deleted = match self.change(ApiKey::DeleteShareGroupOffsets, group, asked, &is_done).await {

@@ -105,9 +105,7 @@ impl<E: Env> GroupMetrics<E> {
             .groups
             .running()
             .iter()
-            .flat_map(|driver| {
-                driver.inspect(|coordinator| groups_of(coordinator.base())).unwrap_or_default()
-            })
+            .flat_map(|driver| driver.inspect(groups_of).unwrap_or_default())
             .collect();
         let (deadline, mut silent) = (self.env.now() + 4 * ASKED_FOR, BTreeSet::new());
         let mut seen: usize = 0;

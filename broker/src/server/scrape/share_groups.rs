@@ -4,10 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use ottla_core::{
     env::{Env, until},
-    share::{
-        group::{Coordinator, Overview},
-        state::ShareKey,
-    },
+    group::{GroupCoordinator, share::Overview},
+    share::state::ShareKey,
 };
 
 use super::{
@@ -24,7 +22,7 @@ const WITHIN: Duration = Duration::from_secs(3);
 pub(super) async fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
     let mut groups: Vec<Overview> = Vec::new();
     for driver in broker.groups.running() {
-        groups.extend(driver.inspect(Coordinator::overviews).unwrap_or_default());
+        groups.extend(driver.inspect(GroupCoordinator::share_overviews).unwrap_or_default());
     }
     if groups.is_empty() {
         return;

@@ -126,7 +126,7 @@ impl Machine for Offsets {
 
     fn new(bounds: &Bounds) -> Result<Offsets, String> {
         let mut coordinator = group_coordinator();
-        coordinator.loaded(time(0));
+        coordinator.loaded(time(0), &Default::default());
         Ok(Offsets {
             coordinator: Shared::new(coordinator),
             standby: Shared::new(group_coordinator()),
@@ -196,7 +196,7 @@ impl Machine for Offsets {
             Step::Reload => {
                 notes.reach_if(self.open.iter().any(Option::is_some), RELOADED_OPEN);
                 self.coordinator = self.standby.clone();
-                self.coordinator.loaded(time(0));
+                self.coordinator.loaded(time(0), &Default::default());
             }
         }
         let (found, expected) = (self.fetch(false)?, self.expected);

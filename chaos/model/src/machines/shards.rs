@@ -47,6 +47,7 @@ pub(super) fn group_coordinator() -> GroupCoordinator {
         metadata_max_bytes: 0,
         retention_ms: DAY_MS as i64,
         check_interval_ms: DAY_MS,
+        share_session_ms: SESSION_MS,
         consumer: ConsumerConfig {
             session_ms: SESSION_MS as u64,
             heartbeat_ms: TICK_MS,

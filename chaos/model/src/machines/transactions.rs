@@ -411,7 +411,7 @@ impl<const VERSION: i16> Transactions<VERSION> {
             "RELOAD",
             "the log does not give the coordinator's state"
         );
-        next.loaded(time(0));
+        next.loaded(time(0), &Default::default());
         self.coordinator = Shared::new(next);
         Ok(())
     }
@@ -437,7 +437,7 @@ impl<const VERSION: i16> Machine for Transactions<VERSION> {
             };
             coordinator.replay(&Record { id: ID.into(), value: Some(old) });
         }
-        coordinator.loaded(time(0));
+        coordinator.loaded(time(0), &Default::default());
         Ok(Transactions {
             coordinator: Shared::new(coordinator),
             producers: vec![Producer::default(); bounds.get("producers").into()],

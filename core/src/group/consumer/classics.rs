@@ -116,6 +116,7 @@ impl Group<'_> {
                 session_timeout_ms: join.session_timeout_ms,
                 protocols: join.protocols.clone(),
             }),
+            requester: None,
             image: image.clone(),
         };
         let was_revoking = !self.stored.current(id).revoking.is_empty();

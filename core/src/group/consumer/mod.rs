@@ -31,7 +31,7 @@ use super::{
     stored::{Change, Current, Places, Resolved, Stored},
 };
 use crate::{
-    acl::{Operation, Requester, ResourceType},
+    acl::{Operation, ResourceType},
     collect::CollectTree,
     controller::Image,
     limits::REGEX_REFRESH_MIN_MS,
@@ -101,8 +101,6 @@ pub(super) struct Group<'a> {
     pub(super) stored: &'a mut Stored,
     pub(super) live: &'a mut Live,
     pub(super) config: &'a GroupConfig,
-    /// The sender of the current request, if ACLs restrict it.
-    pub(super) requester: Option<&'a Requester>,
     pub(super) now: Now,
     /// The records that the step has emitted so far.
     pub(super) records: &'a mut Vec<Record>,
@@ -156,7 +154,7 @@ impl Group<'_> {
         if self.stored.members.get(id).is_some_and(|member| !member.regex.is_empty())
             && (subscription_changed || self.live.subscriber.is_none())
         {
-            self.live.subscriber = Some(self.requester.cloned().map(Box::new));
+            self.live.subscriber = Some(beat.requester.clone().map(Box::new));
         }
         self.update_group_epoch(subscription_changed || assignor_changed, &beat.image);
         self.assign(&beat.image);

@@ -1,12 +1,15 @@
 //! The records of `__consumer_offsets`, in Kafka's format: a key is its type and its fields, a value its
 //! version and its fields (`coordinator/common` of Apache Kafka's messages; KIP-211, KIP-345, KIP-320).
 
-pub(crate) mod consumers;
+pub(super) mod consumers;
 mod streams;
 
 use bytes::Bytes;
 
-use super::stored::Change;
+use super::{
+    share::{Topics, records as share},
+    stored::Change,
+};
 use crate::{
     fields::{Fields, put_bytes, put_compact_string, put_i16, put_string},
     shard::LogRecord,
@@ -90,6 +93,13 @@ pub enum Record {
     Consumers(String, Change),
     /// A part of a streams group.
     Streams(String, super::streams_model::stored::Change),
+    /// A part of a share group's membership. It is never a regular expression.
+    ShareMembers(String, Change),
+    /// A share group's topics. The default value is stored as a tombstone.
+    ShareTopics(String, Topics),
+    /// The last state epoch that this coordinator has given to a share partition. It outlives the groups, so that no
+    /// epoch is used twice.
+    StateEpoch(i32),
 }
 
 const OFFSET: [i16; 2] = [0, 1];
@@ -111,6 +121,9 @@ impl Record {
         match self {
             Record::Consumers(group, change) => consumers::encode(group, change),
             Record::Streams(group, change) => streams::encode(group, change),
+            Record::ShareMembers(group, change) => share::encode_members(group, change),
+            Record::ShareTopics(group, topics) => share::encode_topics(group, topics),
+            Record::StateEpoch(epoch) => share::encode_state_epoch(*epoch),
             Record::Group(group, value) => {
                 put_i16(&mut key, GROUP);
                 put_string(&mut key, Some(group));
@@ -145,6 +158,7 @@ impl Record {
                 let value = value.map(|v| decode_offset(v).ok_or(())).transpose().ok()?;
                 Some(Record::Offset(OffsetKey { group, topic, partition: PartitionIndex(partition) }, value))
             })(),
+            kind if share::KINDS.contains(&kind) => share::decode(kind, &mut fields, value),
             kind if consumers::KINDS.contains(&kind) => {
                 consumers::decode(kind, &mut fields, value).map(|(group, c)| Record::Consumers(group, c))
             }

@@ -19,7 +19,7 @@ use messages::{Beaten, Description, Heartbeat};
 use stored::{Change, Stored};
 
 pub use super::streams_model::{messages, stored, topology};
-use super::{GroupCoordinator, Out, log_message, messages::Refused};
+use super::{GroupCoordinator, Out, Timer, log_message, messages::Refused};
 use crate::{controller::Image, errors::ErrorCode, limits::STREAMS_TOPOLOGY_MAX_BYTES, shard::Now};
 
 /// The broker's settings for streams groups.
@@ -101,7 +101,7 @@ impl GroupCoordinator {
             self.news = Some(log_message(name, format_args!("epoch {} begins", stored.target_epoch())));
         }
         let after = live.alarm();
-        self.reschedule(name, before, after);
+        self.reschedule(Timer::Other, name, before, after);
         Some(result)
     }
 

@@ -31,6 +31,7 @@ use super::{
     refusal::{Refusal, require},
 };
 use crate::{
+    controller::Image,
     errors::ErrorCode,
     planted,
     shard::{Decided, Now, Shard, Ticket},
@@ -341,5 +342,5 @@ impl Shard for ShareStates {
         }
     }
 
-    fn loaded(&mut self, _: Now) {}
+    fn loaded(&mut self, _: Now, _: &Image) {}
 }

@@ -12,14 +12,12 @@ use ottla_core::{
     },
     group::{
         GroupCoordinator,
-        messages::{self as base, Commit, Identity, Join},
-        records::CommittedOffset,
+        messages::{Answer, Commit, Identity, Join, Request},
+        records::{CommittedOffset, Record},
+        share::{Heartbeat, Progress, Work},
     },
-    shard::{Decided, Decision, LogRecord, Shard, Ticket},
-    share::{
-        config::{OffsetReset, ShareGroupConfig},
-        group::{Answer, Coordinator, Heartbeat, Progress, Record, Request, Work},
-    },
+    shard::{Decided, Decision, Shard, Ticket},
+    share::config::{OffsetReset, ShareGroupConfig},
     types::{Offset, PartitionId, PartitionIndex, Timestamp, Uuid},
 };
 
@@ -28,13 +26,12 @@ use crate::{
     golden::{self, Line},
 };
 
-const SESSION_MS: i32 = 10_000;
 const MEMBERS_MAX: usize = 3;
 
-type Encoded = (Option<Vec<u8>>, Option<Vec<u8>>);
+type Encoded = (Vec<u8>, Option<Vec<u8>>);
 
 struct Stage {
-    coordinator: Coordinator,
+    coordinator: GroupCoordinator,
     log: Vec<Encoded>,
     image: Arc<Image>,
     /// The metadata before the last change of a topic.
@@ -45,10 +42,10 @@ struct Stage {
     out: String,
 }
 
-fn replayed(log: &[Encoded]) -> Coordinator {
-    let mut coordinator = Coordinator::new(GroupCoordinator::new(config()), SESSION_MS);
+fn replayed(log: &[Encoded]) -> GroupCoordinator {
+    let mut coordinator = GroupCoordinator::new(config());
     for (key, value) in log {
-        coordinator.replay(&Record::decode(key.as_deref(), value.as_deref()).unwrap().unwrap());
+        coordinator.replay(&Record::decode(key, value.as_deref()).unwrap().unwrap());
     }
     coordinator
 }
@@ -64,7 +61,7 @@ fn show(partition: &PartitionId) -> String {
 impl Stage {
     fn new() -> Stage {
         let mut coordinator = replayed(&[]);
-        coordinator.loaded(time(0));
+        coordinator.loaded(time(0), &Default::default());
         let (image, old_image, deletions) = Default::default();
         Stage {
             coordinator,
@@ -107,7 +104,7 @@ impl Stage {
         }
     }
 
-    fn store(&mut self, decision: Decided<Coordinator>) {
+    fn store(&mut self, decision: Decided<GroupCoordinator>) {
         for record in &decision.records {
             self.log.push(record.encode());
             self.coordinator.replay(record);
@@ -118,7 +115,7 @@ impl Stage {
 
     fn print(&mut self, answer: Answer) {
         match answer {
-            Answer::Heartbeat(Ok(beaten), _) => {
+            Answer::Share(Ok(beaten), _) => {
                 let partitions = beaten.assignment.map(|all| Vec::from_iter(all.iter().map(show)).join(" "));
                 self.say(format!(
                     "epoch {}{}",
@@ -126,9 +123,7 @@ impl Stage {
                     partitions.map_or(String::new(), |all| format!(" [{all}]"))
                 ));
             }
-            Answer::Heartbeat(Err(refused), _) | Answer::Accepted(Err(refused)) => {
-                self.say(refused.code.name())
-            }
+            Answer::Share(Err(refused), _) | Answer::Accepted(Err(refused)) => self.say(refused.code.name()),
             Answer::Accepted(Ok(topics)) => {
                 self.say(format!("accepted [{}]", Vec::from_iter(topics.into_iter().map(name)).join(" ")));
             }
@@ -152,15 +147,15 @@ impl Stage {
                 work.verify.iter().for_each(|partition| self.say(format!("verify {}", show(partition))));
                 self.work = work;
             }
-            Answer::Base(base::Answer::Groups(groups)) => {
+            Answer::Groups(groups) => {
                 groups
                     .iter()
                     .for_each(|group| self.say(format!("{} {} {}", group.group, group.kind, group.state)));
             }
-            Answer::Base(base::Answer::Join(joined)) => self.say(joined.code.name()),
-            Answer::Base(base::Answer::Commit(codes)) => self.say(codes[0].name()),
-            Answer::Base(base::Answer::Delete(code)) => self.say(code.name()),
-            Answer::Base(base::Answer::Consumers(Err(refused))) => self.say(refused.why),
+            Answer::Join(joined) => self.say(joined.code.name()),
+            Answer::Commit(codes) => self.say(codes[0].name()),
+            Answer::Delete(code) => self.say(code.name()),
+            Answer::Consumers(Err(refused)) => self.say(refused.why),
             other => panic!("{other:?}"),
         }
     }
@@ -185,31 +180,32 @@ impl Stage {
         let topic = self.id(line.text("topic").unwrap_or("t"));
         match line.verb {
             "beat" => {
+                let session_ms = config().share_session_ms;
                 let mut config = ShareGroupConfig::default();
-                config.session_timeout_ms = SESSION_MS;
+                config.session_timeout_ms = session_ms;
                 if line.has("earliest") {
                     config.offset_reset = OffsetReset::Earliest;
                 }
                 let mut beat =
                     Heartbeat::new(line.who.to_owned(), line.number("epoch", 0), image, config, MEMBERS_MAX);
                 beat.topics = line.text("topics").map(|names| names.split(',').map(str::to_owned).collect());
-                Request::Heartbeat(group, Box::new(beat))
+                Request::Share(group, Box::new(beat))
             }
-            "work" => Request::Advance(group, Progress::default(), image),
-            "done" => Request::Advance(group, self.progress(line), image),
+            "work" => Request::AdvanceShare(group, Progress::default(), image),
+            "done" => Request::AdvanceShare(group, self.progress(line), image),
             "alter" => {
                 let partition = PartitionId { topic, index: PartitionIndex(line.number("partition", 0)) };
-                Request::AlterOffsets(
+                Request::AlterShareOffsets(
                     group,
                     [(partition, Some(Offset(line.number("offset", 0))))].into(),
                     image,
                 )
             }
-            "delete-offsets" => Request::DeleteOffsets(group, [topic].into()),
+            "delete-offsets" => Request::DeleteShareOffsets(group, [topic].into()),
             "delete" => Request::Delete(group),
-            "list" => Request::Base(base::Request::List),
-            "describe-consumers" => Request::Base(base::Request::DescribeConsumers(group)),
-            "join-classic" => Request::Base(base::Request::Join(group, Join::default())),
+            "list" => Request::List,
+            "describe-consumers" => Request::DescribeConsumers(group),
+            "join-classic" => Request::Join(group, Join::default()),
             "commit" => {
                 let offset = CommittedOffset {
                     offset: 1,
@@ -223,13 +219,7 @@ impl Stage {
                     Identity { generation: -1, ..Identity::default() },
                     vec![("t".to_owned(), PartitionIndex(0), offset)],
                 );
-                Request::Base(base::Request::Commit(Commit {
-                    group,
-                    who,
-                    offsets,
-                    knows_epochs: true,
-                    within: None,
-                }))
+                Request::Commit(Commit { group, who, offsets, knows_epochs: true, within: None })
             }
             verb => panic!("there is no verb {verb}"),
         }
@@ -249,7 +239,7 @@ impl golden::Stage for Stage {
             "topic" => self.set_topic(line.place(), line.number("partitions", 0)),
             "crash" => {
                 self.coordinator = replayed(&self.log);
-                self.coordinator.loaded(now);
+                self.coordinator.loaded(now, &Default::default());
             }
             _ => {
                 let (request, mut decision) = (self.request(&line), Decision::default());

@@ -7,11 +7,11 @@ use ottla_core::{
     controller::Image,
     group::{
         partition_of,
-        records::{self, CommittedOffset, OffsetKey},
+        records::{CommittedOffset, OffsetKey, Record},
+        share::restored_records,
     },
     log::retention_clock::Expiry,
     shard::Now,
-    share::group::{Record, restored_records},
     types::{Mono, Offset, PartitionId, PartitionIndex, Timestamp},
 };
 
@@ -144,7 +144,7 @@ impl Groups {
                     expires: None,
                     topic_id: id.topic,
                 };
-                records.push(Record::Base(records::Record::Offset(key, Some(committed))));
+                records.push(Record::Offset(key, Some(committed)));
             }
         }
         Ok(by_partition)

@@ -169,6 +169,7 @@ impl Client {
             assignor: None,
             owned: (is_full || self.reported != self.owned).then(|| partitions.collect_tree()),
             classic: None,
+            requester: None,
             image: image.clone(),
         };
         self.reported = self.owned;

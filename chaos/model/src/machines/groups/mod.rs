@@ -315,7 +315,7 @@ impl Machine for Group {
         let client =
             |at: u8| Shared::new(Client::new(char::from(b'a' + at), consumers <= at, count - fixed <= at));
         let mut coordinator = group_coordinator();
-        coordinator.loaded(time(0));
+        coordinator.loaded(time(0), &Default::default());
         Ok(Group {
             coordinator: Shared::new(coordinator),
             standby: Shared::new(group_coordinator()),
@@ -419,7 +419,7 @@ impl Machine for Group {
                 self.left.reloads -= 1;
                 notes.reach_if(self.clients.iter().any(|client| client.owned != 0), RELOADED);
                 self.coordinator = self.standby.clone();
-                self.coordinator.loaded(time(self.now));
+                self.coordinator.loaded(time(self.now), &Default::default());
                 self.clients.iter_mut().for_each(|client| client.give_up());
             }
         }

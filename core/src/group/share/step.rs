@@ -4,13 +4,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use super::{
     messages::Work,
-    records::Record,
     topics::{PARTITIONS_MAX, TOPICS_MAX, Topics},
 };
 use crate::{
     errors::ErrorCode,
     group::{
         messages::Refused,
+        records::Record,
         stored::{Change, Stored},
     },
     shard::Now,
@@ -18,12 +18,12 @@ use crate::{
 };
 
 /// A share group.
-#[derive(Debug, Default)]
-pub(super) struct Group {
+#[derive(Clone, Debug, Default)]
+pub(in crate::group) struct Group {
     /// Durable: the members and their assignments, in the types of the consumer protocol.
-    pub(super) stored: Stored,
+    pub(in crate::group) stored: Stored,
     /// Durable.
-    pub(super) topics: Topics,
+    pub(in crate::group) topics: Topics,
     /// When each member is removed, unless it sends a heartbeat.
     pub(super) sessions: BTreeMap<String, Mono>,
     /// The version of the cluster's topics that the group's epoch accounts for. `None` after a change of `topics`.
@@ -40,7 +40,7 @@ impl Group {
     }
 
     /// The group's state, by Kafka's names.
-    pub(super) fn state(&self) -> &'static str {
+    pub(in crate::group) fn state(&self) -> &'static str {
         match (self.topics.is_group_deleted, self.stored.members.is_empty()) {
             (true, _) => "Dead",
             (false, true) => "Empty",
@@ -82,7 +82,7 @@ pub(super) struct Step<'a> {
 impl Step<'_> {
     pub(super) fn change(&mut self, change: Change) {
         self.group.stored.replay(&change);
-        self.records.push(Record::Members(self.name.to_owned(), change));
+        self.records.push(Record::ShareMembers(self.name.to_owned(), change));
     }
 
     /// The epoch for this step's changes of state. Kafka takes the group's epoch, which repeats after the group is deleted.
@@ -98,7 +98,7 @@ impl Step<'_> {
             *self.last_state_epoch = epoch;
             self.records.push(Record::StateEpoch(epoch));
         }
-        self.records.push(Record::Topics(self.name.to_owned(), topics.clone()));
+        self.records.push(Record::ShareTopics(self.name.to_owned(), topics.clone()));
         self.group.topics = topics;
         self.group.checked_at = None;
     }

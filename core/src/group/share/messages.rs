@@ -1,57 +1,13 @@
-//! The requests to a coordinator of all kinds of groups, and its answers.
+//! The heartbeat of a share group, and the work that such a group has for the coordinator's driver.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use super::topics::{Deletion, Initialization, Start};
 use crate::{
     controller::Image,
-    group::messages::{self as base, Beaten, ConsumerDescription, Refused},
     share::config::ShareGroupConfig,
-    types::{Offset, PartitionId, Uuid},
+    types::{PartitionId, Uuid},
 };
-
-/// A request. The first field of most is the group's name.
-#[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
-pub enum Request {
-    /// A request about the other kinds of groups. Answered with [`Answer::Base`].
-    Base(base::Request),
-    /// ShareGroupHeartbeat. Answered with [`Answer::Heartbeat`].
-    Heartbeat(String, Box<Heartbeat>),
-    /// ShareGroupDescribe. Answered with [`Answer::Description`].
-    Describe(String),
-    /// Asks for the initialized partitions. Answered with [`Answer::Partitions`].
-    Partitions(String),
-    /// AlterShareGroupOffsets, for partitions of the image. Answered with [`Answer::Accepted`].
-    AlterOffsets(String, BTreeMap<PartitionId, Option<Offset>>, Arc<Image>),
-    /// DeleteShareGroupOffsets. Answered with [`Answer::Accepted`].
-    DeleteOffsets(String, BTreeSet<Uuid>),
-    /// DeleteGroups. Answered with [`Answer::Accepted`] for a share group, and otherwise with [`Answer::Base`].
-    Delete(String),
-    /// Reports what the driver has done in the share coordinator. Answered with [`Answer::Work`].
-    Advance(String, Progress, Arc<Image>),
-}
-
-/// An answer.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Answer {
-    /// An answer about the other kinds of groups.
-    Base(base::Answer),
-    /// The response, and whether the group has [`Work`] for the driver.
-    Heartbeat(Result<Beaten, Refused>, bool),
-    /// A share group. Its members have no separate target.
-    Description(Result<Box<ConsumerDescription>, Refused>),
-    /// Partitions, in order.
-    Partitions(Vec<PartitionId>),
-    /// The change is stored as [`Work`] for the driver. It concerns these topics.
-    Accepted(Result<BTreeSet<Uuid>, Refused>),
-    /// What is left to do.
-    Work(Work),
-}
 
 /// A ShareGroupHeartbeat request.
 #[derive(Clone, Debug, PartialEq)]

@@ -2,13 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::{
-    records::Record,
-    step::{Group, Step},
-};
+use super::step::{Group, Step};
 use crate::{
     controller::Image,
-    group::messages::Refused,
+    group::{messages::Refused, records::Record},
     shard::Now,
     types::{Offset, PartitionId},
 };

@@ -7,13 +7,12 @@ use crate::{
     fields::{Fields, put_compact_count, put_compact_string},
     group::{
         records::{
-            self as base,
+            Record,
             consumers::{self, key, no_tags, numbers, put_by_topic, put_numbers, read, tagged_i64, value},
         },
         stored::{Change, Current, Subscription},
     },
     record::varint,
-    shard::LogRecord,
     types::{LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid},
 };
 
@@ -26,6 +25,8 @@ const TOPICS: i16 = 15;
 // Ottla's type and tag are far above those that Kafka will use.
 const STATE_EPOCH: i16 = 10_000;
 const OWN_TAG: u64 = 10_000;
+pub(in crate::group) const KINDS: [i16; 7] =
+    [MEMBER, EPOCH, TARGET_EPOCH, TARGET, CURRENT, TOPICS, STATE_EPOCH];
 
 /// The starts that are no offset, as -1, -2 and -3.
 const SPECIAL_STARTS: [Start; 3] = [Start::Unset, Start::Latest, Start::Beginning];
@@ -34,53 +35,20 @@ const END: i64 = -4;
 /// [`Start::Since`] is stored as this number, followed by its time and its leader epoch.
 const SINCE: i64 = i64::MIN;
 
-/// A record of `__consumer_offsets`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Record {
-    /// A record of another kind of group, or an offset.
-    Base(base::Record),
-    /// A part of a share group's membership. It is never a regular expression.
-    Members(String, Change),
-    /// A share group's topics. The default value is stored as a tombstone.
-    Topics(String, Topics),
-    /// The last state epoch that this coordinator has given out. It outlives the groups, so that no epoch is used twice.
-    StateEpoch(i32),
+pub(in crate::group) fn encode_topics(group: &str, topics: &Topics) -> (Vec<u8>, Option<Vec<u8>>) {
+    let topics = Some(topics).filter(|topics| **topics != Topics::default());
+    (key(TOPICS, group, None), value(&topics, |topics, out| put_topics(topics, out)))
 }
 
-impl LogRecord for Record {
-    fn encode(&self) -> (Option<Vec<u8>>, Option<Vec<u8>>) {
-        let (key, value) = match self {
-            Record::Base(record) => record.encode(),
-            Record::Members(group, change) => encode_members(group, change),
-            Record::Topics(group, topics) => {
-                let topics = Some(topics).filter(|topics| **topics != Topics::default());
-                (key(TOPICS, group, None), value(&topics, |topics, out| put_topics(topics, out)))
-            }
-            Record::StateEpoch(epoch) => {
-                let value = value(&Some(epoch), |epoch, out| {
-                    out.extend(epoch.to_be_bytes());
-                    no_tags(out);
-                });
-                (STATE_EPOCH.to_be_bytes().to_vec(), value)
-            }
-        };
-        (Some(key), value)
-    }
-
-    fn decode(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<Record>, String> {
-        let key = key.unwrap_or_default();
-        let mut fields = Fields { rest: key, is_flexible: false };
-        match fields.i16() {
-            Some(kind @ (MEMBER..=TOPICS | STATE_EPOCH)) => decode(kind, &mut fields, value)
-                .map(Some)
-                .ok_or_else(|| "a share group's record in __consumer_offsets is corrupt".to_owned()),
-            _ => Ok(base::Record::decode(key, value)?.map(Record::Base)),
-        }
-    }
+pub(in crate::group) fn encode_state_epoch(epoch: i32) -> (Vec<u8>, Option<Vec<u8>>) {
+    let value = value(&Some(epoch), |epoch, out| {
+        out.extend(epoch.to_be_bytes());
+        no_tags(out);
+    });
+    (STATE_EPOCH.to_be_bytes().to_vec(), value)
 }
 
-fn encode_members(group: &str, change: &Change) -> (Vec<u8>, Option<Vec<u8>>) {
+pub(in crate::group) fn encode_members(group: &str, change: &Change) -> (Vec<u8>, Option<Vec<u8>>) {
     match change {
         Change::Epoch(epoch) => {
             let value = value(epoch, |(epoch, hash), out| {
@@ -172,7 +140,7 @@ fn put_topics(topics: &Topics, out: &mut Vec<u8>) {
 }
 
 /// Reads what follows the type of a key, and the value.
-fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> Option<Record> {
+pub(in crate::group) fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> Option<Record> {
     let fields = &mut match value {
         Some(value) => Some(Fields::of_value(value, 0, 0)?.1),
         None => None,
@@ -188,9 +156,9 @@ fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> Option<Recor
         TARGET_EPOCH => Change::TargetEpoch(read(fields, |f| Some((f.i32()?, Timestamp(tagged_i64(f)?))))?),
         TARGET => Change::Target(key.string()?, read(fields, consumers::target)?),
         CURRENT => Change::Current(key.string()?, read(fields, current)?),
-        _ => return Some(Record::Topics(group, read(fields, topics)?.unwrap_or_default())),
+        _ => return Some(Record::ShareTopics(group, read(fields, topics)?.unwrap_or_default())),
     };
-    Some(Record::Members(group, change))
+    Some(Record::ShareMembers(group, change))
 }
 
 fn member(f: &mut Fields<'_>) -> Option<Subscription> {
@@ -254,14 +222,14 @@ fn topics(f: &mut Fields<'_>) -> Option<Topics> {
 mod tests {
     use super::*;
     use crate::{
-        share::group::topics::{PARTITIONS_MAX, TOPICS_MAX},
+        group::share::topics::{PARTITIONS_MAX, TOPICS_MAX},
         types::PartitionId,
     };
 
     fn hex(record: &Record) -> [String; 2] {
         let (key, value) = record.encode();
-        [key, value]
-            .map(|bytes| bytes.unwrap().iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat())
+        [key, value.unwrap()]
+            .map(|bytes| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat())
     }
 
     #[test]
@@ -299,18 +267,16 @@ mod tests {
             is_group_deleted: true,
         };
         let others = [
-            Record::Topics("g".into(), topics),
-            Record::Topics("g".into(), Topics::default()),
+            Record::ShareTopics("g".into(), topics),
+            Record::ShareTopics("g".into(), Topics::default()),
             Record::StateEpoch(6),
         ];
-        for record in changes.into_iter().map(|change| Record::Members("g".into(), change)).chain(others) {
+        for record in changes.into_iter().map(|change| Record::ShareMembers("g".into(), change)).chain(others)
+        {
             let (key, value) = record.encode();
-            assert_eq!(Record::decode(key.as_deref(), value.as_deref()), Ok(Some(record)));
+            assert_eq!(Record::decode(&key, value.as_deref()), Ok(Some(record)));
             for cut in 0..value.as_ref().map_or(0, Vec::len) {
-                assert!(
-                    Record::decode(key.as_deref(), value.as_ref().map(|v| &v[..cut])).is_err(),
-                    "cut at {cut}"
-                );
+                assert!(Record::decode(&key, value.as_ref().map(|v| &v[..cut])).is_err(), "cut at {cut}");
             }
         }
     }
@@ -318,11 +284,11 @@ mod tests {
     /// The expected bytes follow Kafka 4.3.1's `ShareGroupMetadataValue.json` and `ShareGroupMemberMetadataValue.json`.
     #[test]
     fn keys_and_values_have_kafkas_fields() {
-        let epoch = Record::Members("g".into(), Change::Epoch(Some((4, 1))));
+        let epoch = Record::ShareMembers("g".into(), Change::Epoch(Some((4, 1))));
         assert_eq!(hex(&epoch), ["000b000167", "000000000004000000000000000100"]);
         let member =
             Subscription { client_id: "c".into(), topics: ["t".into()].into(), ..Default::default() };
-        let member = Record::Members("g".into(), Change::Member("m".into(), Some(member)));
+        let member = Record::ShareMembers("g".into(), Change::Member("m".into(), Some(member)));
         assert_eq!(hex(&member), ["000a00016700016d", "00000002630102027400"]);
     }
 
@@ -333,7 +299,7 @@ mod tests {
             topic.initialize(PartitionIndex(index as i32), 1, Start::End(Offset(0), None));
         }
         let active = (0..TOPICS_MAX as u128).map(|id| (Uuid(id.to_be_bytes()), topic.clone())).collect();
-        let (_, value) = Record::Topics("g".into(), Topics { active, ..Topics::default() }).encode();
+        let (_, value) = Record::ShareTopics("g".into(), Topics { active, ..Topics::default() }).encode();
         assert!(value.unwrap().len() < 1_000_000);
     }
 }
