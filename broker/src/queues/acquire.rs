@@ -181,7 +181,7 @@ impl<E: Env> Queue<E> {
         let fetch = Fetch { member: &session.member, mode, records_max, batch_size, from, log_start };
         let mut rules = FetchRules::default();
         (rules.follows_records, rules.confirms) = (!demand.is_first, demand.confirms);
-        let ranges = active.machine.acquire_by(now, &fetch, rules, &mut |offset| reader.batch_at(offset));
+        let ranges = active.machine.acquire(now, &fetch, rules, &mut |offset| reader.batch_at(offset));
         if let Some(due_times) = &reader.due_times {
             self.report(active, due_times, seen);
         }
@@ -260,7 +260,7 @@ impl<E: Env> Queue<E> {
             let fetch = Fetch { member, mode, records_max: 1, batch_size: 1, from, log_start };
             let mut rules = FetchRules::default();
             rules.only_looks = true;
-            active.machine.acquire_by(now, &fetch, rules, &mut |offset| {
+            active.machine.acquire(now, &fetch, rules, &mut |offset| {
                 let batch = reader.batch_at(offset)?;
                 Some(if reader.are_markers(batch.first, batch.last) {
                     LogBatch { contents: Contents::Aborted, ..batch }

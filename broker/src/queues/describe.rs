@@ -88,7 +88,7 @@ pub(super) fn count<E: Env>(
     queue.with(|active, now| {
         active.take_counters();
         let (positions, status, totals) =
-            (queue.positions()?, active.machine.status_at(now.wall), active.totals);
+            (queue.positions()?, active.machine.status(now.wall), active.totals);
         let is_fetched = now.mono.since(active.fetched_at)
             < 3 * Duration::from_millis(active.machine.config().lock_duration_ms as u64);
         Ok(QueueCounts {
@@ -117,7 +117,7 @@ async fn describe<E: Env>(table: &Table<E>, key: &ShareKey) -> Result<DescribedQ
     let (context, queue) = (&table.context, open_current(table, key).await?);
     let positions = queue.positions()?;
     let (mut described, first_due, end) = queue.with(|active, now| {
-        let status = active.machine.status_at(now.wall);
+        let status = active.machine.status(now.wall);
         let limit = limit_reached(&status, queue.may_grow(active));
         let described = DescribedQueuePartition {
             index: key.partition.index.0,

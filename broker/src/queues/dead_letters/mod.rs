@@ -95,7 +95,11 @@ async fn pass<E: Env>(queue: &Queue<E>) -> Result<Option<String>, Refusal> {
                         active.machine.end_dead_letters(offsets.start, offsets.end + -1, how);
                     }
                     for run in runs.iter().filter(|run| run.first < end) {
-                        active.machine.dead_letters_written(run.first, run.last.min(end + -1));
+                        active.machine.end_dead_letters(
+                            run.first,
+                            run.last.min(end + -1),
+                            LetterEnd::Written,
+                        );
                     }
                 })?;
                 (from, count_max) = (end, (2 * count_max).min(LETTERS_MAX));

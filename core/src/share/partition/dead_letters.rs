@@ -41,7 +41,7 @@ impl SharePartition {
     }
 
     /// Returns the dead letters to write for at most `records_max` records from offset `from` on, in order. They are
-    /// returned again until [`SharePartition::dead_letters_written`] confirms them.
+    /// returned again until [`SharePartition::end_dead_letters`] archives them.
     pub fn dead_letters(&self, from: Offset, records_max: usize) -> Vec<DeadLetters> {
         let mut left = i64::try_from(records_max).unwrap_or(i64::MAX);
         let mut letters = Vec::new();
@@ -55,11 +55,6 @@ impl SharePartition {
             left -= count;
         }
         letters
-    }
-
-    /// Archives the records `first..=last`, whose dead letters the dead-letter topic has acknowledged.
-    pub fn dead_letters_written(&mut self, first: Offset, last: Offset) {
-        self.end_dead_letters(first, last, LetterEnd::Written);
     }
 
     /// Archives those of the offsets `first..=last` that wait for a dead letter.

@@ -217,16 +217,6 @@ impl SharePartition {
         &mut self,
         now: Time,
         fetch: &Fetch<'_>,
-        read: &mut dyn FnMut(Offset) -> Option<LogBatch>,
-    ) -> Vec<Acquired> {
-        self.acquire_by(now, fetch, FetchRules::default(), read)
-    }
-
-    /// Works like [`SharePartition::acquire`], under further rules.
-    pub fn acquire_by(
-        &mut self,
-        now: Time,
-        fetch: &Fetch<'_>,
         rules: FetchRules,
         read: &mut dyn FnMut(Offset) -> Option<LogBatch>,
     ) -> Vec<Acquired> {
@@ -520,12 +510,8 @@ impl SharePartition {
     }
 
     /// Counts the records in each state. This visits every range.
-    pub fn status(&self) -> Status {
-        self.status_at(Timestamp(i64::MIN))
-    }
-
-    /// The same, but packed records that are due at `now` do not count as delayed.
-    pub fn status_at(&self, now: Timestamp) -> Status {
+    /// Packed records that are due at `now` do not count as delayed.
+    pub fn status(&self, now: Timestamp) -> Status {
         Status::new(&self.window, &Admission::new(&self.window, &self.config), self.skipped, now)
     }
 

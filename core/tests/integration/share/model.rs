@@ -6,14 +6,17 @@ use ottla_core::{
     errors::ErrorCode,
     share::{
         config::{BackoffMode, ShareGroupConfig},
-        partition::{Acknowledgement, AcquireMode, Contents, Fetch, LogBatch, SharePartition, Time, WriteId},
+        partition::{
+            Acknowledgement, AcquireMode, Contents, Fetch, FetchRules, LetterEnd, LogBatch, SharePartition,
+            Time, WriteId,
+        },
         sessions::{SessionFetch, SessionKey, ShareSessions},
         state::{DeliveryState, Reply, StateWrite, StoredState},
     },
     types::{LeaderEpoch, Mono, Offset, Timestamp},
 };
 
-use super::store::{Store, key};
+use super::store::{NOTHING_DUE, Store, key};
 
 const MEMBERS: [&str; 3] = ["a", "b", "c"];
 const LOCK_MS: i64 = 1_000;
@@ -107,7 +110,7 @@ pub(crate) fn run(seed: u64) {
         }
         world.check();
     }
-    panic!("the queue is stuck: {:?}", world.partition.status());
+    panic!("the queue is stuck: {:?}", world.partition.status(NOTHING_DUE));
 }
 
 impl World {
@@ -205,8 +208,9 @@ impl World {
             let (count, has_delays) = (1 + self.below(5), self.config.delay_header.is_some());
             let batches = self.log.iter().filter(|batch| from <= batch.last).take(count).cloned();
             let mut batches = batches.map(|b| if has_delays { b } else { LogBatch { due: Vec::new(), ..b } });
-            acquired =
-                self.partition.acquire(self.now(), &fetch, &mut |offset| batches.find(|b| offset <= b.last));
+            acquired = self.partition.acquire(self.now(), &fetch, FetchRules::default(), &mut |offset| {
+                batches.find(|b| offset <= b.last)
+            });
             assert!(!acquired.is_empty() || self.partition.next_read() != Some(from), "a fetch would spin");
         }
         let may_wait = self.config.delay_header.is_some()
@@ -370,7 +374,9 @@ impl World {
         let letters = self.partition.dead_letters(Offset(from as i64), records_max);
         let found: Vec<_> = letters.iter().flat_map(|l| l.first.0 as usize..=l.last.0 as usize).collect();
         assert_eq!(found, expected, "the dead letters");
-        letters.iter().for_each(|letters| self.partition.dead_letters_written(letters.first, letters.last));
+        letters.iter().for_each(|letters| {
+            self.partition.end_dead_letters(letters.first, letters.last, LetterEnd::Written)
+        });
         found.into_iter().for_each(|at| self.note(at, Phase::Finished));
     }
 
@@ -460,7 +466,7 @@ impl World {
     }
 
     fn check(&self) {
-        let status = self.partition.status();
+        let status = self.partition.status(NOTHING_DUE);
         let count =
             |is: fn(&Entry) -> bool| self.unfinished().filter(|at| is(&self.records[*at])).count() as i64;
         assert_eq!(status.in_flight, count(|record| record.holder.is_some()), "the records in flight");

@@ -9,14 +9,15 @@ use ottla_core::{
         limits::{RANGES_AND_LOCKS_MAX, RANGES_MAX},
         partition::{
             AcknowledgeType::{self, Accept, Reject, Release, Renew},
-            Acknowledgement, AcquireMode, Cause, Contents, Fetch, LogBatch, SharePartition, Status, Time,
+            Acknowledgement, AcquireMode, Cause, Contents, Fetch, FetchRules, LetterEnd, LogBatch,
+            SharePartition, Status, Time,
         },
         state::{Reply, Request},
     },
     types::{LeaderEpoch, Mono, Offset, Timestamp},
 };
 
-use super::store::{Store, key};
+use super::store::{NOTHING_DUE, Store, key};
 
 const TOMORROW: Timestamp = Timestamp(86_400_000);
 
@@ -49,7 +50,7 @@ impl Queue {
         let (member, mode) = (&member.into(), self.mode);
         let fetch = Fetch { member, mode, records_max, batch_size: 500, from, log_start: Offset(0) };
         let mut read = |offset: Offset| self.log.iter().find(|batch| offset <= batch.last).cloned();
-        let acquired = self.partition.acquire(self.now, &fetch, &mut read);
+        let acquired = self.partition.acquire(self.now, &fetch, FetchRules::default(), &mut read);
         acquired.iter().map(|range| (range.first.0, range.last.0, range.delivery_count)).collect()
     }
 
@@ -88,7 +89,7 @@ impl Queue {
             assert_eq!(self.send("a", &batches, false), ErrorCode::None);
             self.flush();
         }
-        self.partition.status()
+        self.partition.status(NOTHING_DUE)
     }
 
     fn wait(&mut self, ms: u64) {
@@ -148,7 +149,10 @@ fn one_unfinished_record_stops_a_full_window() {
     let mut queue = Queue::new(&[30; 10], |config| config.record_locks_max = 100);
     assert_eq!(queue.fetch("a", 500), [(0, 119, 1)]);
     queue.acknowledge("a", 1, 119, Accept);
-    assert_eq!((queue.partition.next_read(), queue.partition.status().is_at_lock_limit), (None, true));
+    assert_eq!(
+        (queue.partition.next_read(), queue.partition.status(NOTHING_DUE).is_at_lock_limit),
+        (None, true)
+    );
     queue.acknowledge("a", 0, 0, Release);
     assert_eq!(queue.fetch("b", 500), [(0, 0, 2)]);
     queue.acknowledge("b", 0, 0, Accept);
@@ -162,7 +166,7 @@ fn wrong_acknowledgements_change_nothing() {
     queue.fetch("b", 5);
     queue.acknowledge("a", 0, 1, Accept);
     queue.acknowledge("a", 8, 8, Accept);
-    let before = queue.partition.status();
+    let before = queue.partition.status(NOTHING_DUE);
     for (wrong, code) in [
         ((9, 10, &[1][..]), ErrorCode::InvalidRecordState),
         ((8, 8, &[1]), ErrorCode::InvalidRecordState),
@@ -182,7 +186,7 @@ fn wrong_acknowledgements_change_nothing() {
     config.allows_renew = false;
     queue.partition.configure(Arc::new(config));
     assert_eq!(queue.send("a", &[(2, 2, &[4])], true), ErrorCode::InvalidRecordState);
-    assert_eq!((queue.partition.status(), queue.partition.has_write()), (before, false));
+    assert_eq!((queue.partition.status(NOTHING_DUE), queue.partition.has_write()), (before, false));
 }
 
 #[test]
@@ -229,7 +233,7 @@ fn deleted_records_are_counted_and_not_delivered() {
     queue.partition.advance_log_start(Offset(7));
     queue.acknowledge("a", 0, 0, Release);
     queue.crash(0);
-    assert_eq!((queue.fetch("a", 10), queue.partition.status().skipped), (vec![(7, 9, 1)], 6));
+    assert_eq!((queue.fetch("a", 10), queue.partition.status(NOTHING_DUE).skipped), (vec![(7, 9, 1)], 6));
 }
 
 #[test]
@@ -245,7 +249,7 @@ fn a_record_is_archiving_until_its_letter_is_written_and_stops_no_other() {
     queue.crash(0);
     let [letter] = queue.partition.dead_letters(Offset(0), 10)[..] else { panic!("not one letter") };
     assert_eq!((letter.last, letter.delivery_count, letter.cause), (Offset(0), 1, Cause::Rejected));
-    queue.partition.dead_letters_written(Offset(0), Offset(150));
+    queue.partition.end_dead_letters(Offset(0), Offset(150), LetterEnd::Written);
     assert_eq!(queue.partition.start(), Offset(100));
 }
 
@@ -258,7 +262,7 @@ fn the_backoff_doubles_up_to_its_maximum() {
         assert_eq!(queue.fetch("a", 1), [(0, 0, count)]);
         queue.acknowledge("a", 0, 0, Release);
         queue.wait(wait_ms - 1);
-        assert_eq!((queue.fetch("a", 1), queue.partition.status().backing_off), (vec![], 1));
+        assert_eq!((queue.fetch("a", 1), queue.partition.status(NOTHING_DUE).backing_off), (vec![], 1));
         queue.wait(1);
     }
 }
@@ -269,7 +273,7 @@ fn records_with_rising_due_times_take_one_range() {
     queue.log[0].due = (0..50_000).map(|n| (Offset(n), Timestamp(TOMORROW.0 + n))).collect();
     assert_eq!(queue.fetch("a", 10), [(50_000, 50_000, 1)]);
     queue.acknowledge("a", 50_000, 50_000, Accept);
-    let status = queue.partition.status();
+    let status = queue.partition.status(NOTHING_DUE);
     assert_eq!((status.ranges, status.delayed, status.next_due), (2, 50_000, Some(TOMORROW)));
     assert_eq!(queue.partition.next_alarm(queue.now), Mono(0) + Duration::from_secs(86_400));
     queue.wait(86_400_002);
@@ -298,7 +302,7 @@ fn no_acknowledgements_of_a_huge_batch_exceed_the_bound() {
     let types: Vec<i8> = (0..=last).map(|n| [Release, Accept][n as usize % 2] as i8).collect();
     assert_eq!(queue.send("a", &[(0, last, &types)], false), ErrorCode::None);
     queue.flush();
-    assert!(queue.partition.status().ranges <= RANGES_AND_LOCKS_MAX + 1);
+    assert!(queue.partition.status(NOTHING_DUE).ranges <= RANGES_AND_LOCKS_MAX + 1);
     assert_eq!(queue.drain().start, Offset(120_000));
 }
 
@@ -337,7 +341,10 @@ fn packed_records_are_each_delivered_once_and_on_time() {
         let later = |offsets: std::ops::Range<i64>| offsets.filter(|at| hour_of(*at) > hour).count() as i64;
         let stored = queue.store.shard.summary(&key(0));
         assert_eq!(
-            [queue.partition.status().delayed, RECORDS - stored.start.unwrap().0 - stored.finished.unwrap()],
+            [
+                queue.partition.status(NOTHING_DUE).delayed,
+                RECORDS - stored.start.unwrap().0 - stored.finished.unwrap()
+            ],
             [later(start..RECORDS); 2]
         );
         if hour == 0 {

@@ -9,6 +9,9 @@ use ottla_core::{
     types::{LeaderEpoch, Mono, Offset, PartitionId, PartitionIndex, Timestamp, Uuid},
 };
 
+/// A time at which every delayed record counts as delayed.
+pub(crate) const NOTHING_DUE: Timestamp = Timestamp(i64::MIN);
+
 pub(crate) fn key(index: i32) -> ShareKey {
     let partition = PartitionId { topic: Uuid([7; 16]), index: PartitionIndex(index) };
     ShareKey { group: "jobs".into(), partition }

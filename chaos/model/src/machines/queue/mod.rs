@@ -11,8 +11,8 @@ use ottla_core::{
     share::{
         config::{BackoffMode, ShareGroupConfig},
         partition::{
-            AcknowledgeType, Acknowledgement, AcquireMode, Contents, Fetch, LogBatch, SharePartition, Time,
-            WriteId,
+            AcknowledgeType, Acknowledgement, AcquireMode, Contents, Fetch, FetchRules, LetterEnd, LogBatch,
+            SharePartition, Time, WriteId,
         },
         state::{EpochHistory, Reply, Request, ShareKey, ShareStates, StateWrite, StoredState, Totals},
     },
@@ -220,7 +220,7 @@ impl Queue {
         if let Some(from) = self.partition.next_read().filter(|from| *from < end) {
             let fetch =
                 Fetch { member: &id, mode, records_max, batch_size: records_max, from, log_start: Offset(0) };
-            acquired = self.partition.acquire(now, &fetch, &mut read);
+            acquired = self.partition.acquire(now, &fetch, FetchRules::default(), &mut read);
         }
         if let Some(at) = self.records.iter().position(|record| record.next_delivery().is_some()) {
             let is_served = acquired.first().is_some_and(|range| range.first <= offset(at));
@@ -309,11 +309,14 @@ impl Queue {
 
     /// Compares the share partition with the reference model, and starts its next write.
     fn settle(&mut self, notes: &mut Notes) -> Checked {
+        let now = self.time().wall;
         let (records, partition) = (&self.records, &mut *self.partition);
         // The other counters are metrics, which must not distinguish states.
         partition.take_counters().add_to(&mut self.totals);
-        let (held, locked) =
-            (records.iter().filter(|record| record.holder.is_some()).count(), partition.status().in_flight);
+        let (held, locked) = (
+            records.iter().filter(|record| record.holder.is_some()).count(),
+            partition.status(now).in_flight,
+        );
         check!(locked == held as i64, "QUEUE-2", "{locked} records are locked instead of {held}");
         let letters = partition.dead_letters(Offset(0), records.len());
         let letters: Vec<i64> = letters.iter().flat_map(|letters| letters.first.0..=letters.last.0).collect();
@@ -483,7 +486,7 @@ impl Machine for Queue {
             }
             Step::WriteLetter(at) => {
                 notes.reach(LETTER);
-                self.partition.dead_letters_written(offset(at), offset(at));
+                self.partition.end_dead_letters(offset(at), offset(at), LetterEnd::Written);
                 self.records[at].change(Durable::Finished, self.next_write);
             }
             Step::Tick => {
