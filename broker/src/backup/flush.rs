@@ -6,7 +6,6 @@ use futures_util::future::join_all;
 use ottla_core::errors::ErrorCode;
 use ottla_core::{
     collect::FromItems,
-    controller::store,
     env::{Env, until},
     types::{NodeId, Uuid},
 };
@@ -47,7 +46,7 @@ impl<E: Env> Backup<E> {
         let common = &self.member.common;
         let image = common.channel.quorum.image();
         topic_ids.retain(|id| image.topic_by_id(*id).is_some_and(|topic| self.member.remote.uploads(topic)));
-        if topic_ids.is_empty() || !store::is_tracked(&image) {
+        if topic_ids.is_empty() {
             return;
         }
         let partitions =

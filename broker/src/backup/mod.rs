@@ -16,7 +16,7 @@ mod writer;
 
 use std::{sync::Arc, time::Duration};
 
-use ottla_core::{controller::records::Feature, env::Env};
+use ottla_core::env::Env;
 use parking_lot::Mutex;
 
 pub(crate) use self::member::Member;
@@ -73,9 +73,7 @@ impl<E: Env> Backup<E> {
         let channel = &self.member.common.channel;
         let image = channel.quorum.image();
         let first = image.brokers().filter(|broker| broker.is_active()).map(|broker| broker.node).min();
-        first == Some(channel.node)
-            && Feature::VERSION_TIERING <= image.feature(Feature::VERSION)
-            && !channel.reach.is_deposed()
+        first == Some(channel.node) && !channel.reach.is_deposed()
     }
 
     async fn run(&self) {

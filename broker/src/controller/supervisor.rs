@@ -211,7 +211,6 @@ impl<E: Env> Supervisor<E> {
 
 fn check_sender(image: &Image, node: NodeId, report: &Report) -> Result<(), ErrorCode> {
     match image.broker(node) {
-        _ if !HealthView::of(image).is_tracked() => Err(ErrorCode::UnsupportedVersion),
         Some(broker) if broker.epoch.0 == report.state.epoch => Ok(()),
         _ => Err(ErrorCode::StaleBrokerEpoch),
     }

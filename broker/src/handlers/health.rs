@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use ottla_core::{
     collect::FromItems,
-    controller::{Refusal, health::clear, health_changes::losses, health_view::HealthView, refuse},
+    controller::{Refusal, health::clear, health_changes::losses, refuse},
     env::{Env, until},
     errors::ErrorCode,
     health::report::{Message, Report},
@@ -97,12 +97,6 @@ async fn start_empty<E: Env>(
 ) -> Result<Vec<AbandonedPartition>, Refusal> {
     let Broker { env, node, replicas, health, abandoned, .. } = broker;
     let image = replicas.image();
-    if !HealthView::of(&image).is_tracked() {
-        return refuse(
-            ErrorCode::UnsupportedVersion,
-            "This needs format version 6: run `ottla cluster finalize` first.",
-        );
-    }
     let named = request
         .partitions
         .as_ref()

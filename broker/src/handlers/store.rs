@@ -5,10 +5,7 @@ use ottla_core::{
     acl::Operation::Delete,
     acl::ResourceType::Topic,
     config::is_tiered,
-    controller::{
-        Refusal, TopicImage,
-        store::{self, Change},
-    },
+    controller::{Refusal, TopicImage, store::Change},
     env::Env,
     errors::ErrorCode,
     types::{Offset, PartitionIndex, Timestamp, Uuid},
@@ -69,9 +66,6 @@ pub(super) async fn attach<E: Env>(
     request: &AttachHistoryRequest,
 ) -> AttachHistoryResponse {
     let attached = async {
-        if !store::is_tracked(&broker.quorum.image()) {
-            return Err("this needs format version 6: run `ottla cluster finalize` first".to_owned());
-        }
         match &request.create_as {
             Some(name) => {
                 let (topic, is_flushed) = find_deleted(broker, request).await?;

@@ -95,8 +95,7 @@ impl<E: Env> Pinger<E> {
             peers.values().filter_map(|peer| peer.answered_late_at).any(|at| now.since(at) < LOSSY_FOR);
         let mut latencies = BTreeMap::new();
         let mut is_alert = false;
-        let others =
-            image.brokers().filter(|broker| health.is_tracked() && broker.node != me && broker.is_active());
+        let others = image.brokers().filter(|broker| broker.node != me && broker.is_active());
         for (at, broker) in others.enumerate() {
             let node = broker.node;
             let peer = peers.entry((node, broker.epoch)).or_default();

@@ -142,15 +142,12 @@ impl<E: Env> Reporter<E> {
         }
     }
 
-    /// Reports what is new, and `usage`. Before format version 6, it does nothing.
+    /// Reports what is new, and `usage`.
     ///
     /// # Errors
     /// The controller has not confirmed the report.
     pub(crate) async fn report(&self, usage: Vec<DirUsage>) -> Result<(), ErrorCode> {
         let Common { channel, replicas, settings, .. } = &self.common;
-        if !HealthView::of(&channel.quorum.image()).is_tracked() {
-            return Ok(());
-        }
         let mut sent = self.sent.lock().await;
         let (epoch, Some(_)) = channel.quorum.leader() else { return Err(ErrorCode::NotController) };
         let current = Some((epoch, replicas.placement_version()));

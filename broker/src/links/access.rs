@@ -13,10 +13,7 @@ use ottla_core::{
     acl::{ANONYMOUS, EVERYONE},
     collect::{CollectTree, FromItems},
     config::BrokerConfig,
-    controller::{
-        link_access::{SourceAccess, changes, differences, is_copied, unprotected},
-        records::Feature,
-    },
+    controller::link_access::{SourceAccess, changes, differences, is_copied, unprotected},
     env::Env,
     errors::ErrorCode,
     quota::Selector,
@@ -30,10 +27,6 @@ use crate::security::listener::GROUPS_CLAIM;
 const COPY_EVERY: Duration = Duration::from_secs(10);
 const CHANGES_AT_ONCE: usize = 200;
 const DIFFERENCES_MAX: usize = 100;
-/// Up to this format version, a cluster can be rolled back to 0.2.0. That release keeps the copied entries and ignores the
-/// settings that update them, so an ACL that is revoked at the source would stay in force.
-const ROLLBACK_FORMAT_MAX: i16 = 2;
-const ROLLBACK_PROBLEM: &str = "a rollback to 0.2.0 would silently stop copying ACLs and quotas: run `ottla cluster finalize`, or give --acls=false --quotas=false";
 
 pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
     if !link.source.as_ref().is_ok_and(|source| source.copies_acls || source.copies_quotas) {
@@ -67,11 +60,7 @@ pub(super) async fn copy<E: Env>(link: &Link<E>) -> bool {
         None => Ok(()),
     };
     let is_copied = copied.is_ok();
-    let mut problems = Vec::from_iter(copied.err());
-    if source.is_some() && image.feature(Feature::VERSION) <= ROLLBACK_FORMAT_MAX {
-        problems.push(ROLLBACK_PROBLEM.to_owned());
-    }
-    link.report("access", problems);
+    link.report("access", Vec::from_iter(copied.err()));
     is_copied
 }
 

@@ -25,8 +25,6 @@ use crate::storage::partition::Partition;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The least time between two readings of all groups' offsets.
 const GROUPS_EVERY: Duration = Duration::from_secs(3);
-/// How a controller of 0.2.0 refuses a later operation.
-const UNKNOWN_OPERATION: &str = "There is no operation";
 
 /// What a partition asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -177,14 +175,11 @@ impl<'a, E: Env> Lookups<'a, E> {
                 .values()
                 .map(|(asker, mark)| asker.on_the_wire(mark.map_or("", Unverified::name)))
                 .collect();
-            let stored = self.submit(Operation::MarkUnverified, partitions).await;
-            // A controller of 0.2.0 stores no marks. Until it is upgraded, the leader alone knows them.
-            if stored.as_ref().err().is_none_or(|why| why.contains(UNKNOWN_OPERATION)) {
+            if self.submit(Operation::MarkUnverified, partitions).await.is_ok() {
                 for (place, (asker, mark)) in &asked {
                     mark.inspect(|mark| self.reply(place.clone(), asker.clone(), Reply::Marked(*mark)));
                 }
-            }
-            if stored.is_err() {
+            } else {
                 self.marks.retry(&self.link.common.env, asked).await;
             }
         }

@@ -23,13 +23,6 @@ pub(super) async fn run_on_broker<E: Env>(broker: Arc<Broker<E>>) {
     let mut moved_at = env.now();
     while stopping.run_until_cancelled(env.next_tick(INTERVAL)).await.is_some() {
         let Some(settings) = broker.settings.latest().balancer else { continue };
-        if !HealthView::of(&replicas.image()).is_tracked() {
-            broker.metrics.warn_once(
-                "ottla.balancer.enable needs format version 6: run `ottla cluster finalize`",
-                env.now(),
-            );
-            continue;
-        }
         let mut usage = replicas.usage().await;
         let own = broker.health.describe().brokers.remove(&broker.node.0).unwrap_or_default();
         for slow in own.directories.iter().filter(|dir| dir.state() == DirState::Slow) {

@@ -209,13 +209,6 @@ impl<E: Env> Broker<E> {
                 Err(e) => self.take_offline(dir, Health::Failed(format!("writing {EPOCH_FILE} failed: {e}"))),
             }
         }
-        if !owners.is_empty() && !self.replicas.may_use_secondaries() {
-            tracing::warn!(
-                "log.dirs: all replicas stay in {} until the upgrade is finalized: run `ottla cluster finalize` \
-                 (docs/operations/upgrade.md)",
-                self.replicas.primary().name
-            );
-        }
         with_room(&self.env, &format!("writing {PLACEMENT_FILE}"), || self.replicas.enroll(&epochs)).await
     }
 }

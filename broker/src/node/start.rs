@@ -9,7 +9,6 @@ use std::{
 
 use ottla_core::{
     config::BrokerConfig,
-    controller::health_view::HealthView,
     controller::restore::PRODUCER_IDS_BETWEEN,
     controller::{records::Feature, version::SERVED_MIN},
     env::{Disk, Env, OpenMode, disk::replace_file, until},
@@ -608,7 +607,7 @@ impl<E: Env> Broker<E> {
         // Metadata that was restored from a backup is older than the logs, too.
         let is_copy = checkpoints.iter().any(|found| found.is_copy);
         let has_others = 1 < self.quorum.image().brokers().count();
-        if is_copy && !has_others && HealthView::of(&self.quorum.image()).is_tracked() {
+        if is_copy && !has_others {
             let cause = "the node was started from a backup, whose settings may be out of date";
             self.replicas.node_wide().alerts.raise(Condition::metadata_outdated(cause));
             self.health.flush().await;

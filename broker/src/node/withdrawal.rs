@@ -1,4 +1,4 @@
-//! Takes this broker out of the in-sync sets of partitions whose log directory hangs, has failed or is full, so that others lead
+//! Takes this broker out of the in-sync sets of partitions whose log directory hangs or has failed, so that others lead
 //! them and no producer waits for this replica. The other directories are not affected.
 
 use std::{
@@ -9,7 +9,7 @@ use std::{
 
 use ottla_core::types::NodeId;
 use ottla_core::{
-    controller::{Image, PartitionImage, health_view::HealthView, partitions::Outage},
+    controller::{Image, PartitionImage, partitions::Outage},
     env::{Env, until},
     planted,
     types::{Mono, PartitionId},
@@ -91,12 +91,6 @@ impl<E: Env> Withdrawals<E> {
                 (Some(_), Some(placed)) if has_others(placed) => for_now.insert(partition.id()),
                 _ => false,
             };
-        }
-        if self.replicas.has_full_dir() && !self.replicas.is_full() && !HealthView::of(&image).is_tracked() {
-            // Heartbeats tell the controller if all disks are full, and from format version 6 on reports do for each.
-            let is_due =
-                |p: &Partition<E>| p.is_disk_full() && self.in_sync_image(&image, p).is_some_and(has_others);
-            for_now.extend(self.replicas.filter_map(|partition| is_due(partition).then(|| partition.id())));
         }
         [(Outage::Temporary, for_now), (Outage::UntilRestart, for_good)]
     }

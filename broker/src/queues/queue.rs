@@ -11,7 +11,6 @@ use std::{
     time::Duration,
 };
 
-use ottla_core::controller::records::Feature;
 use ottla_core::share::state::Totals;
 use ottla_core::{
     env::Env,
@@ -122,13 +121,12 @@ pub(super) struct Active {
 struct ConfigSource {
     settings: Arc<Settings>,
     overrides: BTreeMap<String, String>,
-    packs_ranges: bool,
 }
 
 impl ConfigSource {
     fn config(&self) -> Arc<ShareGroupConfig> {
         let mut config = ShareGroupConfig::with_overrides(&self.settings.share, &self.overrides);
-        config.packs_ranges = self.packs_ranges;
+        config.packs_ranges = true;
         config.has_default_letters = leaves_letters_to_broker(&self.overrides);
         Arc::new(config)
     }
@@ -240,12 +238,7 @@ impl<E: Env> Queue<E> {
     fn config_source(&self) -> ConfigSource {
         let common = &self.context.common;
         let overrides = common.channel.quorum.image().group_configs(&self.key.group).clone();
-        ConfigSource {
-            settings: common.settings.latest(),
-            overrides,
-            packs_ranges: common.channel.quorum.image().feature(Feature::VERSION)
-                >= Feature::VERSION_SAFE_QUEUES,
-        }
+        ConfigSource { settings: common.settings.latest(), overrides }
     }
 
     /// Returns the group's settings, without the cost of computing them if the queue is loaded.

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use ottla_core::env::until;
 use ottla_core::{
-    controller::store::{self, Bind, Binding, Change},
+    controller::store::{Bind, Binding, Change},
     remote::keys,
 };
 use ottla_core::{
@@ -215,7 +215,7 @@ impl<E: Env> Access<E> {
             }
         }
         let generation = self.bucket.claim(cluster, founder).await?;
-        if store::is_tracked(&image) && bound.is_none_or(|bound| bound.generation < generation) {
+        if bound.is_none_or(|bound| bound.generation < generation) {
             self.bind(generation).await?;
         }
         Ok(generation)

@@ -6,10 +6,7 @@
 
 use futures_util::future::{BoxFuture, try_join_all};
 use ottla_core::{
-    controller::{
-        Image,
-        store::{self, Binding},
-    },
+    controller::{Image, store::Binding},
     env::Env,
     remote::{Fence, Owner, keys},
     types::{PartitionId, Uuid},
@@ -160,9 +157,6 @@ impl<E: Env> Remote<E> {
         let access = &self.store()?.access;
         let env = &self.common.env;
         let image = self.common.channel.quorum.image();
-        if !store::is_tracked(&image) {
-            return Err("this needs format version 6: run `ottla cluster finalize` first".into());
-        }
         if access.checked_since(env.now()).await.is_ok() {
             return Ok(vec!["the store already belonged to this cluster, so nothing was changed".into()]);
         }

@@ -162,8 +162,7 @@ impl<E: Env> DeletedTopics<E> {
         );
         let image = channel.quorum.image();
         let is_paused = HealthView::of(&image).pauses_deletion();
-        // Format version 5 records no deletions.
-        let is_recorded = |topic: Uuid| store::is_deleted(&image, topic) || !store::is_tracked(&image);
+        let is_recorded = |topic: Uuid| store::is_deleted(&image, topic);
         // Release 0.3.0 marked every unknown topic, also under outdated metadata.
         let is_void = |marker: &Marker| is_paused && !is_recorded(marker.topic);
         let (mut oldest, mut has_deleted, mut unknown) = (None::<Timestamp>, false, Vec::new());

@@ -20,7 +20,7 @@ use std::{
 use hashlink::{LinkedHashMap, LinkedHashSet};
 use ottla_client::{ClientError, connection::Connection};
 use ottla_core::{
-    controller::{PartitionImage, health_view::HealthView},
+    controller::PartitionImage,
     env::{Env, until},
     errors::ErrorCode,
     planted,
@@ -186,8 +186,6 @@ const BACKOFF: Duration = Duration::from_millis(50);
 /// The initial and maximum backoff of a partition that keeps failing. The backoff doubles only for records
 /// that the follower rejects.
 const PARTITION_PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
-/// The time between two fetches into a full log directory.
-const FULL_DIR_PAUSE: Duration = Duration::from_secs(10);
 /// The number of consecutive failures that is tolerated because leaders and followers learn their roles at
 /// different times.
 const FAILURES_EXPECTED: u32 = 20;
@@ -374,7 +372,6 @@ impl<E: Env> Fetcher<E> {
         let mut asked_at = all.env.now();
         self.mark_all_dirty();
         while !self.is_stopped(all) {
-            self.pause_while_full(all).await;
             let took = all.env.now().since(std::mem::replace(&mut asked_at, all.env.now()));
             // If every round is this slow, repeated truncations may keep a replica from catching up. That is
             // the safer failure: lag is visible, whereas a lost transaction marker is not.
@@ -439,22 +436,6 @@ impl<E: Env> Fetcher<E> {
             }
         }
         Ok(())
-    }
-
-    /// Pauses fetching while this log directory is full and another one has free space.
-    ///
-    /// The pause keeps the directory's replicas out of the in-sync sets, which any fetch would let them
-    /// rejoin. An occasional fetch still delivers the deletions that may free space. From format version 6
-    /// on, the controller excludes these replicas instead.
-    async fn pause_while_full(&self, all: &Fetchers<E>) {
-        let Some(room) = self.dir.map(|dir| all.replicas.dirs[dir].room()) else { return };
-        if 1 < all.replicas.dirs.len()
-            && room.is_full()
-            && !all.replicas.is_full()
-            && !HealthView::of(&all.quorum.image()).is_tracked()
-        {
-            until(all.env.sleep(FULL_DIR_PAUSE), room.changed_from(true)).await;
-        }
     }
 
     fn mark_all_dirty(&self) {

@@ -175,11 +175,6 @@ impl<E: Env> Cleaner<E> {
         if due.is_empty() {
             return;
         }
-        if !self.quorum.image().is_finalized() {
-            let why = "compaction is disabled until the upgrade is finalized: run `ottla cluster finalize` \
-                 (docs/operations/upgrade.md)";
-            return self.metrics.warn_once(why, self.env.now());
-        }
         // Only what a checkpoint covers may be compacted. If this one fails, the runs end at the last.
         let is_uncovered = |p: &Arc<Partition<E>>| {
             self.may_compact(p, resting)
@@ -235,10 +230,7 @@ impl<E: Env> Cleaner<E> {
         let (image, place) = (self.quorum.image(), partition.id());
         // A slow move could copy a record and miss its tombstone.
         let is_moving = image.partition(place.topic, place.index).is_some_and(|p| !p.adding.is_empty());
-        let may_any = image.is_finalized()
-            && self.dir.is_online()
-            && !self.dir.room().is_full()
-            && self.quorum.is_recent();
+        let may_any = self.dir.is_online() && !self.dir.room().is_full() && self.quorum.is_recent();
         let is_paused = HealthView::of(&image).pauses_deletion() && !is_internal(partition.topic.as_str());
         may_any && !is_moving && !is_paused && self.is_rested(partition, resting)
     }

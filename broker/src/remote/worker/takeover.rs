@@ -195,8 +195,7 @@ impl<'a, E: Env> Round<'a, E> {
         // Uploaded records are committed, so only an unclean election explains a leader without them.
         let health = HealthView::of(&image);
         let subject = format!("partition {}-{}", self.partition.topic, self.partition.index);
-        let is_clean = health.is_tracked()
-            && !health.stored().any(|loss| loss.id == "unclean-election" && loss.subject == subject);
+        let is_clean = !health.stored().any(|loss| loss.id == "unclean-election" && loss.subject == subject);
         let may_be_old = is_sole
             || is_clean
             || found.annotations.is_adopted

@@ -3,7 +3,7 @@
 use std::io;
 
 use ottla_core::{
-    controller::{Image, PartitionImage, TopicImage, records::Feature},
+    controller::{Image, PartitionImage, TopicImage},
     env::{Env, disk::Trouble},
     log::{
         Log,
@@ -34,13 +34,10 @@ pub(super) fn replay_failed(e: &io::Error, known: Known) -> Offline {
 }
 
 impl<E: Env> ReplicaManager<E> {
-    /// Enables the journals once no node can be downgraded to a release that would ignore them.
-    pub(super) fn configure_journal(&self, image: &Image) {
-        let is_allowed = Feature::VERSION_JOURNAL <= image.feature(Feature::VERSION);
-        let settings = self.settings.latest().journal.filter(|_| is_allowed);
-        let has_parity = Feature::VERSION_JOURNAL_PARITY <= image.feature(Feature::VERSION);
-        let format = if has_parity { Format::Parity } else { Format::Plain };
-        self.dirs.iter().for_each(|dir| dir.flusher.configure_journal(settings, format));
+    /// Applies the latest settings to the journals.
+    pub(super) fn configure_journal(&self) {
+        let settings = self.settings.latest().journal;
+        self.dirs.iter().for_each(|dir| dir.flusher.configure_journal(settings, Format::Parity));
     }
 
     /// Removes the entries of earlier replicas of these partitions, which a replay would append to the new

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::{
     collect::CollectTree,
-    controller::{Image, TopicImage, health_view::HealthView},
+    controller::{Image, TopicImage},
     env::{
         Disk, Env,
         disk::{Trouble, read_file},
@@ -149,9 +149,8 @@ impl<E: Env> ReplicaManager<E> {
             } else {
                 planted!("dirs/recreates-lost-replicas", continue;);
                 *lost.entry(dir).or_default() += 1;
-                let is_replicated =
-                    image.partition(id.topic, id.index).is_some_and(|known| known.replicas.len() > 1);
-                let waits = is_replicated && HealthView::of(image).is_tracked();
+                // A replica that other brokers have waits to be fetched again.
+                let waits = image.partition(id.topic, id.index).is_some_and(|known| known.replicas.len() > 1);
                 planted!("dirs/missing-counts-as-damaged": waits = false);
                 ("missing", if waits { Trouble::Failing } else { Trouble::Damaged })
             };

@@ -495,7 +495,7 @@ impl<E: Env> ReplicaManager<E> {
     /// are no longer here.
     /// The caller lets one change in at a time.
     pub(crate) async fn apply(self: &Arc<Self>, delta: &Delta, image: &Arc<Image>) -> Vec<Arc<Partition<E>>> {
-        self.configure_journal(image);
+        self.configure_journal();
         self.probe_before_removals(delta, image).await;
         let mut changed: Vec<_> = delta.removed.iter().flat_map(|id| self.remove_topic(*id)).collect();
         let touched = delta.touched.keys().filter_map(|id| image.topic_by_id(*id));

@@ -119,9 +119,7 @@ impl<E: Env> ReplicaManager<E> {
     }
 
     fn check_target(&self, to: &LogDir<E>) -> Result<(), ErrorCode> {
-        if !to.is_primary() && !self.may_use_secondaries() {
-            Err(ErrorCode::UnsupportedVersion)
-        } else if self.is_cordoned(to) {
+        if self.is_cordoned(to) {
             Err(ErrorCode::InvalidReplicaAssignment)
         } else if matches!(to.health(), Health::Failed(_)) {
             Err(ErrorCode::KafkaStorageError)

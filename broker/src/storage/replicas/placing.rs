@@ -14,7 +14,6 @@ use std::{
 
 use ottla_core::{
     collect::CollectTree,
-    controller::records::Feature,
     env::{Disk, Env, disk::replace_file},
     planted,
     types::{BrokerEpoch, PartitionId, Uuid},
@@ -104,20 +103,13 @@ impl<E: Env> ReplicaManager<E> {
         self.dirs.iter().find(|dir| dir.id == id)
     }
 
-    /// Whether secondary directories may be used, because no node can be downgraded to a release that reads
-    /// only the primary directory.
-    pub(crate) fn may_use_secondaries(&self) -> bool {
-        Feature::VERSION_LOG_DIRS <= self.image().feature(Feature::VERSION)
-    }
-
     pub(crate) fn is_cordoned(&self, dir: &LogDir<E>) -> bool {
         self.settings.latest().disks.cordoned.iter().any(|entry| entry == "*" || dir.is_at(entry))
     }
 
     /// The online directories in which replicas may be kept.
     pub(super) fn usable_dirs(&self) -> Vec<&Arc<LogDir<E>>> {
-        let usable = self.dirs.iter().filter(|dir| dir.takes_replicas && dir.is_online());
-        if self.may_use_secondaries() { usable.collect() } else { vec![self.primary()] }
+        self.dirs.iter().filter(|dir| dir.takes_replicas && dir.is_online()).collect()
     }
 
     /// Whether no usable directory has free space for records.
