@@ -44,9 +44,8 @@ pub(super) fn can_seal_stored(image: &Image, config: &BrokerConfig, stored: &Lin
 /// Encrypts the credentials that a user has given.
 ///
 /// # Errors
-/// This node has no secret. They are encrypted already, so they may be taken from a backup. Or older nodes could not read them.
+/// This node has no secret. They are encrypted already, so they may be taken from a backup.
 pub(super) fn seal(
-    image: &Image,
     config: &BrokerConfig,
     link: &str,
     given: &mut LinkSettings,
@@ -65,10 +64,6 @@ pub(super) fn seal(
         );
         return if has_credentials(value) { refuse(ErrorCode::InvalidConfig, why) } else { Ok(()) };
     };
-    if image.feature(Feature::VERSION) < Feature::VERSION_LINK_SECRET {
-        let why = format!("{} needs format version 3: run `ottla cluster finalize`.", SECRETS[0]);
-        return refuse(ErrorCode::UnsupportedVersion, why);
-    }
     *value = SealingKey::new(secret).seal(link, value, random);
     Ok(())
 }

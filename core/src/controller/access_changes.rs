@@ -2,13 +2,11 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use super::records::Feature;
 use super::{
     Image, Refusal,
     access::{acl_record, credential_record, quota_record},
     records::Record,
     refuse,
-    version::finalized,
 };
 use crate::{
     acl::{Acl, CLUSTER, ResourceType},
@@ -56,19 +54,13 @@ pub fn create_acl(image: &Image, acl: &Acl) -> Result<Vec<Record>, Refusal> {
     if acls.contains(acl) {
         return Ok(Vec::new());
     }
-    if acl.host.contains('/') {
-        if let Err(why) = acl.host.parse::<crate::acl::Hosts>() {
-            return refuse(InvalidRequest, format!("The host is {why}."));
-        }
-        if image.feature(Feature::VERSION) < Feature::VERSION_ACL_RANGES {
-            return refuse(
-                ErrorCode::UnsupportedVersion,
-                "Address ranges need format version 6: run `ottla cluster finalize`.",
-            );
-        }
+    if acl.host.contains('/')
+        && let Err(why) = acl.host.parse::<crate::acl::Hosts>()
+    {
+        return refuse(InvalidRequest, format!("The host is {why}."));
     }
     check_limits("ACLs", acls.count(), [&*acl.name, &acl.principal, &acl.host])?;
-    finalized(image, "ACLs", vec![acl_record(acl, true)])
+    Ok(vec![acl_record(acl, true)])
 }
 
 /// Sets a user's credential for a mechanism, or deletes it.
@@ -89,7 +81,7 @@ pub fn alter_credential(
         );
     }
     check_limits("users", users.len() - usize::from(users.contains_key(user)), [user])?;
-    finalized(image, "Users", vec![credential_record(user, mechanism, credential)])
+    Ok(vec![credential_record(user, mechanism, credential)])
 }
 
 /// Sets or removes an entity's quotas atomically.
@@ -140,7 +132,7 @@ pub fn alter_quotas(
             records.push(quota_record(&entity, kind, rate));
         }
     }
-    finalized(image, "Quotas", records)
+    Ok(records)
 }
 
 fn check_rate(kind: QuotaKind, rate: f64) -> Result<(), Refusal> {

@@ -3,14 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use super::records::Feature;
 use super::{
     Image, Refusal, TopicImage, client_metrics,
     image::{BROKER, GROUP, MIN_IN_SYNC, SUBSCRIPTION, UNCLEAN},
     partitions::{elect_unclean, recount_eligible},
     records::{self, Record},
     refuse,
-    version::{check_share_format, check_topic_setting, finalized},
 };
 use crate::{
     collect::CollectTree,
@@ -221,23 +219,8 @@ fn record_group(
     }
     for (name, value) in values.iter().filter_map(|(name, value)| Some((name, value.as_ref()?))) {
         config::check_group(broker, name, value).or_else(|e| refuse(ErrorCode::InvalidConfig, e.why))?;
-        if config::share::is_share_setting(name) {
-            check_share_format(image, ErrorCode::InvalidConfig)?;
-        }
-        if name.starts_with("ottla.share.")
-            && name != "ottla.share.delay.header"
-            && image.feature(Feature::VERSION) < Feature::VERSION_SAFE_QUEUES
-        {
-            return refuse(
-                ErrorCode::InvalidConfig,
-                format!(
-                    "{name} needs format version 6: upgrade all nodes, then run `ottla cluster finalize`."
-                ),
-            );
-        }
     }
-    let records = changed(GROUP, group, image.group_configs(group), values);
-    finalized(image, "Settings of groups", records)
+    Ok(changed(GROUP, group, image.group_configs(group), values))
 }
 
 fn record_client_metrics(image: &Image, subscription: &str, values: Values) -> Result<Vec<Record>, Refusal> {
@@ -247,8 +230,7 @@ fn record_client_metrics(image: &Image, subscription: &str, values: Values) -> R
     for (name, value) in values.iter().filter_map(|(name, value)| Some((name, value.as_ref()?))) {
         client_metrics::check(name, value)?;
     }
-    let records = changed(SUBSCRIPTION, subscription, image.client_metrics(subscription), values);
-    finalized(image, "Subscriptions to metrics", records)
+    Ok(changed(SUBSCRIPTION, subscription, image.client_metrics(subscription), values))
 }
 
 /// Returns a record for each value that differs from the current one in `now`.
@@ -277,7 +259,6 @@ fn record_topic(image: &Image, topic: &str, values: Values) -> Result<Vec<Record
         let now = image.topic(topic).and_then(|topic| topic.configs.get(name));
         if let Some(value) = value.as_ref().filter(|value| now != Some(value)) {
             config::check_topic(name, value).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
-            check_topic_setting(image, name, value)?;
             check_share_state(topic, name, value)?;
         }
     }
@@ -336,11 +317,10 @@ fn record_broker(image: &Image, node: Option<NodeId>, values: Values) -> Result<
     }
     let trimmed = values.into_iter().map(|(name, value)| (name, value.map(|value| value.trim().to_owned())));
     let name = node.map_or(String::new(), |node| node.to_string());
-    let records = changed(BROKER, &name, image.broker_configs(node), trimmed.collect_tree());
+    let mut records = changed(BROKER, &name, image.broker_configs(node), trimmed.collect_tree());
     if records.is_empty() {
         return Ok(records);
     }
-    let mut records = finalized(image, "Settings of running brokers", records)?;
     let mut then = image.clone();
     records.iter().for_each(|record| then.replay(record));
     if then.broker_configs(None).get(MIN_IN_SYNC) != image.broker_configs(None).get(MIN_IN_SYNC) {
@@ -515,14 +495,6 @@ mod tests {
         let mut image = image();
         let set = |name: &str, value: &str| [(name.to_owned(), ConfigChange::Set(value.to_owned()))];
         let all = Subject::Broker(None);
-        let refused = alter_configs(&image, all, &set("log.retention.ms", "5")).unwrap_err();
-        assert_eq!(refused.code, ErrorCode::UnsupportedVersion, "broker 1 is of an earlier release");
-        image.replay(&Record::RegisterBroker(records::RegisterBroker {
-            node: 1,
-            incarnation: vec![0; 16],
-            newest_kind: records::NEWEST_KIND,
-            ..Default::default()
-        }));
         for (node, name, value) in [
             (None, "log.retention.ms", "x"),
             (None, "log.retention.hours", "5"),
@@ -535,7 +507,7 @@ mod tests {
         let change = set("min.insync.replicas", "2");
         let records = alter_configs(&image, all, &change).unwrap();
         records.iter().for_each(|record| image.replay(record));
-        assert_eq!((image.default_min_in_sync(3), records.len()), (2, 2));
+        assert_eq!((image.default_min_in_sync(3), records.len()), (2, 1));
         assert_eq!(alter_configs(&image, all, &change), Ok(Vec::new()));
         let mut restored = Image::default();
         image.snapshot().iter().for_each(|record| restored.replay(record));

@@ -4,7 +4,7 @@ use super::{
     Image, Refusal,
     records::{Feature, Record},
     refuse, supported_features,
-    version::{check_share_format, raise},
+    version::{SERVED_MIN, raise},
 };
 use crate::errors::ErrorCode;
 
@@ -50,9 +50,6 @@ pub fn update_features(image: &Image, changes: &[FeatureChange]) -> Result<Vec<R
             version = version.max((now < *level).then_some(*level));
             continue;
         }
-        if name == Feature::SHARE && 0 < *level {
-            check_share_format(image, ErrorCode::InvalidUpdateVersion)?;
-        }
         if *level < now && !may_lower {
             let why = format!("{name} is at level {now}: only a downgrade sets it to {level}.");
             return refuse(ErrorCode::InvalidUpdateVersion, why);
@@ -62,7 +59,8 @@ pub fn update_features(image: &Image, changes: &[FeatureChange]) -> Result<Vec<R
             records.push(Record::Feature(Feature { name, level, epoch: image.features_epoch() + 1 }));
         }
     }
-    if let Some(level) = version.or((!records.is_empty()).then_some(Feature::VERSION_TRANSACTIONS)) {
+    // A node that is too old for the lowest served level might not be able to read the records.
+    if let Some(level) = version.max((!records.is_empty()).then_some(SERVED_MIN)) {
         records.extend(raise(image, level, "Features")?);
     }
     Ok(records)

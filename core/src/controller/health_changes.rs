@@ -54,15 +54,9 @@ pub(super) fn forget(image: &Image, node: NodeId) -> Vec<Record> {
 /// Finds the data loss conditions with this id, and with this subject if one is given.
 ///
 /// # Errors
-/// No condition matches, or the format version does not track health.
+/// No condition matches.
 pub fn losses<'a>(image: &'a Image, id: &str, subject: Option<&str>) -> Result<Vec<&'a Condition>, Refusal> {
     let health = HealthView::of(image);
-    if !health.is_tracked() {
-        return refuse(
-            ErrorCode::UnsupportedVersion,
-            "This needs format version 6: run `ottla cluster finalize` first.",
-        );
-    }
     let is_named = |loss: &&Condition| loss.id == id && subject.is_none_or(|subject| loss.subject == subject);
     let found: Vec<_> =
         health.stored().filter(|stored| stored.severity() == Severity::Loss).filter(is_named).collect();

@@ -5,12 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{
-    Image, Refusal, Subject,
-    partitions::next_epoch,
-    records::{Feature, Record},
-    refuse,
-};
+use super::{Image, Refusal, Subject, partitions::next_epoch, records::Record, refuse};
 use crate::{
     config::{BrokerConfig, check_tiering_change, is_tiered},
     errors::ErrorCode,
@@ -39,11 +34,6 @@ pub(super) fn check_topic(
     let (node, _) = node.changed([image.broker_configs(None)]);
     let was_tiered = topic.is_some_and(|topic| is_tiered(&topic.configs));
     node.check_tiered_topic(after, was_tiered).or_else(|e| invalid(e.to_string()))?;
-    if image.feature(Feature::VERSION) < Feature::VERSION_TIERING {
-        return invalid(
-            "remote.storage.enable needs format version 5: upgrade all nodes, then run `ottla cluster finalize`.".into(),
-        );
-    }
     Ok(())
 }
 
@@ -101,16 +91,15 @@ fn compacts_by_default(record: &Record) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::{ConfigChange, alter_configs, records::Topic, version::raise};
+    use crate::controller::{ConfigChange, alter_configs, records::Topic};
 
     const ENABLE: &str = "remote.storage.enable";
 
-    fn image(level: i16) -> Image {
+    fn image() -> Image {
         let mut image = Image::default();
         for (id, name) in [(1, "t"), (2, "__consumer_offsets")] {
             image.replay(&Record::Topic(Topic { id: vec![id; 16], name: name.into() }));
         }
-        image.replay(&raise(&image, level, "").unwrap().unwrap());
         image
     }
 
@@ -127,20 +116,17 @@ mod tests {
     }
 
     #[test]
-    fn tiering_needs_format_version_5_and_an_ordinary_topic() {
+    fn tiering_needs_an_ordinary_topic() {
         let on = [(ENABLE, "true")];
         assert!(
-            alter(&mut image(4), Subject::Topic("t"), &on).unwrap_err().contains("ottla cluster finalize")
+            alter(&mut image(), Subject::Topic("__consumer_offsets"), &on).unwrap_err().contains("internal")
         );
-        assert!(
-            alter(&mut image(5), Subject::Topic("__consumer_offsets"), &on).unwrap_err().contains("internal")
-        );
-        assert_eq!(alter(&mut image(5), Subject::Topic("t"), &on), Ok(()));
+        assert_eq!(alter(&mut image(), Subject::Topic("t"), &on), Ok(()));
     }
 
     #[test]
     fn a_tiered_topic_is_neither_compacted_nor_switched_off_in_passing() {
-        let (mut image, topic) = (image(5), Subject::Topic("t"));
+        let (mut image, topic) = (image(), Subject::Topic("t"));
         alter(&mut image, topic, &[(ENABLE, "true")]).unwrap();
         assert!(alter(&mut image, topic, &[("cleanup.policy", "compact")]).is_err());
         assert!(alter(&mut image, Subject::Broker(None), &[("log.cleanup.policy", "compact")]).is_err());

@@ -34,14 +34,6 @@ pub fn outdated_brokers(image: &Image) -> Vec<NodeId> {
     image.brokers().filter(|broker| highest_level(broker) < SERVED_MIN).map(|broker| broker.node).collect()
 }
 
-/// Returns the record that raises the level to the newest, or `None` if it is already there.
-///
-/// # Errors
-/// A broker runs an earlier release. The message names `what` as the blocked change.
-pub fn finalize(image: &Image, what: &str) -> Result<Option<Record>, Refusal> {
-    raise(image, Feature::VERSION_MAX, what)
-}
-
 /// Returns the record that raises the level to `level`, or `None` if it is already at least that high.
 ///
 /// # Errors
@@ -61,37 +53,14 @@ pub fn raise(image: &Image, level: i16, what: &str) -> Result<Option<Record>, Re
     Ok(Some(Record::Feature(Feature { name, level, epoch: image.features_epoch() + 1 })))
 }
 
-/// Refuses a topic's setting that a release without level 3 would ignore, as long as a node may still run
-/// one.
-pub(super) fn check_topic_setting(image: &Image, name: &str, value: &str) -> Result<(), Refusal> {
-    let validates = ottla_base::topic_settings::is_schema_validation(name) && value == "true";
-    if validates && image.feature(Feature::VERSION) < Feature::VERSION_JOURNAL {
-        let why = format!(
-            "{name} needs format version 3, because earlier releases would accept every record: run `ottla cluster finalize` first."
-        );
-        return refuse(ErrorCode::InvalidConfig, why);
-    }
-    Ok(())
-}
-
 /// Checks that share groups are enabled.
 ///
 /// # Errors
 /// `UNSUPPORTED_VERSION`, with a message that explains how to enable them.
 pub fn check_share_groups(image: &Image) -> Result<(), Refusal> {
-    check_share_format(image, ErrorCode::UnsupportedVersion)?;
     if image.feature(Feature::SHARE) == 0 {
         let why = "Share groups are turned off: set the cluster's feature share.version to 1.";
         return refuse(ErrorCode::UnsupportedVersion, why);
-    }
-    Ok(())
-}
-
-/// Refuses with `code` as long as a node may still run a release without share groups.
-pub(super) fn check_share_format(image: &Image, code: ErrorCode) -> Result<(), Refusal> {
-    if image.feature(Feature::VERSION) < Feature::VERSION_SHARE_GROUPS {
-        let why = "Share groups need format version 4: upgrade all nodes, then run `ottla cluster finalize`.";
-        return refuse(code, why);
     }
     Ok(())
 }
@@ -100,18 +69,13 @@ pub(super) fn check_share_format(image: &Image, code: ErrorCode) -> Result<(), R
 pub(super) fn highest_level(broker: &BrokerImage) -> i16 {
     match broker.newest_kind {
         ..14 => 1,
-        14 => Feature::VERSION_TRANSACTIONS,
-        15 => Feature::VERSION_JOURNAL,
-        16 => Feature::VERSION_SHARE_GROUPS,
-        17 => Feature::VERSION_TIERING,
-        18 => Feature::VERSION_JOURNAL_PARITY,
-        19.. => Feature::VERSION_SAFE_DEFAULTS,
+        14 => 2,
+        15 => 3,
+        16 => 4,
+        17 => 5,
+        18 => 6,
+        19.. => 7,
     }
-}
-
-/// Whether one of the records raises the level.
-pub fn finalizes(records: &[Record]) -> bool {
-    exceeds(records, 0)
 }
 
 /// Whether one of the records raises the level above `level`.
@@ -120,19 +84,12 @@ pub fn exceeds(records: &[Record], level: i16) -> bool {
     records.iter().any(|record| matches!(record, Record::Feature(feature) if is_above(feature)))
 }
 
-/// Prepends the record that raises the level to 2, which `records` require, unless the level is already that
-/// high.
-pub(super) fn finalized(image: &Image, what: &str, records: Vec<Record>) -> Result<Vec<Record>, Refusal> {
-    let level = if records.is_empty() { None } else { raise(image, Feature::VERSION_TRANSACTIONS, what)? };
-    Ok(level.into_iter().chain(records).collect())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::controller::{
-        ConfigChange, FeatureChange, Subject, alter_configs,
-        records::{NEWEST_KIND, RegisterBroker, Topic},
+        FeatureChange,
+        records::{Cluster, NEWEST_KIND, RegisterBroker, Topic},
         update_features,
     };
 
@@ -160,53 +117,40 @@ mod tests {
         assert!(update_features(&image, &to(3)).unwrap_err().message.contains("broker 1 does not yet"));
         image.replay(&broker(NEWEST_KIND));
         let other = [FeatureChange { name: "group.version".into(), level: 0, may_lower: true }];
-        assert!(!finalizes(&update_features(&image, &other).unwrap()), "no other change ends the rollback");
+        let records = update_features(&image, &other).unwrap();
+        assert!(!exceeds(&records, SERVED_MIN), "no other change ends the rollback");
         update_features(&image, &to(3)).unwrap().iter().for_each(|record| image.replay(record));
         assert_eq!(image.feature(Feature::VERSION), 3);
     }
 
     #[test]
-    fn schema_validation_waits_for_the_level_that_ends_a_rollback() {
-        const SETTING: &str = "confluent.value.schema.validation";
+    fn a_broker_before_0_3_0_keeps_the_cluster_from_serving() {
         let mut image = Image::default();
-        image.replay(&Record::Topic(Topic { id: vec![1; 16], name: "t".into() }));
-        let set = |image: &Image, value: &str| {
-            alter_configs(image, Subject::Topic("t"), &[(SETTING.into(), ConfigChange::Set(value.into()))])
+        assert!(!is_too_old(&image));
+        image.replay(&Record::Cluster(Cluster { id: vec![1; 16], founder: Vec::new() }));
+        let register = |node, newest_kind| {
+            let incarnation = vec![0; 16];
+            Record::RegisterBroker(RegisterBroker { node, incarnation, newest_kind, ..Default::default() })
         };
-        for level in [2, 3] {
-            assert!(set(&image, " TRUE").unwrap_err().message.contains("ottla cluster finalize"));
-            assert!(set(&image, "false").is_ok());
-            image.replay(&raise(&image, level, "").unwrap().unwrap());
-        }
-        assert_eq!(set(&image, "true").unwrap().len(), 1);
+        image.replay(&register(1, NEWEST_KIND));
+        image.replay(&register(2, 17));
+        assert!(is_too_old(&image));
+        assert_eq!(outdated_brokers(&image), [NodeId(2)]);
+        assert!(raise(&image, SERVED_MIN, "").is_err());
+
+        image.replay(&register(2, 18));
+        assert!(outdated_brokers(&image).is_empty());
+        image.replay(&raise(&image, SERVED_MIN, "").unwrap().unwrap());
+        assert!(!is_too_old(&image));
     }
 
     #[test]
-    fn share_groups_wait_for_level_4_and_can_be_turned_off() {
-        let (mut image, broker) = (Image::default(), crate::config::BrokerConfig::default());
-        let register = |newest_kind| {
-            let incarnation = vec![0; 16];
-            Record::RegisterBroker(RegisterBroker { node: 1, incarnation, newest_kind, ..Default::default() })
-        };
-        let share = |level| [FeatureChange { name: Feature::SHARE.into(), level, may_lower: true }];
-        let setting = [("share.isolation.level".to_owned(), ConfigChange::Set("read_committed".into()))];
-        image.replay(&register(15));
-        image.replay(&raise(&image, 3, "").unwrap().unwrap());
-        assert!(finalize(&image, "").unwrap_err().message.contains("broker 1 does not yet"));
-        assert_eq!(image.feature(Feature::SHARE), 0);
-        for refusal in [
-            check_share_groups(&image).unwrap_err(),
-            update_features(&image, &share(1)).unwrap_err(),
-            alter_configs(&image, Subject::Group("g", &broker), &setting).unwrap_err(),
-        ] {
-            assert!(refusal.message.contains("ottla cluster finalize"));
-        }
-
-        image.replay(&register(NEWEST_KIND));
-        image.replay(&finalize(&image, "").unwrap().unwrap());
+    fn share_groups_can_be_turned_off() {
+        let mut image = Image::default();
+        image.replay(&raise(&image, Feature::VERSION_MAX, "").unwrap().unwrap());
         assert_eq!((image.feature(Feature::SHARE), check_share_groups(&image)), (1, Ok(())));
-        assert_eq!(alter_configs(&image, Subject::Group("g", &broker), &setting).unwrap().len(), 1);
-        update_features(&image, &share(0)).unwrap().iter().for_each(|record| image.replay(record));
+        let off = [FeatureChange { name: Feature::SHARE.into(), level: 0, may_lower: true }];
+        update_features(&image, &off).unwrap().iter().for_each(|record| image.replay(record));
         assert!(check_share_groups(&image).unwrap_err().message.contains("share.version"));
     }
 
@@ -233,7 +177,7 @@ mod tests {
             ] {
                 image.replay(&record);
             }
-            let mut records = Vec::from_iter(finalize(&image, "").unwrap());
+            let mut records = Vec::from_iter(raise(&image, 7, "").unwrap());
             records.extend(unset_min_in_sync(&image, &records).map_err(|refusal| refusal.code)?);
             records.iter().for_each(|record| image.replay(record));
             Ok([2, 3].map(|replicas| image.default_min_in_sync(replicas)))
