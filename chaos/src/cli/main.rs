@@ -346,7 +346,8 @@ fn replay(files: &[PathBuf], set: &[String], telling: &Telling) -> Result<ExitCo
 /// Reads a text as editors and shells save it.
 fn read_text(file: &Path) -> Result<String, String> {
     let bytes = std::fs::read(file).map_err(|e| format!("{}: {e}", file.display()))?;
-    Ok(decode_text(&bytes).replace("\r\n", "\n").replace('\r', "\n"))
+    let text = decode_text(&bytes).map_err(|why| format!("{}: {why}", file.display()))?;
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 
 fn read(file: &Path) -> Result<Plan, String> {

@@ -3,7 +3,7 @@
 use ottla_base::jaas::{File, VARIABLE};
 
 use super::BrokerConfig;
-use crate::env::ReadFile;
+use crate::env::{ReadFile, net::split_listener};
 
 const JAAS: &str = "sasl.jaas.config";
 
@@ -54,7 +54,7 @@ impl BrokerConfig {
     /// Each SASL listener that this node serves or connects to, with each mechanism that it may use there.
     fn sasl_mechanisms(&self) -> Vec<(String, String)> {
         let served = self.list("listeners");
-        let served = served.iter().filter_map(|listener| Some((listener.split_once("://")?.0, None)));
+        let served = served.iter().filter_map(|listener| Some((split_listener(listener)?.0, None)));
         let controllers = self.list("controller.listener.names");
         let of_controllers =
             controllers.iter().map(|name| (name.as_str(), self.get("sasl.mechanism.controller.protocol")));

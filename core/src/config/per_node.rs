@@ -1,6 +1,7 @@
 //! Settings whose meaning depends on the node's id, so that all nodes of a cluster can share one file.
 
 use super::BrokerConfig;
+use crate::env::net::split_listener;
 
 const ROLES: &str = "process.roles";
 const VOTERS: &str = "controller.quorum.voters";
@@ -40,7 +41,7 @@ impl BrokerConfig {
         for setting in ["listeners", ADVERTISED] {
             let mut listeners = self.list(setting);
             listeners.retain(|listener| {
-                let own = listener.split_once("://").map_or("", |(name, _)| name);
+                let own = split_listener(listener).map_or("", |(name, _)| name);
                 !names.iter().any(|name| name.eq_ignore_ascii_case(own))
             });
             if let Some(given) = self.0.get_mut(setting) {
@@ -59,16 +60,15 @@ impl BrokerConfig {
         let (mut advertised, mut has_entry) = (self.list(ADVERTISED), false);
         for entry in &entries {
             let (id, listener, name) = split_id(entry)
-                .and_then(|(id, listener)| Some((id, listener, listener.split_once("://")?.0)))
+                .and_then(|(id, listener)| Some((id, listener, split_listener(listener)?.0)))
                 .ok_or_else(|| {
                     format!("{ADVERTISED_BY_NODE}: '{entry}' is not of the form ID@NAME://host:port")
                 })?;
             if id != node {
                 continue;
             }
-            let is_same = |other: &String| {
-                other.split_once("://").is_some_and(|(own, _)| own.eq_ignore_ascii_case(name))
-            };
+            let is_same =
+                |other: &String| split_listener(other).is_some_and(|(own, _)| own.eq_ignore_ascii_case(name));
             if advertised.iter().any(is_same) {
                 return Err(format!(
                     "{ADVERTISED_BY_NODE}: node {node} would advertise two addresses for {name}: remove one, here \

@@ -8,11 +8,14 @@ use ottla_base::{
 };
 
 use super::{
-    BrokerConfig, OTTLA_BROKER, ZOOKEEPER, decode_text, has_effect, kafka, parse_properties,
+    BrokerConfig, OTTLA_BROKER, ZOOKEEPER, decode_properties, has_effect, kafka, parse_properties,
     slips::slip,
     unknown::{NO_SUCH, is_meant_to_protect, is_near_miss, unknown},
 };
-use crate::{collect::CollectTree, env::ReadFile};
+use crate::{
+    collect::CollectTree,
+    env::{ReadFile, net::split_listener},
+};
 
 /// The prefix of the environment's variables.
 pub const VARIABLE_PREFIX: &str = "OTTLA_";
@@ -104,7 +107,7 @@ impl BrokerConfig {
         }
         if config.given("listener.security.protocol.map").is_none() {
             let listeners = config.list("listeners");
-            let names = listeners.iter().filter_map(|listener| Some(listener.split_once("://")?.0));
+            let names = listeners.iter().filter_map(|listener| Some(split_listener(listener)?.0));
             // With a name that promises protection the node does not start.
             let promises =
                 |name: &str| ["SSL", "TLS", "SASL"].iter().any(|word| name.to_uppercase().contains(word));
@@ -141,7 +144,14 @@ impl BrokerConfig {
         warnings: &mut Vec<String>,
         mistakes: &mut Vec<String>,
     ) {
-        let found = match parse_properties(&decode_text(bytes)) {
+        let text = match decode_properties(bytes) {
+            Ok(text) => text,
+            Err(why) => {
+                mistakes.push(format!("--config {file}: {why}"));
+                return;
+            }
+        };
+        let found = match parse_properties(&text) {
             Ok(found) => found,
             Err(line) => {
                 mistakes.push(format!("--config {file}: line {line}: \\u needs four hexadecimal digits"));

@@ -19,7 +19,11 @@ use ottla_broker_real as real;
 use ottla_core::{
     collect::CollectTree,
     config::{BrokerConfig, ConfigFile, FILE_MAX_BYTES, Read, printable},
-    env::{Env, net::is_loopback, until},
+    env::{
+        Env,
+        net::{is_loopback, listener_address, split_listener, split_port},
+        until,
+    },
 };
 use ottla_net::env::{TokioEnv, read_config_file};
 use ottla_net::platform::{self, ignores_hangup};
@@ -321,7 +325,7 @@ fn check_advertised(config: &BrokerConfig) {
     }
     let check = move || {
         for name in names {
-            let address = name.split_once("://").map_or(&*name, |(_, address)| address);
+            let address = listener_address(&name);
             if address.to_socket_addrs().is_err() {
                 tracing::warn!(
                     "advertised.listeners: the host in {address} cannot be resolved here: clients that \
@@ -337,8 +341,8 @@ fn check_advertised(config: &BrokerConfig) {
 /// The address to try from this machine: clients that reach a listener are sent to the name that it advertises, and others may
 /// not know that of the first one.
 fn nearest(advertised: &[String], served: &[String]) -> String {
-    let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
-    let mut names = advertised.iter().filter_map(|listener| Some(listener.split_once("://")?.1));
+    let port = |address: &str| split_port(address).1;
+    let mut names = advertised.iter().filter_map(|listener| Some(split_listener(listener)?.1));
     let near =
         names.find(|name| is_loopback(name) && served.iter().any(|address| port(address) == port(name)));
     near.or(served.first().map(String::as_str)).unwrap_or_default().to_owned()
@@ -346,7 +350,7 @@ fn nearest(advertised: &[String], served: &[String]) -> String {
 
 /// Whether a listener such as `NAME://host:port` has this name.
 fn is_named(listener: &str, name: &str) -> bool {
-    listener.split("://").next().is_some_and(|own| own.eq_ignore_ascii_case(name))
+    split_listener(listener).is_some_and(|(own, _)| own.eq_ignore_ascii_case(name))
 }
 
 /// The signal's number on Linux and macOS.

@@ -83,7 +83,7 @@ impl Validator {
     /// # Errors
     /// The document has none. The previous keys stay in use.
     pub fn set_keys(&self, jwks: &[u8]) -> Result<(), String> {
-        let document: Value = serde_json::from_str(&ottla_base::properties::decode_text(jwks))
+        let document: Value = serde_json::from_str(&ottla_base::text::decode_text(jwks)?)
             .map_err(|e| format!("it is not JSON: {e}"))?;
         let (mut keys, mut dropped) = (Vec::new(), Vec::new());
         let entries = document["keys"].as_array().into_iter().flatten();

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, path::Path};
 use ottla_core::{
     collect::CollectTree,
     config::{BrokerConfig, print_property},
-    env::net::{is_loopback, join_address},
+    env::net::{is_loopback, join_address, split_address, split_listener},
     secret::Secret,
 };
 use ottla_security::Protocol;
@@ -31,13 +31,9 @@ struct Listener {
 
 impl Listener {
     fn parse(text: &str) -> Option<Listener> {
-        let (name, address) = text.split_once("://")?;
-        let (host, port) = address.rsplit_once(':')?;
-        Some(Listener {
-            name: name.to_uppercase(),
-            host: host.trim_matches(['[', ']']).into(),
-            port: port.parse().ok()?,
-        })
+        let (name, address) = split_listener(text)?;
+        let (host, port) = split_address(address)?;
+        Some(Listener { name: name.to_uppercase(), host: host.into(), port })
     }
 
     /// The node's own entry in the list of voters.
