@@ -513,6 +513,7 @@ impl GroupSettings {
                 retention_ms: number("offsets.retention.minutes") * 60_000,
                 check_interval_ms: number("offsets.retention.check.interval.ms") as u64,
                 consumer,
+                share_session_ms: number("group.share.session.timeout.ms") as i32,
             },
             serves_consumers: serves("consumer"),
             serves_streams: serves("streams"),
