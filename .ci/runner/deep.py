@@ -10,8 +10,8 @@ RELEASE = ("build-release",)
 # Some suites also start the simulator, the examples or test programs.
 BOTH = ("build-release", "build")
 SEEDED = '--seed "$SEED"'
-# The commits whose clusters must upgrade to this one: the first format, release 0.2.0, and the last one before 0.3.0-dev.
-EARLIER = ("d5b09e2", "e9691c2c", "74cf791d", "b52775ce")
+# The commits whose clusters must upgrade to this one: release 0.2.0 by a restart of all nodes, and 0.3.0 node by node.
+EARLIER = ("e9691c2c", "b52775ce")
 # The upgrades run side by side, so each has its own part of the suite's ports.
 UPGRADE_PORTS = {commit: BLOCKS["upgrade"] + 10 * index for index, commit in enumerate(EARLIER)}
 
@@ -51,7 +51,7 @@ SUITES = [
     *[
         Step(
             f"upgrade-{commit}",
-            "A rolling upgrade under load from that commit, a rollback and finalization",
+            "An upgrade from that commit, a rollback and finalization",
             f"OTTLA=target/release/ottla PORT={UPGRADE_PORTS[commit]} .ci/launch upgrade {commit}",
             needs=(*RELEASE, f"build-{commit}"),
         )

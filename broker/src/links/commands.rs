@@ -125,7 +125,7 @@ pub(crate) async fn decide<E: Env>(
             }
         }
         if let LinkChange::Create(given, _) | LinkChange::Alter(given) = &mut change {
-            credentials::seal(image, &config, link, given, || env.random_u64())?;
+            credentials::seal(&config, link, given, || env.random_u64())?;
         }
         change_link(image, link, &change, defaults, || Uuid::from_random(|| env.random_u64()), env.wall())
     });

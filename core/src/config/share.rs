@@ -10,11 +10,6 @@ pub(crate) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 /// The broker's setting with which that name must begin.
 pub(crate) const DEAD_LETTER_PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 
-/// Whether a group's setting is one of share groups.
-pub(crate) fn is_share_setting(name: &str) -> bool {
-    ["share.", "errors.deadletterqueue.", "ottla.share."].iter().any(|prefix| name.starts_with(prefix))
-}
-
 /// The brokers' bounds for share groups that can change at run time, unlike in Kafka.
 pub(super) const DYNAMIC_BOUNDS: [&str; 7] = [
     "group.share.min.delivery.count.limit",

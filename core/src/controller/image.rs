@@ -25,22 +25,21 @@ pub(super) const MIN_IN_SYNC: &str = "min.insync.replicas";
 /// The setting by which a replica that lacks records may lead, for topics without their own.
 pub(super) const UNCLEAN: &str = "unclean.leader.election.enable";
 
-/// The features of release 0.2.0. The length is part of the type, so later ones are only in [`supported_features`].
-pub const FEATURES: [(&str, i16, i16); 7] = [
-    ("eligible.leader.replicas.version", 1, 1),
-    ("group.version", 0, 1),
-    ("kraft.version", 1, 1),
-    // Of Kafka 4.3.
-    ("metadata.version", 30, 30),
-    (records::Feature::VERSION, 1, records::Feature::VERSION_MAX),
-    ("streams.version", 0, 1),
-    ("transaction.version", 0, 2),
-];
-
 /// The features of this release with their lowest and highest levels. Clusters that never said otherwise have the highest,
 /// except of `ottla.version` and of what it gates. Where both are the same, Ottla does only as Kafka does at that level.
 pub fn supported_features() -> impl Iterator<Item = (&'static str, i16, i16)> {
-    FEATURES.into_iter().chain([(records::Feature::SHARE, 0, 1)])
+    [
+        ("eligible.leader.replicas.version", 1, 1),
+        ("group.version", 0, 1),
+        ("kraft.version", 1, 1),
+        // Of Kafka 4.3.
+        ("metadata.version", 30, 30),
+        (records::Feature::VERSION, 1, records::Feature::VERSION_MAX),
+        ("streams.version", 0, 1),
+        ("transaction.version", 0, 2),
+        (records::Feature::SHARE, 0, 1),
+    ]
+    .into_iter()
 }
 
 /// A broker.
@@ -181,11 +180,6 @@ impl Image {
     /// The links to other clusters.
     pub fn links(&self) -> &Links {
         &self.links
-    }
-
-    /// A broker that runs an earlier release, if one is registered.
-    pub fn older_broker(&self) -> Option<&BrokerImage> {
-        self.brokers().find(|broker| broker.newest_kind < records::NEWEST_KIND)
     }
 
     /// Whether the cluster has format version 2 or later. Builds before `ottla.version` used version 2 without its record.

@@ -17,7 +17,6 @@ use super::{
     records::{Nodes, PartitionChange, Record},
     refuse,
     topics::add_partitions,
-    version::finalized,
 };
 use crate::{
     config::BrokerConfig,
@@ -164,7 +163,7 @@ pub fn change_link(
             }
         }
     }
-    finalized(image, "Links", decision.records)
+    Ok(decision.records)
 }
 
 fn check_new(image: &Image, link: &str) -> Result<(), Refusal> {

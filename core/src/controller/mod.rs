@@ -50,7 +50,7 @@ pub use access_changes::{alter_credential, alter_quotas, create_acl};
 pub use client_metrics::CLIENT_METRICS;
 pub use configs::{ConfigChange, Subject, alter_configs, check_inherited_policy, replace_configs};
 pub use features::{FeatureChange, update_features};
-pub use image::{BrokerImage, FEATURES, Image, PartitionImage, TopicImage, supported_features};
+pub use image::{BrokerImage, Image, PartitionImage, TopicImage, supported_features};
 pub use sessions::Sessions;
 pub use tiering::{check_tiering, raise_leader_epoch};
 pub use topics::{

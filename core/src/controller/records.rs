@@ -340,26 +340,12 @@ impl Feature {
     pub const VERSION: &str = "ottla.version";
     /// The highest level of it that this release reads.
     pub const VERSION_MAX: i16 = 7;
-    /// The level that compaction, transactions and dynamic settings need. The first change that needs it raises the level.
+    /// The level of a cluster that has `Config` records or transactions, but no record of its level.
     pub const VERSION_TRANSACTIONS: i16 = 2;
-    /// The level at which brokers may acknowledge records from a journal. Only an operator raises a cluster to it.
-    pub const VERSION_JOURNAL: i16 = 3;
-    /// The level at which brokers may keep replicas in several log directories.
-    pub const VERSION_LOG_DIRS: i16 = 3;
-    /// The level at which the credentials of links may be encrypted.
-    pub const VERSION_LINK_SECRET: i16 = 3;
     /// The level at which coordinators may store share groups and their state.
     pub const VERSION_SHARE_GROUPS: i16 = 4;
-    /// The level at which topics may be tiered.
-    pub const VERSION_TIERING: i16 = 5;
-    /// The level at which journals have parity blocks, and brokers may buffer the records that are in them.
-    pub const VERSION_JOURNAL_PARITY: i16 = 6;
-    /// The level at which queues may hold back retention, pack their ranges, and start in a partition that had no leader.
-    pub const VERSION_SAFE_QUEUES: i16 = 6;
     /// The level at which the metadata has the states of log directories, demotions and losses.
     pub(super) const VERSION_HEALTH: i16 = 6;
-    /// The level at which every node applies an ACL whose host is an address range.
-    pub(super) const VERSION_ACL_RANGES: i16 = 6;
     /// The level at which `min.insync.replicas` may be left unset in the metadata, and the bucket is rewritten after erasures.
     pub const VERSION_SAFE_DEFAULTS: i16 = 7;
     /// Kafka's feature for share groups. It is at level 0 below [`VERSION_SHARE_GROUPS`](Self::VERSION_SHARE_GROUPS).

@@ -118,7 +118,6 @@ fn create_topic(
             );
         };
         config::check_topic(key, value).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
-        super::version::check_topic_setting(image, key, value)?;
         check_share_state(&new.name, key, value)?;
     }
     let given = configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));

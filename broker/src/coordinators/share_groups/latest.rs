@@ -2,10 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_core::{
-    controller::{Image, records::Feature},
-    types::Timestamp,
-};
+use ottla_core::{controller::Image, types::Timestamp};
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
@@ -73,9 +70,6 @@ impl Latest {
     /// Defers the partitions whose end offsets are unknown. Each will start at the end offset that it had at
     /// `time`, in its leader epoch from `image`.
     pub(super) fn postpone_unknown(&mut self, work: &Work, image: &Image, time: Timestamp) {
-        if image.feature(Feature::VERSION) < Feature::VERSION_SAFE_QUEUES {
-            return;
-        }
         // If a partition has several entries, the first takes effect.
         for (id, due) in work
             .initialize

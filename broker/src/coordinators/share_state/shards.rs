@@ -12,7 +12,6 @@ use std::{
 use futures_util::future::join_all;
 use ottla_core::{
     collect::CollectTree,
-    controller::records::Feature,
     env::Env,
     errors::ErrorCode,
     share::{
@@ -97,11 +96,6 @@ impl<E: Env> StateShards<E> {
 
     /// Handles calls for which this broker is the coordinator, all at once. Returns their outcomes in order.
     pub(crate) async fn ask(&self, calls: Calls) -> Vec<Outcome> {
-        if self.common.channel.quorum.image().feature(Feature::VERSION) < Feature::VERSION_SHARE_GROUPS {
-            let message =
-                "Share groups need format version 4: upgrade all nodes, then run `ottla cluster finalize`.";
-            return vec![Err(Refusal { code: ErrorCode::UnsupportedVersion, message }); calls.len()];
-        }
         // Any call but a write may succeed without an append, whose commit would prove that this is still the coordinator.
         let (mut drivers, mut unproven) = (Vec::with_capacity(calls.len()), BTreeMap::new());
         for (key, call) in &calls {
@@ -155,13 +149,14 @@ impl<E: Env> StateShards<E> {
             let message = "This server does not host this topic-partition.";
             return Err(Refusal { code: ErrorCode::UnknownTopicOrPartition, message });
         }
-        let may_pack = image.feature(Feature::VERSION) >= Feature::VERSION_SAFE_QUEUES;
         let asked = driver.ask_with(|shard| match call {
             Call::Initialize { state_epoch, start, leader_epoch } => {
                 Request::Initialize { key, state_epoch, start, leader_epoch }
             }
             Call::Read(epoch) => Request::Read(key, epoch),
-            Call::Write(write, history, totals) => Request::Write { key, write, history, totals, may_pack },
+            Call::Write(write, history, totals) => {
+                Request::Write { key, write, history, totals, may_pack: true }
+            }
             // The key was initialized again, so this deletion is late.
             Call::Delete { below: Some(below) } if below <= shard.summary(&key).state_epoch => {
                 Request::Summarize(key)

@@ -19,7 +19,7 @@ use ottla_core::{
     },
     limits::MEMBER_ID_NAME_MAX_BYTES,
     share::{config::STATE_TOPIC, state::ShareKey},
-    types::{NodeId, PartitionId, Uuid},
+    types::{PartitionId, Uuid},
 };
 use ottla_net::{
     header::RequestHeader,
@@ -86,7 +86,6 @@ fn kept_bytes(value: &Bytes) -> Bytes {
 /// The parts of a broker that the handlers of groups use.
 pub(super) struct GroupApis<'a, E: Env> {
     env: &'a E,
-    node: NodeId,
     clock: &'a ComparedClock,
     settings: &'a Published<Settings>,
     quorum: &'a Quorum<E>,
@@ -103,7 +102,6 @@ impl<'a, E: Env> GroupApis<'a, E> {
         let Broker { env, clock, settings, quorum, channel, replicas, groups, transactions, .. } = broker;
         let Broker { share_groups, share_states, .. } = broker;
         GroupApis {
-            node: broker.node,
             env,
             clock,
             settings,
@@ -167,10 +165,7 @@ impl<E: Env> GroupApis<'_, E> {
             error_message: message(why),
             ..Default::default()
         };
-        // Creating the topic would finalize an upgrade, and tools that only read ask too. InitProducerId does both.
-        let has_no_transactions = key_type == TRANSACTION && !self.quorum.image().is_finalized();
         let (topic, made) = match key_type {
-            TRANSACTION if has_no_transactions => (TRANSACTIONS_TOPIC, Ok(())),
             GROUP => (OFFSETS_TOPIC, self.groups.ensure_topic().await),
             TRANSACTION => (TRANSACTIONS_TOPIC, self.transactions.ensure_topic().await),
             SHARE if 6 <= version => {
@@ -193,7 +188,6 @@ impl<E: Env> GroupApis<'_, E> {
         let image = self.quorum.image();
         let partitions = image.topic(topic).map_or(&[][..], |topic| &topic.partitions);
         let leader = match partitions.len() {
-            0 if has_no_transactions => Some(self.node),
             0 => None,
             count => {
                 // A share partition's key has several spellings, such as with leading zeros.
