@@ -21,6 +21,5 @@ pub mod throttle;
 pub mod transaction;
 
 pub use ottla_base::planted;
-#[doc(hidden)]
 pub use ottla_base::relay;
 pub use ottla_base::{collect, env, errors, jaas, limits, record, secret, types};

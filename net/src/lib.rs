@@ -8,7 +8,6 @@ pub mod frame;
 pub mod header;
 pub mod http;
 pub mod messages;
-#[doc(hidden)]
 pub mod platform;
 pub mod receive;
 pub mod wire;

@@ -13,7 +13,6 @@ mod file;
 mod history;
 mod judge;
 #[cfg(feature = "real")]
-#[doc(hidden)]
 pub mod real;
 mod report;
 mod run;

@@ -7,7 +7,6 @@ use ottla_security::sasl::Mechanism;
 
 /// As which principal the console talks to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Access {
     /// Every visitor acts with the credentials in [`ConsoleConfig::properties`], or anonymously if it has none.
     Shared,
@@ -17,7 +16,6 @@ pub enum Access {
 
 /// Where a schema registry or a Connect worker is.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub enum ServiceUrl {
     /// There is none.
     #[default]
@@ -30,7 +28,6 @@ pub enum ServiceUrl {
 
 /// The configuration of a [`Console`](crate::Console).
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct ConsoleConfig {
     /// The cluster's addresses.
     pub client: ClientConfig,

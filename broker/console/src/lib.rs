@@ -23,7 +23,6 @@ mod pages;
 mod params;
 mod patience;
 #[cfg(feature = "real")]
-#[doc(hidden)]
 pub mod real;
 mod records;
 mod router;

@@ -22,7 +22,6 @@ mod loops;
 mod membership;
 mod mirror;
 #[cfg(feature = "real")]
-#[doc(hidden)]
 pub mod real;
 mod records;
 mod report;

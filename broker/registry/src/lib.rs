@@ -18,7 +18,6 @@ mod metrics;
 mod model;
 mod operations;
 #[cfg(feature = "real")]
-#[doc(hidden)]
 pub mod real;
 mod registry;
 mod responses;

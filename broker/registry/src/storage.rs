@@ -29,7 +29,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Configuration of a [`Registry`](crate::Registry). All instances on one topic must have the same.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct RegistryConfig {
     /// Default: `_schemas`.
     pub topic: String,

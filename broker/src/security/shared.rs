@@ -18,7 +18,6 @@ use crate::common::{
 };
 
 /// How a service beside a broker authenticates its users and reaches the cluster. It is known before the node starts.
-#[non_exhaustive]
 pub struct SharedSecurity {
     /// The listener whose certificate and users the service shares.
     pub listener: String,

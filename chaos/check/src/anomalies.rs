@@ -14,7 +14,6 @@ use crate::history::Outcome;
 
 /// An acknowledged record that is not where it was acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Missing {
     /// Its index among the sent records.
     pub record: usize,

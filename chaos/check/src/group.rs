@@ -29,7 +29,6 @@ pub type Generations = BTreeMap<i64, i32>;
 
 /// Stands in [`Generations`] for a tombstone of the group before its first committed offset. Coordinators remove an empty
 /// group without offsets, and the next member starts the generations again.
-#[doc(hidden)]
 pub const REMOVED: i32 = -1;
 
 /// Counts from the members' history, for the sweep's totals.

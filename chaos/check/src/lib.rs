@@ -6,7 +6,6 @@ pub mod group;
 pub mod history;
 pub mod log;
 pub mod offsets;
-#[doc(hidden)]
 pub mod queue;
 pub mod readers;
 pub mod records;

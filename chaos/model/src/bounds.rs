@@ -4,7 +4,6 @@ use std::fmt;
 
 /// One number of a model.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Bound {
     /// The name, as `--set` takes it.
     pub name: &'static str,

@@ -6,7 +6,6 @@ use crate::bounds::Bounds;
 
 /// What a search has covered and found.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Report {
     /// The model's name.
     pub model: &'static str,
@@ -44,7 +43,6 @@ impl Report {
 
 /// Why a search ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum End {
     /// Every state within the bounds was visited, and all properties hold.
     Complete,
@@ -60,7 +58,6 @@ pub enum End {
 
 /// A schedule that violates a property. Its text can be [replayed](crate::replay).
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Counterexample {
     /// The model's name.
     pub model: &'static str,
@@ -87,7 +84,6 @@ pub(crate) fn property_of(violation: &str) -> &str {
 
 /// A step of a counterexample.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TracedStep {
     /// What the schedule chose.
     pub action: String,

@@ -7,7 +7,6 @@ use super::{Plan, section::Section};
 
 /// The erratic clients of a plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ErraticPlan {
     /// The members of one more group send their requests in any order, and with wrong ids and epochs.
     pub members: bool,

@@ -8,7 +8,6 @@ use super::{Plan, faults::pick, section::Section};
 
 /// An operation that is held, and what happens meanwhile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct HoldPlan {
     /// The kind of operation.
     pub operation: LongOperation,
@@ -24,7 +23,6 @@ pub struct HoldPlan {
 
 /// An operation that takes long in production.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum LongOperation {
     /// Compaction reads a log.
     Compaction,
@@ -50,7 +48,6 @@ pub enum LongOperation {
 
 /// What happens while an operation is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Meanwhile {
     /// Clients, retention and the plan's faults go on.
     Nothing,
@@ -68,7 +65,6 @@ pub enum Meanwhile {
 
 impl LongOperation {
     /// The name that the broker gives to `Env::race` half-way through it.
-    #[doc(hidden)]
     pub fn race_point(self) -> &'static str {
         match self {
             LongOperation::Compaction => "a compaction is under way",

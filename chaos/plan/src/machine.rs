@@ -10,7 +10,6 @@ const FILE_BYTES_MIN: u64 = 256 << 10;
 
 /// The machines of a plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct MachinePlan {
     /// Some reads miss the page cache, and take time.
     pub cold_reads: bool,

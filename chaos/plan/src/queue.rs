@@ -23,7 +23,6 @@ const APIS: [ApiKey; 8] = [
 /// A share group and its workers. Where a field ends in `one_in` or `ms`, 0 turns it off, except for `lock_ms`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct QueuePlan {
     /// The number of workers.
     pub workers: usize,
@@ -69,7 +68,6 @@ pub struct QueuePlan {
 
 /// The dead-letter topic of a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum DeadLetters {
     /// The group has none.
     Off,

@@ -11,7 +11,6 @@ const START_MS: u64 = 1_500;
 /// How a plan's topics are tiered. A field that ends in `one_in` is off at 0, and so is a time at which something happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct TieringPlan {
     /// `ottla.remote.upload.max.delay.ms`.
     pub upload_delay_ms: u64,
@@ -69,7 +68,6 @@ pub struct TieringPlan {
 
 /// How requests fail during an outage of the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum StoreOutage {
     /// Connections are refused.
     Refused,

@@ -32,7 +32,6 @@ pub use self::{
 
 /// A question about a cluster.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Rehearsal {
     /// They all strike at the same moment.
     pub faults: Vec<Fault>,

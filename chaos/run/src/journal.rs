@@ -21,7 +21,6 @@ pub struct Entry {
 
 /// What a node did, or what was done to it. Paths are relative to its log directory.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 #[allow(missing_docs)]
 pub enum Fact {
     /// It sent a segment, which begins a `request` or not. `takes` is `None` if the segment could not travel.

@@ -23,7 +23,6 @@ pub use faults::timeline::aimed;
 pub use ottla_chaos_check::{history, history::name as record_name, records as check};
 use ottla_chaos_plan as plan;
 pub use run::{LOOK, Verdict, run, verdict::is_invariant};
-#[doc(hidden)]
 pub use serve::{restore_directory, restore_from_bucket};
 pub use serve::{serve, start_broker, stop_broker};
 pub use workloads::{group, readers, target::TOPIC, transactions};

@@ -6,7 +6,6 @@ use ottla_base::acl::{Acl, EVERYONE, Hosts, Operation, PatternType, Permission, 
 
 /// Who asks, and how the node's configuration treats them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Requester {
     /// The principal, such as `User:alice`.
     pub principal: String,
@@ -38,12 +37,10 @@ impl Requester {
     }
 
     /// Subjects the requester to the denials of these addresses too.
-    #[doc(hidden)]
     pub fn relay_for(&mut self, addresses: impl IntoIterator<Item = IpAddr>) {
         self.relayed_for.extend(addresses);
     }
 
-    #[doc(hidden)]
     pub fn relayed_for(&self) -> &[IpAddr] {
         &self.relayed_for
     }
@@ -130,13 +127,11 @@ impl Acls {
     }
 
     /// Whether any ACL denies a group.
-    #[doc(hidden)]
     pub fn denies_groups(&self) -> bool {
         self.group_denials > 0
     }
 
     /// Whether any ACL denies only some addresses.
-    #[doc(hidden)]
     pub fn denies_addresses(&self) -> bool {
         self.address_denials > 0
     }

@@ -26,7 +26,6 @@ type Overrides = BTreeMap<String, String>;
 
 /// How a broker uses its object store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RemoteConfig {
     /// `ottla.remote.storage.*`.
     pub store: StoreConfig,
@@ -54,7 +53,6 @@ pub struct RemoteConfig {
 
 /// A topic's tiering settings. The default is a topic without tiering.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TopicTiering {
     /// `remote.storage.enable`.
     pub is_enabled: bool,
@@ -179,7 +177,6 @@ impl BrokerConfig {
 
     /// Whether a topic's records go to the object store, because it is tiered or all topics are backed up. A restore point has
     /// the state of the internal topics and of the registry's.
-    #[doc(hidden)]
     pub fn uploads_topic(&self, name: &str, overrides: &Overrides) -> bool {
         is_tiered(overrides)
             || self.boolean(ALL_TOPICS)

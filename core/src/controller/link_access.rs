@@ -28,7 +28,6 @@ const OF_APPLICATIONS: [Operation; 4] =
 
 /// What a link's source has. A kind that the link does not copy is `None`.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct SourceAccess {
     /// All its ACLs.
     pub acls: Option<Vec<Acl>>,
@@ -159,7 +158,6 @@ fn prefix_of(acl: &Acl) -> Option<&str> {
 
 /// Returns one of the cluster's own resources that has ACLs in the source, but none here even after the copy. With
 /// `allow.everyone.if.no.acl.found`, it is open to every client.
-#[doc(hidden)]
 pub fn unprotected(
     image: &Image,
     link: &str,

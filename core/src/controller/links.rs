@@ -55,7 +55,6 @@ pub struct Resync {
 
 /// Records that a resync has deleted because they were not the source's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Divergence {
     /// Their first offset.
     pub offset: Offset,
@@ -68,7 +67,6 @@ pub struct Divergence {
 /// A partition may have missed deletions, so its keys have to be compared with the source's. The value says what is done if
 /// it has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Unverified {
     /// It is copied again, since all its records came from the source.
     CopyAgain,

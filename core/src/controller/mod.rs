@@ -6,22 +6,17 @@
 
 pub mod access;
 mod access_changes;
-#[doc(hidden)]
 pub mod balancer;
 pub mod brokers;
 mod client_metrics;
 mod clocks;
 mod configs;
-#[doc(hidden)]
 pub mod demotion;
 mod diagnosis;
 pub mod elections;
 mod features;
-#[doc(hidden)]
 pub mod health;
-#[doc(hidden)]
 pub mod health_changes;
-#[doc(hidden)]
 pub mod health_view;
 pub mod image;
 pub mod link_access;
@@ -29,17 +24,14 @@ pub mod link_changes;
 pub mod links;
 pub mod partitions;
 pub mod placement;
-#[doc(hidden)]
 pub mod planner;
 pub mod reassign;
 pub mod records;
 pub mod restore;
 pub mod retention_defaults;
-#[doc(hidden)]
 pub mod routing;
 pub mod sessions;
 pub mod snapshot;
-#[doc(hidden)]
 pub mod store;
 mod store_state;
 mod tiering;

@@ -298,7 +298,6 @@ pub fn doubt(
 
 /// How long a broker cannot use a log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Outage {
     /// The disk hangs or is full. A partition that no other in-sync replica can lead is left as it is.
     Temporary,
@@ -432,7 +431,6 @@ pub fn follow_room(image: &Image, node: NodeId) -> Vec<Record> {
 }
 
 /// Re-evaluates the partitions that have an impaired in-sync replica or no leader.
-#[doc(hidden)]
 pub fn reroute(image: &Image, unclean_default: bool) -> Vec<Record> {
     let mut records = Vec::new();
     for topic in image.topics() {

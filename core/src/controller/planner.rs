@@ -19,7 +19,6 @@ const PASSES_MAX: usize = 100;
 
 /// A partition's replicas before and after the plan.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Partition {
     /// The topic name and partition index.
     pub place: (String, i32),
@@ -45,7 +44,6 @@ impl Partition {
 
 /// A replica assignment under construction.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Plan {
     /// The registered brokers, with their racks.
     pub racks: BTreeMap<i32, Option<String>>,

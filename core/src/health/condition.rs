@@ -7,7 +7,6 @@ pub const METADATA_OUTDATED: &str = "metadata-outdated";
 
 /// How much a condition matters. The gravest is the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, prost::Enumeration)]
-#[non_exhaustive]
 pub enum Severity {
     /// The cluster is not healthy while the condition lasts. An unknown severity is read as this one.
     Failure = 1,

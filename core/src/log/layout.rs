@@ -6,7 +6,6 @@ use crate::{env::Disk, types::Offset};
 /// The part of a file in a log's directory that must be copied. Valid until the log is truncated or
 /// compacted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Needed {
     /// The first `bytes` of a segment, which never change. They end at the offset `end`.
     Prefix {
@@ -25,7 +24,6 @@ pub enum Needed {
 
 /// The segments and offsets of a log.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Layout {
     /// See [`Log::generation`].
     pub generation: u64,

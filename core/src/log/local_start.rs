@@ -35,7 +35,6 @@ pub const LOCAL_START_FILE: &str = "local-start";
 
 /// The contents of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LocalStart {
     /// The log start offset when the file was written. The directory's checkpoint may have a later one.
     pub log_start: Offset,
@@ -121,7 +120,6 @@ impl<D: Disk> Log<D> {
 
     /// The first offset in the segments. It is below the log start offset while deleted records are still on
     /// disk.
-    #[doc(hidden)]
     pub fn disk_start(&self) -> Offset {
         self.first_base().max(self.stored_local_start.unwrap_or_default())
     }
@@ -130,7 +128,6 @@ impl<D: Disk> Log<D> {
     ///
     /// # Panics
     /// The offset is above the durable end.
-    #[doc(hidden)]
     pub fn lower_log_start(&mut self, start: &LocalStart) {
         self.advance_local_start(start);
         self.log_start = start.log_start;

@@ -15,7 +15,6 @@
 //! The log never waits for a write or sync. The disk returns a ticket for each, which the driver awaits.
 
 pub mod aborted;
-#[doc(hidden)]
 pub mod buffer;
 pub mod checkpoint;
 pub mod cold;
@@ -380,7 +379,6 @@ impl<D: Disk> Log<D> {
     }
 
     /// Returns the active segment's path, its file if that is open, and the file's size, for a check without the log.
-    #[doc(hidden)]
     pub fn active_file(&self) -> (&str, Option<D::File>, u64) {
         let active = self.segments.last().expect("a log has an active segment");
         (active.log_path(), active.open_file(), active.file_bytes())

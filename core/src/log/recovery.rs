@@ -307,7 +307,6 @@ impl<D: Disk> Log<D> {
     }
 
     /// Notes that the files which recovery has just found were durable. Unless it has changed them, they need no sync.
-    #[doc(hidden)]
     pub fn found_durable(&mut self) {
         if std::mem::take(&mut self.is_as_found) {
             self.dirty.found_durable();

@@ -46,7 +46,6 @@ impl<D: Disk> Slice<D> {
 
     /// Splits the range into the part that is in its file, and the part that is buffered and so has no
     /// [region](Slice::region).
-    #[doc(hidden)]
     pub fn split_buffered(&self) -> (Slice<D>, Slice<D>) {
         let end = self.at + self.len;
         let split = self.file.buffered_from().map_or(end, |from| from.clamp(self.at, end));

@@ -157,7 +157,6 @@ impl<D: Disk> Log<D> {
 
     /// Whether a segment below the log start must stay until the next checkpoint, because recovery would need
     /// its batches to rebuild the producer state.
-    #[doc(hidden)]
     pub fn needs_snapshot(&self) -> bool {
         self.lacks_snapshot && !self.producers.is_empty() && self.has_segments_below_start()
     }

@@ -26,7 +26,6 @@ use crate::{
 const REUSED_BUFFERS: usize = 32;
 
 /// The batches from one offset to the end of their closed segment.
-#[non_exhaustive]
 pub struct UploadRange<D: Disk> {
     /// The base offset of the first batch.
     pub start: Offset,

@@ -14,7 +14,6 @@ use crate::{
 
 /// The bytes at this position of a segment are no intact batch, or not the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct BadBatch {
     /// The position among the bytes that were pushed.
     pub position: u64,

@@ -12,7 +12,6 @@ use crate::types::{LeaderEpoch, Offset, Timestamp};
 
 /// One uploaded segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Entry {
     /// The first offset. It may lie inside the first batch.
     pub start: Offset,
@@ -41,7 +40,6 @@ pub struct Entry {
 
 /// What a manifest knows of a page without loading it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PageRef {
     /// The name of the `.page`.
     pub id: ObjectId,

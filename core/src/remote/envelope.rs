@@ -21,7 +21,6 @@ const SUMMED_FROM: usize = 8;
 
 /// What an envelope holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Kind {
     /// The cluster that may write to the prefix.
     Owner = 1,
@@ -39,7 +38,6 @@ pub enum Kind {
 
 /// Why an object cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Damage {
     /// The bytes do not match their checksum.
     Checksum,

@@ -35,7 +35,6 @@ impl Referenced {
     }
 
     /// Adds what all of the manifest's copies need, so that the other objects of their fences become garbage.
-    #[doc(hidden)]
     pub fn include_copies(&mut self, copies: Vec<Referenced>) {
         self.objects.extend(copies.into_iter().flat_map(|copy| copy.objects));
         self.held_up_to = None;

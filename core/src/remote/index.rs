@@ -16,7 +16,6 @@ use crate::{
 
 /// Whole batches of a `.log` that are read and verified together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Block {
     /// The first batch's base offset.
     pub start: Offset,
@@ -44,7 +43,6 @@ impl Block {
 
 /// The content of an `.index`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SegmentIndex {
     /// The blocks, without holes from position 0. There is at least one.
     pub blocks: Vec<Block>,

@@ -47,7 +47,6 @@ impl fmt::Display for ObjectId {
 
 /// What an object in a partition's data folder holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum DataKind {
     /// A segment's batches.
     Log,
@@ -121,13 +120,11 @@ pub fn parse_version(folder: &str, key: &str) -> Option<u64> {
 }
 
 /// The key of the empty object that gives a store its id.
-#[doc(hidden)]
 pub fn store_id(id: Uuid) -> String {
     format!("{OWNER}store-{id}")
 }
 
 /// Reads a key that [`store_id`] gives.
-#[doc(hidden)]
 pub fn parse_store_id(key: &str) -> Option<Uuid> {
     key.strip_prefix(OWNER)?.strip_prefix("store-")?.parse().ok()
 }

@@ -23,7 +23,6 @@ pub struct ReplicaLog<'a> {
 
 /// What a new leader changes in a manifest, so that it continues with the leader's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Reconciliation {
     /// The manifest is truncated here. An entry that straddles this offset is clipped if the log start is lower, and
     /// dropped otherwise.

@@ -95,9 +95,7 @@ struct Gap {
 }
 
 /// What a manifest's writer tells later leaders and restores.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-#[non_exhaustive]
 pub struct Annotations {
     /// Compaction may have removed records in favour of others below this offset, so a shorter prefix can lack keys.
     #[prost(int64, tag = "1")]
@@ -156,7 +154,6 @@ pub struct Manifest {
     /// The name of the newest such copy, even after it has been purged.
     last_copy: Option<ObjectId>,
     last_gap: Option<Gap>,
-    #[doc(hidden)]
     pub annotations: Annotations,
 }
 
@@ -429,7 +426,6 @@ impl Manifest {
     }
 
     /// The manifest with `segments`, which hold the same records, in place of the entry `old`.
-    #[doc(hidden)]
     pub fn with_replaced(&self, old: &Entry, segments: &[Segment], pages: &Pages) -> Lookup<Manifest> {
         let mut next = self.clone();
         while let Some(page) = next.pages.pop_if(|page| old.start < page.end) {
@@ -449,7 +445,6 @@ impl Manifest {
     }
 
     /// The pages that hold the old entries.
-    #[doc(hidden)]
     pub fn pages(&self) -> &[PageRef] {
         &self.pages
     }

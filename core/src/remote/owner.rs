@@ -7,7 +7,6 @@ use crate::types::{ClusterId, Uuid};
 
 /// The cluster that may write to a prefix.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Owner {
     /// The cluster's id.
     pub cluster: ClusterId,

@@ -61,7 +61,6 @@ impl Manifest {
     }
 
     /// Whether `retention.ms` has expired every uploaded record. This needs no page, so it works during an outage.
-    #[doc(hidden)]
     pub fn has_all_expired(&self, config: &LogConfig, time: RetentionTime) -> bool {
         let (Some(limit), Some(next)) = (config.retention_ms.filter(|_| config.delete), self.recent.first())
         else {

@@ -17,7 +17,6 @@ pub const STATE_TOPIC: &str = "__share_group_state";
 
 /// A broker's settings for all share groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ShareBrokerConfig {
     /// The maximum number of members of a group.
     pub members_max: usize,
@@ -105,7 +104,6 @@ pub const ASSIGNS_ALL: &str = "ottla.share.assign.all.partitions";
 pub const DEAD_LETTER_AUTHOR: &str = "ottla.share.dead.letter.author";
 
 /// The value of [`DEAD_LETTER_AUTHOR`]: `HOST[,GROUP]... PRINCIPAL`, with each group percent-encoded.
-#[doc(hidden)]
 pub fn dead_letter_author(requester: &Requester) -> String {
     let groups: String = requester
         .groups()
@@ -142,7 +140,6 @@ pub fn retained_topics(value: &str) -> impl Iterator<Item = &str> {
 
 /// Where a group starts in a partition for which it has no start offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum OffsetReset {
     /// At the end.
     Latest,
@@ -154,7 +151,6 @@ pub enum OffsetReset {
 
 /// How long a released record waits before its next delivery (KIP-1395).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum BackoffMode {
     /// It does not wait.
     Off,
@@ -166,7 +162,6 @@ pub enum BackoffMode {
 
 /// The settings in force for one share group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct ShareGroupConfig {
     /// A member without a heartbeat for this long is removed.
     pub session_timeout_ms: i32,

@@ -18,7 +18,6 @@ const TOKENS_MAX: usize = 256;
 
 /// Who holds a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TokenHolder {
     /// The user's name, if the cluster has confirmed one.
     pub user: Option<String>,

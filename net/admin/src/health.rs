@@ -68,7 +68,6 @@ pub(crate) async fn of_controller<E: Env>(client: &Client<E>) -> Result<Vec<Cond
 ///
 /// # Errors
 /// The client may not describe the cluster, or no broker responds.
-#[doc(hidden)]
 pub async fn is_balancing<E: Env>(client: &Client<E>) -> Result<bool, ClientError> {
     let response = client.call(ApiKey::DescribeHealth, &DescribeHealthRequest::default()).await;
     Ok(decode(response)?.is_some_and(|description| description.is_balancing))

@@ -7,15 +7,12 @@ pub mod configuration;
 pub mod fallback;
 pub mod health;
 pub mod log_dirs;
-#[doc(hidden)]
 pub mod mirror_status;
 pub mod nodes;
 pub mod queues;
 pub mod reassign;
-#[doc(hidden)]
 pub mod redrive;
 pub mod reset;
-#[doc(hidden)]
 pub mod safe_queue;
 pub mod scale;
 pub mod schemas;
@@ -23,7 +20,6 @@ pub mod shape;
 pub mod sizes;
 pub mod status;
 pub mod stopping;
-#[doc(hidden)]
 pub mod store;
 pub mod tiers;
 pub mod transactions;

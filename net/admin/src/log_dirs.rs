@@ -24,7 +24,6 @@ use crate::{health, nodes::Nodes};
 
 /// One log directory of a broker.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct LogDir {
     /// Its absolute path.
     pub path: String,

@@ -23,7 +23,6 @@ pub const LANES: i32 = 8;
 
 /// The state of a flow, or of some of its lanes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FlowStatus {
     /// The flow's name, as in `A->B`.
     pub flow: String,
@@ -47,7 +46,6 @@ pub struct FlowStatus {
 }
 
 impl FlowStatus {
-    #[doc(hidden)]
     pub fn add(&mut self, part: FlowStatus) {
         self.partitions += part.partitions;
         self.lag_records = self.lag_records.saturating_add(part.lag_records);

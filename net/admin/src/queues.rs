@@ -30,14 +30,12 @@ const LOADED_WITHIN: Duration = Duration::from_secs(2);
 const GROUPS_AT_ONCE: usize = 50;
 
 /// A share group in all of its partitions.
-#[non_exhaustive]
 pub struct Queue {
     /// The partitions, in order.
     pub partitions: Vec<QueuePartition>,
 }
 
 /// A share group in one partition.
-#[non_exhaustive]
 pub struct QueuePartition {
     /// The partition.
     pub place: Place,
@@ -343,7 +341,6 @@ pub async fn delete_group<E: Env>(
 
 /// What a look at all share groups has found.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct QueueCheck {
     /// By group, the first sentence about dead letters that cannot be written, or a partition that has stalled at a limit.
     pub stuck: BTreeMap<String, String>,

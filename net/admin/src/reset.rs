@@ -10,7 +10,6 @@ use ottla_client::{
 };
 
 /// Where a group is to continue.
-#[non_exhaustive]
 pub enum Target {
     /// The log start offset.
     Earliest,
@@ -27,7 +26,6 @@ pub enum Target {
 }
 
 /// Where a partition is, and where it goes.
-#[non_exhaustive]
 pub struct Reset {
     /// The partition.
     pub place: Place,

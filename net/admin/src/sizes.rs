@@ -20,7 +20,6 @@ use crate::nodes::{Nodes, address};
 
 /// A broker's log directories.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Disk {
     /// The bytes of the replicas that were asked for.
     pub stored: u64,

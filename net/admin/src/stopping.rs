@@ -14,7 +14,6 @@ const CAUGHT_UP_WITHIN_MS: i64 = 3_000;
 
 /// The consequences of stopping a node now.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Impact {
     /// Whether the cluster has a broker or a voter with this id.
     pub is_known: bool,

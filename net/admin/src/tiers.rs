@@ -104,7 +104,6 @@ pub fn why_unknown(tiers: &Tiers) -> Option<String> {
 
 /// The sums over the partitions of a tiered topic. A figure is `None` unless it is known for all of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TopicTiers {
     /// The bytes on the leaders' disks.
     pub local_bytes: Option<u64>,

@@ -9,7 +9,6 @@ use ottla_base::secret::Secret;
 
 /// The other end of a connection.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Peer {
     /// Its address.
     pub host: String,

@@ -56,7 +56,6 @@ pub trait Service: Send + Sync + 'static {
 }
 
 /// The configuration of a server.
-#[non_exhaustive]
 pub struct Server {
     /// The host that the listener is bound to.
     pub host: String,

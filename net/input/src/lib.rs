@@ -21,7 +21,6 @@ use self::{lines::Lines, time::TimeFormat};
 
 /// The format of an input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Format {
     /// Text with one record per line.
     Lines,
@@ -41,7 +40,6 @@ pub enum Format {
 
 /// How an input is read.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Options {
     /// The format; otherwise it follows from the file's name, the other options and the first line.
     pub format: Option<Format>,

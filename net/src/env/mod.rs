@@ -36,7 +36,6 @@ use std::{
 pub use disk::{TokioDisk, TokioTicket};
 pub use file::{TokioFile, TokioRegion};
 pub use home::close_to_others;
-#[doc(hidden)]
 pub use network::mark_connections;
 pub use network::{TokioIncoming, TokioListener, TokioNetwork, TokioStream};
 use ottla_base::{

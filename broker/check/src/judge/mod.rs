@@ -19,7 +19,6 @@ use crate::{
 
 /// How much a report shows. Neither setting affects the verdict.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Criteria {
     /// The shortest period without service that is reported. Default: 1 s.
     pub outage_min: Duration,

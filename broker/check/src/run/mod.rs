@@ -38,7 +38,6 @@ const TICK: Duration = Duration::from_millis(100);
 
 /// The settings of a check.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Config {
     /// The start of the names of its topics, its group and its transactional id. Default: `ottla-check`.
     pub prefix: String,
@@ -103,7 +102,6 @@ impl Config {
 }
 
 /// The person who runs a check: what they are told, and how they end it.
-#[non_exhaustive]
 pub struct Operator {
     /// Cancel this to stop the producers. The check goes on to read the records back. It cancels this itself when the duration is over.
     pub stop: CancellationToken,

@@ -1,7 +1,5 @@
 //! What the commands of `ottla` share. This crate is a part of that program, and its items are no interface for others.
 
-#![doc(hidden)]
-
 pub mod complete;
 mod connect;
 pub mod locate;

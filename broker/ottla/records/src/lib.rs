@@ -1,8 +1,6 @@
 //! The commands of `ottla` that handle every record: `produce`, `consume` and `bench`. They have a crate of their own because
 //! a change to another command does not compile them again. Its items are no interface for other programs.
 
-#![doc(hidden)]
-
 mod bench;
 mod consume;
 mod produce;

@@ -49,7 +49,6 @@ pub(crate) enum NodeState {
 
 /// Why a cluster did not start.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct StartError {
     /// The cause, for the user.
     pub message: String,

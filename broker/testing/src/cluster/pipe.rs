@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 /// What a node is asked to do. It reads requests in order, from the moment at which it serves.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Request {
     /// Repeated in the response.
     pub id: u64,
@@ -16,7 +15,6 @@ pub struct Request {
 
 /// What cannot be done to a node from outside.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Command {
     /// Makes the disk count as full, or ends that.
     FillDisk {

@@ -24,7 +24,6 @@ const OFFSETS_TOPIC: &str = INTERNAL_TOPICS[0];
 /// The overall result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Answer {
     /// Nothing stops or is lost.
     Unaffected,

@@ -9,7 +9,6 @@ use crate::plan::{Plan, Topic};
 
 /// The cluster's checks for a topic of a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum TopicChecks {
     /// None: the topic is linked, has unclean elections, or changes its `cleanup.policy`.
     None,

@@ -10,7 +10,6 @@ use super::{Check, Kind, Setting};
 /// What a key configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
-#[non_exhaustive]
 pub enum Scope {
     Broker,
     Topic,
@@ -20,7 +19,6 @@ pub enum Scope {
 /// The section of the reference page in which a key is listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[allow(missing_docs)]
-#[non_exhaustive]
 pub enum Subject {
     Node,
     Network,
@@ -46,7 +44,6 @@ pub enum Subject {
 
 /// A configuration key.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Key {
     /// The name, type and allowed values, and Kafka's default.
     pub setting: Setting,

@@ -11,7 +11,6 @@ use crate::{
 
 /// A ShareGroupHeartbeat request.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Heartbeat {
     /// The member's id.
     pub member: String,
@@ -59,7 +58,6 @@ impl Heartbeat {
 
 /// What a driver has to do in the share coordinator for one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Work {
     /// The partitions to initialize.
     pub initialize: Vec<(PartitionId, Initialization)>,
@@ -80,7 +78,6 @@ impl Work {
 /// The part of a [`Work`] that is done. Each entry has the state epoch that the work had, and is ignored if a later change has
 /// replaced that.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Progress {
     /// The starts that replace [`Start::Latest`]. Only the first one of a partition counts.
     pub chosen: Vec<(PartitionId, i32, Start)>,

@@ -35,7 +35,6 @@ use crate::{
 
 /// What the metrics show of a share group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Overview {
     /// The group's name.
     pub name: String,

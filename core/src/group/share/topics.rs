@@ -18,7 +18,6 @@ pub const PARTITIONS_MAX: usize = 20_000;
 
 /// Where a share partition starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Start {
     /// At an offset that an operator has chosen.
     At(Offset),
@@ -36,7 +35,6 @@ pub enum Start {
 
 /// An initialization that is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Initialization {
     /// The new state epoch.
     pub state_epoch: i32,
@@ -46,7 +44,6 @@ pub struct Initialization {
 
 /// A deletion of a topic's state that is due.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Deletion {
     /// The topic's name.
     pub name: String,

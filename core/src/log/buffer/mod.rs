@@ -49,7 +49,6 @@ impl<D: Disk> Log<D> {
     /// journal, and the pool has enough free pages. Otherwise they stay staged for [`Log::submit`].
     ///
     /// Returns the tail if the background writer must be notified, because the tail was empty or is now due.
-    #[doc(hidden)]
     pub fn buffer_staged(&mut self, pool: &Arc<Pool>) -> Option<Buffered<D>> {
         let (bytes, active) = (self.staged.iter().map(Bytes::len).sum(), self.segments.last_mut()?);
         let is_small = (1..=APPEND_MAX_BYTES).contains(&bytes);
@@ -67,7 +66,6 @@ impl<D: Disk> Log<D> {
     }
 
     /// Whether a segment that begins below `end` has buffered bytes that are not yet in its file.
-    #[doc(hidden)]
     pub fn has_buffered_below(&self, end: Offset) -> bool {
         let mut unsynced =
             self.segments.iter().rev().take_while(|segment| self.durability.synced_end() < segment.end);

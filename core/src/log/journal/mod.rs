@@ -25,7 +25,6 @@ mod scan;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use self::marker::{MARKER_BYTES, marker_slot};
 pub use self::{
     entry::Entry,
@@ -40,10 +39,8 @@ pub const FILES: [&str; 2] = ["ottla-journal.0", "ottla-journal.1"];
 /// The marker file, which exists only while both [`FILES`] have a durable header. It proves that a missing or
 /// blank journal file was lost. Its name is chosen so that a backup that excludes the journal files, or
 /// hidden files, still includes it.
-#[doc(hidden)]
 pub const MARKER_FILE: &str = "journal-in-use";
 /// The file with the entries of logs that could not be opened at startup.
 pub const PENDING_FILE: &str = "ottla-journal.pending";
 /// The file that lists the partitions in [`PENDING_FILE`]. It exists only while the pending file does.
-#[doc(hidden)]
 pub const PENDING_LIST_FILE: &str = "journal-pending-list";

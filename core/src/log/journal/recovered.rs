@@ -64,7 +64,6 @@ impl Recovered {
     ///
     /// # Errors
     /// A file cannot be read.
-    #[doc(hidden)]
     pub fn scan<D: Disk>(disk: &D, is_copy: bool, cache_in_doubt: bool) -> io::Result<Recovered> {
         let marker = open(disk, MARKER_FILE)?.as_ref().map(Marker::read).transpose();
         let marker = marker.map_err(|e| unreadable(MARKER_FILE, &e))?;
@@ -130,7 +129,6 @@ impl Recovered {
     ///
     /// # Errors
     /// A file cannot be read.
-    #[doc(hidden)]
     pub fn load<D: Disk>(&mut self, disk: &D) -> io::Result<()> {
         let mut reader = EntryReader::new(disk);
         for entry in self.entries.values_mut().flatten().filter(|entry| entry.loaded().is_none()) {
@@ -141,39 +139,33 @@ impl Recovered {
 
     /// Describes corruption that could not be repaired. Any log in the directory may then be missing
     /// acknowledged records.
-    #[doc(hidden)]
     pub fn damage(&self) -> Option<&str> {
         self.damage.as_deref()
     }
 
     /// Like `damage`, but for a backup, where the cause may only be that the files were copied while they
     /// were being written.
-    #[doc(hidden)]
     pub fn gap_of_copy(&self) -> Option<&str> {
         self.gap_of_copy.as_deref()
     }
 
     /// Whether data is missing from anywhere but the end of the journal, so that it cannot simply be an
     /// earlier state of the journal.
-    #[doc(hidden)]
     pub fn has_hole(&self) -> bool {
         self.has_hole
     }
 
     /// Whether [`PENDING_FILE`] is missing although its list exists.
-    #[doc(hidden)]
     pub fn lacks_pending(&self) -> bool {
         self.lacks_pending
     }
 
     /// The partitions that have entries.
-    #[doc(hidden)]
     pub fn partitions(&self) -> impl Iterator<Item = PartitionId> {
         self.entries.keys().copied()
     }
 
     /// The number of corrupt or torn blocks that were restored from parity.
-    #[doc(hidden)]
     pub fn repaired(&self) -> usize {
         self.repaired
     }

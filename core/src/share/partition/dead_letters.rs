@@ -8,7 +8,6 @@ use crate::{share::state::DeliveryState, types::Offset};
 
 /// Consecutive records that each need a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DeadLetters {
     /// The first offset.
     pub first: Offset,
@@ -22,7 +21,6 @@ pub struct DeadLetters {
 
 /// Why an offset no longer waits for a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LetterEnd {
     /// The letter is stored.
     Written,

@@ -33,7 +33,6 @@ pub struct Fetch<'a> {
 
 /// What a [`Fetch`] must observe besides its limits.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct FetchRules {
     /// The response has records of another partition, so it cannot take a last delivery.
     pub follows_records: bool,

@@ -8,7 +8,6 @@ use crate::types::{Mono, Offset, Timestamp};
 
 /// Why a record gets a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Cause {
     /// A member has rejected it.
     Rejected,

@@ -7,7 +7,6 @@ use crate::types::{Offset, Timestamp};
 
 /// The state of a share partition at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Status {
     /// The first unfinished offset. Its record is the oldest unfinished one, if the log has it yet.
     pub start: Offset,
@@ -106,7 +105,6 @@ impl Status {
 
 /// What has happened to records since the counters were last taken.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Counters {
     /// Deliveries.
     pub acquired: u64,

@@ -17,7 +17,6 @@ pub struct EpochHistory(LeaderEpochs);
 
 /// How far a log has the same records as the writer's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CommonPrefix {
     /// The logs have no record in common from this offset on.
     pub end: Offset,

@@ -76,7 +76,6 @@ pub struct StateWrite {
 
 /// What the lag of a share partition is computed from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Summary {
     /// The state epoch; 0 if nothing is stored.
     pub state_epoch: i32,
@@ -92,7 +91,6 @@ pub struct Summary {
 
 /// A request to the share coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Request {
     /// Creates or resets the state (key 83), and fences older state epochs. Each reset needs a higher epoch: a request
     /// with the stored epoch is taken for a retry, and changes nothing. Answered with [`Reply::Done`].
@@ -134,7 +132,6 @@ pub enum Request {
 
 /// A reply of the share coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Reply {
     /// The change is stored.
     Done,

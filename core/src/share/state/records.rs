@@ -31,7 +31,6 @@ const PACKED: u64 = 10_005;
 
 /// A record of `__share_group_state`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Record {
     /// The whole state of a share partition. A missing value is a tombstone.
     Snapshot(ShareKey, Option<Snapshot>),
@@ -41,7 +40,6 @@ pub enum Record {
 
 /// The whole state of a share partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Snapshot {
     /// Rises with each snapshot of the key.
     pub snapshot_epoch: i32,
@@ -72,7 +70,6 @@ impl Snapshot {
 
 /// Changes to the state of a share partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Update {
     /// The epoch of the snapshot that it follows.
     pub snapshot_epoch: i32,

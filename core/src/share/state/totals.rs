@@ -3,7 +3,6 @@
 /// Counts of offsets since the state was created. They are stored with the changes that they count, and never fall.
 /// [`StoredState::skipped`](super::StoredState::skipped) has the offsets that were deleted from the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Totals {
     /// Accepted by a member.
     pub accepted: i64,

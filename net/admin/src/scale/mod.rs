@@ -27,7 +27,6 @@ const ROUND_EVERY: Duration = Duration::from_secs(1);
 
 /// The brokers that a cluster is to have, and how to get there.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Scaling {
     /// The ids of the brokers that are to hold all replicas.
     pub brokers: BTreeSet<i32>,
@@ -48,7 +47,6 @@ impl Scaling {
 
 /// What a run has changed.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Scaled {
     /// The partitions whose reassignment it has started.
     pub reassigned: BTreeSet<Place>,

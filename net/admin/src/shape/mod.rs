@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 /// A cluster at one moment.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Shape {
     /// Whether the brokers are Ottla's.
     pub is_ottla: Option<bool>,
@@ -38,7 +37,6 @@ pub struct Shape {
 /// A broker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Broker {
     /// Its node id.
     pub id: i32,
@@ -55,7 +53,6 @@ pub struct Broker {
 /// The voters of the metadata quorum.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Quorum {
     /// Their node ids. One that no broker has is a dedicated controller.
     pub voters: Vec<i32>,
@@ -69,7 +66,6 @@ pub struct Quorum {
 /// A topic, with the settings in force.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Topic {
     /// Its name.
     pub name: String,
@@ -86,7 +82,6 @@ pub struct Topic {
 /// A partition.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Partition {
     /// Its number.
     pub index: i32,

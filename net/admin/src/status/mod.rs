@@ -20,7 +20,6 @@ pub const NAMED_MAX: usize = 10;
 
 /// A broker of the cluster.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct BrokerStatus {
     /// Where clients reach it.
     pub address: String,
@@ -42,7 +41,6 @@ pub struct BrokerStatus {
 
 /// How a cluster stands.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Status {
     /// The cluster's id.
     pub cluster: String,

@@ -43,7 +43,6 @@ const FULL_BELOW_BYTES: i64 = 4 * 1024 * 1024;
 const CONTROLLER_MAX: Duration = Duration::from_secs(10);
 
 /// A status, with the responses that it rests on.
-#[non_exhaustive]
 pub struct Survey {
     /// The status.
     pub status: Status,

@@ -42,7 +42,6 @@ const PARTITIONS_AT_ONCE: usize = 16;
 
 /// What to restore, and where to.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Options {
     /// The original cluster's store.
     pub from: StoreConfig,

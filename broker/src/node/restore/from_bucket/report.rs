@@ -13,7 +13,6 @@ use super::{
 
 /// What a restore from a bucket restores, and what it does not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Report {
     /// The new cluster's id; `None` until it is restored.
     pub cluster: Option<String>,
@@ -47,7 +46,6 @@ pub struct Report {
 
 /// What is restored of a tiered topic. The counts include the markers of transactions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct TopicReport {
     /// The topic's name.
     pub name: String,

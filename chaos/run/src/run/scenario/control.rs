@@ -235,13 +235,11 @@ impl Control {
     }
 
     /// Counts exactly these brokers as slow. No progress is required of them.
-    #[doc(hidden)]
     pub async fn set_slow(&self, brokers: BTreeSet<usize>) {
         self.carry_out(Request::Slow(brokers)).await;
     }
 
     /// Whether writes or syncs of a broker's disks may have failed since then.
-    #[doc(hidden)]
     pub fn had_failed_writes(&self, broker: usize, since: Duration) -> bool {
         self.0.watch.lock().excuses.disks.had_failed_writes(broker, since)
     }

@@ -27,9 +27,7 @@ const HEAD_BYTES: usize = 16;
 const ENTRY_HEAD_BYTES: usize = 28;
 
 /// The layout of a journal file. The discriminant is the version in the file's header.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Format {
     /// The layout of format versions 3 to 5, without parity blocks.
     Plain = 1,
@@ -107,7 +105,6 @@ impl RecordBuilder {
     }
 
     /// Like `finish`, but for a file in the given `format`.
-    #[doc(hidden)]
     pub fn finish_in(&mut self, format: Format, salt: u64) -> Bytes {
         self.begin();
         let body_len = (self.0.len() - HEAD_BYTES) as u32;
