@@ -13,10 +13,12 @@ use crate::{Console, ConsoleConfig};
 pub struct RealConsole(Console<TokioEnv>);
 
 impl RealConsole {
+    /// Calls [`Console::new`] with the Tokio environment.
     pub fn new(env: &TokioEnv, config: ConsoleConfig) -> Result<RealConsole, String> {
         Console::new(env, config).map(RealConsole)
     }
 
+    /// Responds to an HTTP request from `peer`, as [`Console::handle`] does.
     pub fn handle(&self, request: Request, peer: Peer) -> BoxFuture<'_, Response> {
         Box::pin(self.0.handle(request, peer))
     }

@@ -18,18 +18,22 @@ use crate::{Config, FlowStatus, Mirror};
 pub struct RealMirror(Arc<Mirror<TokioEnv>>);
 
 impl RealMirror {
+    /// Prepares the flows into the clusters `targets`, without starting them. See [`Mirror::new`].
     pub fn new(env: &TokioEnv, config: Config, targets: &[String]) -> Result<RealMirror, String> {
         Ok(RealMirror(Arc::new(Mirror::new(env, config, targets)?)))
     }
 
+    /// Runs the flows until `stopping` is cancelled. See [`Mirror::run`].
     pub fn run<'a>(&'a self, stopping: &'a CancellationToken) -> LocalBoxFuture<'a, Result<(), String>> {
         Box::pin(self.0.run(stopping))
     }
 
+    /// The status of the lanes that this instance owns, for each flow.
     pub fn own_status(&self) -> Vec<FlowStatus> {
         self.0.own_status()
     }
 
+    /// The status of each flow, as all its instances have written it to the target.
     pub fn status(&self) -> LocalBoxFuture<'_, Vec<FlowStatus>> {
         Box::pin(self.0.status())
     }

@@ -23,12 +23,14 @@ const WATCH_EVERY: Duration = Duration::from_secs(10);
 /// The status of the lanes that this instance owns, or of one of them.
 pub(crate) fn own_status<E: Env>(flow: &Flow<E>, only: Option<i32>) -> FlowStatus {
     let (now, lanes) = (flow.env().now(), flow.lanes.lock().clone());
-    let mut status = FlowStatus::default();
-    status.flow = flow.config().name();
-    status.at_ms = flow.env().wall().0;
-    status.notes = flow.notes();
     let translated_at = flow.translated_at.lock().filter(|_| flow.leads.load(Ordering::Relaxed));
-    status.offsets_age_seconds = translated_at.map(|at| now.since(at).as_secs_f64());
+    let mut status = FlowStatus {
+        flow: flow.config().name(),
+        at_ms: flow.env().wall().0,
+        notes: flow.notes(),
+        offsets_age_seconds: translated_at.map(|at| now.since(at).as_secs_f64()),
+        ..FlowStatus::default()
+    };
     status.add(with_problems(flow.problems()));
     for (_, lane) in lanes.into_iter().filter(|(index, _)| only.is_none_or(|only| only == *index)) {
         let (silence, mut problems) = (now.since(lane.at), lane.problems);
@@ -40,19 +42,18 @@ pub(crate) fn own_status<E: Env>(flow: &Flow<E>, only: Option<i32>) -> FlowStatu
             ));
         }
         let lag_seconds = (if is_stalled { lane.lag + silence } else { lane.lag }).as_secs_f64();
-        let mut part = with_problems(problems);
-        part.partitions = lane.partitions;
-        part.lag_records = lane.lag_records;
-        part.lag_seconds = lag_seconds;
-        status.add(part);
+        status.add(FlowStatus {
+            partitions: lane.partitions,
+            lag_records: lane.lag_records,
+            lag_seconds,
+            ..with_problems(problems)
+        });
     }
     status
 }
 
 pub(crate) fn with_problems(problems: Vec<String>) -> FlowStatus {
-    let mut status = FlowStatus::default();
-    status.problems = problems;
-    status
+    FlowStatus { problems, ..FlowStatus::default() }
 }
 
 fn record(lane: i32, status: &FlowStatus, selection: Option<Selection>) -> (i32, Pair) {

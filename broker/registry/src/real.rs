@@ -18,14 +18,17 @@ use crate::{
 pub struct RealRegistry(Arc<Registry<TokioEnv>>);
 
 impl RealRegistry {
+    /// Without `users`, anyone may do everything. See [`Registry::new`].
     pub fn new(client: &Client, config: RegistryConfig, users: Option<Box<dyn Users>>) -> RealRegistry {
         RealRegistry(Registry::new(client, config, users))
     }
 
+    /// Reads the registry's topic. After a failure, the next request tries again.
     pub fn load(&self) -> LocalBoxFuture<'_, Result<(), ClientError>> {
         Box::pin(self.0.load())
     }
 
+    /// Adds requests to the metrics that were refused with `status` before they reached the registry.
     pub fn count_refusals(&self, status: StatusCode, requests: u64) {
         self.0.count_refusals(status, requests);
     }

@@ -258,8 +258,7 @@ impl<E: Env> Queue<E> {
             let mut reader = Reader::new(self, bounds, self.due_times(&config, now));
             let (member, mode, log_start) = (&self.key.group, AcquireMode::RecordLimit, positions.log_start);
             let fetch = Fetch { member, mode, records_max: 1, batch_size: 1, from, log_start };
-            let mut rules = FetchRules::default();
-            rules.only_looks = true;
+            let rules = FetchRules { only_looks: true, ..FetchRules::default() };
             active.machine.acquire(now, &fetch, rules, &mut |offset| {
                 let batch = reader.batch_at(offset)?;
                 Some(if reader.are_markers(batch.first, batch.last) {

@@ -41,6 +41,7 @@ impl Requester {
         self.relayed_for.extend(addresses);
     }
 
+    /// The further addresses whose denials apply to the requester.
     pub fn relayed_for(&self) -> &[IpAddr] {
         &self.relayed_for
     }

@@ -26,6 +26,7 @@ use crate::{
 /// How often brokers report their usage, and the balancer looks for work.
 pub const INTERVAL: Duration = Duration::from_secs(10);
 
+/// The setting that suspends the balancer during maintenance of the cluster or of one broker.
 pub const PAUSE_SETTING: &str = "ottla.balancer.pause";
 
 /// The id of the balancer's condition.
@@ -43,9 +44,13 @@ const MARGIN_PERCENT: u64 = 5;
 /// The settings `ottla.balancer.*`.
 #[derive(Clone, Copy, Debug)]
 pub struct BalancerSettings {
+    /// Whether [`PAUSE_SETTING`] is on. [`Self::pauses`] also checks each broker's own value.
     pub is_paused: bool,
+    /// How long a broker or disk must be unavailable before its replicas are reassigned.
     pub absent: Duration,
+    /// The disk usage above which replicas are moved off a log directory.
     pub disk_percent: u64,
+    /// The reassignment throttle, which also limits the size of a batch.
     pub bytes_per_s: u64,
     /// How long a reassigned replica's old files still occupy disk space.
     pub delete_delay: Duration,
@@ -113,9 +118,12 @@ fn worth_moving(dir: &DirUsage) -> impl Iterator<Item = &ReplicaSize> {
 /// A planned reassignment.
 #[derive(Debug)]
 pub struct Move {
+    /// The partition to reassign.
     pub id: PartitionId,
     before: Vec<i32>,
+    /// The brokers that hold the replicas once the reassignment is complete.
     pub after: Vec<i32>,
+    /// Why the reassignment is needed, in words for the operator.
     pub reason: String,
 }
 
@@ -151,6 +159,7 @@ fn blocked(cause: String, remedy: &str) -> Condition {
 }
 
 impl Balancer {
+    /// Starts without usage reports, and with no record of unavailable brokers or disks.
     pub fn new(now: Mono) -> Balancer {
         Balancer {
             usage: BTreeMap::new(),
@@ -160,6 +169,7 @@ impl Balancer {
         }
     }
 
+    /// Stores the usage of a broker's directories in place of its previous report.
     pub fn receive(&mut self, now: Mono, node: NodeId, usage: Vec<DirUsage>) {
         self.usage.insert(node.0, (now, usage));
     }

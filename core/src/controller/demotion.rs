@@ -55,8 +55,11 @@ const SEVERE_FACTOR: u32 = 10;
 /// The settings `ottla.demotion.*`.
 #[derive(Clone, Copy, Debug)]
 pub struct DemotionSettings {
+    /// Whether outliers are demoted. Otherwise they are only reported.
     pub is_enabled: bool,
+    /// The threshold at which a delay counts as a symptom.
     pub limit_ms: u32,
+    /// The base time without symptoms before a demotion ends. Each relapse doubles it.
     pub recovery: Duration,
 }
 
@@ -80,9 +83,11 @@ struct History {
 /// The result of a step.
 #[derive(Debug, Default)]
 pub struct Outcome {
+    /// The changes of verdicts, to append to the metadata log.
     pub records: Vec<Record>,
     /// A log message for each record, with its evidence.
     pub log: Vec<String>,
+    /// Whether a demotion has ended in this step.
     pub has_restored: bool,
     /// The controller has no contact with a demoted broker that other brokers can reach. Another controller
     /// could notify it.
@@ -97,6 +102,7 @@ pub struct Demotions {
 }
 
 impl Demotions {
+    /// Starts at `now`, without reports or a history of suspects.
     pub fn new(now: Mono) -> Demotions {
         Demotions { began_at: now, reports: BTreeMap::new(), histories: BTreeMap::new() }
     }

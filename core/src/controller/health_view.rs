@@ -11,10 +11,12 @@ use crate::{
     types::{NodeId, PartitionId},
 };
 
+/// Read-only queries on the broker states, verdicts and conditions in a metadata image.
 #[derive(Clone, Copy)]
 pub struct HealthView<'a>(&'a Image);
 
 impl<'a> HealthView<'a> {
+    /// Borrows `image` without copying anything.
     pub fn of(image: &'a Image) -> HealthView<'a> {
         HealthView(image)
     }
@@ -25,6 +27,7 @@ impl<'a> HealthView<'a> {
         self.0.feature(Feature::VERSION) >= Feature::VERSION_HEALTH
     }
 
+    /// The state that a broker has reported in its current epoch, if any.
     pub fn broker(self, node: NodeId) -> Option<&'a BrokerState> {
         let epoch = self.0.broker(node)?.epoch;
         self.0.health.brokers.get(&node).filter(|state| state.epoch == epoch.0)
@@ -47,6 +50,7 @@ impl<'a> HealthView<'a> {
         suspect.nodes().try_fold(-1, |latest, node| Some(self.0.broker(NodeId(node))?.epoch.0.max(latest)))
     }
 
+    /// The current verdicts. Those from before a suspect's restart are left out.
     pub fn verdicts(self) -> impl Iterator<Item = (&'a Suspect, &'a Verdict)> {
         self.0
             .health
@@ -55,6 +59,7 @@ impl<'a> HealthView<'a> {
             .filter(move |(suspect, verdict)| self.epoch_of(suspect) == Some(verdict.epoch))
     }
 
+    /// The current verdicts that demote their suspect, including those in recovery.
     pub fn demotions(self) -> impl Iterator<Item = (&'a Suspect, &'a Verdict)> {
         self.verdicts().filter(|(_, verdict)| verdict.is_demoted())
     }
@@ -75,6 +80,7 @@ impl<'a> HealthView<'a> {
             && !states.any(|state| state.is_offline() || state == DirState::Full)
     }
 
+    /// Describes a verdict for the operator, with the path of a suspect disk if it is known.
     pub fn condition_of(self, suspect: &Suspect, verdict: &Verdict) -> Condition {
         let directory = self.directory(NodeId(suspect.node), suspect.directory());
         verdict.condition(suspect, directory.map_or("", |dir| &dir.path))

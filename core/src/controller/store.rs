@@ -76,10 +76,13 @@ pub fn is_tracked(image: &Image) -> bool {
 /// A broker's request. Exactly one field is set.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Change {
+    /// Binds the cluster to an object store.
     #[prost(message, optional, tag = "1")]
     pub bind: Option<Bind>,
+    /// Raises a partition's leader epoch above that of its manifest.
     #[prost(message, optional, tag = "2")]
     pub raise_epoch: Option<RaiseEpoch>,
+    /// Creates a deleted topic again from the store.
     #[prost(message, optional, tag = "3")]
     pub undelete: Option<Undelete>,
 }
@@ -87,8 +90,10 @@ pub struct Change {
 /// Binds the cluster to a store, unless it is bound in this generation or a later one.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Bind {
+    /// The store's UUID, as 16 bytes.
     #[prost(bytes = "vec", tag = "1")]
     pub store: Vec<u8>,
+    /// Orders the bindings: only a higher generation replaces the cluster's own.
     #[prost(uint32, tag = "2")]
     pub generation: u32,
     /// The store has no topics and no backups yet.
@@ -99,12 +104,16 @@ pub struct Bind {
 /// Raises a leader epoch above the one that a manifest has `used`, provided that it is still `current`.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct RaiseEpoch {
+    /// The topic's UUID, as 16 bytes.
     #[prost(bytes = "vec", tag = "1")]
     pub topic_id: Vec<u8>,
+    /// The partition's number within the topic.
     #[prost(int32, tag = "2")]
     pub index: i32,
+    /// The leader epoch that the broker saw. The request is refused if it has changed.
     #[prost(int32, tag = "3")]
     pub current: i32,
+    /// The leader epoch in the manifest, which the new one must exceed.
     #[prost(int32, tag = "4")]
     pub used: i32,
 }
@@ -112,16 +121,22 @@ pub struct RaiseEpoch {
 /// Creates a deleted topic again under its id, so that its leaders find their manifests.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Undelete {
+    /// The UUID that the topic had before its deletion, as 16 bytes.
     #[prost(bytes = "vec", tag = "1")]
     pub topic_id: Vec<u8>,
+    /// The name to create the topic under, which may differ from its old one.
     #[prost(string, tag = "2")]
     pub name: String,
+    /// The number of partitions to create.
     #[prost(int32, tag = "3")]
     pub partitions: i32,
+    /// The replication factor.
     #[prost(int32, tag = "4")]
     pub replicas: i32,
+    /// The topic's own settings, by name.
     #[prost(btree_map = "string, string", tag = "5")]
     pub configs: BTreeMap<String, String>,
+    /// The initial leader epoch, and partition epoch, of every partition.
     #[prost(int32, tag = "6")]
     pub leader_epoch: i32,
 }

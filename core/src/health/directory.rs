@@ -6,13 +6,16 @@ use crate::types::NodeId;
 /// The id of a broker's primary directory. Its own id changes when it is restored from a backup.
 pub const PRIMARY: &str = "primary";
 
+/// The health of a log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
 pub enum DirState {
+    /// It is in use, with no known problem.
     Online = 0,
     /// Some of its logs have not been opened since the start.
     Opening = 1,
     /// Only the controller decides this, by comparing brokers.
     Slow = 2,
+    /// Its disk has run out of space, so it rejects writes.
     Full = 3,
     /// Its disk does not respond.
     Hung = 4,
@@ -25,6 +28,7 @@ pub enum DirState {
 }
 
 impl DirState {
+    /// The state as one lowercase word, for display.
     pub fn name(self) -> &'static str {
         match self {
             DirState::Online => "online",
@@ -44,13 +48,16 @@ impl DirState {
     }
 }
 
+/// A log directory and its health, as its broker reports them.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Directory {
     /// Its `directory.id`, or [`PRIMARY`].
     #[prost(string, tag = "1")]
     pub id: String,
+    /// Its location in the broker's file system.
     #[prost(string, tag = "2")]
     pub path: String,
+    /// A [`DirState`], as its wire value.
     #[prost(enumeration = "DirState", tag = "3")]
     pub state: i32,
     /// The error of a directory that is failed or suspect, or some replicas of an absent one.
@@ -64,6 +71,7 @@ pub fn subject(node: NodeId, path: &str) -> String {
 }
 
 impl Directory {
+    /// The cause and remedy of its state. `None` if it is online, or slow, which a verdict describes.
     pub fn condition(&self, node: NodeId) -> Option<Condition> {
         let Directory { path, detail, .. } = self;
         let name = format!("the log directory {path} of broker {node}");

@@ -12,6 +12,7 @@ const USUAL: usize = 5;
 /// the high ones rise first, so the first to cross the limit is no outlier.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct Latency {
+    /// The delay that `USUAL` of the recent samples reach or exceed.
     #[prost(uint32, tag = "1")]
     pub usual_ms: u32,
     /// The second largest sample.
@@ -19,6 +20,7 @@ pub struct Latency {
     pub high_ms: u32,
 }
 
+/// Measures the delay of operations, as a sliding window with one sample for each second that had any.
 #[derive(Clone, Debug, Default)]
 pub struct Meter {
     /// The sums of the present second, in microseconds: of the durations, and of each multiplied by its delay.
@@ -45,6 +47,7 @@ impl Meter {
         }
     }
 
+    /// Summarizes the window of samples. The present second is not included.
     pub fn latency(&self) -> Latency {
         let mut sorted = self.samples_ms;
         sorted.sort_unstable();

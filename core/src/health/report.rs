@@ -13,13 +13,16 @@ pub struct Report {
     /// Rises with each report of a process, so that one that arrives late can be ignored.
     #[prost(uint64, tag = "1")]
     pub sequence: u64,
+    /// The broker's epoch, directories and conditions.
     #[prost(message, required, tag = "2")]
     pub state: BrokerState,
+    /// The measurements from which the controller decides on demotions.
     #[prost(message, required, tag = "3")]
     pub latencies: Latencies,
     /// `None` if it has not changed.
     #[prost(message, optional, tag = "4")]
     pub placement: Option<Placement>,
+    /// The data losses that the broker has found, for the controller to store.
     #[prost(message, repeated, tag = "5")]
     pub losses: Vec<Condition>,
     /// Sent at intervals while the balancer is on.
@@ -33,6 +36,7 @@ pub struct BrokerState {
     /// The state ends with this broker epoch.
     #[prost(int64, tag = "1")]
     pub epoch: i64,
+    /// Its log directories, including those that are offline.
     #[prost(message, repeated, tag = "2")]
     pub directories: Vec<Directory>,
     /// The conditions that do not follow from the directories' states.
@@ -41,6 +45,7 @@ pub struct BrokerState {
 }
 
 impl BrokerState {
+    /// The conditions that follow from the directories' states, and then the others.
     pub fn all_conditions(&self, node: NodeId) -> impl Iterator<Item = Condition> {
         self.directories
             .iter()
@@ -80,6 +85,7 @@ impl Latencies {
     }
 }
 
+/// What a broker has measured on its link to another broker.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub struct PeerLatency {
     /// The delay beyond the shortest round trip.
@@ -96,10 +102,12 @@ pub struct PeerLatency {
 /// The replicas in a broker's secondary directories, by topic id. All others are in the primary one.
 #[derive(Clone, PartialEq, Message)]
 pub struct Placement {
+    /// By topic id. A topic with replicas only in the primary directory needs no entry.
     #[prost(btree_map = "string, message", tag = "1")]
     pub topics: BTreeMap<String, TopicPlacement>,
 }
 
+/// The partitions of one topic in each secondary directory of a broker.
 #[derive(Clone, PartialEq, Message)]
 pub struct TopicPlacement {
     /// By directory id.
@@ -107,6 +115,7 @@ pub struct TopicPlacement {
     pub directories: BTreeMap<String, Indexes>,
 }
 
+/// The numbers of a topic's partitions in one directory.
 #[derive(Clone, PartialEq, Message)]
 pub struct Indexes {
     /// In ascending order.
@@ -117,11 +126,13 @@ pub struct Indexes {
 /// The contents of a log directory.
 #[derive(Clone, PartialEq, Message)]
 pub struct DirUsage {
+    /// The directory's location in the broker's file system.
     #[prost(string, tag = "1")]
     pub path: String,
     /// 0 if the directory is offline.
     #[prost(uint64, tag = "2")]
     pub total_bytes: u64,
+    /// The disk space that is still available to the directory.
     #[prost(uint64, tag = "3")]
     pub free_bytes: u64,
     /// Whether it can take new replicas.
@@ -132,12 +143,16 @@ pub struct DirUsage {
     pub replicas: Vec<ReplicaSize>,
 }
 
+/// The disk space that one replica occupies.
 #[derive(Clone, PartialEq, Message)]
 pub struct ReplicaSize {
+    /// The topic that the replica belongs to.
     #[prost(string, tag = "1")]
     pub topic: String,
+    /// The partition's number within the topic.
     #[prost(int32, tag = "2")]
     pub index: i32,
+    /// The size of its log in this directory.
     #[prost(uint64, tag = "3")]
     pub bytes: u64,
 }
@@ -148,8 +163,10 @@ pub struct Description {
     /// The node. Its own state is current, and the rest is from its metadata.
     #[prost(int32, tag = "1")]
     pub node: i32,
+    /// The position in the metadata log that the description reflects.
     #[prost(int64, tag = "2")]
     pub metadata_offset: i64,
+    /// The reported state of each broker, by node id.
     #[prost(btree_map = "int32, message", tag = "3")]
     pub brokers: BTreeMap<i32, BrokerState>,
     /// The controller's conditions, and the losses.
@@ -179,6 +196,7 @@ pub struct Description {
 }
 
 impl Description {
+    /// The conditions of each broker, followed by the controller's and the losses.
     pub fn all_conditions(&self) -> impl Iterator<Item = Condition> {
         let of_brokers = self.brokers.iter().flat_map(|(node, state)| state.all_conditions(NodeId(*node)));
         of_brokers.chain(self.conditions.iter().cloned())

@@ -9,65 +9,83 @@ use crate::types::NodeId;
 /// A broker, one of its disks, or its link to a peer with a higher id.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
 pub struct Suspect {
+    /// The broker's id. For a link, the lower of the two.
     #[prost(int32, tag = "1")]
     pub node: i32,
+    /// The id of the log directory, if the suspect is a disk.
     #[prost(string, optional, tag = "2")]
     pub directory: Option<String>,
+    /// The higher broker id, if the suspect is a link.
     #[prost(int32, optional, tag = "3")]
     pub peer: Option<i32>,
 }
 
 impl Suspect {
+    /// A broker as a whole.
     pub fn broker(node: i32) -> Suspect {
         Suspect { node, directory: None, peer: None }
     }
 
+    /// The disk that holds the log directory with the id `directory`.
     pub fn disk(node: i32, directory: &str) -> Suspect {
         Suspect { node, directory: Some(directory.to_owned()), peer: None }
     }
 
+    /// The network link between two brokers, given in either order.
     pub fn link(one: i32, other: i32) -> Suspect {
         Suspect { node: one.min(other), directory: None, peer: Some(one.max(other)) }
     }
 
+    /// Whether it is a whole broker, rather than a disk or a link.
     pub fn is_broker(&self) -> bool {
         self.directory.is_none() && self.peer.is_none()
     }
 
+    /// The ids of the brokers involved: two for a link, otherwise one.
     pub fn nodes(&self) -> impl Iterator<Item = i32> {
         [self.node].into_iter().chain(self.peer)
     }
 }
 
+/// What the controller has found wrong with a suspect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
 pub enum Symptom {
+    /// Operations on a log directory are delayed.
     SlowDisk = 0,
     /// The process is not scheduled in time.
     Starved = 1,
+    /// Round trips to other brokers are delayed.
     SlowNetwork = 2,
+    /// The suspect has stopped responding.
     Silent = 3,
 }
 
+/// What the controller does about a symptom.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
 pub enum Action {
     /// Only reported, because no majority of the other brokers is much faster.
     Tolerated = 0,
     /// Only reported, because demotion is turned off.
     Reported = 1,
+    /// Leadership is moved away from the suspect where possible.
     Demoted = 2,
     /// Still demoted, although the symptom has ended.
     Recovering = 3,
 }
 
+/// The controller's decision about a suspect, with its evidence.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Verdict {
     /// The latest broker epoch among the suspect's brokers. A restart ends the verdict.
     #[prost(int64, tag = "1")]
     pub epoch: i64,
+    /// A [`Symptom`], as its wire value.
     #[prost(enumeration = "Symptom", tag = "2")]
     pub symptom: i32,
+    /// An [`Action`], as its wire value.
     #[prost(enumeration = "Action", tag = "3")]
     pub action: i32,
+    /// The suspect's measured delay, on which the verdict is based.
     #[prost(uint32, tag = "4")]
     pub delay_ms: u32,
     /// An upper bound of the delays of most other brokers, if there are any.
@@ -79,6 +97,7 @@ pub struct Verdict {
 }
 
 impl Verdict {
+    /// Also true while the suspect is recovering.
     pub fn is_demoted(&self) -> bool {
         matches!(self.action(), Action::Demoted | Action::Recovering)
     }

@@ -154,6 +154,7 @@ pub struct Manifest {
     /// The name of the newest such copy, even after it has been purged.
     last_copy: Option<ObjectId>,
     last_gap: Option<Gap>,
+    /// What the writer passes on to later leaders and to restores.
     pub annotations: Annotations,
 }
 

@@ -46,6 +46,7 @@ pub struct FlowStatus {
 }
 
 impl FlowStatus {
+    /// Merges in another part of the flow: sums the counts, keeps the longer lag, and skips duplicate problems.
     pub fn add(&mut self, part: FlowStatus) {
         self.partitions += part.partitions;
         self.lag_records = self.lag_records.saturating_add(part.lag_records);
@@ -89,8 +90,10 @@ impl Selection {
 /// The status of a lane, as it is stored.
 #[derive(Serialize, Deserialize)]
 pub struct LaneStatus {
+    /// The lane's share of the flow's status.
     #[serde(flatten)]
     pub status: FlowStatus,
+    /// What the lane's instance selects for copying, to detect instances that disagree.
     #[serde(default)]
     pub selection: Option<Selection>,
 }
@@ -111,6 +114,7 @@ pub fn source_of(topic: &str) -> Option<&str> {
     topic.strip_prefix(TOPIC_PREFIX)?.strip_suffix(TOPIC_SUFFIX)
 }
 
+/// The advice for a flow that does not report to its status topic, `topic`.
 pub fn remedy(topic: &str) -> String {
     format!("start `ottla mirror`, or if the flow has ended, delete the topic {topic}")
 }
@@ -176,6 +180,7 @@ async fn last_values<E: Env>(client: &Client<E>, topic: &str) -> Result<BTreeMap
     Ok(values)
 }
 
+/// Reads the latest status of each lane from the target cluster. Values that cannot be parsed are skipped.
 pub async fn read_lanes<E: Env>(target: &Client<E>, source: &str) -> Result<Vec<LaneStatus>, ClientError> {
     let name = topic(source);
     let no_leader =
@@ -185,6 +190,7 @@ pub async fn read_lanes<E: Env>(target: &Client<E>, source: &str) -> Result<Vec<
     Ok(last.values().filter_map(|value| serde_json::from_slice(value).ok()).collect())
 }
 
+/// Combines the lanes' reports into the flow's status. Missing or stale reports appear as problems.
 pub async fn read<E: Env>(target: &Client<E>, source: &str) -> Result<FlowStatus, ClientError> {
     let (name, lanes, now_ms) = (topic(source), read_lanes(target, source).await?, target.env().wall().0);
     let disagreement = disagreement(source, &lanes, Timestamp(now_ms));

@@ -25,10 +25,13 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 /// What to bring back.
 #[derive(Default)]
 pub struct Attach<'a> {
+    /// The name of an existing topic, or the name that a deleted one had.
     pub topic: &'a str,
     /// Brings a deleted topic back under this name, also if another has its old one.
     pub new_name: Option<&'a str>,
+    /// A time at which the records still existed, in milliseconds since 1970. `None` means all that the store has.
     pub at_ms: Option<i64>,
+    /// Only validates the request, and changes nothing.
     pub is_dry_run: bool,
 }
 

@@ -143,7 +143,7 @@ pub fn pending_age_ms(status: &TierStatus, now_ms: i64) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use ottla_client::{
-        ClientError, ErrorCode,
+        ClientError,
         messages::generated::describe_tiers::response::{DescribedTierPartition, DescribedTierTopic},
     };
 

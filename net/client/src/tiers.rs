@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use ottla_base::{env::Env, errors::ErrorCode};
+use ottla_base::env::Env;
 use ottla_net::{
     messages::{
         ApiKey,

@@ -13,6 +13,7 @@ use super::Connect;
 pub const VARIABLE: &str = "_OTTLA_COMPLETE";
 const WITHIN: Duration = Duration::from_secs(1);
 
+/// The names of the cluster's topics, for a shell's completion.
 pub fn topics() -> ArgValueCandidates {
     ArgValueCandidates::new(|| {
         from_cluster(async |client| {
@@ -28,6 +29,7 @@ pub fn topics() -> ArgValueCandidates {
     })
 }
 
+/// The ids of the cluster's groups, for a shell's completion.
 pub fn groups() -> ArgValueCandidates {
     ArgValueCandidates::new(|| {
         from_cluster(async |client| {

@@ -23,7 +23,9 @@ pub const SAID_AFTER: Duration = Duration::from_secs(5);
 /// Why a command failed, as a sentence.
 pub type Failure = Box<dyn std::error::Error>;
 
+/// The format in which a command prints its result.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[expect(missing_docs, reason = "clap would add the variants' comments to the help of every command")]
 pub enum Output {
     Text,
     Json,

@@ -13,6 +13,7 @@ use crate::{Connect, Failure};
 
 const URL: &str = "schema.registry.url";
 
+/// The option that says where the schema registry is.
 #[derive(Args)]
 pub struct Locate {
     /// The schema registry's URLs (default: schema.registry.url of the profile, or port 8081 of the bootstrap hosts).
@@ -37,6 +38,7 @@ fn hosts(addresses: &str) -> Vec<String> {
 }
 
 impl Locate {
+    /// Creates a client of the registry. Fails if a guessed address turns out to serve another cluster.
     pub async fn client(&self, env: &TokioEnv, connect: &Connect) -> Result<RegistryClient, Failure> {
         let registry = RegistryClient::new(env.clone(), self.properties(connect)?)?;
         // A guessed address may be that of another cluster's registry, whose ids mean other schemas.

@@ -67,10 +67,12 @@ pub fn sync_parent(path: &Path) -> io::Result<()> {
     File::open(parent)?.sync_all()
 }
 
+/// Writes a client's properties to a private file, formatted by [`properties_text`].
 pub fn write_properties(path: &Path, properties: &BTreeMap<String, String>) -> Result<(), String> {
     write(path, &properties_text(properties))
 }
 
+/// Formats a client's file: one [`client_property`] line for each entry, sorted by key.
 pub fn properties_text(properties: &BTreeMap<String, String>) -> String {
     properties.iter().map(|(key, value)| client_property(key, value)).collect()
 }
@@ -96,6 +98,7 @@ pub fn read_with(path: &Path, decode: fn(&[u8]) -> Result<String, String>) -> Re
     decode(&bytes).map_err(|why| format!("{}: {why}", path.display()))
 }
 
+/// Reads and decodes a whole file. An error names the file.
 pub fn read_text(path: &Path) -> Result<String, String> {
     read_with(path, decode_text)
 }
@@ -105,6 +108,7 @@ pub fn read_properties_text(path: &Path) -> Result<String, String> {
     read_with(path, decode_properties)
 }
 
+/// Parses a properties file, leaving references unresolved. An error names the file and any malformed line.
 pub fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, String> {
     parse_properties(&read_properties_text(path)?)
         .map(BTreeMap::from_iter)

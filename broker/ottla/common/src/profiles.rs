@@ -12,6 +12,7 @@ use clap_complete::{ArgValueCandidates, CompletionCandidate};
 
 use super::{Failure, private_file};
 
+/// The property that holds a profile's broker addresses.
 pub const SERVERS: &str = "bootstrap.servers";
 /// The file that has the name of the default profile.
 const CURRENT: &str = "current";
@@ -22,6 +23,7 @@ fn directory() -> Result<PathBuf, &'static str> {
     Ok(base.ok_or("there is no place for profiles: set HOME or XDG_CONFIG_HOME")?.join("ottla/profiles"))
 }
 
+/// The file of a profile, which need not exist. Fails if `name` is not a valid name.
 pub fn path(name: &str) -> Result<PathBuf, Failure> {
     if !(1..=100).contains(&name.len())
         || !name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
@@ -36,6 +38,7 @@ pub fn completions() -> ArgValueCandidates {
     ArgValueCandidates::new(|| names().into_iter().map(CompletionCandidate::new).collect())
 }
 
+/// All saved profiles, sorted. Empty if their directory cannot be read.
 pub fn names() -> Vec<String> {
     let entries = directory().into_iter().flat_map(fs::read_dir).flatten().flatten();
     let mut names: Vec<String> = entries
@@ -51,10 +54,12 @@ pub fn current() -> Option<String> {
         .filter(|name| !name.is_empty())
 }
 
+/// Whether the profile has a file. An invalid name is an error.
 pub fn exists(name: &str) -> Result<bool, Failure> {
     Ok(path(name)?.exists())
 }
 
+/// Returns a profile's properties. A missing profile is an error.
 pub fn read(name: &str) -> Result<BTreeMap<String, String>, Failure> {
     if !exists(name)? {
         return Err(format!("there is no profile {name}: see `ottla profile list`").into());
@@ -73,6 +78,7 @@ fn write(path: PathBuf, text: &str) -> Result<(), Failure> {
     Ok(private_file::write(&path, text)?)
 }
 
+/// Creates or replaces a profile, and creates the directory of profiles if necessary.
 pub fn save(name: &str, properties: &BTreeMap<String, String>) -> Result<(), Failure> {
     write(path(name)?, &private_file::properties_text(properties))
 }

@@ -19,8 +19,10 @@ use serde_json::json;
 
 use crate::produce;
 
+/// The command line of `ottla bench`.
 #[derive(Args)]
 pub struct BenchArguments {
+    /// How to reach the cluster to measure.
     #[command(flatten)]
     pub connect: Connect,
     #[command(subcommand)]

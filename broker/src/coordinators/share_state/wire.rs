@@ -276,11 +276,11 @@ fn state_of(result: &read::response::PartitionResult) -> Outcome {
 /// The count of skipped offsets is not part of this response.
 fn summary_of(result: &summary::response::PartitionResult) -> Outcome {
     check(result.error_code)?;
-    let mut summary = Summary::default();
-    summary.state_epoch = result.state_epoch;
-    summary.leader_epoch = Some(LeaderEpoch(result.leader_epoch));
-    summary.start = decode_start(result.start_offset);
-    summary.finished =
-        (0 <= result.delivery_complete_count).then_some(i64::from(result.delivery_complete_count));
-    Ok(Reply::Summary(summary))
+    Ok(Reply::Summary(Summary {
+        state_epoch: result.state_epoch,
+        leader_epoch: Some(LeaderEpoch(result.leader_epoch)),
+        start: decode_start(result.start_offset),
+        finished: (result.delivery_complete_count >= 0).then_some(i64::from(result.delivery_complete_count)),
+        ..Summary::default()
+    }))
 }

@@ -611,7 +611,7 @@ impl<E: Env> Produce<E> {
             self.completed += 1;
             // An appended batch may have been truncated since, which also leaves a gap.
             pending.parts.iter().for_each(|part| part.note_gap(&mut self.gaps));
-            context.requests.answered(ApiKey::Produce.id(), now.since(pending.began));
+            context.requests.answered(ApiKey::Produce, now.since(pending.began));
             if pending.acks == 0 {
                 self.unpersisted.extend(pending.unpersisted());
                 if pending.parts.iter().any(|p| matches!(p.state, State::Refused(..))) {

@@ -85,11 +85,15 @@ const DIRS: [&str; 3] = ["d0", "d1", "d2"];
 
 fn shape(plan: &mut Plan, draw: &mut Stream) {
     (plan.session_ms, plan.lag_ms, plan.rebalance_s) = (2_000, 30_000, 5);
-    let mut hold = HoldPlan::default();
-    hold.operation = LongOperation::Move;
-    hold.times = draw.below(4);
-    hold.meanwhile =
-        faults::pick(draw, &[Meanwhile::Nothing, Meanwhile::Crash, Meanwhile::Power, Meanwhile::Cut]);
+    let hold = HoldPlan {
+        operation: LongOperation::Move,
+        times: draw.below(4),
+        meanwhile: faults::pick(
+            draw,
+            &[Meanwhile::Nothing, Meanwhile::Crash, Meanwhile::Power, Meanwhile::Cut],
+        ),
+        ..HoldPlan::default()
+    };
     plan.hold = Some(hold).filter(|hold| hold.times > 0);
 }
 

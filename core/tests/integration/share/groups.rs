@@ -181,8 +181,8 @@ impl Stage {
         match line.verb {
             "beat" => {
                 let session_ms = config().share_session_ms;
-                let mut config = ShareGroupConfig::default();
-                config.session_timeout_ms = session_ms;
+                let mut config =
+                    ShareGroupConfig { session_timeout_ms: session_ms, ..ShareGroupConfig::default() };
                 if line.has("earliest") {
                     config.offset_reset = OffsetReset::Earliest;
                 }

@@ -182,8 +182,7 @@ fn wrong_acknowledgements_change_nothing() {
         assert_eq!(queue.send("a", &[(2, 3, &[1]), wrong], false), code, "{wrong:?}");
     }
     assert_eq!(queue.send("b", &[(0, 1, &[2])], false), ErrorCode::None);
-    let mut config = ShareGroupConfig::default();
-    config.allows_renew = false;
+    let config = ShareGroupConfig { allows_renew: false, ..ShareGroupConfig::default() };
     queue.partition.configure(Arc::new(config));
     assert_eq!(queue.send("a", &[(2, 2, &[4])], true), ErrorCode::InvalidRecordState);
     assert_eq!((queue.partition.status(NOTHING_DUE), queue.partition.has_write()), (before, false));

@@ -13,7 +13,6 @@ use std::{
 use bytes::{Bytes, BytesMut};
 use ottla_base::{
     env::{Chunk, Env, Network, OutQueue, Stream, until},
-    errors::ErrorCode,
     limits::{ANSWER_SIZE_MAX_BYTES, RECEIVE_LOW_WATER_MAX_MS},
     types::Mono,
 };

@@ -3,8 +3,10 @@
 use clap::{Args, ValueEnum};
 use ottla_cli_common::{Connect, complete};
 
+/// The command line of `ottla consume`.
 #[derive(Args)]
 pub struct ConsumeArguments {
+    /// How to reach the cluster to read from.
     #[command(flatten)]
     pub connect: Connect,
     /// The topics.

@@ -7,8 +7,10 @@ use clap::{Args, ValueEnum};
 use ottla_cli_common::{Connect, complete, terminal::unescaped};
 use ottla_input::{Format, Options, time::TimeFormat};
 
+/// The command line of `ottla produce`.
 #[derive(Args)]
 pub struct ProduceArguments {
+    /// How to reach the cluster to write to.
     #[command(flatten)]
     pub connect: Connect,
     /// The topic.
@@ -123,30 +125,31 @@ fn header(text: &str) -> Result<(Bytes, Option<Bytes>), &'static str> {
 
 impl ProduceArguments {
     pub(super) fn input_options(&self) -> Result<Options, String> {
-        let mut options = Options::default();
-        options.format = self.format.map(|format| match format {
-            InputFormat::Lines => Format::Lines,
-            InputFormat::Csv => Format::Csv,
-            InputFormat::Tsv => Format::Tsv,
-            InputFormat::Jsonl => Format::JsonLines,
-            InputFormat::Export => Format::Export,
-            InputFormat::Raw => Format::Raw,
-            InputFormat::Whole => Format::Whole,
-        });
-        options.encoding = self.encoding.clone();
-        options.delimiter = self.delimiter.as_deref().map(|text| unescaped(text).into());
-        options.key_separator = self.key_separator.clone();
-        options.key_field = self.key_field.clone();
-        options.timestamp_field = self.timestamp_field.clone();
-        options.time_format = TimeFormat::new(self.timestamp_format.as_deref(), self.time_zone.as_deref())?;
-        options.null = self.null.clone();
-        options.skip_lines = self.skip_lines;
-        options.no_header = self.no_header;
-        options.to_json = self.to_json;
-        options.wants_json = self.encoder.schema;
-        options.number_fields = self.number_fields.clone();
-        // `echo | ottla produce` writes an empty record, as Kafka's console producer does.
-        options.keeps_blank_lines = self.format.is_none() && self.files.is_empty() && !self.encoder.schema;
-        Ok(options)
+        Ok(Options {
+            format: self.format.map(|format| match format {
+                InputFormat::Lines => Format::Lines,
+                InputFormat::Csv => Format::Csv,
+                InputFormat::Tsv => Format::Tsv,
+                InputFormat::Jsonl => Format::JsonLines,
+                InputFormat::Export => Format::Export,
+                InputFormat::Raw => Format::Raw,
+                InputFormat::Whole => Format::Whole,
+            }),
+            encoding: self.encoding.clone(),
+            delimiter: self.delimiter.as_deref().map(|text| unescaped(text).into()),
+            key_separator: self.key_separator.clone(),
+            key_field: self.key_field.clone(),
+            timestamp_field: self.timestamp_field.clone(),
+            time_format: TimeFormat::new(self.timestamp_format.as_deref(), self.time_zone.as_deref())?,
+            null: self.null.clone(),
+            skip_lines: self.skip_lines,
+            no_header: self.no_header,
+            to_json: self.to_json,
+            wants_json: self.encoder.schema,
+            number_fields: self.number_fields.clone(),
+            // `echo | ottla produce` writes an empty record, as Kafka's console producer does.
+            keeps_blank_lines: self.format.is_none() && self.files.is_empty() && !self.encoder.schema,
+            ..Options::default()
+        })
     }
 }

@@ -43,8 +43,6 @@ impl Config {
             sign_in: match config.access {
                 Access::Shared => None,
                 Access::SignIn(mechanisms) => Some(mechanisms.iter().map(|one| one.name().into()).collect()),
-                // An unknown kind of access lets nobody in.
-                _ => Some(Vec::new()),
             },
             is_read_only: config.is_read_only,
             hosts: config.hosts,

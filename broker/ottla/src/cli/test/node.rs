@@ -91,6 +91,5 @@ async fn execute(broker: &Broker<TokioEnv>, command: Command) -> Outcome {
         Command::Compact { topic, partition, end, timeout } => {
             real::compact(broker, &topic, partition, end, timeout).await.map(Some)
         }
-        unknown => Err(format!("the node does not know {unknown:?}")),
     }
 }

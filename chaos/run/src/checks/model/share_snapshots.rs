@@ -48,7 +48,6 @@ impl Snapshots {
                     merge(records, &update.batches);
                 }
             }
-            _ => return Err("QUEUE-5: the model does not know this kind of record".to_owned()),
         }
         Ok(())
     }
