@@ -67,7 +67,9 @@ fn a_load_that_stops_resumes_or_leaves_nothing() {
             tool(at, &["produce", topic, flag]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap(),
         );
         load.0.stdin.as_mut().unwrap().write_all(b"1\n2\n").unwrap();
-        wait_for("both records", || (ottla(at, &["consume", topic], "") == "1\n2\n").then_some(()));
+        wait_for("both records", || {
+            (ottla(at, &["consume", topic, "--read-uncommitted"], "") == "1\n2\n").then_some(())
+        });
         kill_process(Pid::from_child(&load.0), Signal::INT).unwrap();
         let said = load.refuses();
         assert!(said.contains(outcome), "{said}");
