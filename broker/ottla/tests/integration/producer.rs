@@ -9,7 +9,7 @@ use ottla_client::{
 use ottla_core::env::{Env, until};
 use ottla_harness::{Node, port};
 use ottla_net::env::TokioEnv;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 const PARTITIONS: i32 = 3;
 
@@ -58,10 +58,13 @@ fn flush_returns_once_everything_is_stored() {
 
         // With acks=0 flush waits until the records have left this process, however long the broker does not read.
         let config = ProducerConfig { acks: 0, idempotent: false, ..ProducerConfig::default() };
-        let producer = Producer::create(client.clone(), config).expect("it can be");
+        // The kernel has enlarged the receive buffer of the first connection, so that it could take them all.
+        let unused = Client::new(env.clone(), ClientConfig::new(&format!("127.0.0.1:{at}")));
+        let producer = Producer::create(unused, config).expect("it can be");
         send(&producer, 1).await;
         producer.flush().await.unwrap();
         kill_process(pid, Signal::STOP).expect("it is there");
+        waitid(WaitId::Pid(pid), WaitIdOptions::STOPPED).expect("it stops");
         send(&producer, 20_000).await;
         let early = until(env.sleep(Duration::from_millis(300)), producer.flush()).await;
         kill_process(pid, Signal::CONT).expect("it is there");

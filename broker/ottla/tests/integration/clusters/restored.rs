@@ -60,7 +60,10 @@ fn a_link_keeps_keys_that_a_restored_and_compacted_source_has_lost() {
     target.node = None;
     source.restore(&snapshot);
     source.says("health", "metadata-outdated");
-    source.run("health --acknowledge metadata-outdated");
+    // Health shows a node's loss before the controller has recorded it.
+    let acknowledge =
+        || source.command("health --acknowledge metadata-outdated").output().unwrap().status.success();
+    ottla_harness::wait_for("the acknowledgement", || acknowledge().then_some(()));
     // Compaction leaves nothing of a batch without a producer id.
     source.write("t --acks 1", "b=first");
     source.write("t", "b=second");

@@ -28,7 +28,10 @@ fn a_topic_that_is_newer_than_the_backup_stays_in_the_bucket_until_it_is_attache
 
     let (_node, at) = site.start_with("copy", "bucket", &SHORT_GRACE);
     await_health(at, "metadata-outdated");
-    command(at, "health --acknowledge metadata-outdated");
+    // Health shows a node's loss before the controller has recorded it.
+    let acknowledge =
+        || tool(at, &["health", "--acknowledge", "metadata-outdated"]).output().unwrap().status.success();
+    wait_for("the acknowledgement", || acknowledge().then_some(()));
     await_health(at, "has no record of deleting, 1 in all: new");
     assert_eq!(files(&site.path("bucket/deleted")), [] as [std::path::PathBuf; 0]);
     // No deletion has recorded where the topic ended.
