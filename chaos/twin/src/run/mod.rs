@@ -325,8 +325,9 @@ impl<'a> Target<'a> {
         let all = Value::Struct(vec![("topics".into(), Value::Null)]);
         let Answer::Reply(reply, _) = self.ask("Metadata", 4, &all) else { return };
         let Some(Value::List(topics)) = reply.get("topics") else { return };
-        let mine =
-            |t: &Value| t.get("name").cloned().filter(|n| matches!(n, Value::Text(t) if t.starts_with(name)));
+        // Ottla creates a dead-letter topic for a share group whose records reach the delivery limit.
+        let is_mine = |topic: &str| topic.trim_start_matches("dlq.").starts_with(name);
+        let mine = |t: &Value| t.get("name").cloned().filter(|n| n.text().is_some_and(is_mine));
         let names: Vec<Value> = topics.iter().filter_map(mine).collect();
         if !names.is_empty() {
             let body = Value::Struct(vec![
