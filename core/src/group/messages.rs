@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::{
     member::{PROTOCOL_BYTES, State},
     records::CommittedOffset,
-    share,
+    share_messages as share,
     stored::{Classic, Places, Subscription},
     streams_model::messages as streams,
 };

@@ -21,6 +21,8 @@ mod migration;
 pub mod offsets;
 pub mod records;
 pub mod share;
+mod share_messages;
+mod share_topics;
 pub mod stored;
 pub mod streams;
 mod streams_model;

@@ -2,14 +2,12 @@
 //! version and its fields (`coordinator/common` of Apache Kafka's messages; KIP-211, KIP-345, KIP-320).
 
 pub(super) mod consumers;
+mod share;
 mod streams;
 
 use bytes::Bytes;
 
-use super::{
-    share::{Topics, records as share},
-    stored::Change,
-};
+use super::{share_topics::Topics, stored::Change};
 use crate::{
     fields::{Fields, put_bytes, put_compact_string, put_i16, put_string},
     shard::LogRecord,

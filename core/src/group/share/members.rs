@@ -10,10 +10,9 @@ use std::collections::BTreeSet;
 
 use super::assignor::assign_all;
 use super::{
+    Heartbeat, Start, Topics,
     assignor::{Subscriber, assign},
-    messages::Heartbeat,
     step::{Step, check_limits},
-    topics::{Start, Topics},
 };
 use crate::{
     collect::CollectTree,

@@ -5,25 +5,22 @@
 
 mod assignor;
 mod members;
-mod messages;
 mod offsets;
-pub(super) mod records;
 mod restore;
 mod step;
-mod topics;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use self::restore::restored_records;
 pub(super) use self::step::Group;
 use self::step::Step;
-pub use self::{
-    messages::{Heartbeat, Progress, Work},
-    restore::restored_records,
-    topics::{Deletion, Initialization, PARTITIONS_MAX, Start, TOPICS_MAX, Topics},
-};
 use super::{
     GroupCoordinator, Out, Timer, log_message,
     messages::{Answer, Beaten, ConsumerDescription, ConsumerMember, Joined, Refused, Request},
+};
+pub use super::{
+    share_messages::{Heartbeat, Progress, Work},
+    share_topics::{Deletion, Initialization, PARTITIONS_MAX, Start, TOPICS_MAX, Topics},
 };
 use crate::{
     collect::CollectTree,

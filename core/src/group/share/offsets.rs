@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    messages::Progress,
+    Progress, Start, Topics,
     step::{Step, check_limits},
-    topics::{Start, Topics},
 };
 use crate::{
     collect::CollectTree,

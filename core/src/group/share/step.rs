@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use super::{
-    messages::Work,
-    topics::{PARTITIONS_MAX, TOPICS_MAX, Topics},
-};
+use super::{PARTITIONS_MAX, TOPICS_MAX, Topics, Work};
 use crate::{
     errors::ErrorCode,
     group::{

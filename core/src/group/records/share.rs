@@ -1,15 +1,15 @@
 //! The records of share groups in `__consumer_offsets`, in Kafka's format (KIP-932). All values are of version 0, which is
 //! flexible. Ottla adds tagged fields to one of them, and one type of its own.
 
-use super::topics::{Deletion, Initialization, Start, Topic, Topics};
+use super::{
+    Record,
+    consumers::{self, key, no_tags, numbers, put_by_topic, put_numbers, read, tagged_i64, value},
+};
 use crate::{
     collect::CollectTree,
     fields::{Fields, put_compact_count, put_compact_string},
     group::{
-        records::{
-            Record,
-            consumers::{self, key, no_tags, numbers, put_by_topic, put_numbers, read, tagged_i64, value},
-        },
+        share_topics::{Deletion, Initialization, Start, Topic, Topics},
         stored::{Change, Current, Subscription},
     },
     record::varint,
@@ -25,8 +25,7 @@ const TOPICS: i16 = 15;
 // Ottla's type and tag are far above those that Kafka will use.
 const STATE_EPOCH: i16 = 10_000;
 const OWN_TAG: u64 = 10_000;
-pub(in crate::group) const KINDS: [i16; 7] =
-    [MEMBER, EPOCH, TARGET_EPOCH, TARGET, CURRENT, TOPICS, STATE_EPOCH];
+pub(super) const KINDS: [i16; 7] = [MEMBER, EPOCH, TARGET_EPOCH, TARGET, CURRENT, TOPICS, STATE_EPOCH];
 
 /// The starts that are no offset, as -1, -2 and -3.
 const SPECIAL_STARTS: [Start; 3] = [Start::Unset, Start::Latest, Start::Beginning];
@@ -35,12 +34,12 @@ const END: i64 = -4;
 /// [`Start::Since`] is stored as this number, followed by its time and its leader epoch.
 const SINCE: i64 = i64::MIN;
 
-pub(in crate::group) fn encode_topics(group: &str, topics: &Topics) -> (Vec<u8>, Option<Vec<u8>>) {
+pub(super) fn encode_topics(group: &str, topics: &Topics) -> (Vec<u8>, Option<Vec<u8>>) {
     let topics = Some(topics).filter(|topics| **topics != Topics::default());
     (key(TOPICS, group, None), value(&topics, |topics, out| put_topics(topics, out)))
 }
 
-pub(in crate::group) fn encode_state_epoch(epoch: i32) -> (Vec<u8>, Option<Vec<u8>>) {
+pub(super) fn encode_state_epoch(epoch: i32) -> (Vec<u8>, Option<Vec<u8>>) {
     let value = value(&Some(epoch), |epoch, out| {
         out.extend(epoch.to_be_bytes());
         no_tags(out);
@@ -48,7 +47,7 @@ pub(in crate::group) fn encode_state_epoch(epoch: i32) -> (Vec<u8>, Option<Vec<u
     (STATE_EPOCH.to_be_bytes().to_vec(), value)
 }
 
-pub(in crate::group) fn encode_members(group: &str, change: &Change) -> (Vec<u8>, Option<Vec<u8>>) {
+pub(super) fn encode_members(group: &str, change: &Change) -> (Vec<u8>, Option<Vec<u8>>) {
     match change {
         Change::Epoch(epoch) => {
             let value = value(epoch, |(epoch, hash), out| {
@@ -140,7 +139,7 @@ fn put_topics(topics: &Topics, out: &mut Vec<u8>) {
 }
 
 /// Reads what follows the type of a key, and the value.
-pub(in crate::group) fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> Option<Record> {
+pub(super) fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> Option<Record> {
     let fields = &mut match value {
         Some(value) => Some(Fields::of_value(value, 0, 0)?.1),
         None => None,
@@ -222,7 +221,7 @@ fn topics(f: &mut Fields<'_>) -> Option<Topics> {
 mod tests {
     use super::*;
     use crate::{
-        group::share::topics::{PARTITIONS_MAX, TOPICS_MAX},
+        group::share_topics::{PARTITIONS_MAX, TOPICS_MAX},
         types::PartitionId,
     };
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::topics::{Deletion, Initialization, Start};
+use super::share_topics::{Deletion, Initialization, Start};
 use crate::{
     controller::Image,
     share::config::ShareGroupConfig,
