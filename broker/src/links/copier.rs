@@ -26,6 +26,7 @@ use super::{
     partition_copy::{PartitionCopy, Problem, stalled},
     source::Source,
 };
+use crate::storage::partition::Partition;
 
 /// A partition waits for its followers once it has appended this much beyond the high watermark.
 const UNCOMMITTED_MAX_BYTES: usize = 16 << 20;
@@ -46,6 +47,8 @@ struct Copier<'a, E: Env> {
     waiting: BTreeSet<(Mono, Place)>,
     /// The partitions with uncommitted records, and whether each has paused for that.
     uncommitted: BTreeMap<Place, bool>,
+    /// The replicas that lead once they have been compared with the object store. No change of metadata reports that.
+    pending_leaders: Vec<Arc<Partition<E>>>,
     acl_gate: AclGate,
     turn_began: Mono,
     next_log_at: Mono,
@@ -64,6 +67,7 @@ pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
             copies: BTreeMap::new(),
             waiting: BTreeSet::new(),
             uncommitted: BTreeMap::new(),
+            pending_leaders: Vec::new(),
             acl_gate: AclGate::default(),
             turn_began: Mono(0),
             next_log_at: Mono(0),
@@ -77,6 +81,9 @@ impl<E: Env> Copier<'_, E> {
         let (link, env) = (self.link, &self.link.common.env);
         loop {
             if link.has_new_metadata.swap(false, Ordering::Relaxed) {
+                self.follow_metadata();
+            }
+            while self.has_new_leader() {
                 self.follow_metadata();
             }
             self.take_replies();
@@ -107,21 +114,30 @@ impl<E: Env> Copier<'_, E> {
         }
     }
 
+    fn has_new_leader(&self) -> bool {
+        self.pending_leaders.iter().any(|partition| {
+            // Subscribe first, or a change of role on another core could pass unnoticed.
+            partition.wait_for_data(&self.link.signal);
+            partition.manifest_check().pending_leadership().is_none()
+        })
+    }
+
     /// Keeps one copy for each partition that this broker leads.
     fn follow_metadata(&mut self) {
         let (common, name) = (&self.link.common, Arc::<str>::from(&*self.link.name));
         let (image, now, mut before) = (common.replicas.image(), common.env.now(), take(&mut self.copies));
         let mut new = Vec::new();
+        self.pending_leaders.clear();
         for (topic, entry) in self.link.following(&image) {
             let topic_name = ottla_client::Str::from(topic.name.as_str());
             for (index, listed) in
                 topic.indexed().filter(|(_, listed)| listed.leader == Some(common.channel.node))
             {
+                let here = common.replicas.find_by_id(topic.id, index);
+                self.pending_leaders
+                    .extend(here.clone().filter(|here| here.manifest_check().pending_leadership().is_some()));
                 // The image may be ahead of the replicas. They report again once they have caught up with it.
-                let here = common
-                    .replicas
-                    .find_by_id(topic.id, index)
-                    .filter(|here| here.led_epoch() == Some(listed.leader_epoch));
+                let here = here.filter(|here| here.led_epoch() == Some(listed.leader_epoch));
                 let (Some(partition), place) = (here, (topic_name.clone(), index.0)) else { continue };
                 let is_same = |copy: &PartitionCopy<E>| copy.is_of(&partition, listed.leader_epoch);
                 let copy = before.remove(&place).filter(is_same).unwrap_or_else(|| {
