@@ -273,6 +273,20 @@ fn a_refused_letter_blocks_no_other_and_repeats_none() {
 }
 
 #[test]
+fn a_socket_as_standard_output_is_refused_before_a_job_is_taken() {
+    let queue = Queue::start();
+    queue.produce("a=1\nb=2\n");
+    let (_reader, writer) = std::os::unix::net::UnixStream::pair().unwrap();
+    let output = tool(queue.at, &words("consume jobs --share workers"))
+        .stdout(std::os::fd::OwnedFd::from(writer))
+        .output()
+        .unwrap();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && error.contains("standard output is a socket"), "{error}");
+    assert_eq!(queue.run("consume jobs --share workers").lines().count(), 2);
+}
+
+#[test]
 fn topics_that_are_added_at_once_beside_a_worker_are_held_and_counted() {
     let queue = Queue::start();
     queue.run("queue create jobs -g workers");

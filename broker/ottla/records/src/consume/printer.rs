@@ -16,6 +16,11 @@ pub(super) fn is_pipe() -> bool {
     fstat(stdout()).is_ok_and(|status| FileType::from_raw_mode(status.st_mode) == FileType::Fifo)
 }
 
+/// Whether standard output is a socket. Unlike a pipe, it does not show through `FIONREAD` what its reader has yet to take.
+pub(super) fn is_socket() -> bool {
+    fstat(stdout()).is_ok_and(|status| FileType::from_raw_mode(status.st_mode) == FileType::Socket)
+}
+
 /// Waits until the reader has emptied the pipe. No system call waits for that.
 #[allow(clippy::disallowed_methods, reason = "this thread has no environment")]
 fn await_reader() -> io::Result<()> {

@@ -24,7 +24,7 @@ use super::{
     ConsumeArguments,
     format::Renderer,
     is_unread,
-    printer::{Printer, is_pipe},
+    printer::{Printer, is_pipe, is_socket},
     selection::Selection,
 };
 
@@ -59,6 +59,11 @@ pub(super) async fn consume_queue(
     selection: &Selection<'_>,
     renderer: &Renderer,
 ) -> Result<(), Failure> {
+    if is_socket() {
+        let why = "standard output is a socket, which would lose the jobs that its reader does not take: run `sh -c 'ottla consume ... | \
+                   WORKER'`, or redirect to a file";
+        return Err(why.into());
+    }
     let places: Vec<Place> = selection.find(client).await??.into_keys().collect();
     let mut topics: Vec<&str> = places.iter().map(|(topic, _)| topic.as_str()).collect();
     topics.dedup();
