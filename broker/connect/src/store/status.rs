@@ -39,6 +39,9 @@ pub(crate) struct Status {
     pub(crate) worker_id: String,
     pub(crate) generation: i32,
     pub(crate) version: Option<String>,
+    /// The size of the log that a failed source retains in its database, for `ottla health`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) retained_bytes: Option<u64>,
 }
 
 #[derive(Clone, Default)]

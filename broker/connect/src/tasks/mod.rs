@@ -25,7 +25,7 @@ pub(crate) use self::{report::Report, sink::group_of, source::producer_client};
 use crate::plugins::JAVA_HINT;
 use crate::store::notes::Notes;
 use crate::{
-    Config, Context, Error, Result, Worker, WorkerConfig,
+    Command, Config, Context, Error, Result, Worker, WorkerConfig,
     common_settings::{CLASS, common_settings},
     connector::{Role, Topics},
     secrets::is_reference,
@@ -36,6 +36,8 @@ use crate::{
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// A task that gets no records counts as recovered after this time.
 const RECOVERED_AFTER: Duration = Duration::from_secs(3);
+/// How long the database of a failed source has to report the size of its retained log.
+const SLOT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// One task of one version of a connector.
 pub(crate) struct Spec {
@@ -147,6 +149,22 @@ async fn is_obsolete<E: Env>(worker: &Worker<E>, spec: &Spec) -> bool {
     })
 }
 
+/// Stores in the report how much log the slot of a failed source retains. Other connectors have no slot.
+async fn measure_slot<E: Env>(worker: &Worker<E>, spec: &Spec, report: &Report) {
+    let Some(run) = worker.connector(&spec.config).and_then(|connector| connector.commands.get("slot"))
+    else {
+        return;
+    };
+    let measure = async {
+        let source = instances::instance(worker, &spec.name, &spec.config).await.ok()?;
+        let command = Command { source, sinks: Vec::new(), body: serde_json::Value::Null };
+        let outcome = run(command).await.ok()?;
+        outcome.response["retained_bytes"].as_u64()
+    };
+    let bytes = until(worker.env.sleep(SLOT_TIMEOUT), measure).await.flatten();
+    report.set_retained_bytes(bytes);
+}
+
 /// Runs a task until `stop` is cancelled.
 pub(crate) async fn supervise<E: Env>(
     worker: &Worker<E>,
@@ -184,6 +202,7 @@ pub(crate) async fn supervise<E: Env>(
         let time = |later: Duration| {
             jiff::Timestamp::from_second(env.wall().0 / 1_000 + later.as_secs() as i64).unwrap_or_default()
         };
+        // `ottla health` recognizes the failures of this worker by the start of this line.
         let when = format!(
             "Attempt {failures} failed at {}. The next one is at {}.",
             time(Duration::ZERO),
@@ -191,6 +210,8 @@ pub(crate) async fn supervise<E: Env>(
         );
         let why = report.failed(&e.to_string(), &when, env.now().since(first_failure) < tolerated);
         tracing::warn!("task {}-{}: {why}", spec.name, spec.task);
-        until(env.sleep(pause), stop.cancelled()).await;
+        let retry_at = env.now() + pause;
+        until(stop.cancelled(), Box::pin(measure_slot(worker, spec, report))).await;
+        until(env.sleep_until(retry_at), stop.cancelled()).await;
     }
 }

@@ -30,6 +30,8 @@ pub(crate) struct Counters {
 struct State {
     name: Option<&'static str>,
     failure: Option<String>,
+    /// The size of the log that a source retains in its database, as of its last failure.
+    retained_bytes: Option<u64>,
     warnings: BTreeMap<String, String>,
     /// The warnings from the connector's notes.
     lasting: Vec<String>,
@@ -95,6 +97,15 @@ impl Report {
         self.state.lock().failure.is_some()
     }
 
+    pub(crate) fn retained_bytes(&self) -> Option<u64> {
+        self.state.lock().retained_bytes
+    }
+
+    pub(super) fn set_retained_bytes(&self, bytes: Option<u64>) {
+        self.state.lock().retained_bytes = bytes;
+        self.changed.notify_one();
+    }
+
     pub(crate) fn counters(&self) -> Counters {
         self.state.lock().counters
     }
@@ -131,6 +142,7 @@ impl Report {
         }
         if state.failure.take().is_some() {
             state.name = Some(RUNNING);
+            state.retained_bytes = None;
             self.changed.notify_one();
         }
     }

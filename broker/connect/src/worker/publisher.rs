@@ -24,18 +24,22 @@ impl<E: Env> Worker<E> {
     /// The statuses of what this worker runs.
     pub(crate) fn own_statuses(&self) -> BTreeMap<Unit, Status> {
         let generation = self.share.lock().generation;
-        let status = |(state, trace): (&str, _)| Status {
+        let status = |(state, trace): (&str, _), retained_bytes: Option<u64>| Status {
             state: state.into(),
             trace,
             worker_id: self.id().into(),
             generation,
             version: Some(VERSION.into()),
+            retained_bytes,
         };
         let reports = self.reports.lock().clone();
         for ((name, _), report) in reports.iter().filter(|((_, task), _)| *task == Some(0)) {
             report.set_lasting(&copies::warnings(&self.notes(name), name));
         }
-        reports.iter().map(|(unit, report)| (unit.clone(), status(report.status()))).collect_tree()
+        reports
+            .iter()
+            .map(|(unit, report)| (unit.clone(), status(report.status(), report.retained_bytes())))
+            .collect_tree()
     }
 }
 
@@ -80,7 +84,12 @@ fn changes<E: Env>(worker: &Worker<E>) -> Vec<Change> {
         } else if was_own && status.state != UNASSIGNED {
             changes.push(unit_change(
                 unit,
-                Some(&Status { state: UNASSIGNED.into(), trace: None, ..status.clone() }),
+                Some(&Status {
+                    state: UNASSIGNED.into(),
+                    trace: None,
+                    retained_bytes: None,
+                    ..status.clone()
+                }),
             ));
         }
     }

@@ -14,7 +14,7 @@ use ottla_client::{Client, messages::generated::metadata::MetadataResponse};
 use ottla_net::env::TokioEnv;
 use serde_json::{Value, json};
 
-use super::copies;
+use super::{connectors, copies};
 use crate::cli::table::age;
 use crate::cli::{Connect, Failure, Output, counted, printable, terminal::note};
 
@@ -69,7 +69,15 @@ pub(in crate::cli) async fn main(
             None => copies::check(&client).await?,
         };
         match checked {
-            Ok(working) => copies = working,
+            Ok(working) => {
+                let mut failed = connectors::check(&client, &metadata).await?;
+                match failed.first() {
+                    Some(first) => gravest = Some(first.to_string()),
+                    None => copies = working,
+                }
+                failed.append(&mut conditions);
+                conditions = failed;
+            }
             Err(condition) => {
                 gravest = Some(condition.to_string());
                 conditions.insert(0, condition);

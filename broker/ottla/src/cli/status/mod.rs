@@ -1,5 +1,6 @@
 //! `ottla cluster status`: how a cluster stands, and its problems.
 
+mod connectors;
 mod copies;
 pub(super) mod health;
 

@@ -21,6 +21,23 @@ fn a_sink_stops_at_records_that_were_trimmed_before_it_read_them() {
 }
 
 #[test]
+fn a_failed_task_fails_health_until_its_connector_is_deleted() {
+    let site = Site::start();
+    let health = || site.command("health").output().unwrap();
+    site.append("input", "not json\n");
+    site.run("produce t input --format lines");
+    site.create("strict", "connector.class=FileStreamSink topics=t file=strict format=jsonl");
+    let report = ottla_harness::wait_for("the condition", || {
+        let output = health();
+        let text = String::from_utf8(output.stdout).unwrap();
+        (!output.status.success() && text.contains("connector-failed: connector strict")).then_some(text)
+    });
+    assert!(report.contains("offset 0 of t-0") && !report.contains("Attempt"), "{report}");
+    site.call("DELETE /connectors/strict");
+    ottla_harness::wait_for("health", || health().status.success().then_some(()));
+}
+
+#[test]
 fn a_record_that_is_too_large_for_its_topic_stops_the_source_until_it_may_be_skipped() {
     let site = Site::start();
     site.run("topic create t --config max.message.bytes=100000");
