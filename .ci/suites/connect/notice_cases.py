@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from suites.connect.copies import ITEMS, Copy
+from suites.connect.copies import ITEMS, QUICK_COMPARISONS, Copy
 
 PARTITIONED = """create table items (id int primary key, v text) partition by range (id);
     create table low partition of items for values from (0) to (10); insert into items values (1, 'one'), (2, 'two')"""
@@ -46,6 +46,29 @@ def reattached_partition(copy: Copy) -> None:
     copy.worker.wait_until_healthy(copy.sink)
 
 
+def lost_key(copy: Copy) -> None:
+    """The table leaves the publication, so its copy misses a delete."""
+    copy.start(f"{ITEMS}; insert into items values (2, 'two')", sink=QUICK_COMPARISONS)
+    copy.wait_for_comparison("EQUAL")
+    copy.origin.run("alter table items drop constraint items_pkey")
+    copy.worker.wait_for_trace(copy.source, "RUNNING", r"has stopped.*public\.items.*no replica identity")
+    copy.origin.run("delete from items where id = 2")
+    copy.wait_for_comparison("STALE", "no replica identity")
+    copy.worker.wait_for_trace(copy.sink, "RUNNING", r"the copy is stale.*public\.items")
+    for connector in (copy.source, copy.sink):
+        done = copy.processes.attempt(*copy.worker.tool("status", connector))
+        assert done.returncode == 1, f"the status of {connector} does not fail: {done.stdout}"
+    for tables in ((), ("items",)):
+        status, findings = copy.verify(*tables)
+        assert status == 1 and "no replica identity" in findings["public.items"]["not_compared"], f"verify finds {findings}"
+    copy.origin.run("alter table items add primary key (id)")
+    copy.worker.wait_for_trace(copy.sink, "FAILED", "without events", copy.topic())
+    copy.repair("--delete")
+    copy.wait_until_equal()
+    copy.worker.wait_until_healthy(copy.sink)
+    copy.processes.output(*copy.worker.tool("status", copy.source))
+
+
 def unpublished_deletes(copy: Copy) -> None:
     copy.start()
     copy.origin.run(f"alter publication {copy.source} set (publish = 'insert, update')")
@@ -85,6 +108,7 @@ def ignored_truncate(copy: Copy) -> None:
 CASES = (
     added_topic_partitions,
     reattached_partition,
+    lost_key,
     unpublished_deletes,
     large_value_without_row,
     shared_target,

@@ -53,6 +53,9 @@ fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
+/// How a source's warning about tables whose capture has stopped begins. `ottla connect status` fails for it.
+pub const CAPTURE_STOPPED: &str = "the capture of these tables has stopped";
+
 fn qualified(schema: &str, name: &str) -> String {
     format!("{}.{}", quoted(schema), quoted(name))
 }

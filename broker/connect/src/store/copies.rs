@@ -28,6 +28,9 @@ pub struct CopyState {
     pub different: u64,
     /// Why the table is not compared now, or only in part.
     pub obstacle: Option<String>,
+    /// Why the source sends no changes of the table, although it exists and is included.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stale: Option<String>,
     /// How far the present comparison is.
     pub progress: Json,
 }
@@ -50,7 +53,10 @@ pub(crate) fn view(notes: &Notes, topics: Vec<String>, halt: Option<&str>) -> Js
     }
     let entry = |state: &CopyState| {
         let has_gap = gaps.values().any(|gap| gap.about == state.topic || gap.about == state.copy);
-        let reason = halt
+        let reason = state
+            .stale
+            .as_deref()
+            .or(halt)
             .or(state.obstacle.as_deref())
             .or(has_gap.then_some("it may have lost rows since the last comparison"))
             .or(state
@@ -60,6 +66,7 @@ pub(crate) fn view(notes: &Notes, topics: Vec<String>, halt: Option<&str>) -> Js
                 .filter(|_| state.different == 0));
         let time = state.equal_at_ms.and_then(|ms| jiff::Timestamp::from_second(ms / 1_000).ok());
         let result = match (state.different, reason) {
+            _ if state.stale.is_some() => "STALE",
             (1.., _) => "DIFFERENT",
             (_, Some(_)) => "NOT_COMPARED",
             _ => "EQUAL",
@@ -79,11 +86,14 @@ pub(crate) fn view(notes: &Notes, topics: Vec<String>, halt: Option<&str>) -> Js
     states.iter().map(entry).collect()
 }
 
-/// The warnings that a sink's first task shows for its differences and gaps.
+/// The warnings that a sink's first task shows for its differences, stale copies and gaps.
 pub(crate) fn warnings(notes: &Notes, sink: &str) -> Vec<String> {
     let mut details = BTreeMap::<String, Vec<String>>::new();
-    for CopyState { source, table, different, .. } in notes.all().into_values() {
-        if different > 0 {
+    for CopyState { source, table, different, stale, .. } in notes.all().into_values() {
+        if let Some(cause) = stale {
+            let warning = format!("the copy is stale, because {source} sends no changes of these tables");
+            details.entry(warning).or_default().push(format!("{table} ({cause})"));
+        } else if different > 0 {
             let warning = format!(
                 "the copy differs from its source: `ottla connect verify {source} {sink}` names the rows, and \
                  `ottla connect repair {source} {sink}` corrects them. The tables"

@@ -8,9 +8,10 @@ use std::{sync::Arc, time::Duration};
 
 use super::{
     catalog::Catalog,
+    definition::Definition,
     events::{Events, Origin},
     inventory::Inventory,
-    table::Row,
+    table::{Row, Table},
     tracker::Tracker,
 };
 use super::{
@@ -45,9 +46,24 @@ pub(crate) struct Original {
     pub(crate) event: Result<Option<Record>>,
 }
 
+/// A table that has been captured and is still included, but is not published.
+pub(crate) struct StoppedTable {
+    /// Its topic before the source's transforms.
+    pub(crate) topic: String,
+    /// Its topic after them.
+    pub(crate) routed_topic: String,
+    pub(crate) label: String,
+    /// Its name without the schema.
+    pub(crate) name: String,
+    /// The cause and its remedy.
+    pub(crate) cause: &'static str,
+}
+
 pub(crate) struct Originals {
     catalog: Catalog,
     inventory: Inventory,
+    /// The topic, the last definition and the cause for each [`StoppedTable`].
+    stopped: Vec<(String, Definition, &'static str)>,
     pub(crate) source: Instance,
 }
 
@@ -65,7 +81,40 @@ impl Originals {
                 String::from_iter(path)
             ))
             .await?;
-        Ok(Originals { catalog, inventory, source })
+        let mut stopped = Vec::new();
+        for (topic, state) in tracker.states() {
+            if let Some(cause) = state.stop_cause(topic, &inventory, &catalog.filters) {
+                stopped.push((topic.clone(), state.table.clone(), cause));
+            }
+        }
+        Ok(Originals { catalog, inventory, stopped, source })
+    }
+
+    /// Leaves out those whose events the source's transforms drop.
+    pub(crate) fn stopped_tables(&mut self) -> Vec<StoppedTable> {
+        let mut tables = Vec::new();
+        for (topic, definition, cause) in &self.stopped {
+            // An event without columns is enough to find the topic.
+            let prefix = self.source.context.config.text("topic.prefix");
+            let table = Table::new(prefix, &definition.schema, &definition.name, Vec::new());
+            let row = Row { values: Vec::new(), inexact: Vec::new() };
+            let mut event =
+                Events::new(&self.source.context).event(&table, "r", [None, Some(row)], &Origin::default());
+            event.timestamp = Some(0);
+            let routed_topic = match self.source.transforms.apply(event) {
+                Ok(Some(event)) => event.topic.to_string(),
+                Ok(None) => continue,
+                Err(_) => topic.clone(),
+            };
+            tables.push(StoppedTable {
+                topic: topic.clone(),
+                routed_topic,
+                label: definition.label(),
+                name: definition.name.clone(),
+                cause,
+            });
+        }
+        tables
     }
 
     pub(crate) fn session(&self) -> Arc<Session> {
@@ -164,11 +213,10 @@ impl Originals {
 
     /// The warnings about included tables that are not captured.
     pub(crate) fn omissions(&self) -> impl Iterator<Item = &String> {
-        let warnings = self
-            .inventory
-            .warnings
-            .iter()
-            .filter(|(subject, _)| ["unpublished", "collision", "children"].contains(subject));
+        let warnings =
+            self.inventory.warnings.iter().filter(|(subject, _)| {
+                ["unpublished", "unwritable", "collision", "children"].contains(subject)
+            });
         warnings.filter_map(|(_, warning)| warning.as_ref())
     }
 

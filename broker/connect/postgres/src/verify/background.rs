@@ -101,6 +101,30 @@ fn obstruct(notes: &Notes, source: &str, why: &str) {
 }
 
 impl<E: Env> Comparer<E> {
+    /// Marks the copies of the tables that are not published as stale, and returns the subjects of their notes.
+    fn mark_stale(&self, originals: &mut Originals) -> BTreeSet<String> {
+        let mut subjects = BTreeSet::new();
+        for table in originals.stopped_tables() {
+            let source = &originals.source.context.name;
+            let subject = format!("{source} {}", table.topic);
+            let before = self.notes.get::<CopyState>(&subject);
+            let mut state = before.clone().unwrap_or_default();
+            if before.is_none() {
+                state.source.clone_from(source);
+                state.table = table.label;
+                state.topic = table.routed_topic;
+            }
+            if self.target.sink.reads(&state.topic) {
+                state.stale = Some(table.cause.into());
+                if before.as_ref() != Some(&state) {
+                    self.notes.set(&subject, Some(&state));
+                }
+                subjects.insert(subject);
+            }
+        }
+        subjects
+    }
+
     /// Lists the tables of a source, and forgets those that it no longer has.
     async fn list(&mut self, mut originals: Originals) -> Result<Vec<Entry>> {
         let mut entries = Vec::new();
@@ -118,10 +142,12 @@ impl<E: Env> Comparer<E> {
                 });
             }
         }
+        let stale = self.mark_stale(&mut originals);
         let listed =
             BTreeSet::from_items(entries.iter().map(|entry| (&*entry.table.label, &*entry.event.topic)));
         for (subject, state) in self.notes.all::<CopyState>() {
             if state.source == originals.source.context.name
+                && !stale.contains(&subject)
                 && !listed.contains(&(&*state.table, &*state.topic))
             {
                 self.notes.set::<CopyState>(&subject, None);

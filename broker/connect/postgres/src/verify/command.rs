@@ -330,7 +330,13 @@ pub(crate) async fn run<E: Env>(env: E, command: Command, repairs: bool) -> Resu
     notes.extend(omissions.iter().cloned());
     let begins_repair = repairs && cursor.is_none();
     let cursor = cursor.unwrap_or_default();
-    let mut topics = originals.topics(&tables)?;
+    let mut stopped = originals.stopped_tables();
+    stopped
+        .retain(|table| tables.is_empty() || tables.contains(&table.label) || tables.contains(&table.name));
+    let mut others = tables.clone();
+    others.retain(|name| stopped.iter().all(|table| table.label != *name && table.name != *name));
+    let mut topics =
+        if others.is_empty() && !tables.is_empty() { Vec::new() } else { originals.topics(&others)? };
     topics.retain(|topic| *topic >= cursor.topic);
     let deadline = env.now() + REQUEST_FOR;
     let mut comparison = Comparison {
@@ -364,6 +370,18 @@ pub(crate) async fn run<E: Env>(env: E, command: Command, repairs: bool) -> Resu
         }
         if !is_finished {
             break;
+        }
+    }
+    if is_finished {
+        for table in stopped {
+            let is_read = comparison.target.sink.reads(&table.routed_topic);
+            let cause = table.cause;
+            findings.push(Finding {
+                table: table.label,
+                is_skipped: !is_read,
+                not_compared: is_read.then(|| format!("the copy is stale; {cause}")),
+                ..Finding::default()
+            });
         }
     }
     comparison.target.sink.context.notes().flush().await?;

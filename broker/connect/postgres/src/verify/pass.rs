@@ -36,6 +36,11 @@ pub(super) fn state_of(
     let subject = format!("{source} {}", table.topic);
     let mut state: CopyState =
         notes.get(&subject).filter(|state: &CopyState| state.copy == copy).unwrap_or_default();
+    // The table is captured again, and what was found before it stopped says nothing about its copy.
+    if state.stale.take().is_some() {
+        state.equal_at_ms = None;
+        state.progress = json!(null);
+    }
     state.source = source.into();
     state.table.clone_from(&table.label);
     state.topic = topic.into();

@@ -2,6 +2,7 @@
 
 use std::io::{Write, stdout};
 
+use ottla_connect_postgres::CAPTURE_STOPPED;
 use serde_json::Value as Json;
 
 use super::api::{Api, path};
@@ -57,6 +58,7 @@ fn print_copies(copies: &[(String, &Json)]) -> Result<(), Failure> {
             Some("DIFFERENT") => {
                 format!("DIFFERENT in {}", counted(copy["different"].as_u64().unwrap_or(0) as usize, "row"))
             }
+            Some("STALE") => format!("STALE: {}", text(&copy["reason"])),
             Some("EQUAL") => "equal".into(),
             _ => format!("not compared: {}", text(&copy["reason"])),
         };
@@ -138,8 +140,12 @@ pub(super) async fn status(api: &Api, name: Option<&str>, output: Output) -> Res
         print_copies(&copies)?;
     }
     let different = copies.iter().filter(|(_, copy)| copy["state"] == "DIFFERENT").count();
+    let stale = copies.iter().filter(|(_, copy)| copy["state"] == "STALE").count();
+    let has_stopped_tables = units.iter().any(|(_, unit)| text(&unit["trace"]).contains(CAPTURE_STOPPED));
     match units.iter().filter(|(_, unit)| unit["state"] == "FAILED").count() {
         0 if different > 0 => Err(format!("the copy differs for {}", counted(different, "table")).into()),
+        0 if stale > 0 => Err(format!("the copy is stale for {}", counted(stale, "table")).into()),
+        0 if has_stopped_tables => Err(String::from("the capture of some tables has stopped").into()),
         0 => Ok(()),
         failed => Err(format!("{} failed", counted(failed, "task")).into()),
     }
