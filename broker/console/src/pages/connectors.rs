@@ -154,6 +154,7 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
             let state = match copy["state"].as_str() {
                 Some("EQUAL") => Cell::badge(Tone::Good, "Equal"),
                 Some("DIFFERENT") => Cell::badge(Tone::Bad, "Different"),
+                Some("STALE") => Cell::badge(Tone::Bad, "Stale"),
                 _ => Cell::badge(Tone::Warning, "Not compared"),
             };
             vec![
