@@ -31,6 +31,18 @@ def excluded_key(copy: Copy) -> None:
     assert copy.topic() not in copy.broker.admin.partition_counts(), "the key is published"
 
 
+def locked_table(copy: Copy) -> None:
+    """A table that is locked when it should join the publication is added afterwards."""
+    copy.start()
+    copy.origin.run(
+        """do $$ begin
+            create table busy (id int primary key); insert into busy values (1); commit;
+            lock busy in share mode; perform pg_sleep(9);
+        end $$"""
+    )
+    copy.wait_for_topic("busy")
+
+
 def reloaded_table(copy: Copy) -> None:
     """The sink is behind, so its tasks get rows from before and after the truncations in any order."""
     copy.start(HUNDRED, {"topic.creation.default.partitions": 6}, {"tasks.max": 2, "consumer.override.max.poll.records": 7})
@@ -149,4 +161,5 @@ CASES = (
     earlier_truncation,
     excluded_key,
     masked_column,
+    locked_table,
 )

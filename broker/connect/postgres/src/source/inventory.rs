@@ -11,7 +11,7 @@ use super::{
     definition::{Definition, Partition},
     hierarchy::{Hierarchy, Node},
     pgoutput::{Relation, RelationColumn},
-    publication::{Entry, Publication},
+    publication::{Alteration, Entry, Publication},
     table::topic_of,
     view::{LOG_END, VIEW, View},
 };
@@ -116,6 +116,8 @@ pub(super) struct Inventory {
     is_extended: bool,
     /// The included tables that it lacks for that reason.
     pub(super) left_out: BTreeSet<String>,
+    /// What was done to the publication before it was taken.
+    pub(super) alteration: Alteration,
     /// By subject.
     pub(super) warnings: Vec<(&'static str, Option<String>)>,
 }
@@ -425,26 +427,38 @@ impl Inventory {
         Ok(Inventory { tables, ..inventory })
     }
 
-    /// The same, after the publication has been brought in step with the tables, if its mode asks for that. Also returns why it
-    /// cannot be.
+    /// The same, after the publication has been brought in step with the tables, if its mode asks for that. A table
+    /// for which that fails gets a warning, and another attempt with the next call.
     pub(super) async fn complete(
         catalog: &Catalog,
         owners: Owners<'_>,
         may_publish: bool,
-    ) -> Result<(Inventory, Result<()>)> {
-        let inventory = Inventory::take(catalog, owners).await?;
-        if !may_publish
-            || !inventory.is_extended
-            || inventory.unpublished.is_empty() && inventory.harmed.is_empty()
-        {
-            return Ok((inventory, Ok(())));
+    ) -> Result<Inventory> {
+        let mut inventory = Inventory::take(catalog, owners).await?;
+        let mut alteration = Alteration::default();
+        if may_publish && inventory.is_extended {
+            let dropped = inventory.nodes(&inventory.harmed);
+            catalog.alter_each("DROP", &dropped, &mut alteration).await;
+            let added = inventory.nodes(&inventory.unpublished);
+            catalog.alter_each("ADD", &added, &mut alteration).await;
         }
-        let [added, dropped]: [BTreeSet<String>; 2] = [&inventory.unpublished, &inventory.harmed]
-            .map(|oids| oids.iter().map(|oid| inventory.tables.0[oid].quoted()).collect_tree());
-        Ok(match catalog.withdraw(&dropped).await.and(catalog.publish(&added).await) {
-            Ok(()) => (Inventory::take(catalog, owners).await?, Ok(())),
-            Err(e) => (inventory, Err(e)),
-        })
+        if alteration.is_changed {
+            inventory = Inventory::take(catalog, owners).await?;
+        }
+        let locked = listed(&alteration.locked).map(|tables| {
+            format!(
+                "these tables are locked, as by an index build, and join or leave the publication {} when that ends: {tables}",
+                catalog.publication_name()
+            )
+        });
+        inventory.warnings.push(("locked", locked));
+        inventory.warnings.push(("publish", alteration.refusal.clone()));
+        inventory.alteration = alteration;
+        Ok(inventory)
+    }
+
+    fn nodes(&self, oids: &BTreeSet<u32>) -> Vec<&Node> {
+        oids.iter().filter_map(|oid| self.tables.0.get(oid)).collect()
     }
 
     /// Finds a table that a user has named, as SCHEMA.TABLE or TABLE.

@@ -134,9 +134,8 @@ impl Capture {
 
     /// Looks for migrations, and returns whether a table has changed.
     async fn take_inventory(&mut self) -> Result<bool> {
-        let (inventory, added) =
+        let inventory =
             Inventory::complete(&self.catalog, &|topic| self.tracker.owner(topic), self.may_publish).await?;
-        self.catalog.context.warn("publish", added.err().map(|e| e.to_string()));
         Ok(self.tracker.update(inventory, Stage::Running, &self.catalog.filters))
     }
 }
@@ -172,7 +171,10 @@ impl<E: Env> PostgresSource<E> {
                 stream.forget_tables();
             }
             capture.tracker.check_topics();
-            self.inventory_at = self.env.now() + INVENTORY_EVERY.max(50 * self.env.now().since(now));
+            // Time that was spent on the publication must not put off the next attempt for long.
+            let alteration = &capture.tracker.inventory.alteration;
+            let factor: u32 = if alteration.is_changed || !alteration.locked.is_empty() { 4 } else { 50 };
+            self.inventory_at = self.env.now() + INVENTORY_EVERY.max(factor * self.env.now().since(now));
         }
         let wait = match self.pace {
             Pace::Idle => WAIT,

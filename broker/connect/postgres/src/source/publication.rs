@@ -8,7 +8,7 @@ use ottla_base::collect::CollectTree;
 use ottla_connect::{Error, Result};
 use serde_json::Value as Json;
 
-use super::catalog::Catalog;
+use super::{catalog::Catalog, hierarchy::Node};
 use crate::quoted;
 
 /// As JSON, because later versions have more columns.
@@ -18,6 +18,20 @@ const MANAGED: &str = "Managed by Ottla Connect";
 const ENTRIES: &str = "
     SELECT prrelid, oid, to_jsonb(r) ->> 'prattrs', to_jsonb(r) ->> 'prqual' IS NOT NULL FROM pg_publication_rel r WHERE prpubid = $1";
 const SCHEMAS: &str = "SELECT pnnspid, oid FROM pg_publication_namespace WHERE pnpubid = $1";
+/// How long the source waits for the lock on a table. All other tables wait too, so it rather tries again.
+const LOCK_WAIT: &str = "10ms";
+/// The same if autovacuum has the lock. It only gives way after `deadlock_timeout`, by default a second.
+const AUTOVACUUM_WAIT: &str = "1500ms";
+
+/// The result of an attempt to bring the publication in step with the tables.
+#[derive(Default)]
+pub(super) struct Alteration {
+    pub(super) is_changed: bool,
+    /// The tables that another session has locked.
+    pub(super) locked: BTreeSet<String>,
+    /// The first error with another cause.
+    pub(super) refusal: Option<String>,
+}
 
 /// A table that a publication names.
 pub(super) struct Entry {
@@ -83,6 +97,9 @@ impl Catalog {
     }
 
     fn with_advice(&self, e: Error) -> Error {
+        if !e.to_string().contains("[42501]") {
+            return e;
+        }
         Error::task(format_args!(
             "{e}. Only a superuser can publish all tables, and only their owner some: create or alter the publication {} yourself",
             self.publication_name()
@@ -113,22 +130,47 @@ impl Catalog {
         created.map(|()| true).map_err(|e| self.with_advice(e))
     }
 
-    /// Adds tables, by their quoted names. A partitioned table brings its partitions, also future ones.
-    pub(super) async fn publish(&self, tables: &BTreeSet<String>) -> Result<()> {
-        self.alter_publication("ADD", tables).await
+    /// Adds a table. A partitioned table brings its partitions, also future ones.
+    pub(super) async fn publish(&self, table: &Node) -> Result<()> {
+        self.alter_publication("ADD", &[table], "'5s'").await
     }
 
-    pub(super) async fn withdraw(&self, tables: &BTreeSet<String>) -> Result<()> {
-        self.alter_publication("DROP", tables).await
-    }
-
-    async fn alter_publication(&self, how: &str, tables: &BTreeSet<String>) -> Result<()> {
-        if tables.is_empty() {
-            return Ok(());
+    /// Adds or drops as many of the tables as it can. `how` is `ADD` or `DROP`.
+    pub(super) async fn alter_each(&self, how: &str, tables: &[&Node], result: &mut Alteration) {
+        if tables.len() > 1 && self.alter_publication(how, tables, &format!("'{LOCK_WAIT}'")).await.is_ok() {
+            result.is_changed = true;
+            return;
         }
-        let tables = Vec::from_iter(tables.iter().map(|table| format!("ONLY {table}"))).join(", ");
+        for &table in tables {
+            // Every role can see that an autovacuum worker has no user.
+            let wait = format!(
+                "CASE WHEN EXISTS (
+                    SELECT FROM pg_locks l JOIN pg_stat_activity a USING (pid)
+                    WHERE l.relation = {} AND l.granted AND a.datname = current_database() AND a.usesysid IS NULL
+                ) THEN '{AUTOVACUUM_WAIT}' ELSE '{LOCK_WAIT}' END",
+                table.oid
+            );
+            match self.alter_publication(how, &[table], &wait).await.map_err(|e| e.to_string()) {
+                Ok(()) => result.is_changed = true,
+                Err(why) if why.contains("[55P03]") => _ = result.locked.insert(table.label()),
+                Err(why) => {
+                    let has_responded = why.contains("PostgreSQL reports");
+                    result.refusal.get_or_insert(why);
+                    if !has_responded {
+                        return;
+                    }
+                }
+            }
+        }
+    }
+
+    /// `wait` is an SQL expression for the lock timeout.
+    async fn alter_publication(&self, how: &str, tables: &[&Node], wait: &str) -> Result<()> {
+        let tables = Vec::from_iter(tables.iter().map(|table| format!("ONLY {}", table.quoted()))).join(", ");
         let name = quoted(self.publication_name());
-        let sql = format!("SET LOCAL lock_timeout = '5s'; ALTER PUBLICATION {name} {how} TABLE {tables}");
+        let sql = format!(
+            "SELECT set_config('lock_timeout', {wait}, true); ALTER PUBLICATION {name} {how} TABLE {tables}"
+        );
         self.session.run(&sql).await.map_err(|e| self.with_advice(e))
     }
 }

@@ -74,7 +74,7 @@ async fn include(
         format!("the publication {} lacks it: add it there", catalog.publication_name())
     } else {
         if !is_published {
-            catalog.publish(&[table.quoted()].into()).await?;
+            catalog.publish(table).await?;
         }
         if inventory.excluded.contains(&table.oid) {
             let partition = super::exclusions::partition(config.text("topic.prefix"), table.oid);

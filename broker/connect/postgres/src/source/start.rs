@@ -76,13 +76,17 @@ async fn prepare(
         }
     };
     let may_publish = !matches!(stage, Stage::Adopted);
-    let (inventory, added) = Inventory::complete(catalog, &|topic| tracker.owner(topic), may_publish).await?;
-    added?;
+    let inventory = Inventory::complete(catalog, &|topic| tracker.owner(topic), may_publish).await?;
     // Later on, one table must not stop the others, whose slot would fill the server's disk.
     let is_named =
         matches!(stage, Stage::Fresh) && catalog.context.config.get("table.include.list").is_some();
     if let Some(tables) = crate::listed(&inventory.left_out).filter(|_| is_named) {
         return Err(format!("{UNWRITABLE}: {tables}").into());
+    }
+    if let Some(refusal) = &inventory.alteration.refusal
+        && (is_named || matches!(stage, Stage::Fresh) && inventory.captured.is_empty())
+    {
+        return Err(refusal.clone().into());
     }
     tracker.update(inventory, stage, &catalog.filters);
     if let Some(position) = position.filter(|_| loss.is_none()) {

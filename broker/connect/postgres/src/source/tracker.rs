@@ -43,6 +43,8 @@ pub(super) struct Tracker {
     pub(super) inventory: Inventory,
     /// The highest oid of a table so far.
     pub(super) newest_oid: Option<u32>,
+    /// The tables that were created while the source ran, and that the publication still lacks.
+    awaited: BTreeSet<u32>,
     /// By topic.
     states: BTreeMap<String, TableState>,
     /// The topics whose states are still to be stored.
@@ -83,6 +85,7 @@ impl Tracker {
             sends_truncates: !settings::skipped(config).contains(&"t") && headers::keeps_truncates(config),
             inventory: Inventory::default(),
             newest_oid: None,
+            awaited: BTreeSet::new(),
             pending: states
                 .iter()
                 .filter(|(_, state)| state.snapshot.is_some())
@@ -264,6 +267,11 @@ impl Tracker {
         self.newest_oid.is_some_and(|newest| newest < oid) && table.is_unaltered && table.filled.is_empty()
     }
 
+    /// Whether a table was created after the last inventory, or has waited for the publication since its creation.
+    fn is_created(&self, oid: u32) -> bool {
+        self.awaited.contains(&oid) || self.newest_oid.is_some_and(|newest| oid > newest)
+    }
+
     fn add(&mut self, topic: &str, captured: &Captured, stage: Stage) {
         let (table, first) = (&captured.definition, Progress { is_first: true, ..Progress::default() });
         let is_renamed =
@@ -272,8 +280,7 @@ impl Tracker {
             TableState { table: table.clone(), since: self.inventory.lsn, ..TableState::default() };
         let is_in_stream = captured.is_published_implicitly
             && table.partition_oids().chain([table.oid]).all(|oid| self.is_new(oid));
-        let is_created =
-            matches!(stage, Stage::Running) && self.newest_oid.is_some_and(|newest| newest < table.oid);
+        let is_created = matches!(stage, Stage::Running) && self.is_created(table.oid);
         match stage {
             // Its first rows came before the publication had it.
             _ if !self.snapshots_new_tables && is_created && !captured.is_published_implicitly => {
@@ -444,6 +451,8 @@ impl Tracker {
         for (topic, is_included) in &gone {
             self.remove(topic, *is_included);
         }
+        self.awaited =
+            self.inventory.unpublished.iter().copied().filter(|oid| self.is_created(*oid)).collect_tree();
         self.newest_oid =
             self.newest_oid.max(Some(self.inventory.tables.0.keys().next_back().copied().unwrap_or(0)));
         !different.is_empty() || !gone.is_empty()
