@@ -43,6 +43,14 @@ def locked_table(copy: Copy) -> None:
     copy.wait_for_topic("busy")
 
 
+def withdrawn_table(copy: Copy) -> None:
+    copy.start(f"{ITEMS}; create table more (like items including all); insert into more values (2)")
+    copy.wait_for_topic("more")
+    copy.put_source({"table.exclude.list": "public.more"})
+    published = "select tablename from pg_publication_tables"
+    copy.processes.eventually(lambda: assert_rows(copy.origin, published, [("items",)]))
+
+
 def reloaded_table(copy: Copy) -> None:
     """The sink is behind, so its tasks get rows from before and after the truncations in any order."""
     copy.start(HUNDRED, {"topic.creation.default.partitions": 6}, {"tasks.max": 2, "consumer.override.max.poll.records": 7})
@@ -161,5 +169,6 @@ CASES = (
     earlier_truncation,
     excluded_key,
     masked_column,
+    withdrawn_table,
     locked_table,
 )

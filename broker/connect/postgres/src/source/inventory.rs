@@ -112,6 +112,8 @@ pub(super) struct Inventory {
     pub(super) unwritable: BTreeSet<u32>,
     /// Those of them that it has.
     harmed: BTreeSet<u32>,
+    /// The tables that a managed publication has although the lists leave them out, by oid.
+    unwanted: BTreeSet<u32>,
     /// The publication gains the included tables that it lacks.
     is_extended: bool,
     /// The included tables that it lacks for that reason.
@@ -221,6 +223,14 @@ impl<'a> Survey<'a> {
         inventory
             .harmed
             .extend(inventory.unwritable.iter().filter(|oid| self.publication.entries.contains_key(oid)));
+        if self.publication.is_managed {
+            inventory.unwanted.extend(self.publication.entries.keys().copied());
+            for table in self.tables.0.values().filter(|table| self.target(table).is_some()) {
+                for own in self.tables.lineage(table) {
+                    inventory.unwanted.remove(&own.oid);
+                }
+            }
+        }
         inventory.is_extended = self.publication.is_managed
             || self.catalog.context.config.is("publication.autocreate.mode", "filtered");
         for table in self.tables.0.values().filter(|table| !table.is_partitioned) {
@@ -437,7 +447,11 @@ impl Inventory {
         let mut inventory = Inventory::take(catalog, owners).await?;
         let mut alteration = Alteration::default();
         if may_publish && inventory.is_extended {
-            let dropped = inventory.nodes(&inventory.harmed);
+            let mut oids = inventory.harmed.clone();
+            if !inventory.unwanted.is_empty() && !catalog.may_share_publication().await? {
+                oids.extend(inventory.unwanted.iter().copied());
+            }
+            let dropped = inventory.nodes(&oids);
             catalog.alter_each("DROP", &dropped, &mut alteration).await;
             let added = inventory.nodes(&inventory.unpublished);
             catalog.alter_each("ADD", &added, &mut alteration).await;

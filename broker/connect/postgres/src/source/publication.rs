@@ -18,6 +18,14 @@ const MANAGED: &str = "Managed by Ottla Connect";
 const ENTRIES: &str = "
     SELECT prrelid, oid, to_jsonb(r) ->> 'prattrs', to_jsonb(r) ->> 'prqual' IS NOT NULL FROM pg_publication_rel r WHERE prpubid = $1";
 const SCHEMAS: &str = "SELECT pnnspid, oid FROM pg_publication_namespace WHERE pnpubid = $1";
+/// Whether the publication may have another reader. The server does not record which publications a slot is read with.
+/// A source that is starting has a replication connection before it has a slot, and slots on a standby show as the
+/// `catalog_xmin` of its physical slot.
+const MAY_BE_SHARED: &str = "
+    SELECT pg_is_in_recovery() OR EXISTS (
+        SELECT FROM pg_replication_slots WHERE slot_name <> $1::text
+            AND (database = current_database() AND plugin = 'pgoutput' OR slot_type = 'physical' AND catalog_xmin IS NOT NULL)
+    ) OR (SELECT count(*) FROM pg_stat_replication JOIN pg_stat_activity a USING (pid) WHERE a.datname = current_database()) > 1";
 /// How long the source waits for the lock on a table. All other tables wait too, so it rather tries again.
 const LOCK_WAIT: &str = "10ms";
 /// The same if autovacuum has the lock. It only gives way after `deadlock_timeout`, by default a second.
@@ -128,6 +136,11 @@ impl Catalog {
         let created =
             self.session.run(&format!("CREATE PUBLICATION {name} {tables} {options}; {comment}")).await;
         created.map(|()| true).map_err(|e| self.with_advice(e))
+    }
+
+    pub(super) async fn may_share_publication(&self) -> Result<bool> {
+        let slot = self.context.config.text("slot.name");
+        Ok(self.session.query(MAY_BE_SHARED, &[&slot]).await?.remove(0).get(0))
     }
 
     /// Adds a table. A partitioned table brings its partitions, also future ones.
