@@ -11,6 +11,7 @@ use tokio_postgres::types::Type;
 use super::exclusions::Exclusions;
 use super::{
     definition::ColumnDefinition,
+    hierarchy::Hierarchy,
     pgoutput::{Relation, RelationColumn},
     settings::{self, Filters},
     table::{Column, Table},
@@ -56,6 +57,8 @@ const COLUMNS: &str = "
     JOIN pg_type t ON t.oid = atttypid
     JOIN pg_type base ON base.oid = CASE t.typtype WHEN 'd' THEN t.typbasetype ELSE t.oid END
     ORDER BY relid, attnum";
+const COLUMN_NAMES: &str = "
+    SELECT attrelid, attname::text FROM pg_attribute WHERE attrelid = ANY ($1::oid[]) AND attnum > 0 AND NOT attisdropped";
 const TYPE: &str = "
     SELECT typname::text, typtype::text, typbasetype, typtypmod,
         CASE WHEN typcategory = 'A' AND typdelim = ',' AND typname ~ '^_' THEN typelem ELSE 0 END,
@@ -143,6 +146,25 @@ impl Catalog {
             });
         }
         Ok(all)
+    }
+
+    /// Returns the items of the exclude lists that match nothing, or fails if one is not a full name.
+    pub(super) async fn check_exclusions(&self, tables: &Hierarchy) -> Result<Vec<String>> {
+        let mut columns = Vec::new();
+        if self.context.config.get("column.exclude.list").is_some() {
+            let oids = Vec::from_iter(tables.0.keys().copied());
+            columns = self.session.query_for(COLUMN_NAMES, &oids, Type::OID_ARRAY).await?;
+        }
+        let mut paths: Vec<Vec<&str>> = Vec::new();
+        for table in tables.0.values() {
+            paths.push(vec![table.schema.as_str()]);
+            paths.push(table.path().to_vec());
+        }
+        for row in &columns {
+            let table = &tables.0[&row.get::<_, u32>(0)];
+            paths.push(vec![table.schema.as_str(), table.name.as_str(), row.get::<_, &str>(1)]);
+        }
+        self.filters.check_exclusions(&paths).map_err(Error::task)
     }
 
     fn base_mapping(&self, name: &str, modifier: i32) -> Option<Mapping> {

@@ -131,6 +131,7 @@ struct Findings {
     unpublished: BTreeSet<String>,
     colliding: BTreeSet<String>,
     renamed: BTreeSet<String>,
+    idle_exclusions: Vec<String>,
 }
 
 struct Survey<'a> {
@@ -364,6 +365,7 @@ impl<'a> Survey<'a> {
             ("key", warning("these tables have no primary key, or a deferrable one, so their events have no key and no order: add an ordinary one", listed(keyless))),
             ("unpublished", warning(&format!("these included tables are not captured, because the publication {name} does not send them under their names: add them to it, or exclude them. PostgreSQL cannot publish an unlogged or foreign table"), listed(findings.unpublished))),
             ("unmatched", warning("these items of table.include.list match no table; write SCHEMA.TABLE", listed(self.catalog.filters.unmatched(&labels)))),
+            ("exclusions", warning("these items of the exclude lists match no table or column; check their spelling", listed(findings.idle_exclusions))),
             ("collision", warning("these tables are not captured, because another one has the same topic: rename them, or capture them with a second connector and another topic.prefix", listed(findings.colliding))),
             ("generated", warning("events lack these generated columns: add them to column.exclude.list, or, from PostgreSQL 18 on, set the publication's publish_generated_columns=stored", listed(unsent))),
             ("operations", warning(&format!("the publication {name} does not send these operations: change its parameter publish, or add them to skipped.operations"), listed(&self.publication.omitted))),
@@ -386,7 +388,8 @@ impl Inventory {
         let (publication, tables) =
             (catalog.publication().await?.ok_or_else(dropped)?, Hierarchy::read(catalog).await?);
         let prefix = catalog.context.config.text("topic.prefix");
-        let mut findings = Findings::default();
+        let idle_exclusions = catalog.check_exclusions(&tables).await?;
+        let mut findings = Findings { idle_exclusions, ..Findings::default() };
         inventory.excluded = {
             let mut exclusions = catalog.exclusions.lock();
             for table in tables.0.values() {

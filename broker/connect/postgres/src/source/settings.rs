@@ -213,6 +213,33 @@ impl Filters {
         unmatched.map(|pattern| &pattern.as_str()[BEFORE.len()..pattern.as_str().len() - AFTER.len()])
     }
 
+    /// Returns the items of the exclude lists that match none of `paths`, which are those of all schemas, tables and
+    /// columns. Fails if an item only lacks its schema or table, and what it names would be published.
+    pub(super) fn check_exclusions(&self, paths: &[Vec<&str>]) -> Result<Vec<String>, String> {
+        let mut unmatched = Vec::new();
+        for (level, [_, exclude]) in self.0.iter().enumerate() {
+            let list = LISTS[level];
+            for pattern in exclude {
+                let matches = |path: &[&str]| pattern.is_match(&path.join(".")).unwrap_or(false);
+                let mut candidates = paths.iter().map(Vec::as_slice).filter(|path| path.len() == level + 1);
+                if candidates.clone().any(&matches) {
+                    continue;
+                }
+                let item = &pattern.as_str()[BEFORE.len()..pattern.as_str().len() - AFTER.len()];
+                let meant = candidates
+                    .find(|path| (1..=level).any(|from| matches(&path[from..])) && self.allow(path));
+                if let Some(path) = meant {
+                    let name = path.join(".");
+                    return Err(format!(
+                        "{item} in {list}.exclude.list is not a full name, so it excludes nothing: write {name}"
+                    ));
+                }
+                unmatched.push(format!("{item} ({list}.exclude.list)"));
+            }
+        }
+        Ok(unmatched)
+    }
+
     /// `path` is a schema, and perhaps a table and a column.
     pub(super) fn allow(&self, path: &[&str]) -> bool {
         path.get(1).is_none_or(|table| !table.starts_with(crate::OWN_TABLES))
@@ -223,5 +250,29 @@ impl Filters {
                 };
                 (include.is_empty() || matches(include, false)) && !matches(exclude, true)
             })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check_list(list: &'static str, items: &'static str) -> Result<Vec<String>, String> {
+        let filters = Filters::new(&[(list, items)].into_iter().collect()).unwrap();
+        filters.check_exclusions(&[vec!["s"], vec!["s", "users"], vec!["s", "users", "email"]])
+    }
+
+    #[test]
+    fn an_exclusion_without_its_schema_is_refused() {
+        assert!(check_list("table.exclude.list", "users").unwrap_err().ends_with("write s.users"));
+        for item in ["users.email", "email"] {
+            assert!(check_list("column.exclude.list", item).unwrap_err().ends_with("write s.users.email"));
+        }
+        assert!(check_list("column.exclude.list", "s.users.email").unwrap().is_empty());
+        assert_eq!(
+            check_list("table.exclude.list", "users,s.users").unwrap(),
+            ["users (table.exclude.list)"]
+        );
+        assert_eq!(check_list("schema.exclude.list", "other").unwrap(), ["other (schema.exclude.list)"]);
     }
 }
