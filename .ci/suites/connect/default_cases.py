@@ -51,6 +51,12 @@ def withdrawn_table(copy: Copy) -> None:
     copy.processes.eventually(lambda: assert_rows(copy.origin, published, [("items",)]))
 
 
+def excluded_heir(copy: Copy) -> None:
+    vault = "create table vault (id int primary key); create table heir (primary key (id)) inherits (vault)"
+    copy.start(f"{ITEMS}; {vault}; insert into heir values (1)", {"table.exclude.list": "public.vault"})
+    assert_rows(copy.origin, "select tablename from pg_publication_tables", [("items",)])
+
+
 def reloaded_table(copy: Copy) -> None:
     """The sink is behind, so its tasks get rows from before and after the truncations in any order."""
     copy.start(HUNDRED, {"topic.creation.default.partitions": 6}, {"tasks.max": 2, "consumer.override.max.poll.records": 7})
@@ -169,6 +175,7 @@ CASES = (
     earlier_truncation,
     excluded_key,
     masked_column,
+    excluded_heir,
     withdrawn_table,
     locked_table,
 )

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ottla_base::collect::CollectTree;
 use ottla_connect::Result;
 
-use super::catalog::Catalog;
+use super::{catalog::Catalog, settings::Filters};
 use crate::qualified;
 
 const TABLES: &str = "
@@ -89,6 +89,25 @@ impl Hierarchy {
                 .map(|row| (row.get(0), node(row)))
                 .collect_tree(),
         ))
+    }
+
+    /// A table, and then all of which it is a partition or from which it inherits.
+    pub(super) fn ancestry<'a>(&'a self, table: &'a Node) -> Vec<&'a Node> {
+        let mut parents = self.lineage(table);
+        let mut next = 0;
+        while let Some(&table) = parents.get(next) {
+            parents.extend(table.inherits.iter().filter_map(|oid| self.0.get(oid)));
+            next += 1;
+        }
+        parents
+    }
+
+    /// The table in an exclude list that leaves `table` out. A parent's queries show the rows of its partitions and of
+    /// the tables that inherit from it, but `table.include.list` can name the latter.
+    pub(super) fn excluded_by<'a>(&'a self, table: &'a Node, filters: &Filters) -> Option<&'a Node> {
+        let is_named = !table.inherits.is_empty() && filters.names_table(&table.label());
+        let parents = if is_named { self.lineage(table) } else { self.ancestry(table) };
+        parents.into_iter().find(|own| filters.exclude(&own.path()))
     }
 
     /// A table, and then those of which it is a partition.

@@ -288,12 +288,7 @@ impl<'a> Survey<'a> {
                     || column.generated == "s" && self.publication.has_generated_columns
             }
         };
-        let mut parents = self.tables.lineage(&self.tables.0[oid]);
-        let mut next = 0;
-        while let Some(&table) = parents.get(next) {
-            parents.extend(table.inherits.iter().filter_map(|oid| self.tables.0.get(oid)));
-            next += 1;
-        }
+        let parents = self.tables.ancestry(&self.tables.0[oid]);
         let mut included = BTreeSet::new();
         let mut excluded = BTreeSet::new();
         for column in columns.iter().map(|column| &column.definition) {
@@ -394,9 +389,7 @@ impl Inventory {
             let mut exclusions = catalog.exclusions.lock();
             for table in tables.0.values() {
                 let has_topic = owners(&topic_of(prefix, &table.schema, &table.name)).is_some();
-                // A partitioned table has no rows but those of its partitions.
-                let listed =
-                    tables.lineage(table).into_iter().find(|own| catalog.filters.exclude(&own.path()));
+                let listed = tables.excluded_by(table, &catalog.filters);
                 let former = exclusions.follow_table(
                     &catalog.filters,
                     table.oid,

@@ -63,6 +63,8 @@ async fn include(
     });
     let refusal = if !filters.allow(&[&table.schema]) || filters.exclude(&table.path()) {
         "an exclude list or schema.include.list leaves it out: change that with `ottla connect update`".into()
+    } else if let Some(parent) = inventory.tables.excluded_by(table, filters) {
+        format!("its parent {} is excluded: change the lists with `ottla connect update`", parent.label())
     } else if !table.is_logged {
         "PostgreSQL cannot publish an unlogged or foreign table".into()
     } else if inventory.unwritable.contains(&table.oid) {

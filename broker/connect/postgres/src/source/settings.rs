@@ -200,6 +200,11 @@ impl Filters {
         self.0.iter().zip(1..=path.len()).any(matches)
     }
 
+    /// Whether `table.include.list` names a table.
+    pub(super) fn names_table(&self, label: &str) -> bool {
+        self.0[1][0].iter().any(|pattern| pattern.is_match(label).unwrap_or(false))
+    }
+
     /// Whether `column.exclude.list` names a column.
     pub(super) fn exclude_column(&self, path: &[&str]) -> bool {
         self.0[2][1].iter().any(|pattern| pattern.is_match(&path.join(".")).unwrap_or(true))
