@@ -57,6 +57,15 @@ def excluded_heir(copy: Copy) -> None:
     assert_rows(copy.origin, "select tablename from pg_publication_tables", [("items",)])
 
 
+def later_excluded_key(copy: Copy) -> None:
+    copy.start(source={"column.exclude.list": "public.people.ssn"})
+    copy.origin.run("create table people (ssn text primary key); insert into people values ('hidden')")
+    copy.worker.wait_for_trace(copy.source, "RUNNING", r"public\.people\.ssn would be published")
+    copy.origin.run("insert into people values ('hidden too'); insert into items values (2)")
+    copy.changes(2)
+    assert copy.topic("people") not in copy.broker.admin.partition_counts(), "the key is published"
+
+
 def reloaded_table(copy: Copy) -> None:
     """The sink is behind, so its tasks get rows from before and after the truncations in any order."""
     copy.start(HUNDRED, {"topic.creation.default.partitions": 6}, {"tasks.max": 2, "consumer.override.max.poll.records": 7})
@@ -175,6 +184,7 @@ CASES = (
     earlier_truncation,
     excluded_key,
     masked_column,
+    later_excluded_key,
     excluded_heir,
     withdrawn_table,
     locked_table,

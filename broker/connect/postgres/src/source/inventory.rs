@@ -102,8 +102,10 @@ pub(super) struct Inventory {
     pub(super) captured: BTreeMap<String, Captured>,
     /// The topic for each captured table and each of its partitions, by oid.
     pub(super) topics: BTreeMap<u32, String>,
-    /// The tables that are not captured because another has their topic, by oid.
-    pub(super) colliding: BTreeSet<u32>,
+    /// The tables that are not captured because another has their topic or their key is excluded, by oid.
+    pub(super) refused: BTreeSet<u32>,
+    /// The error for each table that is not captured because its key has an excluded column, by oid.
+    pub(super) excluded_keys: BTreeMap<u32, String>,
     /// The tables that are excluded under their present or a former name, by oid.
     pub(super) excluded: BTreeSet<u32>,
     /// The included tables that the publication lacks and could have, by oid.
@@ -361,6 +363,7 @@ impl<'a> Survey<'a> {
             ("unpublished", warning(&format!("these included tables are not captured, because the publication {name} does not send them under their names: add them to it, or exclude them. PostgreSQL cannot publish an unlogged or foreign table"), listed(findings.unpublished))),
             ("unmatched", warning("these items of table.include.list match no table; write SCHEMA.TABLE", listed(self.catalog.filters.unmatched(&labels)))),
             ("exclusions", warning("these items of the exclude lists match no table or column; check their spelling", listed(findings.idle_exclusions))),
+            ("excluded key", warning("some tables are not captured", listed(inventory.excluded_keys.values()))),
             ("collision", warning("these tables are not captured, because another one has the same topic: rename them, or capture them with a second connector and another topic.prefix", listed(findings.colliding))),
             ("generated", warning("events lack these generated columns: add them to column.exclude.list, or, from PostgreSQL 18 on, set the publication's publish_generated_columns=stored", listed(unsent))),
             ("operations", warning(&format!("the publication {name} does not send these operations: change its parameter publish, or add them to skipped.operations"), listed(&self.publication.omitted))),
@@ -420,11 +423,20 @@ impl Inventory {
             let oid = captured.definition.oid;
             // A broker refuses a topic that differs from another only in dots and underscores.
             if !taken.insert(topic.replace('.', "_")) {
-                inventory.colliding.extend(captured.definition.partition_oids().chain([oid]));
+                inventory.refused.extend(captured.definition.partition_oids().chain([oid]));
                 findings.colliding.insert(format!("{} ({topic})", captured.definition.label()));
                 continue;
             }
-            survey.add_columns(&mut captured, columns.remove(&oid).unwrap_or_default(), &mut findings)?;
+            let own_columns = columns.remove(&oid).unwrap_or_default();
+            if let Err(e) = survey.add_columns(&mut captured, own_columns, &mut findings) {
+                // Leaving out a table that is already captured would lose its changes.
+                if owners(&topic).is_some() {
+                    return Err(e);
+                }
+                inventory.refused.extend(captured.definition.partition_oids().chain([oid]));
+                inventory.excluded_keys.insert(oid, e.to_string());
+                continue;
+            }
             let partitions = captured.definition.partition_oids();
             inventory.topics.extend(partitions.chain([oid]).map(|oid| (oid, topic.clone())));
             inventory.captured.insert(topic, captured);

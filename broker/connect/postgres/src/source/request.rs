@@ -65,6 +65,8 @@ async fn include(
         "an exclude list or schema.include.list leaves it out: change that with `ottla connect update`".into()
     } else if let Some(parent) = inventory.tables.excluded_by(table, filters) {
         format!("its parent {} is excluded: change the lists with `ottla connect update`", parent.label())
+    } else if let Some(why) = inventory.excluded_keys.get(&table.oid) {
+        why.clone()
     } else if !table.is_logged {
         "PostgreSQL cannot publish an unlogged or foreign table".into()
     } else if inventory.unwritable.contains(&table.oid) {

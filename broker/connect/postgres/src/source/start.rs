@@ -77,6 +77,9 @@ async fn prepare(
     };
     let may_publish = !matches!(stage, Stage::Adopted);
     let inventory = Inventory::complete(catalog, &|topic| tracker.owner(topic), may_publish).await?;
+    if let Some(why) = inventory.excluded_keys.values().next().filter(|_| !matches!(stage, Stage::Running)) {
+        return Err(why.clone().into());
+    }
     // Later on, one table must not stop the others, whose slot would fill the server's disk.
     let is_named =
         matches!(stage, Stage::Fresh) && catalog.context.config.get("table.include.list").is_some();

@@ -484,7 +484,7 @@ impl Tracker {
                 _ => {}
             }
         }
-        if !is_included || self.inventory.colliding.contains(&relation.oid) {
+        if !is_included || self.inventory.refused.contains(&relation.oid) {
             return None;
         }
         let Some(state) = self.states.get(&topic) else {
