@@ -227,7 +227,7 @@ impl Filters {
             for pattern in exclude {
                 let matches = |path: &[&str]| pattern.is_match(&path.join(".")).unwrap_or(false);
                 let mut candidates = paths.iter().map(Vec::as_slice).filter(|path| path.len() == level + 1);
-                if candidates.clone().any(&matches) {
+                if candidates.clone().any(matches) {
                     continue;
                 }
                 let item = &pattern.as_str()[BEFORE.len()..pattern.as_str().len() - AFTER.len()];
