@@ -1,6 +1,7 @@
 """Draws a schema and mutates it. There are few names, so that names and aliases often collide."""
 
 import contextlib
+import json
 import random
 from typing import NamedTuple
 
@@ -152,6 +153,27 @@ class Generator:
         return Pair(before, after) if self.chance(0.5) else Pair(after, before)
 
 
+def meanings(text: str, kinds: tuple[str, ...]) -> set[tuple[object, object]]:
+    """The logical types that a schema gives to these kinds, each with its scale."""
+    found: set[tuple[object, object]] = set()
+
+    def note(node: dict[str, object]) -> dict[str, object]:
+        if node.get("type") in kinds and "logicalType" in node:
+            found.add((node["logicalType"], node.get("scale")))
+        return node
+
+    json.loads(text, object_hook=note)
+    return found
+
+
+def may_change_meaning(pair: Pair) -> bool:
+    """Unlike Confluent, Ottla refuses another logical type or scale, and a change between a decimal and a string."""
+    for kinds in (("int", "long"), ("bytes",), ("fixed",)):
+        if any(old != new for old in meanings(pair.old, kinds) for new in meanings(pair.new, kinds)):
+            return True
+    return any(meanings(one, ("bytes",)) and '"string"' in other for one, other in (pair, pair[::-1]))
+
+
 def generate(seed: int, count: int) -> list[Pair]:
     """Returns distinct pairs. A smaller count gives the first pairs of a larger one."""
     draw = random.Random(seed)
@@ -159,6 +181,6 @@ def generate(seed: int, count: int) -> list[Pair]:
     while len(found) < count:
         with contextlib.suppress(Invalid):
             pair = Generator(draw).pair()
-            if pair.old != pair.new:
+            if pair.old != pair.new and not may_change_meaning(pair):
                 found[pair] = None
     return list(found)

@@ -103,6 +103,13 @@ fn explain(finding: &Finding, direction: Direction) -> (String, String) {
         ("MULTIPLE_FIELDS_MOVED_TO_ONEOF" | "FIELD_MOVED_TO_EXISTING_ONEOF", Forward) => {
             (format!("{it} leaves the oneof {old}"), "keep it there")
         }
+        ("FIELD_NUMBER_CHANGED", _) => (
+            format!("the field '{new}' takes the number of the field '{old}'"),
+            "keep each field's number, and give a new field an unused one",
+        ),
+        ("RESERVED_NUMBER_USED", _) => {
+            (format!("{it} has a number that the old schema reserves"), "give it an unused number")
+        }
         ("REQUIRED_FIELD_ADDED", Backward) | ("REQUIRED_FIELD_REMOVED", Forward) => {
             (format!("{it} is new and required"), "make it optional")
         }

@@ -131,7 +131,7 @@ impl Schema {
         let (reader, writer) = if direction == Direction::Backward { (self, old) } else { (old, self) };
         let findings = match (&reader.model, &writer.model) {
             (Model::Avro(reader), Model::Avro(writer)) => reader.reads(writer),
-            (Model::Protobuf(reader), Model::Protobuf(writer)) => Ok(reader.reads(writer)),
+            (Model::Protobuf(reader), Model::Protobuf(writer)) => Ok(reader.reads(writer, direction)),
             (Model::Json(reader), Model::Json(writer)) => reader.reads(writer, policy),
             _ => {
                 Ok(Findings::one("SCHEMA_TYPE_CHANGED", reader.kind().to_string(), writer.kind().to_string()))

@@ -39,6 +39,11 @@ fn meaning(of: &Type) -> Option<String> {
     Some(if name == "decimal" { format!("decimal with scale {scale}") } else { name.into() })
 }
 
+/// The bytes of a decimal are not its digits, although bytes and strings resolve to each other.
+fn is_decimal(of: &Type) -> bool {
+    meaning(of).is_some_and(|name| name.contains("decimal"))
+}
+
 impl Checker<'_> {
     fn compare(&mut self, reader: TypeId, writer: TypeId) -> Result<Findings> {
         let pair = (reader.0, writer.0);
@@ -86,6 +91,12 @@ impl Checker<'_> {
                 if !missing.is_empty() {
                     findings.add(Findings::one("MISSING_ENUM_SYMBOLS", "", missing.join(", ")).at("symbols"));
                 }
+            }
+            (Kind::Bytes, Kind::String) if is_decimal(reader) => {
+                findings.add(Findings::one("TYPE_MISMATCH", "decimal", "string"));
+            }
+            (Kind::String, Kind::Bytes) if is_decimal(writer) => {
+                findings.add(Findings::one("TYPE_MISMATCH", "string", "decimal"));
             }
             (Kind::Long, Kind::Int)
             | (Kind::Float, Kind::Int | Kind::Long)
@@ -162,6 +173,9 @@ mod tests {
         for (old, new, is_compatible) in [
             (decimal(10, 2), decimal(12, 2), true),
             (decimal(10, 2), decimal(10, 4), false),
+            (decimal(10, 2), r#""string""#.to_owned(), false),
+            (r#""string""#.to_owned(), decimal(10, 2), false),
+            (r#""bytes""#.to_owned(), r#""string""#.to_owned(), true),
             (long("timestamp-millis"), long("timestamp-micros"), false),
             (long("unknown"), long("timestamp-micros"), true),
         ] {

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Protobuf,
-    syntax::{Field, Message, Target, TypeName},
+    syntax::{Field, Message, Reserved, Target, TypeName},
 };
-use crate::comparison::Findings;
+use crate::{Direction, comparison::Findings};
 
 /// The messages of a schema and its imports by full name, each with the length of its package's prefix.
 struct Messages<'a>(BTreeMap<String, (usize, &'a Message)>);
@@ -17,6 +17,7 @@ type Fields<'a> = BTreeMap<i32, (Option<&'a str>, &'a Field)>;
 struct Checker<'a> {
     reader: Messages<'a>,
     writer: Messages<'a>,
+    direction: Direction,
     /// The full names of the reader's and the writer's messages that are to be compared, each pair once.
     pairs: indexmap::IndexSet<(String, String)>,
 }
@@ -50,9 +51,13 @@ impl<'a> Messages<'a> {
 }
 
 impl Protobuf {
-    pub(crate) fn reads(&self, writer: &Protobuf) -> Findings {
-        let mut checker =
-            Checker { reader: Messages::of(self), writer: Messages::of(writer), pairs: Default::default() };
+    pub(crate) fn reads(&self, writer: &Protobuf, direction: Direction) -> Findings {
+        let mut checker = Checker {
+            reader: Messages::of(self),
+            writer: Messages::of(writer),
+            direction,
+            pairs: Default::default(),
+        };
         let (own, other, mut findings) = (&self.file.top, &writer.file.top, Findings::default());
         if own.name != other.name {
             findings = Findings::one(
@@ -121,6 +126,11 @@ impl<'a> Checker<'a> {
             .chain(reader.oneofs.iter().map(|oneof| &*oneof.name))
             .collect();
         let mut findings = moves(reader, &other);
+        findings.add(renumbered(&own, &other));
+        findings.add(match self.direction {
+            Direction::Backward => reused(&own, &other, writer),
+            Direction::Forward => reused(&other, &own, reader),
+        });
         for number in own.keys().chain(other.keys()).collect::<BTreeSet<_>>() {
             let what = |field: &Field| format!("the field '{}'", field.name);
             let found = match (own.get(number), other.get(number)) {
@@ -196,4 +206,69 @@ fn moves(reader: &Message, written: &Fields<'_>) -> Findings {
         findings.add(Findings::one(code, &oneof.name, "").at(&oneof.name).in_field(&field.name));
     }
     findings
+}
+
+/// Finds numbers that pass from one field to another. That differs from a rename in that a name moves to another number.
+fn renumbered(own: &Fields<'_>, other: &Fields<'_>) -> Findings {
+    let own_names: BTreeSet<&String> = own.values().map(|(_, field)| &field.name).collect();
+    let other_names: BTreeSet<&String> = other.values().map(|(_, field)| &field.name).collect();
+    let mut findings = Findings::default();
+    for (number, (_, field)) in own {
+        if let Some((_, written)) = other.get(number)
+            && field.name != written.name
+            && (other_names.contains(&field.name) || own_names.contains(&written.name))
+        {
+            findings.add(Findings::one("FIELD_NUMBER_CHANGED", &field.name, &written.name).at(number));
+        }
+    }
+    findings
+}
+
+/// Finds new fields whose numbers the old message reserves.
+fn reused(new: &Fields<'_>, old: &Fields<'_>, old_message: &Message) -> Findings {
+    let mut ranges: Vec<(i32, i32)> = Vec::new();
+    for item in old_message.reserved.iter().flatten() {
+        if let Reserved::Range(first, last) = item {
+            ranges.push((*first, *last));
+        }
+    }
+    ranges.sort_unstable();
+    let mut ranges = ranges.into_iter().peekable();
+    let mut findings = Findings::default();
+    for (number, (_, field)) in new {
+        // The numbers ascend, so a range that ends before this one holds no later one.
+        while ranges.next_if(|range| range.1 < *number).is_some() {}
+        if ranges.peek().is_some_and(|range| range.0 <= *number) && !old.contains_key(number) {
+            findings.add(Findings::one("RESERVED_NUMBER_USED", "", "").at(number).in_field(&field.name));
+        }
+    }
+    findings
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Direction, Policy, Schema, SchemaType};
+
+    #[test]
+    fn a_number_never_passes_to_another_field() {
+        let moved = Some("FIELD_NUMBER_CHANGED");
+        let reserved = Some("RESERVED_NUMBER_USED");
+        for (old, new, code) in [
+            ("int32 price = 1; int32 qty = 2;", "int32 qty = 1; int32 price = 2;", moved),
+            ("int32 price = 1; int32 qty = 2;", "int32 qty = 1;", moved),
+            ("int32 price = 1; int32 qty = 2;", "int32 cost = 1; int32 qty = 2;", None),
+            ("int32 price = 1;", "reserved 1; int32 price = 2;", None),
+            ("reserved 9, 2 to 4; int32 id = 1;", "int32 id = 1; string x = 3;", reserved),
+            ("reserved 9, 2 to 4; int32 id = 1;", "int32 id = 1; string x = 5;", None),
+        ] {
+            let [old, new] = [old, new].map(|fields| {
+                let text = format!("syntax = 'proto3'; message R {{ {fields} }}");
+                Schema::parse(SchemaType::Protobuf, &text, &[]).unwrap()
+            });
+            for direction in [Direction::Backward, Direction::Forward] {
+                let problems = new.check(&old, direction, Policy::Strict);
+                assert_eq!(problems.first().map(|problem| problem.code.as_str()), code, "{}", new.text());
+            }
+        }
+    }
 }
