@@ -74,14 +74,35 @@ pub(crate) fn translate(schema: &ottla_schema::Schema, message: &[usize]) -> Opt
     }
 }
 
+/// Shortens a registry's refusal, which lists every difference and quotes the old schema, to one change and a remedy.
+pub(crate) fn refusal(why: &str) -> String {
+    let why = why.split("{oldSchema").next().unwrap_or(why);
+    let subject = why.split_once("subject \"").and_then(|(_, rest)| rest.split_once('"'));
+    let subject = subject.map(|(name, _)| format!(" for {name}")).unwrap_or_default();
+    let problems: Vec<&str> = why.split("{errorType:").skip(1).collect();
+    // A union's branch is reported before the cause inside it.
+    let cause = problems.iter().find(|problem| !problem.contains("MISSING_UNION_BRANCH")).or(problems.last());
+    let mut change =
+        cause.and_then(|problem| problem.split_once("description:")).map_or(why, |(_, rest)| rest);
+    for end in [". To pass, ", ", additionalInfo:"] {
+        change = change.split(end).next().unwrap_or(change);
+    }
+    change = change.trim_matches(['\'', '"', '}', ']', ',', ' ']);
+    if let Some((_, rest)) = change.strip_prefix("at ").and_then(|rest| rest.split_once(": ")) {
+        change = rest;
+    }
+    let mode = if change.contains("decimal") { " and decimal.handling.mode=string" } else { "" };
+    format!(
+        "the registry refuses the records' new schema{subject}: {}. Write to a new topic (in a database source, set a new topic.prefix{mode}), or exclude the table",
+        ottla_schema::abridged(&change.replace('\n', " "), 300)
+    )
+}
+
 /// Only data that does not fit, and a schema that is invalid or unknown, are the fault of a record. After an incompatible change,
 /// all later records would be skipped.
 fn judged(e: ottla_serde::Error) -> Error {
     match &e {
-        ottla_serde::Error::Registry(40901 | 409, why) => Error::task(format_args!(
-            "the registry refuses the records' new schema: to allow the change, run `ottla schema config SUBJECT --compatibility none`. {}",
-            ottla_schema::abridged(why, 500)
-        )),
+        ottla_serde::Error::Registry(40901 | 409, why) => Error::task(refusal(why)),
         // The value may be a whole row.
         ottla_serde::Error::Data(why)
             if let Some(((field, _), (_, reason))) =

@@ -7,7 +7,7 @@ use ottla_schema::SchemaType;
 use ottla_serde::Serializer;
 
 use crate::{
-    converter::{define, dialect, translate},
+    converter::{define, dialect, refusal, translate},
     numbers::Numbers,
 };
 
@@ -82,4 +82,22 @@ fn a_protobuf_field_keeps_its_number() {
     assert_eq!(numbers_for(&["id", "nickname", "diagnosis", "age"]), [1, 2, 3, 4]);
     assert_eq!(numbers_for(&["id", "diagnosis"]), [1, 3]);
     assert_eq!(numbers_for(&["id", "city", "nickname"]), [1, 5, 2]);
+}
+
+#[test]
+fn a_refusal_names_the_field_and_a_remedy() {
+    let why = concat!(
+        r#"the schema is incompatible with an earlier schema for subject "h.t-value", details: ["#,
+        "{errorType:'MISSING_UNION_BRANCH', description:'at /fields/0/type/1: no branch of the field 'before' ",
+        "reads the old type h.t.Value. To pass, keep a branch'}, ",
+        "{errorType:'TYPE_MISMATCH', description:'at /fields/0/type/1/fields/1/type: the field 'before.v' ",
+        "changes from decimal with scale 2 to decimal with scale 4. To pass, keep its type'}, ",
+        "{oldSchemaVersion: 1}, {oldSchema: '{}'}]",
+    );
+    assert_eq!(
+        refusal(why),
+        "the registry refuses the records' new schema for h.t-value: the field 'before.v' changes from decimal \
+         with scale 2 to decimal with scale 4. Write to a new topic (in a database source, set a new topic.prefix \
+         and decimal.handling.mode=string), or exclude the table"
+    );
 }
