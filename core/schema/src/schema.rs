@@ -1,5 +1,7 @@
 //! One interface to the three schema languages.
 
+use std::collections::BTreeMap;
+
 use prost_reflect::FileDescriptor;
 
 use crate::{
@@ -154,6 +156,14 @@ impl Schema {
                 .flatten()
                 .map(|(name, _)| &**name)
                 .collect(),
+        }
+    }
+
+    /// The values that one of the `params` in `(confluent.field_meta)` has, by the full names of the Protobuf fields that have it.
+    pub fn field_parameter(&self, key: &str) -> BTreeMap<String, String> {
+        match &self.model {
+            Model::Protobuf(protobuf) => protobuf.field_parameter(key),
+            _ => BTreeMap::new(),
         }
     }
 

@@ -12,7 +12,12 @@ use ottla_connect::{
 use ottla_schema::SchemaType;
 use ottla_serde::{Definition, Deserializer, Method, Part, RegistryClient, Serializer, escaped};
 
-use crate::{avro, json_schema, names::with_identifiers, numbers::Numbers, protobuf};
+use crate::{
+    avro, json_schema,
+    names::with_identifiers,
+    numbers::{MEANING, Numbers},
+    protobuf,
+};
 
 const CACHED_MAX: usize = 1_000;
 const URL: &str = "schema.registry.url";
@@ -57,10 +62,19 @@ pub(crate) fn define(format: SchemaType, schema: &Schema, numbers: &Numbers) -> 
     };
     let text = match format {
         SchemaType::Avro => avro::write(&own),
-        SchemaType::Protobuf => protobuf::write(&own, numbers),
+        SchemaType::Protobuf => protobuf::write(&own, numbers, true),
         _ => json_schema::write(&own),
     };
     Ok((text?, own))
+}
+
+/// The numbers and the text with which `own` is this Protobuf version, if it is, and the version records its fields' meanings.
+pub(crate) fn as_registered(own: &Schema, version: &ottla_schema::Schema) -> Option<(Numbers, String)> {
+    let mut numbers = Numbers::default();
+    numbers.add_older(version);
+    let (text, _) = define(SchemaType::Protobuf, own, &numbers).ok()?;
+    let parsed = ottla_schema::Schema::parse(SchemaType::Protobuf, &text, &[]).ok()?;
+    (parsed.text() == version.text() && text.contains(MEANING)).then_some((numbers, text))
 }
 
 /// `message` has the indexes of a Protobuf message.
@@ -190,8 +204,8 @@ impl<E: Env> RegistryConverter<E> {
         Ok(())
     }
 
-    /// The field numbers that a subject has used.
-    async fn numbers_of(&self, subject: &str) -> Result<Numbers> {
+    /// The field numbers that a subject has used, or only those of the version that has the schema `own` already.
+    async fn numbers_of(&self, subject: &str, own: Option<&Arc<Schema>>) -> Result<Numbers> {
         let mut numbers = Numbers::default();
         if self.format != SchemaType::Protobuf || !self.registers || self.uses_latest {
             return Ok(numbers);
@@ -204,11 +218,16 @@ impl<E: Env> RegistryConverter<E> {
         for version in versions.into_iter().rev().take(VERSIONS_MAX) {
             let version = self.registry.version(subject, version).await.map_err(judged)?;
             let schema = self.registry.resolve(&version).await.map_err(Error::task)?;
-            if let Some(message) =
-                schema.descriptor().ok().and_then(|file| ottla_serde::wire::message_at(&file, &[0]))
-            {
-                numbers.add_older(&message);
+            // A source that repeats records from before a change must not renumber the fields once more.
+            if let Some((alone, text)) = own.and_then(|own| as_registered(own, &schema)) {
+                match self.registry.look_up(subject, &Definition::new(self.format, &text)).await {
+                    Ok(_) => return Ok(alone),
+                    // The version is deleted.
+                    Err(ottla_serde::Error::Registry(40401 | 40403, _)) => {}
+                    Err(e) => return Err(judged(e)),
+                }
             }
+            numbers.add_older(&schema);
         }
         Ok(numbers)
     }
@@ -219,7 +238,7 @@ impl<E: Env> RegistryConverter<E> {
         schema: Option<&Arc<Schema>>,
     ) -> Result<(Serializer, Option<Arc<Schema>>)> {
         let (registry, subject) = (&self.registry, self.part.subject(topic));
-        let numbers = self.numbers_of(&subject).await?;
+        let numbers = self.numbers_of(&subject, schema).await?;
         let version = match schema.map(|schema| define(self.format, schema, &numbers)).transpose()? {
             defined if self.uses_latest => {
                 (registry.latest(&subject).await.map_err(judged)?, defined.map(|(_, own)| own))
@@ -233,10 +252,17 @@ impl<E: Env> RegistryConverter<E> {
                 registry.register(&subject, &Definition::new(self.format, &text)).await.map_err(judged)?,
                 Some(own),
             ),
-            Some((text, own)) => (
-                registry.look_up(&subject, &Definition::new(self.format, &text)).await.map_err(judged)?,
-                Some(own),
-            ),
+            Some((text, own)) => {
+                let mut found = registry.look_up(&subject, &Definition::new(self.format, &text)).await;
+                // The registered schema need not record meanings.
+                if self.format == SchemaType::Protobuf
+                    && matches!(found, Err(ottla_serde::Error::Registry(40403, _)))
+                {
+                    let plain = protobuf::write(&own, &numbers, false)?;
+                    found = registry.look_up(&subject, &Definition::new(self.format, &plain)).await;
+                }
+                (found.map_err(judged)?, Some(own))
+            }
         };
         if version.0.definition.schema_type != self.format {
             return Err(Error::task(format_args!(

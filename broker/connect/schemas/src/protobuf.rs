@@ -1,4 +1,5 @@
 //! Translates between Connect's schemas and Protobuf's. Logical types become plain ones, and a decimal a string.
+//! A field's option records its logical type.
 
 use ottla_connect::{
     Error, Result,
@@ -9,10 +10,10 @@ use prost_reflect::{FieldDescriptor, MessageDescriptor};
 use crate::{
     DEPTH_MAX, TYPES_MAX, json_text,
     names::{identifier, require_text_keys},
-    numbers::Numbers,
+    numbers::{MEANING, Numbers},
 };
 
-pub(crate) fn write(schema: &Schema, earlier: &Numbers) -> Result<String> {
+pub(crate) fn write(schema: &Schema, earlier: &Numbers, records_meanings: bool) -> Result<String> {
     if !matches!(schema.kind, Kind::Struct(_)) {
         return Err(Error::record("Protobuf needs a struct: wrap the value with HoistField"));
     }
@@ -20,13 +21,32 @@ pub(crate) fn write(schema: &Schema, earlier: &Numbers) -> Result<String> {
         schema.name.as_deref().unwrap_or("ConnectDefault1").split('.').map(identifier).collect();
     let name = path.pop().unwrap_or_default();
     let package = if path.is_empty() { String::new() } else { format!("package {};\n", path.join(".")) };
-    Ok(format!("syntax = \"proto3\";\n{package}\n{}", message(&name, schema, earlier)?))
+    let body = message(&name, schema, earlier, records_meanings)?;
+    let import = if body.contains(MEANING) { "import \"confluent/meta.proto\";\n" } else { "" };
+    Ok(format!("syntax = \"proto3\";\n{package}{import}\n{body}"))
+}
+
+/// The logical type of a field's values, with its scale. A plain integer has one too, because a field without any may be a time
+/// in a schema that does not record meanings.
+fn meaning(schema: &Schema) -> Option<String> {
+    match (&schema.kind, &schema.name) {
+        (Kind::Array(values) | Kind::Map(_, values), _) => meaning(values),
+        (Kind::Struct(_), _) => None,
+        (_, Some(name)) => {
+            let name = name.split('.').map(identifier).collect::<Vec<_>>().join(".");
+            let scale = schema.scale().map(|scale| format!("(scale={scale})")).unwrap_or_default();
+            Some(format!("{name}{scale}"))
+        }
+        (Kind::Int8 | Kind::Int16 | Kind::Int32 | Kind::Int64, None) => Some("integer".into()),
+        _ => None,
+    }
 }
 
 /// Each struct inside is a nested message, named after its field.
-fn message(name: &str, schema: &Schema, earlier: &Numbers) -> Result<String> {
+fn message(name: &str, schema: &Schema, earlier: &Numbers, records_meanings: bool) -> Result<String> {
     let (mut body, mut nested) = (String::new(), String::new());
-    let (numbers, reserved) = earlier.assign(schema.fields().iter().map(|field| &*field.name));
+    let (numbers, reserved) =
+        earlier.assign(schema.fields().iter().map(|field| (&*field.name, meaning(&field.schema))));
     body.extend(reserved.iter().map(|number| format!("  reserved {number};\n")));
     for (field, number) in schema.fields().iter().zip(numbers) {
         let mut single = |schema: &Schema| {
@@ -42,7 +62,7 @@ fn message(name: &str, schema: &Schema, earlier: &Numbers) -> Result<String> {
                 }
                 Kind::Struct(_) => {
                     let name = format!("Of_{}", field.name);
-                    nested += &message(&name, schema, earlier.nested(&name))?;
+                    nested += &message(&name, schema, earlier.nested(&name), records_meanings)?;
                     name
                 }
                 kind => kind.name().into(),
@@ -59,7 +79,15 @@ fn message(name: &str, schema: &Schema, earlier: &Numbers) -> Result<String> {
                 single(&field.schema)?
             ),
         };
-        body += &format!("  {kind} {} = {number};\n", field.name);
+        let option = match meaning(&field.schema) {
+            Some(value) if records_meanings => {
+                format!(
+                    " [(confluent.field_meta) = {{ params: [{{ key: '{MEANING}', value: '{value}' }}] }}]"
+                )
+            }
+            _ => String::new(),
+        };
+        body += &format!("  {kind} {} = {number}{option};\n", field.name);
     }
     Ok(format!("message {name} {{\n{body}{nested}}}\n"))
 }

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use ottla_connect::data::{Field, Kind, Schema, TIMESTAMP, Value};
-use ottla_schema::SchemaType;
+use ottla_schema::{Direction, Policy, SchemaType};
 use ottla_serde::Serializer;
 
 use crate::{
-    converter::{define, dialect, refusal, translate},
+    converter::{as_registered, define, dialect, refusal, translate},
     numbers::Numbers,
 };
 
@@ -65,23 +65,49 @@ fn recursion_and_unions_become_json_text() {
     assert!(schema.fields().iter().all(|field| *field.schema == crate::json_text()));
 }
 
+/// Adds a version that must be compatible with the last, and returns the numbers of its fields.
+fn evolve(versions: &mut Vec<ottla_schema::Schema>, fields: &[Field]) -> Vec<u32> {
+    let mut numbers = Numbers::default();
+    versions.iter().rev().for_each(|version| numbers.add_older(version));
+    let schema = Schema::new(Kind::Struct(fields.to_vec()));
+    let (text, _) = define(SchemaType::Protobuf, &schema, &numbers).unwrap();
+    let parsed = ottla_schema::Schema::parse(SchemaType::Protobuf, &text, &[]).unwrap();
+    if let Some(last) = versions.last() {
+        assert!(parsed.check(last, Direction::Backward, Policy::Strict).is_empty(), "{text}");
+    }
+    assert!(as_registered(&schema, &parsed).is_some() || !text.contains("field_meta"), "{text}");
+    let message = ottla_serde::wire::message_at(&parsed.descriptor().unwrap(), &[0]).unwrap();
+    versions.push(parsed.normalized().unwrap());
+    fields.iter().map(|field| message.get_field_by_name(&field.name).unwrap().number()).collect()
+}
+
 #[test]
 fn a_protobuf_field_keeps_its_number() {
     let mut versions = Vec::new();
     let mut numbers_for = |names: &[&str]| {
-        let mut numbers = Numbers::default();
-        versions.iter().rev().for_each(|message| numbers.add_older(message));
-        let fields = names.iter().map(|name| Field::new(*name, Schema::new(Kind::String))).collect();
-        let (text, _) = define(SchemaType::Protobuf, &Schema::new(Kind::Struct(fields)), &numbers).unwrap();
-        let file =
-            ottla_schema::Schema::parse(SchemaType::Protobuf, &text, &[]).unwrap().descriptor().unwrap();
-        let message = ottla_serde::wire::message_at(&file, &[0]).unwrap();
-        versions.push(message.clone());
-        Vec::from_iter(names.iter().map(|name| message.get_field_by_name(name).unwrap().number()))
+        let fields: Vec<_> = names.iter().map(|name| Field::new(*name, Schema::new(Kind::String))).collect();
+        evolve(&mut versions, &fields)
     };
     assert_eq!(numbers_for(&["id", "nickname", "diagnosis", "age"]), [1, 2, 3, 4]);
     assert_eq!(numbers_for(&["id", "diagnosis"]), [1, 3]);
-    assert_eq!(numbers_for(&["id", "city", "nickname"]), [1, 5, 2]);
+    assert_eq!(numbers_for(&["id", "city", "nickname"]), [1, 5, 6]);
+}
+
+#[test]
+fn a_protobuf_field_with_another_meaning_gets_a_new_number() {
+    let unrecorded = "syntax = 'proto3'; message ConnectDefault1 { int64 at = 1; string price = 2; }";
+    let mut versions = vec![ottla_schema::Schema::parse(SchemaType::Protobuf, unrecorded, &[]).unwrap()];
+    let mut numbers_for = |at: Schema, scale: i64| {
+        evolve(&mut versions, &[Field::new("at", at), Field::new("price", Schema::decimal(scale))])
+    };
+    let millis = Schema::logical(Kind::Int64, "io.debezium.time.Timestamp");
+    let micros = Schema::logical(Kind::Int64, "io.debezium.time.MicroTimestamp");
+    assert_eq!(numbers_for(millis.clone(), 2), [1, 2]);
+    assert_eq!(numbers_for(micros.clone(), 2), [3, 2]);
+    assert_eq!(numbers_for(micros, 4), [3, 4]);
+    assert_eq!(numbers_for(Schema::new(Kind::Int32), 4), [5, 4]);
+    assert_eq!(numbers_for(Schema::new(Kind::Int64), 4), [5, 4]);
+    assert_eq!(numbers_for(millis, 4), [6, 4]);
 }
 
 #[test]

@@ -1,4 +1,6 @@
-//! Tags in the options `(confluent.message_meta)` and `(confluent.field_meta)`.
+//! Tags and parameters in the options `(confluent.message_meta)` and `(confluent.field_meta)`.
+
+use std::collections::BTreeMap;
 
 use super::{
     Protobuf,
@@ -8,6 +10,18 @@ use super::{
 use crate::tags::{Entity, EntityType, Visitor};
 
 impl Protobuf {
+    pub(crate) fn field_parameter(&self, key: &str) -> BTreeMap<String, String> {
+        let mut found = BTreeMap::new();
+        self.file.top.walk("", &mut |scope, message| {
+            for (_, field) in message.all_fields() {
+                if let Some(value) = parameter(&field.options, key) {
+                    found.insert(format!("{scope}.{}", field.name).trim_start_matches('.').to_owned(), value);
+                }
+            }
+        });
+        found
+    }
+
     pub(crate) fn retagged(&self, visit: Visitor<'_>) -> String {
         let (mut file, mut has_changed) = (self.file.clone(), false);
         for outermost in &mut file.top.messages {
@@ -30,6 +44,32 @@ impl Protobuf {
         }
         print::file(&file, Style::Stored)
     }
+}
+
+/// The values of a member, which a repeated one has either in a list or one by one.
+fn members_named<'a>(members: &'a [(String, Value)], name: &str) -> Vec<&'a Value> {
+    let mut values = Vec::new();
+    for (_, value) in members.iter().filter(|(own, _)| own == name) {
+        match value {
+            Value::List(items) => values.extend(items),
+            _ => values.push(value),
+        }
+    }
+    values
+}
+
+fn parameter(options: &[(String, Value)], key: &str) -> Option<String> {
+    for meta in members_named(options, "(confluent.field_meta)") {
+        let Value::Message(meta) = meta else { continue };
+        for entry in members_named(meta, "params") {
+            let Value::Message(entry) = entry else { continue };
+            let text = |name: &str| texts(members_named(entry, name).pop()?.clone()).pop();
+            if text("key").as_deref() == Some(key) {
+                return text("value");
+            }
+        }
+    }
+    None
 }
 
 fn texts(value: Value) -> Vec<String> {
