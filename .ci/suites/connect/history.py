@@ -21,7 +21,8 @@ LOG_END = "select (pg_current_wal_flush_lsn() - '0/0')::bigint"
 
 
 def start(copy: Copy) -> None:
-    copy.start(sink={"truncate.enabled": "true"})
+    # A comparison could stop the sink at the gap before the snapshot supersedes that.
+    copy.start(sink={"truncate.enabled": "true", "comparison.budget.percent": 0})
     copy.wait_until_equal()
 
 

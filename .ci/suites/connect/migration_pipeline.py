@@ -131,6 +131,10 @@ class Pipeline:
     def snapshot(self, *arguments: str) -> None:
         self.steps.append(f"ottla connect snapshot {self.source} {' '.join(arguments)}")
         done = self.ottla("snapshot", self.source, *arguments)
+        if f"the publication {self.name} does not exist" in done.stderr:
+            # The source has not finished its first start.
+            self.processes.wait("no publication is created", lambda: self.origin.execute("table pg_publication").fetchone())
+            done = self.ottla("snapshot", self.source, *arguments)
         assert done.returncode == 0, f"the snapshot is refused: {done.stderr}"
 
     def verify(self) -> dict[str, Any]:
