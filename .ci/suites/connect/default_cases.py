@@ -128,6 +128,21 @@ def retained_log(copy: Copy) -> None:
     assert re.search(rf"the slot {copy.source} retains [\d.]+ MiB of WAL", status), status
 
 
+def failed_source_health(copy: Copy) -> None:
+    copy.origin.run(ITEMS)
+    copy.put_source()
+    copy.changes(1)
+    copy.put_source({"column.exclude.list": "public.items.id"})
+    copy.worker.wait_for_trace(copy.source, "FAILED")
+
+    def look() -> None:
+        done = copy.processes.attempt(copy.processes.programs.ottla, "health", "-b", copy.worker.server.bootstrap, "-o", "json")
+        wanted = rf"connector {copy.source} has failed, and its slot retains [\d.]+ \w+ of WAL"
+        assert done.returncode == 1 and re.search(wanted, done.stdout), done
+
+    copy.processes.eventually(look)
+
+
 def earlier_truncation(copy: Copy) -> None:
     """A sink that starts after a truncation leaves the rows that its table has."""
     copy.origin.run(ITEMS)
@@ -181,6 +196,7 @@ CASES = (
     truncated_part,
     other_writer,
     retained_log,
+    failed_source_health,
     earlier_truncation,
     excluded_key,
     masked_column,
