@@ -73,7 +73,10 @@ pub(crate) async fn open_metadata<E: Env>(
         made.map_err(|e| StartError::disk("creating the metadata log", e))?
     };
     log.retry_when_full();
-    if log.log_end() < known.log_start && snapshots::ends_at(disk, known.log_start)? {
+    if log.log_end() <= known.log_start
+        && let Some(epoch) = snapshots::epoch_ending_at(disk, known.log_start)?
+        && (log.log_end() < known.log_start || log.epochs().latest().is_some_and(|latest| latest != epoch))
+    {
         // The node crashed while installing a snapshot. Finish by restarting the log at the snapshot's end.
         let restarted = log.restart_at(known.log_start, env.wall());
         restarted.map_err(|e| StartError::disk("starting the metadata log after a snapshot", e))?;
@@ -90,7 +93,8 @@ pub(crate) async fn open_metadata<E: Env>(
     let synced = flusher.sync_opened(&set.files, &dirs).await;
     synced.map_err(|e| StartError::disk("syncing the metadata log", e))?;
     log.synced(&set);
-    let found = snapshots::find(disk, log.log_start(), log.log_end())?;
+    let found =
+        snapshots::find(disk, log.log_start(), log.log_end(), |offset| log.epochs().epoch_at(offset))?;
     let topic = TopicName::new(METADATA_TOPIC).expect("the metadata topic's name is valid");
     let (env, shared, log) = (env.clone(), flusher.shared.clone(), Ok::<_, Offline>(log));
     let partition = Partition::new(env, shared, topic, METADATA_TOPIC_ID, PartitionIndex(0), log, Offset(0));

@@ -70,11 +70,16 @@ fn path(id: LogEnd) -> String {
     format!("{METADATA_TOPIC}-0/{}", snapshot::file_name(id))
 }
 
-/// Loads the snapshots of a log that spans the offsets from `start` to `end`.
+/// Loads the snapshots of a log that spans the offsets from `start` to `end`. `epoch_at` returns the epoch of a record.
 ///
 /// # Errors
 /// A read fails, or there is a gap between the newest snapshot and the start of the log.
-pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Found, StartError> {
+pub(crate) fn find<D: Disk>(
+    disk: &D,
+    start: Offset,
+    end: Offset,
+    epoch_at: impl Fn(Offset) -> Option<LeaderEpoch>,
+) -> Result<Found, StartError> {
     let reading = |e| StartError::disk("reading a snapshot of the metadata log", e);
     let dir = format!("{METADATA_TOPIC}-0");
     let names = disk.list(&dir).map_err(reading)?;
@@ -85,7 +90,9 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
             needless.push(id);
             continue;
         }
-        if end < id.offset {
+        let is_of_other_log =
+            id.offset > start && epoch_at(id.offset + -1).is_some_and(|own| own != id.epoch);
+        if end < id.offset || is_of_other_log {
             beyond.push(id);
             continue;
         }
@@ -120,12 +127,14 @@ pub(crate) fn find<D: Disk>(disk: &D, start: Offset, end: Offset) -> Result<Foun
         .iter()
         .filter(is_unfinished)
         .try_for_each(|name| disk.remove(&format!("{dir}/{name}")).map_err(reading))?;
-    // A snapshot beyond the log end was either fetched and never installed, or is all that remains of a lost
-    // log tail. Set it aside instead of deleting it.
+    // A snapshot whose last record the log lacks was either fetched and never installed, or is all that remains of a
+    // lost log tail. Set it aside instead of deleting it.
     for id in beyond {
         let (path, aside) = (path(id), format!("{}.stray", path(id)));
         disk.rename(&path, &aside).map_err(reading)?;
-        tracing::warn!("{path} was renamed to {aside}: the metadata log ends before it, at {end}");
+        tracing::warn!(
+            "{path} was renamed to {aside}: the metadata log, which ends at {end}, lacks its last record"
+        );
     }
     Ok(Found { kept, newest, has_corruption: flaw.is_some() })
 }
@@ -151,16 +160,16 @@ pub(crate) fn read<D: Disk>(disk: &D, id: LogEnd) -> Result<(Newest, u64), Start
     Ok((Newest { id, image, members, last }, bytes.len() as u64))
 }
 
-/// Whether a complete snapshot ends at `offset`. This detects a crash between writing a fetched snapshot and
+/// The epoch of the complete snapshot that ends at `offset`, if any. This detects a crash between writing a fetched snapshot and
 /// restarting the log at its end.
 ///
 /// # Errors
 /// The directory cannot be read.
-pub(crate) fn ends_at<D: Disk>(disk: &D, offset: Offset) -> Result<bool, StartError> {
+pub(crate) fn epoch_ending_at<D: Disk>(disk: &D, offset: Offset) -> Result<Option<LeaderEpoch>, StartError> {
     let names = disk.list(&format!("{METADATA_TOPIC}-0"));
     let names = names.map_err(|e| StartError::disk("reading a snapshot of the metadata log", e))?;
     let mut ids = names.iter().filter_map(|name| snapshot::parse_file_name(name));
-    Ok(ids.any(|id| id.offset == offset && read(disk, id).is_ok()))
+    Ok(ids.find(|id| id.offset == offset && read(disk, *id).is_ok()).map(|id| id.epoch))
 }
 
 impl Snapshots {
