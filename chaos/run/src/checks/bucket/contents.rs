@@ -45,6 +45,8 @@ pub(super) struct Folder {
     listed: BTreeSet<Name>,
     /// When the last manifest was written in which clients could read a segment.
     readable_at: BTreeMap<ObjectId, i64>,
+    /// The log start of each manifest, and when that was written.
+    log_starts: Vec<(Offset, i64)>,
     /// The `.log` or `.index` that a fault has damaged.
     damaged: Option<ObjectId>,
     /// The local starts that replicas have had, each with the epoch of the record before it.
@@ -274,7 +276,7 @@ impl Folder {
         let mut pages = Pages::new();
         let entries =
             |pages: &Pages| -> Lookup<Vec<Entry>> { manifest.entries(Offset(0)..manifest.end(), pages) };
-        self.entries = loop {
+        let new_entries = loop {
             let page = match entries(&pages) {
                 Ok(entries) => break entries,
                 Err(page) => page,
@@ -283,6 +285,17 @@ impl Folder {
             let decoded = self.objects.get(&name).and_then(|object| Page::decode(&page, object).ok());
             pages.insert(page.id, Arc::new(decoded.ok_or_else(|| missing(name))?));
         };
+        let old_entries = std::mem::replace(&mut self.entries, new_entries);
+        // Once its rest has been copied, a restore needs a segment only for its trimmed records.
+        for old in &old_entries {
+            let is_rest = |new: &&Entry| replaces(new, old) && new.start > old.start && new.end == old.end;
+            let Some(rest) = self.entries.iter().find(is_rest) else { continue };
+            match self.log_starts.iter().rfind(|(start, _)| *start < rest.start) {
+                Some((_, readable_at)) => self.readable_at.insert(old.log, *readable_at),
+                None => self.readable_at.remove(&old.log),
+            };
+        }
+        self.log_starts.push((manifest.log_start(), at_ms));
         // No restore needs a damaged segment once its records have been uploaded again.
         if let Some(old) = damaged.filter(|old| self.entries.iter().any(|new| replaces(new, old))) {
             self.readable_at.remove(&old.log);
