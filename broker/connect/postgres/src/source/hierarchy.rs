@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use ottla_base::collect::CollectTree;
 use ottla_connect::Result;
 
-use super::{catalog::Catalog, settings::Filters};
-use crate::qualified;
+use super::settings::Filters;
+use crate::{connection::Session, qualified};
 
 const TABLES: &str = "
     SELECT c.oid, nspname::text, relname::text, relnamespace, relkind = 'p', relkind <> 'f' AND relpersistence = 'p', relfilenode,
@@ -62,7 +62,7 @@ impl Node {
 pub(super) struct Hierarchy(pub(super) BTreeMap<u32, Node>);
 
 impl Hierarchy {
-    pub(super) async fn read(catalog: &Catalog) -> Result<Hierarchy> {
+    pub(super) async fn read(session: &Session) -> Result<Hierarchy> {
         let node = |row: &tokio_postgres::Row| Node {
             oid: row.get(0),
             schema: row.get(1),
@@ -81,13 +81,7 @@ impl Hierarchy {
             inherits: row.get(14),
         };
         Ok(Hierarchy(
-            catalog
-                .session
-                .query(TABLES, &[])
-                .await?
-                .iter()
-                .map(|row| (row.get(0), node(row)))
-                .collect_tree(),
+            session.query(TABLES, &[]).await?.iter().map(|row| (row.get(0), node(row))).collect_tree(),
         ))
     }
 

@@ -384,7 +384,7 @@ impl Inventory {
         let dropped =
             || Error::task(format_args!("the publication {} does not exist", catalog.publication_name()));
         let (publication, tables) =
-            (catalog.publication().await?.ok_or_else(dropped)?, Hierarchy::read(catalog).await?);
+            (catalog.publication().await?.ok_or_else(dropped)?, Hierarchy::read(&catalog.session).await?);
         let prefix = catalog.context.config.text("topic.prefix");
         let idle_exclusions = catalog.check_exclusions(&tables).await?;
         let mut findings = Findings { idle_exclusions, ..Findings::default() };

@@ -22,6 +22,7 @@ mod snapshot;
 mod standby;
 mod start;
 mod state;
+mod stopped;
 #[cfg(test)]
 mod stored_tests;
 mod stream;

@@ -19,6 +19,7 @@ use super::{
     position::Stored,
     request,
     state::{self, TableState},
+    stopped,
     view::LOG_END,
 };
 use crate::{connection::Session, headers::Signal, types::Form};
@@ -83,7 +84,7 @@ impl Originals {
             .await?;
         let mut stopped = Vec::new();
         for (topic, state) in tracker.states() {
-            if let Some(cause) = state.stop_cause(topic, &inventory, &catalog.filters) {
+            if let Some(cause) = stopped::cause(state, topic, &inventory, &catalog.filters) {
                 stopped.push((topic.clone(), state.table.clone(), cause));
             }
         }

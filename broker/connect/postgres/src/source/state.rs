@@ -1,13 +1,13 @@
 //! The offset that the source stores for each topic: its table, its snapshot, and how its copies may be wrong.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use ottla_connect::Context;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use super::{definition::Definition, inventory::Inventory, settings::Filters};
-use crate::{CAPTURE_STOPPED, headers::Signal, listed};
+use super::definition::Definition;
+use crate::headers::Signal;
 
 /// A way in which a table's events are incomplete. It stays in the status until an operator has dealt with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -121,52 +121,6 @@ pub(super) struct TableState {
     pub(super) notices: BTreeSet<Notice>,
     #[serde(skip_serializing_if = "Signal::is_empty")]
     pub(super) signal: Signal,
-}
-
-impl TableState {
-    /// Why `topic` gets no events, with the remedy, if its table still exists and is included.
-    pub(super) fn stop_cause(
-        &self,
-        topic: &str,
-        inventory: &Inventory,
-        filters: &Filters,
-    ) -> Option<&'static str> {
-        if inventory.captured.contains_key(topic) {
-            return None;
-        }
-        let mut tables = inventory.tables.0.values();
-        let table =
-            tables.find(|table| table.name == self.table.name && table.schema == self.table.schema)?;
-        if !filters.allow(&table.path()) || inventory.excluded.contains(&table.oid) {
-            None
-        } else if inventory.left_out.contains(&table.label()) {
-            Some(
-                "it is not published, because it or a partition has no replica identity: add a primary key, \
-                 set REPLICA IDENTITY FULL, or exclude the table",
-            )
-        } else if inventory.unpublished.contains(&table.oid) {
-            Some("the publication lacks it: add it again, or exclude the table")
-        } else if !table.is_logged && !table.is_partitioned {
-            Some(
-                "it is not published, because it is unlogged or foreign: make it logged, or exclude the table",
-            )
-        } else {
-            None
-        }
-    }
-}
-
-/// The warning about the tables that have been captured and are still included, but are not published.
-pub(super) fn stopped_warning(
-    states: &BTreeMap<String, TableState>,
-    inventory: &Inventory,
-    filters: &Filters,
-) -> Option<String> {
-    let stopped = states.iter().filter_map(|(topic, state)| {
-        let cause = state.stop_cause(topic, inventory, filters)?;
-        Some(format!("{} ({cause})", state.table.label()))
-    });
-    listed(stopped).map(|tables| format!("{CAPTURE_STOPPED}, so their copies are stale: {tables}"))
 }
 
 /// An operator's request for a snapshot. The task removes the offset in the transaction that stores the plan.

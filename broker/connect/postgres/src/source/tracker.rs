@@ -17,6 +17,7 @@ use super::{
     settings::{self, Filters},
     signals::Signals,
     state::{self, Notice, Progress, Request, TableState},
+    stopped,
     table::topic_of,
 };
 use crate::{headers, listed};
@@ -455,7 +456,7 @@ impl Tracker {
             self.inventory.unpublished.iter().copied().filter(|oid| self.is_created(*oid)).collect_tree();
         self.newest_oid =
             self.newest_oid.max(Some(self.inventory.tables.0.keys().next_back().copied().unwrap_or(0)));
-        self.context.warn("stopped", state::stopped_warning(&self.states, &self.inventory, filters));
+        self.context.warn("stopped", stopped::warning(&self.states, &self.inventory, filters));
         !different.is_empty() || !gone.is_empty()
     }
 
