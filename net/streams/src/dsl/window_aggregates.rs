@@ -83,7 +83,11 @@ impl<K: Data, A: Data> WindowedAggregates<K, A> {
             );
             return Ok(None);
         }
-        cx.read(store, &spec.shape.row(&encoded(&window.key)?, Span { start: window.start, end: window.end }))
+        let row = spec.shape.row(&encoded(&window.key)?, Span { start: window.start, end: window.end });
+        match version {
+            Version::At(time) => cx.read_as_of(store, &row, time),
+            Version::JoinedAt(_) | Version::Latest => cx.read(store, &row),
+        }
     }
 
     /// Emits the final results of the windows that have closed since the last call, and then deletes expired ones.

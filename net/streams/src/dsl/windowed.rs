@@ -183,7 +183,9 @@ impl<K: Data, V: Data, A: Data> Aggregator<K, V, A> {
         if !matches!(shape, Shape::Hopping { .. }) && had_row.get() != change.new.is_some() {
             Shape::index(cx, self.store, record.bytes, span, change.new.is_some());
         }
-        cx.advance(self.store, NEWEST, (span.end - shape.length()).min(cx.times.limits[self.store]))?;
+        // Retention counts from this clock, so it also waits for the streams that have yet to look windows up.
+        let limit = cx.times.limits[self.store].min(cx.times.history_limits[self.store]);
+        cx.advance(self.store, NEWEST, (span.end - shape.length()).min(limit))?;
         (record.window.start, record.window.end) = (span.start, span.end);
         if self.spec.is_final {
             Ok(())

@@ -56,7 +56,8 @@ pub(crate) struct Flow {
     pub(crate) tables: BTreeSet<usize>,
     /// The sources on which the end of some wait depends. They go on while another input of their task waits.
     pub(crate) suppliers: BTreeSet<usize>,
-    /// Indexed by store. Only plain tables that are joined across a repartitioning have a history.
+    /// Indexed by store. Only plain tables and [some windows](Self::has_window_history) that are joined across a repartitioning
+    /// have a history.
     pub(crate) histories: Vec<Option<HistoryReaders>>,
 }
 
@@ -111,9 +112,11 @@ impl Flow {
             let (streams, tables) = (graph.sources_among(&stream), graph.sources_among(&table));
             let can_be_ahead = streams.union(&tables).any(|source| self.links[*source].is_some())
                 || !tables.is_disjoint(&self.suppliers);
-            let is_plain = lookup.stores.iter().all(|store| graph.stores[*store].layout == Layout::KeyValue);
+            let is_supported = lookup.stores.iter().all(|store| {
+                graph.stores[*store].layout == Layout::KeyValue || self.has_window_history(graph, *store)
+            });
             // A table that derives from the stream's own source changes in step with it.
-            if can_be_ahead && is_plain && streams.is_disjoint(&tables) {
+            if can_be_ahead && is_supported && streams.is_disjoint(&tables) {
                 for store in
                     lookup.stores.iter().filter(|store| table.contains(&graph.stores[**store].nodes[0]))
                 {
@@ -124,6 +127,26 @@ impl Flow {
             }
         }
         histories
+    }
+
+    /// Whether a store has tumbling or hopping windows that all streams should see as of their records' times.
+    ///
+    /// That is not so behind a suppression or a join of tables, which wait for windows to close, nor for a stream of delayed results:
+    /// a window's final result has the time of its latest record, but should see the other table as it is when that window closes.
+    fn has_window_history(&self, graph: &Graph, store: StoreId) -> bool {
+        let mut lookups = graph.lookups.iter().filter(|lookup| lookup.stores.contains(&store));
+        graph.stores[store].layout.is_hopping()
+            && lookups.all(|lookup| lookup.stores.len() == 1 && !self.is_delayed(graph, lookup.stream))
+    }
+
+    /// Whether an operator before this one, in any subtopology, can hold results back until its stream time has passed.
+    fn is_delayed(&self, graph: &Graph, node: NodeId) -> bool {
+        let upstream = graph.ancestors([node]);
+        let sources = graph.sources_among(&upstream);
+        let mut delaying = graph.timers.iter().filter(|timer| timer.closer.is_some());
+        let mut links = sources.iter().filter_map(|source| self.links[*source].as_ref());
+        delaying.any(|timer| upstream.contains(&graph.stores[timer.store].nodes[0]))
+            || links.any(|link| link.delaying_stages > 0)
     }
 
     fn link(&self, graph: &Graph, sink: SinkId) -> Link {

@@ -95,6 +95,13 @@ pub(crate) enum Layout {
     Internal,
 }
 
+impl Layout {
+    /// Whether it has tumbling or hopping windows.
+    pub(super) fn is_hopping(self) -> bool {
+        matches!(self, Layout::Windows(crate::dsl::windows::Shape::Hopping { .. }))
+    }
+}
+
 pub(crate) struct StoreSpec {
     pub(crate) name: String,
     pub(crate) layout: Layout,

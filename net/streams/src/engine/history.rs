@@ -1,4 +1,4 @@
-//! The rows that a plain table has replaced, while earlier records of a stream that joins it may still arrive.
+//! The rows that a table has replaced, while earlier records of a stream that joins it may still arrive.
 //!
 //! After a repartitioning, one side of a join can be far ahead of the other, and several writers interleave their records. So waiting
 //! alone cannot show each record the row of its own time.
@@ -35,7 +35,7 @@ impl Cx<'_> {
         if self.graph.flow.histories[store].is_none() {
             return Ok(());
         }
-        let is_needed = self.times.limits[store] < time;
+        let is_needed = self.times.history_limits[store] < time;
         if !is_needed && self.times.history_from[store].is_none() {
             return Ok(());
         }
@@ -84,9 +84,9 @@ impl Cx<'_> {
         })
     }
 
-    /// Deletes entries that are not after the store's limit. Returns whether there were any.
+    /// Deletes entries that are not after the history's limit. Returns whether there were any.
     pub(super) fn expire_history(&mut self, store: StoreId) -> Result<bool> {
-        let limit = self.times.limits[store];
+        let limit = self.times.history_limits[store];
         let Some(from) = self.times.history_from[store].filter(|from| *from <= limit) else {
             return Ok(false);
         };

@@ -47,8 +47,10 @@ pub(crate) struct Times {
     pub(crate) latest: i64,
     /// The limit of `stream_time`.
     pub(crate) limit: i64,
-    /// The limit of each store's stream time. A table's [history](super::history) is needed only after it.
+    /// The limit of each store's stream time.
     pub(crate) limits: Vec<i64>,
+    /// For each store, the time after which its [history](super::history) is needed.
+    pub(crate) history_limits: Vec<i64>,
     /// For each store that may have a history, a time before which it has no entry.
     pub(crate) history_from: Vec<Option<i64>>,
     /// The latest time that has been written to each sink.
@@ -65,6 +67,7 @@ impl Times {
             latest: -1,
             limit: i64::MAX,
             limits: vec![i64::MAX; graph.stores.len()],
+            history_limits: vec![i64::MAX; graph.stores.len()],
             history_from: graph.flow.histories.iter().map(|readers| readers.as_ref().map(|_| 0)).collect(),
             written: vec![-1; graph.sinks.len()],
             last_rows: vec![None; graph.sources.len()],

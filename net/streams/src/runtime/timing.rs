@@ -82,7 +82,7 @@ impl Task {
         }
         for store in &graph.subtopologies[part].stores {
             if let Some(readers) = &graph.flow.histories[*store] {
-                self.holding.upstream_limits.0[*store] = self.history_limit(graph, upstream, readers);
+                self.times.history_limits[*store] = self.history_limit(graph, upstream, readers);
             }
         }
         self.holding.upstream_limits.1 = limit(self, &graph.flow.task_gates[part], None);

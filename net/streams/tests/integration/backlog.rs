@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, time::Duration};
 
-use ottla_streams::{Builder, Calls, JoinWindow, Streams, Topology, Windows};
+use ottla_streams::{Builder, Calls, JoinWindow, Streams, Topology, Windowed, Windows};
 
 use crate::site::{Placed, Site, await_processed, murmur2, sorted, total};
 
@@ -144,6 +144,36 @@ fn a_backlog_sees_no_future_row_of_a_repartitioned_table() {
         let stream = builder.stream::<String, String>("in").key_by(|_, key| key.clone());
         stream.left_join_table(&table, "j", |_, row| format!("{row:?}")).to("out");
     });
+}
+
+#[test]
+fn a_rekeyed_backlog_sees_each_window_as_it_was_at_its_time() {
+    let site = backlog(JOINED_LENGTH, |partition, second| format!("C{partition}/{second}"));
+    site.create("rows", 4);
+    let keys = ["C0", "C1", "C2", "C3"];
+    let rows = (5..JOINED_LENGTH).step_by(10).flat_map(|second| {
+        keys.map(|key| (murmur2(key, 4), key.to_owned(), "row".to_owned(), second * 1_000))
+    });
+    site.produce("rows", rows);
+
+    let builder = Builder::new();
+    let windows = Windows::tumbling(Duration::from_secs(100)).grace(Duration::ZERO);
+    let counts = builder.stream::<String, String>("rows").windowed(windows).count("n");
+    builder
+        .stream::<String, String>("in")
+        .key_by(|_, value| {
+            let (key, second) = value.split_once('/').unwrap();
+            let start = second.parse::<i64>().unwrap() / 100 * 100_000;
+            Windowed { key: key.to_owned(), start, end: start + 100_000 }
+        })
+        .left_join_table(&counts, "j", |value, count| (value.clone(), count.copied().unwrap_or(0)))
+        .map(|_, (value, count)| (value.clone(), count.to_string()))
+        .to("out");
+
+    let output = site.run_until(&builder.build().unwrap(), site.config("a"), 4 * JOINED_LENGTH as usize);
+    let expected = (0..JOINED_LENGTH)
+        .flat_map(|second| keys.map(|key| format!("{key}/{second}={}", (second % 100 + 5) / 10)));
+    assert_eq!(sorted(output), sorted(expected));
 }
 
 /// Passes a value on after the worker has had time for other records.
