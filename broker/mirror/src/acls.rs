@@ -9,17 +9,13 @@ use ottla_base::{collect::CollectTree, env::Env};
 use ottla_client::{
     ClientError, ErrorCode,
     acl::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType},
-    consumer::ConsumerRecord,
-    producer::ProducerRecord,
-    table::{ReaderConfig, TopicReader, View},
+    table::{ReaderConfig, TopicReader},
 };
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
+use crate::entries::{Entries, EntryKey, entry_record};
 use crate::flow::{Flow, deliver_records, producer};
 
-/// To Kafka Connect, these records are the offsets of a connector with this name.
-const CONNECTOR: &str = "ottla-acl";
 const ACLS_AT_ONCE: usize = 1_000;
 
 /// An ACL on a copy, and the cluster that it is from.
@@ -51,18 +47,10 @@ struct Origin {
     topic: String,
 }
 
-#[derive(Default)]
-struct Copied(BTreeMap<Key, Origin>);
+impl EntryKey for Key {
+    const CONNECTOR: &'static str = "ottla-acl";
 
-impl View for Copied {
-    fn apply(&mut self, record: &ConsumerRecord) {
-        if let Some(Ok((CONNECTOR, key))) = record.key.as_deref().map(serde_json::from_slice::<(&str, Key)>) {
-            match record.value.as_deref().and_then(|value| serde_json::from_slice(value).ok()) {
-                Some(origin) => self.0.insert(key, origin),
-                None => self.0.remove(&key),
-            };
-        }
-    }
+    type Value = Origin;
 }
 
 /// As in MirrorMaker, write permissions are not copied.
@@ -108,11 +96,8 @@ async fn store<E: Env>(flow: &Flow<E>, changes: Vec<(Key, Option<Origin>)>) -> R
     if changes.is_empty() {
         return Ok(());
     }
-    let record = |(key, origin): (Key, Option<Origin>)| ProducerRecord {
-        partition: Some(0),
-        value: origin.map(|origin| json!(origin).to_string().into()),
-        ..ProducerRecord::tombstone(&flow.config().positions_topic, json!((CONNECTOR, key)).to_string())
-    };
+    let record =
+        |(key, origin): (Key, Option<Origin>)| entry_record(&flow.config().positions_topic, key, origin);
     deliver_records(&producer(&flow.target), changes.into_iter().map(record).collect()).await
 }
 
@@ -122,7 +107,7 @@ fn of_topics() -> AclFilter {
 
 async fn update_target<E: Env>(flow: &Flow<E>, originals: Vec<Acl>) -> Result<(), ClientError> {
     let cluster = &flow.config().source.alias;
-    let mut copied = Copied::default();
+    let mut copied = Entries::<Key>::default();
     let mut reader =
         TopicReader::new(flow.target.clone(), &flow.config().positions_topic, ReaderConfig::default());
     reader.refresh(&mut copied).await?;

@@ -13,6 +13,7 @@
 mod acls;
 mod checkpoints;
 mod config;
+mod entries;
 mod flow;
 mod formats;
 mod heartbeats;

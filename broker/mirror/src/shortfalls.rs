@@ -10,18 +10,14 @@ use ottla_base::env::Env;
 use ottla_client::{
     ClientError, Str,
     batches::Place,
-    consumer::ConsumerRecord,
     offsets::{EARLIEST, LATEST},
-    producer::ProducerRecord,
-    table::{ReaderConfig, TopicReader, View},
+    table::{ReaderConfig, TopicReader},
 };
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
+use crate::entries::{Entries, EntryKey, entry_record};
 use crate::flow::{Flow, PROBLEMS_MAX, deliver_records, producer, topic_ids};
 
-/// To Kafka Connect, these records are the offsets of a connector with this name.
-const CONNECTOR: &str = "ottla-shortfall";
 const WATCH_EVERY: Duration = Duration::from_secs(5);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -36,27 +32,15 @@ struct Shortfall {
     setting: String,
 }
 
-#[derive(Default)]
-struct Shortfalls(BTreeMap<Key, Shortfall>);
+impl EntryKey for Key {
+    const CONNECTOR: &'static str = "ottla-shortfall";
 
-impl View for Shortfalls {
-    fn apply(&mut self, record: &ConsumerRecord) {
-        if let Some(Ok((CONNECTOR, key))) = record.key.as_deref().map(serde_json::from_slice::<(&str, Key)>) {
-            match record.value.as_deref().and_then(|value| serde_json::from_slice(value).ok()) {
-                Some(shortfall) => self.0.insert(key, shortfall),
-                None => self.0.remove(&key),
-            };
-        }
-    }
+    type Value = Shortfall;
 }
 
 async fn store<E: Env>(flow: &Flow<E>, topic: &str, shortfall: Option<Shortfall>) -> Result<(), ClientError> {
-    let key = json!((CONNECTOR, Key { cluster: flow.config().source.alias.clone(), topic: topic.into() }));
-    let record = ProducerRecord {
-        partition: Some(0),
-        value: shortfall.map(|shortfall| json!(shortfall).to_string().into()),
-        ..ProducerRecord::tombstone(&flow.config().positions_topic, key.to_string())
-    };
+    let key = Key { cluster: flow.config().source.alias.clone(), topic: topic.into() };
+    let record = entry_record(&flow.config().positions_topic, key, shortfall);
     deliver_records(&producer(&flow.target), vec![record]).await
 }
 
@@ -108,7 +92,7 @@ pub(crate) async fn check<E: Env>(
 pub(crate) async fn watch<E: Env>(flow: &Flow<E>) {
     let config = flow.config();
     let mut reader = TopicReader::new(flow.target.clone(), &config.positions_topic, ReaderConfig::default());
-    let mut stored = Shortfalls::default();
+    let mut stored = Entries::<Key>::default();
     // `--resume` accepts only what has happened before this start.
     let mut accepted = config.resumed.clone();
     loop {
