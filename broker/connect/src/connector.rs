@@ -66,18 +66,16 @@ pub trait Sink: Send {
     /// Stores a batch durably. The worker commits the batch's offsets afterwards, so a crash can repeat it.
     async fn put(&mut self, batch: SinkBatch<'_>) -> Result<()>;
 
+    /// Says that a partition was assigned to this task, and which offset its group has committed. [`Sink::resume`] follows. If that
+    /// returns `None`, the partition continues at `committed`.
+    fn assigned(&mut self, _partition: &Partition, _committed: Option<i64>) {}
+
     /// Is called before the first records of a partition that was assigned to this task. A sink that stores
     /// [`SinkBatch::ends`] atomically with the records returns the stored offset, and so gets each record exactly once. It must
     /// also refuse a batch if another task has changed that offset since, and should store the [id](Context::topic) of the
     /// topic, because names are reused.
     async fn resume(&mut self, _partition: &Partition) -> Result<Option<i64>> {
         Ok(None)
-    }
-
-    /// The same for a sink that also needs the offset of its group.
-    #[doc(hidden)]
-    async fn resume_from(&mut self, partition: &Partition, _committed: Option<i64>) -> Result<Option<i64>> {
-        self.resume(partition).await
     }
 
     /// Whether [`Sink::put`] may keep records in memory instead of storing them. The worker then calls the methods for a buffer below,

@@ -347,7 +347,8 @@ impl<E: Env> Reader<'_, E> {
             Box::pin(self.look_up_retention(&new)).await;
         }
         for partition in new {
-            let stored = self.sink.resume_from(&partition, self.continuity.committed(&partition)).await?;
+            self.sink.assigned(&partition, self.continuity.committed(&partition));
+            let stored = self.sink.resume(&partition).await?;
             planted!("connect/sink-ignores-its-offsets": stored = None);
             if let Some(offset) = stored {
                 self.seek(&partition, offset, records).await?;

@@ -63,6 +63,8 @@ struct PostgresSink {
     writer: Writer,
     context: Context,
     offsets: Option<Offsets>,
+    /// The group's offsets of the partitions that are assigned, but not resumed yet.
+    committed: BTreeMap<Partition, Option<i64>>,
     /// Without offsets in the target, the position of its log shows a restore.
     notes_log_position: bool,
     signals: Signals,
@@ -104,6 +106,7 @@ impl PostgresSink {
                 && options.table_format.contains("${")
                 && !headers::regroups(config),
             flows: BTreeSet::new(),
+            committed: BTreeMap::new(),
             class,
             keeps_copy,
             changes: Changes::new(&options, &context),
@@ -218,16 +221,20 @@ impl Sink for PostgresSink {
         self.keeps_copy
     }
 
-    async fn resume(&mut self, partition: &Partition) -> Result<Option<i64>> {
-        let Some(offsets) = &mut self.offsets else { return Ok(None) };
-        offsets.read(&self.writer.session, partition).await
-    }
-
-    async fn resume_from(&mut self, partition: &Partition, committed: Option<i64>) -> Result<Option<i64>> {
+    fn assigned(&mut self, partition: &Partition, committed: Option<i64>) {
         if committed.is_some() {
             self.signals.continue_topic(&partition.0);
         }
+        self.committed.insert(partition.clone(), committed);
+    }
+
+    async fn resume(&mut self, partition: &Partition) -> Result<Option<i64>> {
+        let committed = self.committed.remove(partition);
         let Some(offsets) = &mut self.offsets else { return Ok(None) };
-        offsets.resume(&self.writer.session, partition, committed).await
+        match committed {
+            Some(committed) => offsets.resume(&self.writer.session, partition, committed).await,
+            // The partition's topic was recreated.
+            None => offsets.read(&self.writer.session, partition).await,
+        }
     }
 }
