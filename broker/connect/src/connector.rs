@@ -98,7 +98,7 @@ pub trait Sink: Send {
     /// Says how long a newly assigned topic retains its records. A buffer must be stored well before they expire.
     fn set_retention(&mut self, _topic: &str, _retention: Duration) {}
 
-    /// Whether the sink writes a JSON value as its original text if that has numbers which Connect's types cannot hold.
+    /// Whether the sink writes a JSON value as its original text if that has other numbers than 64-bit integers.
     #[doc(hidden)]
     fn keeps_exact_json(&self) -> bool {
         false

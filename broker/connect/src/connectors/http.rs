@@ -15,9 +15,9 @@ use ottla_http::{
 
 use crate::{
     Config, Connector, Context, Error, Result, Setting, Sink, SinkBatch, Type,
-    data::{Data, Value},
+    data::{Record, Value},
     error::shown,
-    json::{Decimals, Dialect},
+    json::{Decimals, Dialect, write_compact},
 };
 
 const URL: &str = "http.api.url";
@@ -125,11 +125,13 @@ impl<E: Env> HttpSink<E> {
         })
     }
 
-    fn encode(&self, data: &Data) -> Result<Vec<u8>> {
+    fn encode(&self, record: &Record) -> Result<Vec<u8>> {
+        let data = &record.value;
         let mut out = Vec::new();
         match &data.value {
             Value::Bytes(bytes) if self.is_text => out.extend_from_slice(bytes),
             _ if self.is_text => out = data.to_string().into(),
+            _ if let Some(text) = &record.exact_json => write_compact(text, &mut out),
             value => Dialect { decimals: Decimals::Number, ..Dialect::default() }.write(
                 data.schema.as_deref(),
                 value,
@@ -209,7 +211,7 @@ impl<E: Env> Sink for HttpSink<E> {
     async fn put(&mut self, batch: SinkBatch<'_>) -> Result<()> {
         let mut items = Vec::new();
         for (index, record) in batch.records.iter().enumerate() {
-            match self.encode(&record.value) {
+            match self.encode(record) {
                 Ok(item) => items.push((index, item)),
                 Err(e) => batch.rejections.reject(index, e.to_string()).await?,
             }
@@ -235,6 +237,10 @@ impl<E: Env> Sink for HttpSink<E> {
             }
         }
         Ok(())
+    }
+
+    fn keeps_exact_json(&self) -> bool {
+        !self.is_text
     }
 }
 

@@ -98,7 +98,7 @@ pub struct Record {
     pub value: Data,
     /// The headers.
     pub headers: Vec<(Str, Data)>,
-    /// The text of a JSON value with numbers that `value` can hold only as strings.
+    /// The text of a JSON value with numbers that `value` holds as doubles or as strings, which lose their spelling.
     pub(crate) exact_json: Option<Bytes>,
 }
 

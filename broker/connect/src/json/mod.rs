@@ -7,8 +7,10 @@ mod schema;
 mod write;
 
 pub(crate) use self::{
+    numbers::has_float,
     read::{members, read_with_long_numbers},
     schema::{read_schema, write_schema},
+    write::write_compact,
 };
 
 /// How a decimal is written. All forms but `Base64` are accepted when it is read.

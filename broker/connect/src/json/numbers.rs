@@ -5,7 +5,7 @@ use crate::data::{BigDecimal, Value};
 /// A double holds any number of so many digits.
 const SAFE_DIGITS: usize = 15;
 
-pub(super) fn has_float(value: &Value) -> bool {
+pub(crate) fn has_float(value: &Value) -> bool {
     match value {
         Value::Float(_) => true,
         Value::Array(items) => items.iter().any(has_float),

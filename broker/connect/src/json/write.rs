@@ -19,6 +19,19 @@ pub(super) fn close(out: &mut Vec<u8>, bracket: u8) {
     out.push(bracket);
 }
 
+/// Appends valid JSON without the white space between its tokens.
+pub(crate) fn write_compact(json: &[u8], out: &mut Vec<u8>) {
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    for &byte in json {
+        if is_in_string || !byte.is_ascii_whitespace() {
+            out.push(byte);
+        }
+        is_in_string ^= byte == b'"' && !is_escaped;
+        is_escaped = byte == b'\\' && !is_escaped;
+    }
+}
+
 impl Dialect {
     /// Appends a value to `out`.
     ///

@@ -132,7 +132,10 @@ impl Pipeline {
         }
         let key = self.key.decode(record, Part::Key).await.map_err(fault(&self.classes, KEY))?;
         let (value, exact_json) = match self.value.decode(record, Part::Value).await {
-            Ok(value) => (value, None),
+            Ok(data) if self.is_plain_json && crate::json::has_float(&data.value) => {
+                (data, record.value.clone())
+            }
+            Ok(data) => (data, None),
             Err(_)
                 if self.is_plain_json
                     && let Some(value) =

@@ -4,7 +4,7 @@ use super::container::{Container, FileWriter, NewFile};
 use crate::{
     Error, Result,
     data::{Data, Record, Value},
-    json::{Decimals, Dialect},
+    json::{Decimals, Dialect, write_compact},
 };
 use crate::{data::SchemaCache, json::write_schema};
 
@@ -68,10 +68,7 @@ impl Format {
                 };
                 lines.header.extend_from_slice(lines.schemas.get_or(schema, describe)?);
             }
-            // In valid JSON, a line break can only be white space.
-            Syntax::Json if let Some(text) = &record.exact_json => {
-                lines.value.extend(text.iter().filter(|byte| !b"\r\n".contains(byte)))
-            }
+            Syntax::Json if let Some(text) = &record.exact_json => write_compact(text, &mut lines.value),
             Syntax::Json => write_json(self.json, &record.value, &mut lines.value)?,
             Syntax::Csv => write_row(&record.value, lines)?,
         }

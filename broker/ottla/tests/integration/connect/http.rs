@@ -51,3 +51,16 @@ fn batches_are_retried_and_a_refused_record_is_singled_out() {
     site.run("produce t input --format lines");
     site.expect("/connectors/out/status", &["FAILED", "no response within", "http.request.timeout.ms"]);
 }
+
+#[test]
+fn numbers_keep_their_spelling() {
+    let site = Site::start();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    site.append("input", r#"{"a \" b\\": [1.10, 100000000000000000000], "c": " "}"#);
+    site.append("input", "\n12345678901234567890.123\n");
+    site.run("produce t input --format lines");
+    let address = listener.local_addr().unwrap();
+    site.create("out", &format!("connector.class=HttpSink topics=t http.api.url=http://{address}/in"));
+    let (_, body, _) = next(&listener);
+    assert_eq!(body, r#"[{"a \" b\\":[1.10,100000000000000000000],"c":" "},12345678901234567890.123]"#);
+}

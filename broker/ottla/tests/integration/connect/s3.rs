@@ -99,7 +99,7 @@ fn times_without_a_zone_and_long_numbers_are_written() {
     let lines = [
         r#""2026-01-31T09:00:00.123456","id":18446744073709551615"#,
         r#""2026-01-31","pi":[3.141592653589793238]"#,
-        "1769850000000.0",
+        r#"1769850000000.0,"price":1.10,"count":100000000000000000000"#,
     ]
     .map(|rest| format!("{{\"timestamp\":{rest}}}\n"))
     .concat();
