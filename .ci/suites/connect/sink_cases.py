@@ -142,6 +142,24 @@ def folded_names(copy: Copy) -> None:
     assert_rows(copy.target, "select tablename from pg_tables where tablename ilike 'item'", [("item",)])
 
 
+def rerouted_topic(copy: Copy) -> None:
+    """Another name for the same table is harmless. A new table needs the topic from its start."""
+    copy.start()
+    copy.wait_until_equal()
+    for key, name in enumerate(["public.items", "goods"], 2):
+        copy.processes.wait("the sink commits nothing", lambda: copy.worker.offsets(copy.sink))
+        copy.worker.stop_connector(copy.sink)
+        copy.put_sink({"table.name.format": name})
+        copy.resume(copy.sink)
+        copy.origin.run(f"insert into items values ({key})")
+        copy.wait_for_rows(IDS, [(1,), (2,)])
+    copy.worker.wait_for_trace(copy.sink, "FAILED", "to other tables", "reset its offsets", '"goods"')
+    copy.worker.stop_connector(copy.sink)
+    copy.processes.eventually(lambda: copy.worker.ask("DELETE", f"/connectors/{copy.sink}/offsets"))
+    copy.resume(copy.sink)
+    copy.wait_for_rows("select id from goods order by id", [(1,), (2,), (3,)])
+
+
 def avro_names(copy: Copy) -> None:
     """Avro cannot have a space in the name of a field."""
     table, avro = 'create table items (id int primary key, "unit price" int)', workers.avro(copy.broker)
@@ -205,6 +223,7 @@ CASES = (
     trimmed_topic,
     recreated_topic,
     folded_names,
+    rerouted_topic,
     key_outside_identity,
     altered_target,
     narrow_domain,

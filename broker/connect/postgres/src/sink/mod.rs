@@ -12,6 +12,7 @@ pub(crate) mod offsets;
 mod options;
 mod own_tables;
 mod restores;
+mod routes;
 mod settings;
 mod signals;
 mod statements;
@@ -30,6 +31,7 @@ use self::{
     offsets::Offsets,
     options::{Class, Options},
     restores::LogPosition,
+    routes::Routes,
     settings::OFFSETS_TABLE,
     signals::{Flow, Signals, Span},
 };
@@ -68,6 +70,8 @@ struct PostgresSink {
     /// Without offsets in the target, the position of its log shows a restore.
     notes_log_position: bool,
     signals: Signals,
+    /// Only a sink that has one row for each key needs all rows in one table.
+    routes: Option<Routes>,
     /// Rows are replaced by their keys, and no setting says that tables are merged.
     needs_single_origins: bool,
     /// Those that this task has written.
@@ -105,6 +109,7 @@ impl PostgresSink {
             needs_single_origins: options.keeps_copy()
                 && options.table_format.contains("${")
                 && !headers::regroups(config),
+            routes: options.keeps_copy().then(|| Routes::new(&options, &context)),
             flows: BTreeSet::new(),
             committed: BTreeMap::new(),
             class,
@@ -152,6 +157,9 @@ impl PostgresSink {
         writer.tables.reload(&writer.session, &names).await?;
         for name in &names {
             identity::check(&writer.session, notes, name, writer.tables.get(name)).await?;
+        }
+        if let Some(routes) = &self.routes {
+            spans.keys().for_each(|flow| routes.check(flow, &writer.tables));
         }
         // Only the statements lock the tables, so one may have been altered just before them.
         let (rejected, obstacle) = loop {
@@ -204,6 +212,9 @@ impl PostgresSink {
         self.offsets.iter().filter(|_| obstacle.is_none()).for_each(|offsets| offsets.track(batch.ends));
         for name in &names {
             identity::accept(notes, name, writer.tables.get(name).map(|table| &table.identity));
+        }
+        if let Some(routes) = self.routes.as_ref().filter(|_| obstacle.is_none()) {
+            spans.keys().for_each(|flow| routes.accept(flow));
         }
         let Some((index, e)) = obstacle else { return Ok(()) };
         batch.rejections.stored_before(index);
