@@ -160,6 +160,18 @@ def rerouted_topic(copy: Copy) -> None:
     copy.wait_for_rows("select id from goods order by id", [(1,), (2,), (3,)])
 
 
+def lost_time_zone(copy: Copy) -> None:
+    """The source's values become those of a clock in Tokyo, which the copy would read as UTC."""
+    copy.start("create table items (id int primary key, at timestamptz); insert into items values (1, '2026-01-01 01:00+00')")
+    copy.wait_for_rows(IDS, [(1,)])
+    copy.origin.run("alter table items alter at type timestamp using at at time zone 'Asia/Tokyo'")
+    copy.worker.wait_for_trace(copy.sink, "FAILED", "lost their time zone")
+    assert_rows(copy.target, "select at = '2026-01-01 01:00+00' from items", [(True,)])
+    copy.target.run("alter table items alter at type timestamp")
+    copy.dismiss_stop("lost their time zone")
+    copy.wait_until_equal()
+
+
 def avro_names(copy: Copy) -> None:
     """Avro cannot have a space in the name of a field."""
     table, avro = 'create table items (id int primary key, "unit price" int)', workers.avro(copy.broker)
@@ -226,6 +238,7 @@ CASES = (
     rerouted_topic,
     key_outside_identity,
     altered_target,
+    lost_time_zone,
     narrow_domain,
     long_number,
     padded_text,

@@ -18,6 +18,7 @@ mod signals;
 mod statements;
 mod tables;
 mod writer;
+mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -164,6 +165,7 @@ impl PostgresSink {
         // Only the statements lock the tables, so one may have been altered just before them.
         let (rejected, obstacle) = loop {
             let mut prepared = writer.prepare(&changes).await?;
+            zones::check(notes, &writer.tables, &changes);
             writer.session.begin().await?;
             let emptied = self.signals.follow(writer, &spans).await?;
             if !is_stopping {

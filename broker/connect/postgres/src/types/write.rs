@@ -55,6 +55,16 @@ fn type_of(schema: &Schema) -> String {
     name.into()
 }
 
+/// For a timestamp or an array of them, whether it has a time zone.
+pub(crate) fn has_time_zone(schema: &Schema) -> Option<bool> {
+    match (logical(schema), &schema.kind) {
+        ("Timestamp" | "MicroTimestamp", _) => Some(false),
+        ("ZonedTimestamp", _) => Some(true),
+        (_, Kind::Array(of)) => has_time_zone(of),
+        _ => None,
+    }
+}
+
 /// The type of a new column. A null without a schema has none.
 pub(crate) fn column_type(data: &Data) -> Option<String> {
     Some(match (&data.schema, &data.value) {
