@@ -14,6 +14,7 @@ const POSITION: &str = "SELECT (extract(epoch FROM pg_catalog.pg_postmaster_star
     left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8),
     (pg_catalog.pg_current_wal_insert_lsn() - '0/0')::int8,
     (pg_catalog.pg_last_wal_replay_lsn() - '0/0')::int8";
+const CHECKPOINT: &str = "SELECT (checkpoint_lsn - '0/0')::int8 FROM pg_catalog.pg_control_checkpoint()";
 
 /// A position in the target's write-ahead log. The note has that of a task's last transaction.
 #[derive(Clone, Serialize, Deserialize)]
@@ -48,9 +49,14 @@ impl LogPosition {
         context.notes().set(&context.task.to_string(), Some(self));
     }
 
-    /// Whether the log continues from an earlier position. Where a new timeline began is unknown after a further restart.
-    fn includes(&self, earlier: &LogPosition) -> bool {
-        let continues_from = self.recovered_to.or((self.timeline == earlier.timeline).then_some(self.end));
+    /// Whether the log continues from a position before the server's start. Where a new timeline began is unknown after a further
+    /// restart.
+    ///
+    /// A start without recovery follows a shutdown, whose checkpoint comes after all transactions. So the last `checkpoint` shows
+    /// restored files even if their log has grown since.
+    fn includes(&self, earlier: &LogPosition, checkpoint: Option<i64>) -> bool {
+        let is_same_timeline = self.timeline == earlier.timeline;
+        let continues_from = self.recovered_to.or(is_same_timeline.then_some(checkpoint.unwrap_or(self.end)));
         continues_from.is_some_and(|from| from >= earlier.end)
     }
 }
@@ -60,11 +66,13 @@ pub(super) async fn check(session: &Session, context: &Context) -> bool {
     let now = LogPosition::read(session).await;
     context.warn("restores", now.as_ref().err().map(|error| format!("{UNCHECKED} ({error})")));
     let (Ok(now), notes) = (now, context.notes()) else { return false };
+    // The role may not be allowed to read it.
+    let checkpoint = session.number(CHECKPOINT).await.ok().map(|position| position as i64);
     for (task, earlier) in notes.all::<LogPosition>() {
         if earlier.started_at == now.started_at {
             continue;
         }
-        let is_included = now.includes(&earlier);
+        let is_included = now.includes(&earlier, checkpoint);
         if !is_included {
             notes.all::<Identity>().keys().for_each(|table| notes.add_stop(RESTORED, table, table));
         }
