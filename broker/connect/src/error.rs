@@ -12,6 +12,10 @@ pub enum Error {
     Record(String),
     /// The task cannot go on. The worker starts it again after a pause, from its committed offsets.
     Task(String),
+    /// No record of this kind can be written to its topic, so retrying is useless and skipping would lose them all.
+    /// It fails the task, unless a source can stop that topic alone.
+    #[doc(hidden)]
+    Topic(String),
 }
 
 /// A result with an [`Error`].
@@ -33,13 +37,14 @@ impl Error {
         match self {
             Error::Record(why) => Error::Record(format!("{place}: {why}")),
             Error::Task(why) => Error::Task(format!("{place}: {why}")),
+            Error::Topic(why) => Error::Topic(format!("{place}: {why}")),
         }
     }
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Error::Record(why) | Error::Task(why)) = self;
+        let (Error::Record(why) | Error::Task(why) | Error::Topic(why)) = self;
         f.write_str(why)
     }
 }

@@ -116,7 +116,7 @@ pub(crate) fn refusal(why: &str) -> String {
 /// all later records would be skipped.
 fn judged(e: ottla_serde::Error) -> Error {
     match &e {
-        ottla_serde::Error::Registry(40901 | 409, why) => Error::task(refusal(why)),
+        ottla_serde::Error::Registry(40901 | 409, why) => Error::Topic(refusal(why)),
         // The value may be a whole row.
         ottla_serde::Error::Data(why)
             if let Some(((field, _), (_, reason))) =

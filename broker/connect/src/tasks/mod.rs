@@ -2,6 +2,7 @@
 
 mod continuity;
 pub(crate) mod instances;
+mod limits;
 mod pipeline;
 mod probe;
 mod report;

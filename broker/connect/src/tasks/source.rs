@@ -1,6 +1,6 @@
 //! Runs a source: its records and its offsets are committed in one transaction.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ottla_base::{
     env::{Env, until},
@@ -15,6 +15,7 @@ use ottla_client::{
 
 use super::{
     Attempt, grace,
+    limits::Limits,
     pipeline::{Fault, Pipeline},
     topic_creation::KnownTopics,
 };
@@ -155,6 +156,9 @@ pub(super) async fn run<E: Env>(
                 topics: KnownTopics::default(),
                 is_compressed: settings.get("compression.type").is_some_and(|codec| codec != "none"),
                 tolerates: attempt.tolerates(),
+                stops_topics: false,
+                limits: Limits::new(&producer_config(&settings)?),
+                refused: BTreeMap::new(),
                 last_topic: None,
                 opened_at: None,
                 largest: Default::default(),
@@ -169,6 +173,7 @@ pub(super) async fn run<E: Env>(
         return Ok(());
     };
     let mut source = source?;
+    writer.stops_topics = source.stops_topics();
     attempt.report.started();
     let outcome = writer.copy(&mut *source).await;
     drop(source);
@@ -189,6 +194,11 @@ struct Writer<'a, E: Env> {
     topics: KnownTopics,
     is_compressed: bool,
     tolerates: bool,
+    /// A record that can never be written stops its topic, and the task goes on.
+    stops_topics: bool,
+    limits: Limits,
+    /// The topics that this poll stops, by their names before the transforms, with the cause.
+    refused: BTreeMap<String, String>,
     /// The topic of the last record of this poll. It exists, and is reported as used.
     last_topic: Option<crate::data::Str>,
     /// When the open transaction began.
@@ -218,7 +228,13 @@ impl<E: Env> Writer<'_, E> {
             records += batch.records.len();
             self.last_topic = None;
             for record in batch.records.drain(..) {
-                self.send(record).await?;
+                if !self.refused.contains_key(&*record.topic) {
+                    self.send(record).await?;
+                }
+            }
+            // The stop is committed with the offsets that pass the refused record, or neither is.
+            for (topic, why) in std::mem::take(&mut self.refused) {
+                source.stop_topic(&topic, attempt.report.scrub(&why), &mut batch);
             }
             for (original, why) in batch.rejected.drain(..) {
                 let fault = Fault {
@@ -258,6 +274,10 @@ impl<E: Env> Writer<'_, E> {
             if self.tolerates { record.clone() } else { Record::new(record.topic.clone(), Data::default()) };
         let encoded = match self.convert(record).await {
             Ok(encoded) => encoded,
+            Err(fault) if self.is_refusal(&fault) => {
+                self.refused.insert(String::from(&*original.topic), fault.error.to_string());
+                return Ok(());
+            }
             Err(fault) => self.attempt.tolerate(fault, as_dead_letter(&original), None)?,
         };
         let Some(mut encoded) = encoded else { return Ok(()) };
@@ -278,10 +298,27 @@ impl<E: Env> Writer<'_, E> {
             };
             encoded = letter;
         }
+        if self.stops_topics
+            && let Some(why) = self.limits.refusal(&self.client, &encoded).await
+        {
+            self.refused.insert(String::from(&*original.topic), why);
+            return Ok(());
+        }
         if let Some(value) = encoded.value.as_ref().filter(|value| self.largest.0 < value.len()) {
             self.largest = (value.len(), encoded.topic.clone());
         }
         self.producer.send(encoded).await.map_err(|e| self.explain(e))
+    }
+
+    /// Whether a fault stops the record's topic. That of a transform is in the configuration, so the task fails, and
+    /// loses nothing until it is corrected.
+    fn is_refusal(&self, fault: &Fault) -> bool {
+        self.stops_topics
+            && match fault.error {
+                Error::Topic(_) => true,
+                Error::Record(_) => !self.tolerates && fault.stage != "TRANSFORMATION",
+                Error::Task(_) => false,
+            }
     }
 
     async fn convert(&mut self, record: Record) -> Result<Option<ProducerRecord>, Fault> {

@@ -229,6 +229,19 @@ impl<E: Env> Source for PostgresSource<E> {
         Ok(())
     }
 
+    /// A snapshot cannot make up for the messages of an outbox, so its task fails and retains them.
+    fn stops_topics(&self) -> bool {
+        crate::headers::transforms(&self.capture.catalog.context.config).all(|class| class != "EventRouter")
+    }
+
+    fn stop_topic(&mut self, topic: &str, why: String, batch: &mut SourceBatch) {
+        self.capture.tracker.stop(topic, why, &self.capture.catalog.filters);
+        self.capture.tracker.store(batch);
+        if let Some(stream) = &mut self.stream {
+            stream.forget_tables();
+        }
+    }
+
     async fn committed(&mut self) -> Result<()> {
         self.capture.may_publish = true;
         match (&self.checkpoint.loss, &mut self.stream) {

@@ -47,7 +47,7 @@ pub(crate) struct Original {
     pub(crate) event: Result<Option<Record>>,
 }
 
-/// A table that has been captured and is still included, but is not published.
+/// A table that has been captured and is still included, but is not published or has had a record refused.
 pub(crate) struct StoppedTable {
     /// Its topic before the source's transforms.
     pub(crate) topic: String,
@@ -72,7 +72,7 @@ impl Originals {
     pub(crate) async fn connect<E: Env>(env: &E, source: Instance) -> Result<Originals> {
         let (catalog, tracker) =
             (Catalog::connect(env, &source.context).await?, Tracker::new(&source.context)?);
-        let inventory = Inventory::take(&catalog, &|topic| tracker.owner(topic)).await?;
+        let mut inventory = Inventory::take(&catalog, &|topic| tracker.owner(topic)).await?;
         let schemas = inventory.captured.values().flat_map(|captured| &captured.key_schemas);
         let path = std::collections::BTreeSet::from_items(schemas.map(|schema| format!(", {schema}")));
         catalog
@@ -88,6 +88,8 @@ impl Originals {
                 stopped.push((topic.clone(), state.table.clone(), cause));
             }
         }
+        inventory.captured.retain(|topic, _| tracker.state(topic).refusal.is_none());
+        inventory.topics.retain(|_, topic| tracker.state(topic).refusal.is_none());
         Ok(Originals { catalog, inventory, stopped, source })
     }
 
@@ -168,6 +170,9 @@ impl Originals {
         let prefix = context.config.text("topic.prefix");
         let state = context.offset(&state::partition(prefix, topic));
         let state = state.and_then(|state| TableState::deserialize(state).ok()).unwrap_or_default();
+        if state.refusal.is_some() {
+            return Err(Error::task("its capture has just stopped"));
+        }
         if state.snapshot.is_some() || !request::stored(context)?.is_empty() {
             return Err(Error::task("its snapshot is under way"));
         }

@@ -121,6 +121,9 @@ pub(super) struct TableState {
     pub(super) notices: BTreeSet<Notice>,
     #[serde(skip_serializing_if = "Signal::is_empty")]
     pub(super) signal: Signal,
+    /// Why one of its records could not be written. It has no events from that one on, until a snapshot is requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) refusal: Option<String>,
 }
 
 /// An operator's request for a snapshot. The task removes the offset in the transaction that stores the plan.

@@ -1,4 +1,4 @@
-//! The tables that have been captured and are still included, but are not published.
+//! The tables that have been captured and are still included, but are not published or have had a record refused.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,10 @@ pub(super) fn cause(
     filters: &Filters,
 ) -> Option<&'static str> {
     if inventory.captured.contains_key(topic) {
-        return None;
+        return state.refusal.is_some().then_some(
+            "one of its records was refused: remove the cause that the source's status names, and run \
+                 `ottla connect snapshot` for the table",
+        );
     }
     let mut tables = inventory.tables.0.values();
     let table = tables.find(|table| table.name == state.table.name && table.schema == state.table.schema)?;
@@ -41,7 +44,11 @@ pub(super) fn warning(
 ) -> Option<String> {
     let stopped = states.iter().filter_map(|(topic, state)| {
         let cause = cause(state, topic, inventory, filters)?;
-        Some(format!("{} ({cause})", state.table.label()))
+        let label = state.table.label();
+        Some(match state.refusal.as_ref().filter(|_| inventory.captured.contains_key(topic)) {
+            Some(why) => format!("{label} ({why}. `ottla connect snapshot` for the table resumes it)"),
+            None => format!("{label} ({cause})"),
+        })
     });
     listed(stopped).map(|tables| format!("{CAPTURE_STOPPED}, so their copies are stale: {tables}"))
 }

@@ -190,8 +190,21 @@ impl Tracker {
         [state.table.key_names(), state.former_key.clone()]
     }
 
+    /// Stops the capture of a table, one of whose records cannot be written.
+    pub(super) fn stop(&mut self, topic: &str, why: String, filters: &Filters) {
+        let state = self.edit(topic);
+        state.refusal = Some(why);
+        state.snapshot = None;
+        state.queued.clear();
+        self.pending.remove(topic);
+        self.context.warn("stopped", stopped::warning(&self.states, &self.inventory, filters));
+    }
+
     fn start(&mut self, topic: &str, progress: Progress) {
         let state = self.edit(topic);
+        if state.refusal.is_some() {
+            return;
+        }
         (state.snapshot, state.snapshots) = (Some(progress), state.snapshots.wrapping_add(1));
         self.pending.insert(topic.into());
     }
@@ -486,7 +499,10 @@ impl Tracker {
                 _ => {}
             }
         }
-        if !is_included || self.inventory.refused.contains(&relation.oid) {
+        if !is_included
+            || self.inventory.refused.contains(&relation.oid)
+            || self.state(&topic).refusal.is_some()
+        {
             return None;
         }
         let Some(state) = self.states.get(&topic) else {
@@ -536,6 +552,10 @@ impl Tracker {
                 self.edit(&topic).notices.clear();
             }
             if !request.dismiss && !self.states[&topic].is_gone {
+                // The deletes since the stop have no events.
+                if self.edit(&topic).refusal.take().is_some() && !request.truncate {
+                    self.notify(&topic, Notice::Removed);
+                }
                 self.plan(&topic, Progress { truncates: request.truncate, ..Progress::default() });
                 // This supersedes an earlier gap, which would otherwise stop the sinks before the event.
                 if request.truncate && self.states[&topic].signal.gap_at > 0 {

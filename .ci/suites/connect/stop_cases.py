@@ -1,0 +1,55 @@
+"""Cases of `changes` in which a table or a source stops: the other tables go on, and the stop is reported."""
+
+from __future__ import annotations
+
+from suites.connect import events, workers
+from suites.connect.copies import ITEMS, QUICK_COMPARISONS, Copy
+
+OTHER = "create table other (id int primary key); insert into other values (1)"
+STOPPED = r"capture of these tables has stopped.*public\.items"
+
+
+def oversized_record(copy: Copy) -> None:
+    """The stop comes in the middle of a transaction, and lasts until a snapshot is requested."""
+    copy.start(f"{ITEMS}; {OTHER}", sink=QUICK_COMPARISONS)
+    copy.wait_until_equal()
+    copy.wait_for_topic("other")
+    copy.origin.run(
+        """insert into items values (2, 'before'), (3, repeat('x', 1300000)), (4, 'after');
+        insert into other values (2)"""
+    )
+    copy.worker.wait_for_trace(copy.source, "RUNNING", STOPPED, r"max\.message\.bytes")
+    copy.changes(2, "other")
+    copy.wait_for_comparison("STALE")
+    copy.worker.stop_connector(copy.source)
+    copy.origin.run("insert into items values (5, 'later'); insert into other values (3)")
+    copy.resume(copy.source)
+    copy.changes(3, "other")
+    copy.worker.wait_for_trace(copy.source, "RUNNING", STOPPED)
+    assert copy.changes(2) == [("r", 1), ("c", 2)], "the topic has events from after the refused one"
+    copy.broker.admin.set_config(copy.topic(), "max.message.bytes", "4000000")
+    copy.snapshot("items", "--truncate")
+    copy.wait_for_rows("select id, length(v) from items order by id", [(1, 3), (2, 6), (3, 1300000), (4, 5), (5, 5)])
+    copy.worker.wait_until_healthy(copy.source)
+
+
+def refused_schema(copy: Copy) -> None:
+    copy.origin.run(f"create table items (id int primary key, v numeric(10, 2)); insert into items values (1, 1.5); {OTHER}")
+    copy.put_source(workers.avro(copy.broker))
+    copy.wait_for_topic()
+    copy.wait_for_topic("other")
+    copy.origin.run("alter table items alter v type numeric(12, 4); insert into items values (2, 1.2345)")
+    copy.worker.wait_for_trace(copy.source, "RUNNING", STOPPED, "the registry refuses")
+    copy.origin.run("insert into items values (3, 1); insert into other values (2)")
+
+    def look() -> None:
+        counts = [events.count(copy.broker, copy.topic(table)) for table in ("items", "other")]
+        assert counts == [1, 2], f"the topics have {counts} records"
+
+    copy.processes.eventually(look)
+
+
+CASES = (
+    oversized_record,
+    refused_schema,
+)
