@@ -2,11 +2,30 @@
 
 from __future__ import annotations
 
+import re
+
 from suites.connect import events, workers
 from suites.connect.copies import ITEMS, QUICK_COMPARISONS, Copy
 
 OTHER = "create table other (id int primary key); insert into other values (1)"
 STOPPED = r"capture of these tables has stopped.*public\.items"
+
+
+def wait_for_bad_health(copy: Copy, pattern: str) -> None:
+    def look() -> None:
+        done = copy.processes.attempt(copy.processes.programs.ottla, "health", "-b", copy.worker.server.bootstrap, "-o", "json")
+        assert done.returncode == 1 and re.search(pattern, done.stdout), done
+
+    copy.processes.eventually(look)
+
+
+def halted_source(copy: Copy) -> None:
+    copy.origin.run(ITEMS)
+    copy.put_source()
+    copy.changes(1)
+    for action, state in [("pause", "paused"), ("stop", "stopped")]:
+        copy.worker.ask("PUT", f"/connectors/{copy.source}/{action}")
+        wait_for_bad_health(copy, rf"connector {copy.source} is {state}, and its slot retains [\d.]+ \w+ of WAL")
 
 
 def oversized_record(copy: Copy) -> None:
@@ -40,6 +59,7 @@ def refused_schema(copy: Copy) -> None:
     copy.wait_for_topic("other")
     copy.origin.run("alter table items alter v type numeric(12, 4); insert into items values (2, 1.2345)")
     copy.worker.wait_for_trace(copy.source, "RUNNING", STOPPED, "the registry refuses")
+    wait_for_bad_health(copy, f"connector {copy.source}, the capture of these tables has stopped")
     copy.origin.run("insert into items values (3, 1); insert into other values (2)")
 
     def look() -> None:
@@ -52,4 +72,5 @@ def refused_schema(copy: Copy) -> None:
 CASES = (
     oversized_record,
     refused_schema,
+    halted_source,
 )

@@ -39,7 +39,7 @@ pub(crate) struct Status {
     pub(crate) worker_id: String,
     pub(crate) generation: i32,
     pub(crate) version: Option<String>,
-    /// The size of the log that a failed source retains in its database, for `ottla health`.
+    /// The size of the log that a failed, paused or stopped source retains in its database, for `ottla health`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) retained_bytes: Option<u64>,
 }

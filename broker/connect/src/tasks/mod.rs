@@ -39,6 +39,8 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const RECOVERED_AFTER: Duration = Duration::from_secs(3);
 /// How long the database of a failed source has to report the size of its retained log.
 const SLOT_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often the slot of a paused or stopped source is measured.
+const SLOT_EVERY: Duration = Duration::from_secs(15);
 
 /// One task of one version of a connector.
 pub(crate) struct Spec {
@@ -150,20 +152,30 @@ async fn is_obsolete<E: Env>(worker: &Worker<E>, spec: &Spec) -> bool {
     })
 }
 
-/// Stores in the report how much log the slot of a failed source retains. Other connectors have no slot.
-async fn measure_slot<E: Env>(worker: &Worker<E>, spec: &Spec, report: &Report) {
-    let Some(run) = worker.connector(&spec.config).and_then(|connector| connector.commands.get("slot"))
-    else {
-        return;
-    };
+/// Stores in the report how much log the slot of a source retains. Returns whether its database has responded, or `None`
+/// for a connector without slots.
+async fn measure_slot<E: Env>(worker: &Worker<E>, spec: &Spec, report: &Report) -> Option<bool> {
+    let run = worker.connector(&spec.config)?.commands.get("slot")?;
     let measure = async {
         let source = instances::instance(worker, &spec.name, &spec.config).await.ok()?;
         let command = Command { source, sinks: Vec::new(), body: serde_json::Value::Null };
         let outcome = run(command).await.ok()?;
-        outcome.response["retained_bytes"].as_u64()
+        Some(outcome.response["retained_bytes"].as_u64())
     };
     let bytes = until(worker.env.sleep(SLOT_TIMEOUT), measure).await.flatten();
-    report.set_retained_bytes(bytes);
+    report.set_retained_bytes(bytes.flatten());
+    Some(bytes.is_some())
+}
+
+/// Reports the log that the slot of a paused or stopped source retains, until it is dropped. Returns at once for a
+/// connector without slots.
+pub(crate) async fn watch_slot<E: Env>(worker: &Worker<E>, spec: &Spec, report: &Report) {
+    while let Some(is_known) = measure_slot(worker, spec, report).await {
+        // `ottla health` recognizes this warning by its start.
+        let warning = "its slot cannot be measured, and may retain WAL: check that the database is reachable";
+        report.warn("slot", (!is_known).then(|| warning.to_owned()));
+        worker.env.sleep(SLOT_EVERY).await;
+    }
 }
 
 /// Runs a task until `stop` is cancelled.

@@ -30,7 +30,7 @@ pub(crate) struct Counters {
 struct State {
     name: Option<&'static str>,
     failure: Option<String>,
-    /// The size of the log that a source retains in its database, as of its last failure.
+    /// The size of the log that a source retains in its database while it is failed, paused or stopped.
     retained_bytes: Option<u64>,
     warnings: BTreeMap<String, String>,
     /// The warnings from the connector's notes.

@@ -152,6 +152,7 @@ impl<E: Env> Scheduler<E> {
                 Target::Paused => report.set_state(PAUSED),
                 Target::Stopped => report.set_state("STOPPED"),
             }
+            let is_halted = unit.1.is_none() && target != Target::Started;
             reports.insert(unit, report.clone());
             self.starts += usize::from(runs);
             // The first core sends the worker's heartbeats.
@@ -163,6 +164,8 @@ impl<E: Env> Scheduler<E> {
                 if runs {
                     let compare = stop.run_until_cancelled(Box::pin(tasks::rounds::run(&own, &spec)));
                     join(Box::pin(tasks::supervise(&own, &spec, &report, &stop)), compare).await;
+                } else if is_halted {
+                    stop.run_until_cancelled(Box::pin(tasks::watch_slot(&own, &spec, &report))).await;
                 }
                 drop(guard);
             });
