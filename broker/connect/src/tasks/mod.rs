@@ -167,7 +167,7 @@ async fn measure_slot<E: Env>(worker: &Worker<E>, spec: &Spec, report: &Report) 
     Some(bytes.is_some())
 }
 
-/// Reports the log that the slot of a paused or stopped source retains, until it is dropped. Returns at once for a
+/// Reports the log that the slot of a paused or stopped source retains, until it is cancelled. Returns at once for a
 /// connector without slots.
 pub(crate) async fn watch_slot<E: Env>(worker: &Worker<E>, spec: &Spec, report: &Report) {
     while let Some(is_known) = measure_slot(worker, spec, report).await {

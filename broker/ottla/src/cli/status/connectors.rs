@@ -95,7 +95,7 @@ fn unread_slot(name: &str, status: &Value) -> Option<Condition> {
     };
     let slot = match status["retained_bytes"].as_u64() {
         Some(bytes) => format!("its slot retains {} of WAL", bytesize::ByteSize(bytes)),
-        None => printable(warning(status, "its slot cannot be measured")?).to_string(),
+        None => printable(warning(status, "its slot cannot be measured")?),
     };
     let name = printable(name);
     Some(Condition::new(
