@@ -25,6 +25,17 @@ pub trait Source: Send {
     async fn committed(&mut self) -> Result<()> {
         Ok(())
     }
+
+    /// Whether a record that can never be written leads to [`Source::stop_topic`] instead of failing the task.
+    #[doc(hidden)]
+    fn stops_topics(&self) -> bool {
+        false
+    }
+
+    /// The worker has left out a record of the last poll, and all later ones for its `topic`, which is the name before
+    /// any transform. The source must store that in the offsets of `batch`, and add no more records for the topic.
+    #[doc(hidden)]
+    fn stop_topic(&mut self, _topic: &str, _why: String, _batch: &mut SourceBatch) {}
 }
 
 /// The result of one poll. Its records and offsets are committed in one transaction, or not at all.
