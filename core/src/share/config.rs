@@ -242,7 +242,11 @@ impl ShareGroupConfig {
             allows_renew: is_true("share.renew.acknowledge.enable"),
             offset_reset: match text("share.auto.offset.reset").as_str() {
                 "earliest" => OffsetReset::Earliest,
-                other => reset_duration_ms(other).map_or(OffsetReset::Latest, OffsetReset::ByDuration),
+                // 0.3.0 stored durations that cannot be read here. Starting too early skips no job.
+                age if age.starts_with("by_duration:") => {
+                    reset_duration_ms(age).map_or(OffsetReset::Earliest, OffsetReset::ByDuration)
+                }
+                _ => OffsetReset::Latest,
             },
             is_read_committed: text("share.isolation.level") == "read_committed",
             dead_letter_topic: optional(DEAD_LETTER_TOPIC),
@@ -282,6 +286,15 @@ impl Default for ShareGroupConfig {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stored_duration_that_is_unreadable_skips_no_job() {
+        for duration in ["P99999999D", "PT1.S", "PT0.0000000001S"] {
+            let own = [("share.auto.offset.reset".to_owned(), format!("by_duration:{duration}"))].into();
+            let config = ShareGroupConfig::with_overrides(&ShareBrokerConfig::default(), &own);
+            assert_eq!(config.offset_reset, OffsetReset::Earliest, "{duration}");
+        }
+    }
 
     #[test]
     fn a_group_takes_its_own_value_within_bounds_then_the_brokers() {
