@@ -7,10 +7,13 @@ use encoding_rs::{Encoding, UTF_8, mem::decode_latin1};
 /// # Errors
 /// The cause and its remedy, without any of the contents. The caller adds the file's name.
 pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
+    // The mark of little-endian UTF-32 begins with that of UTF-16.
+    if matches!(bytes, [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..]) {
+        return Err("it has the byte-order mark of UTF-32: save the file as UTF-8".into());
+    }
     let (encoding, mark_length) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
     let bytes = &bytes[mark_length..];
     if encoding != UTF_8 {
-        // The mark of little-endian UTF-32 begins with that of UTF-16.
         return match encoding.decode_without_bom_handling_and_without_replacement(bytes) {
             Some(text) if !text.contains('\0') => Ok(text.into_owned()),
             _ => Err(format!(
@@ -36,14 +39,22 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
 /// Like [`decode_text`], for a properties file. Text without a byte-order mark that is not UTF-8 is Latin-1, as in Kafka.
 ///
 /// # Errors
-/// The file has a zero byte, or does not have the encoding that its mark names.
+/// The file has a zero byte, does not have the encoding that its mark names, or has text that Latin-1 would garble.
 pub fn decode_properties(bytes: &[u8]) -> Result<String, String> {
-    match decode_text(bytes) {
-        Err(_) if Encoding::for_bom(bytes).is_none() && !bytes.contains(&0) => {
-            Ok(decode_latin1(bytes).into_owned())
+    let why = match decode_text(bytes) {
+        Err(why) if Encoding::for_bom(bytes).is_none() && !bytes.contains(&0) => why,
+        decoded => return decoded,
+    };
+    for (number, line) in (1_usize..).zip(bytes.split(|byte| *byte == b'\n')) {
+        if line.utf8_chunks().any(|chunk| !chunk.valid().is_ascii()) {
+            return Err(format!("it mixes encodings. Line {number} has UTF-8, but {why}"));
         }
-        decoded => decoded,
+        // These are control characters in Latin-1, and letters or punctuation in Windows-1252.
+        if line.iter().any(|byte| matches!(*byte, 0x80..=0x9f)) {
+            return Err(format!("line {number} is neither UTF-8 nor Latin-1: save the file as UTF-8"));
+        }
     }
+    Ok(decode_latin1(bytes).into_owned())
 }
 
 #[cfg(test)]
@@ -79,13 +90,22 @@ mod tests {
     }
 
     #[test]
+    fn properties_that_latin_1_would_garble_are_refused() {
+        let mixed = decode_properties(b"log.dirs=/x/donn\xc3\xa9es\n# caf\xe9\n").unwrap_err();
+        assert!(mixed.contains("Line 1 has UTF-8, but line 2 is not UTF-8"), "{mixed}");
+        let windows = decode_properties(b"# caf\xe9\npassword=5\x80\n").unwrap_err();
+        assert!(windows.starts_with("line 2 is neither UTF-8 nor Latin-1"), "{windows}");
+    }
+
+    #[test]
     fn other_encodings_are_refused_with_their_cause() {
         for (bytes, cause) in [
             (utf_16("a=1", u16::to_le_bytes), "UTF-16 without a byte-order mark"),
             (utf_16(TEXT, u16::to_be_bytes), "UTF-16 without a byte-order mark"),
             (b"\xef\xbb\xbfa=\xfc".to_vec(), "line 1 is not UTF-8"),
             (b"\xfe\xff\0a\0".to_vec(), "mark of UTF-16BE"),
-            (b"\xff\xfe\0\0a\0\0\0".to_vec(), "mark of UTF-16LE"),
+            (b"\xff\xfe\0\0a\0\0\0".to_vec(), "mark of UTF-32"),
+            (b"\0\0\xfe\xff\0\0\0a".to_vec(), "mark of UTF-32"),
         ] {
             for why in [decode_text(&bytes).unwrap_err(), decode_properties(&bytes).unwrap_err()] {
                 assert!(why.contains(cause), "{why}");
