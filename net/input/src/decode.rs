@@ -5,7 +5,7 @@ use std::io::{self, Cursor, Read};
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
-use crate::Error;
+use crate::{Error, Options};
 
 pub(crate) type Source<'a> = Box<dyn Read + 'a>;
 
@@ -13,12 +13,13 @@ pub(crate) type Source<'a> = Box<dyn Read + 'a>;
 const XZ_MEMORY_MAX_BYTES: u64 = 256 * 1024 * 1024;
 
 /// Returns the input decompressed, and converted to UTF-8 if it has another known encoding.
-pub(crate) fn text<'a>(source: Source<'a>, label: Option<&str>) -> Result<Source<'a>, Error> {
+pub(crate) fn text<'a>(source: Source<'a>, options: &Options) -> Result<Source<'a>, Error> {
+    let splits_at_zero = options.delimiter.as_ref().is_some_and(|delimiter| delimiter.contains(&0));
     let (head, source) = peek(decompressed(source)?)?;
     let refuse = |what: &str| {
         Err(Error(format!("the input is {what}. To store its bytes, use --format raw or whole")))
     };
-    let encoding = match (&head[..], label) {
+    let encoding = match (&head[..], options.encoding.as_deref()) {
         ([b'P', b'K', 3, 4, ..], _) => {
             return refuse("a ZIP archive or a spreadsheet: unpack it, or save it as CSV");
         }
@@ -36,8 +37,13 @@ pub(crate) fn text<'a>(source: Source<'a>, label: Option<&str>) -> Result<Source
         (_, Some(label)) => Encoding::for_label_no_replacement(label.as_bytes()).ok_or_else(|| {
             Error(format!("--encoding {label} is unknown: use a name such as windows-1252 or utf-16le"))
         })?,
-        ([0xff, 0xfe] | [0xff, 0xfe, _, _, ..] | [9..0x7f, 0, 9..0x7f, 0, 9..0x7f, 0, ..], None) => UTF_16LE,
-        ([0xfe, 0xff] | [0xfe, 0xff, _, _, ..] | [0, 9..0x7f, 0, 9..0x7f, 0, 9..0x7f, ..], None) => UTF_16BE,
+        ([0xff, 0xfe] | [0xff, 0xfe, _, _, ..], None) => UTF_16LE,
+        ([0xfe, 0xff] | [0xfe, 0xff, _, _, ..], None) => UTF_16BE,
+        ([1..=0xff, 0, 1..=0xff, 0, ..] | [0, 1..=0xff, 0, 1..=0xff, ..], None) if !splits_at_zero => {
+            return refuse(
+                "binary, or UTF-16 without a byte-order mark: save it as UTF-8, or use --encoding utf-16le or utf-16be",
+            );
+        }
         _ => return Ok(source),
     };
     if encoding == encoding_rs::UTF_8 {

@@ -43,7 +43,7 @@ pub enum Format {
 pub struct Options {
     /// The format; otherwise it follows from the file's name, the other options and the first line.
     pub format: Option<Format>,
-    /// The text encoding, by its WHATWG label. UTF-8 and UTF-16 are recognised without it.
+    /// The text encoding, by its WHATWG label. UTF-8, and UTF-16 with a byte-order mark, do not need it.
     pub encoding: Option<String>,
     /// What separates the columns of a table, or the records of the other formats.
     pub delimiter: Option<Vec<u8>>,
@@ -192,7 +192,7 @@ pub fn read(source: &mut dyn Read, name: &str, options: &Options, sink: &mut dyn
     let mut lines = match options.format {
         Some(Format::Whole) => return plain::whole(source, options, sink),
         Some(Format::Raw) => Lines::new(Box::new(source), options.max_bytes()).ending_at(b"\n"),
-        _ => Lines::new(decode::text(Box::new(source), options.encoding.as_deref())?, options.max_bytes()),
+        _ => Lines::new(decode::text(Box::new(source), options)?, options.max_bytes()),
     };
     while lines.number() < options.skip_lines.unwrap_or(0) && lines.next()?.is_some() {}
     let format = options.format.map_or_else(|| detect(name, options, &mut lines), Ok)?;

@@ -65,7 +65,7 @@ fn saved_forms(text: &str) -> Vec<Vec<u8>> {
         text.replace('\n', "\r\n").into(),
         text.replace('\n', "\r").into(),
         format!("\n{text}\n \n").into(),
-        text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         marked.into(),
         all(&mut flate2::read::GzEncoder::new(bytes, Default::default())),
@@ -153,6 +153,17 @@ fn ambiguous_or_broken_input_names_its_remedy() {
     assert!(load("{\"id\":1}", "", &split("id")).unwrap().notes.contains("--key-field id"));
     let endless = read(&mut io::repeat(0), "", &Options::default(), &mut Collected::default());
     assert!(endless.unwrap_err().0.contains("limit of 67108864 bytes"));
+}
+
+#[test]
+fn utf_16_without_a_mark_is_not_guessed() {
+    let input = "a\0b\0c\0";
+    let why = load(input, "", &Options::default()).err().unwrap().0;
+    assert!(why.contains("UTF-16 without a byte-order mark"), "{why}");
+    let named = Options { encoding: Some("utf-16le".into()), ..Options::default() };
+    assert_eq!(load(input, "", &named).unwrap().records, ["-=abc"]);
+    let split = Options { delimiter: Some(vec![0]), ..Options::default() };
+    assert_eq!(load(input, "", &split).unwrap().records, ["-=a", "-=b", "-=c"]);
 }
 
 #[test]

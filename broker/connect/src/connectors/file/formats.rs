@@ -48,7 +48,7 @@ pub(super) fn settings() -> Vec<Setting> {
         Setting::new("number.fields", Type::List, "The columns that are floats."),
         text("null.value", "The text that stands for null, such as NA."),
         text("delimiter", "What separates the columns. By default it is detected."),
-        text("encoding", "The text encoding, unless it is UTF-8 or UTF-16."),
+        text("encoding", "The text encoding, unless it is UTF-8, or UTF-16 with a byte-order mark."),
         Setting::new(
             "header",
             Type::Boolean,

@@ -52,7 +52,7 @@ pub struct ProduceArguments {
     /// The separator of CSV columns, or of records in other formats. Understands \t, \n, \r and \0.
     #[arg(long, short, value_name = "TEXT", allow_hyphen_values = true)]
     delimiter: Option<String>,
-    /// The text encoding, such as windows-1252. UTF-8 and UTF-16 are detected.
+    /// The text encoding, such as windows-1252. UTF-8, and UTF-16 with a byte-order mark, do not need it.
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
     /// Ignores this many lines at the start of each file. In a table, the header comes next.
