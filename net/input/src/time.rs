@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use jiff::{
-    Span, SpanRelativeTo, Timestamp,
+    Span, SpanRelativeTo, Timestamp, ZonedDateTime,
     civil::DateTime,
     fmt::{rfc2822, strtime},
     tz::TimeZone,
@@ -46,6 +46,9 @@ impl TimeFormat {
             Some("us") => number().map(|us| us / 1_000),
             Some("ns") => number().map(|ns| ns / 1_000_000),
             Some(pattern) => strtime::parse(pattern, text).ok().and_then(|parts| {
+                if parts.offset().is_none() && parts.iana_time_zone().is_some() {
+                    return Some(parts.to_zoned_datetime().ok()?.timestamp().as_millisecond());
+                }
                 parts
                     .to_timestamp()
                     .map(Timestamp::as_millisecond)
@@ -70,7 +73,16 @@ impl TimeFormat {
             format!("{time}{}", if zone == "UTC" { "Z" } else { zone }).parse().ok()
         });
         let zoned = zoned.or_else(|| Some(rfc2822::parse(text).ok()?.timestamp()));
-        zoned.map(Timestamp::as_millisecond).or_else(|| self.in_zone(text.replace('/', "-").parse().ok()?))
+        let zoned = zoned.or_else(|| Some(text.parse::<ZonedDateTime>().ok()?.timestamp()));
+        // A `DateTime` parses with an offset or a zone's name, and ignores them.
+        if zoned.is_some() || text.contains('[') {
+            return zoned.map(Timestamp::as_millisecond);
+        }
+        let dashed = text.replace('/', "-");
+        match dashed.parse::<Timestamp>() {
+            Ok(time) => Some(time.as_millisecond()),
+            Err(_) => self.in_zone(dashed.parse().ok()?),
+        }
     }
 
     fn in_zone(&self, time: DateTime) -> Option<i64> {
@@ -137,6 +149,17 @@ mod tests {
         ] {
             assert!(parse_argument(text, NEW_YEAR).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn a_zone_is_applied_or_refused() {
+        for text in ["2026-01-01T01:00[+01:00]", "2026/01/01 01:00+01:00"] {
+            assert_eq!(parse_argument(text, 0), Ok(NEW_YEAR), "{text}");
+        }
+        assert!(parse_argument("2026-01-01T01:00[Nowhere/Town]", 0).is_err());
+        // A machine without a zone database refuses the name.
+        let named = parse_argument("2026-01-01T01:00[Europe/Berlin]", 0);
+        assert_eq!(named.ok(), TimeZone::get("Europe/Berlin").ok().map(|_| NEW_YEAR));
     }
 
     #[test]
