@@ -326,8 +326,8 @@ impl<E: Env> Lifecycle<E> {
         if !outdated.is_empty() {
             let names: Vec<String> = outdated.iter().map(|node| format!("broker {node}")).collect();
             return Err(format!(
-                "{} last registered with a release before 0.3.0. Upgrade each, or run `ottla cluster unregister` \
-                 for one that is gone",
+                "{} last registered with a release before 0.3.0. Stopping the other nodes one by one causes an outage: \
+                 stop all nodes, and start all with this release. For a broker that is gone, run `ottla cluster unregister`",
                 names.join(", ")
             ));
         }
