@@ -50,6 +50,12 @@ impl Live {
                 "{binary} does not exist: give --binary the path of `ottla`, or build it with cargo build --release"
             ));
         }
+        for event in drawn.events.iter().filter(|event| !plan.events.contains(event)) {
+            println!("left out: {:?} at {} ms", event.fault, event.at_ms);
+        }
+        if drawn.tiering.is_some() {
+            println!("left out: tiering");
+        }
         let (dir, hosts) = (self.dir.clone(), self.hosts);
         let verdict = live::run(&plan, &Options { binary, dir, hosts }, |step| println!("{step}"))?;
         println!(

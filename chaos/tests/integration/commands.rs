@@ -412,6 +412,7 @@ fn live_kills_and_pauses_real_brokers() {
 
     let output = ottla_harness::run(live.arg(ottla_harness::program()), "");
 
+    assert!(output.contains("left out: Jump { node: 1, by_ms: 5000 } at 2500 ms"), "{output}");
     assert!(output.contains("2 faults done, 1 left out") && output.ends_with("\nholds\n"), "{output}");
     assert!(dir.path().join("target/chaos/live/nodes/node-3.log").exists());
 }
