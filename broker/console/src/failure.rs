@@ -1,6 +1,7 @@
 //! Why a page cannot be shown, or a change cannot be made.
 
-use ottla_client::{ClientError, ErrorCode};
+use ottla_admin::operation::{Error, ErrorKind};
+use ottla_client::ClientError;
 use ottla_http::StatusCode;
 
 #[derive(Clone, Debug)]
@@ -33,45 +34,39 @@ impl Failure {
     }
 }
 
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        let status = match error.kind {
+            ErrorKind::Invalid => StatusCode::BAD_REQUEST,
+            ErrorKind::Missing => StatusCode::NOT_FOUND,
+            ErrorKind::Denied => StatusCode::FORBIDDEN,
+            ErrorKind::Stale => StatusCode::CONFLICT,
+            ErrorKind::Unsupported => StatusCode::NOT_IMPLEMENTED,
+            ErrorKind::Timeout => StatusCode::GATEWAY_TIMEOUT,
+            ErrorKind::Unavailable => StatusCode::BAD_GATEWAY,
+        };
+        let steps: Vec<String> = error.steps.iter().map(|step| format!("{} {}", step.verb, step.name)).collect();
+        match steps.is_empty() {
+            true => Failure::new(status, error.message),
+            false => Failure::new(status, format!("{}. Done nevertheless: {}", error.message, steps.join(", "))),
+        }
+    }
+}
+
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Failure {
-        use ErrorCode::*;
-        let status = match &error {
-            ClientError::Broker(
-                TopicAuthorizationFailed
-                | GroupAuthorizationFailed
-                | ClusterAuthorizationFailed
-                | TransactionalIdAuthorizationFailed,
-                _,
-            ) => StatusCode::FORBIDDEN,
-            ClientError::Broker(UnknownTopicOrPartition | GroupIdNotFound | TransactionalIdNotFound, _) => {
-                StatusCode::NOT_FOUND
-            }
-            ClientError::Broker(SecurityDisabled, _) | ClientError::Unsupported(_) => {
-                StatusCode::NOT_IMPLEMENTED
-            }
-            ClientError::Timeout => {
-                return Failure::new(
-                    StatusCode::GATEWAY_TIMEOUT,
-                    "a broker has not responded in time: see the overview",
-                );
-            }
-            error if error.is_retriable() => StatusCode::BAD_GATEWAY,
-            _ => StatusCode::BAD_REQUEST,
-        };
-        Failure::new(status, error.to_string())
+        match error {
+            ClientError::Timeout => Failure::new(
+                StatusCode::GATEWAY_TIMEOUT,
+                "a broker has not responded in time: see the overview",
+            ),
+            error => Error::from(error).into(),
+        }
     }
 }
 
 impl From<ottla_serde::Error> for Failure {
     fn from(error: ottla_serde::Error) -> Failure {
-        // Confluent's codes are an HTTP status, alone or followed by two digits.
-        let status = match &error {
-            ottla_serde::Error::Registry(401 | 403 | 40_100..40_400, _) => StatusCode::FORBIDDEN,
-            ottla_serde::Error::Registry(404 | 40_400..40_500, _) => StatusCode::NOT_FOUND,
-            error if error.is_retriable() => StatusCode::BAD_GATEWAY,
-            _ => StatusCode::BAD_REQUEST,
-        };
-        Failure::new(status, error.to_string())
+        Error::from(error).into()
     }
 }

@@ -1,4 +1,5 @@
-//! What the command line and the console ask a cluster, so that both give the same answers. It works with any Kafka cluster.
+//! The operations on a cluster, and the questions to it, that the command line and the console share. They work with any Kafka
+//! cluster, and in the simulator. [`operation`] has what all changes have in common.
 
 #![forbid(unsafe_code)]
 
@@ -9,6 +10,7 @@ pub mod health;
 pub mod log_dirs;
 pub mod mirror_status;
 pub mod nodes;
+pub mod operation;
 pub mod queues;
 pub mod reassign;
 pub mod redrive;

@@ -110,7 +110,7 @@ impl Locate {
 
 /// Adds what a user of the command line can do about an error of the registry.
 pub fn with_advice(failure: Failure) -> Failure {
-    let advice = match failure.downcast_ref() {
+    let advice = match failure.source().and_then(|source| source.downcast_ref()).or(failure.downcast_ref()) {
         Some(Error::Unreachable(why)) if why.contains("invalid HTTP version") => {
             "That port may need https://"
         }

@@ -11,6 +11,7 @@ mod child;
 mod cluster;
 mod configuration;
 mod connectors;
+mod consent;
 mod console;
 mod doctor;
 mod elect;
@@ -49,7 +50,7 @@ mod user;
 
 use std::{
     env,
-    io::{self, IsTerminal, Write, stderr, stdin},
+    io::{self, Write},
     process::ExitCode,
 };
 
@@ -71,6 +72,8 @@ use ottla_cli_common::{
 use ottla_cli_records::{BenchArguments, ConsumeArguments, ProduceArguments};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
+
+use self::consent::{confirm, consent};
 
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("BUILT_FROM_COMMIT"), ")");
 
@@ -366,27 +369,5 @@ pub(crate) fn main() -> ExitCode {
             report(output, &e.to_string());
             ExitCode::FAILURE
         }
-    }
-}
-
-/// Gets consent for a `consequence` that a command's name and flags do not state: from `--yes`, or else at a terminal.
-fn consent(is_given: bool, consequence: &str, action: &str) -> Result<(), Failure> {
-    match is_given {
-        true => Ok(()),
-        false if stdin().is_terminal() => {
-            confirm(consequence, &format!("Do you want to {action}?"), "nothing was changed")
-        }
-        false => Err(format!("{consequence}. Use --yes to {action}").into()),
-    }
-}
-
-/// Asks somebody at a terminal whether to go on.
-fn confirm(what: &str, question: &str, otherwise: &str) -> Result<(), Failure> {
-    write!(stderr(), "{what}. {question} [y/N] ")?;
-    let mut answer = String::new();
-    stdin().read_line(&mut answer)?;
-    match answer.trim().to_lowercase().as_str() {
-        "y" | "yes" => Ok(()),
-        _ => Err(otherwise.into()),
     }
 }
