@@ -1,33 +1,13 @@
-//! Who may use the console, and what it refuses. `.ci/suites/console` drives its pages in a browser.
+//! Who may use the console, and what it refuses.
 
 use std::{
-    io::{BufRead, BufReader, Read, Write},
-    net::TcpStream,
+    io::{BufRead, BufReader},
     process::Stdio,
 };
 
 use ottla_harness::{Node, broker, ottla, port, refused, tool};
 
-struct Reply {
-    status: u16,
-    head: String,
-    body: String,
-}
-
-/// `line` is the method and the path.
-fn send(port: u16, line: &str, headers: &str, form: &str) -> Reply {
-    let host = if headers.contains("Host:") { String::new() } else { format!("Host: 127.0.0.1:{port}\r\n") };
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    let length = form.len();
-    let request = format!(
-        "{line} HTTP/1.1\r\n{host}{headers}Connection: close\r\nContent-Length: {length}\r\n\r\n{form}"
-    );
-    stream.write_all(request.as_bytes()).unwrap();
-    let mut text = String::new();
-    stream.read_to_string(&mut text).unwrap();
-    let (head, body) = text.split_once("\r\n\r\n").unwrap();
-    Reply { status: head[9..12].parse().unwrap(), head: head.into(), body: body.into() }
-}
+use super::send;
 
 /// A broker with one record in the topic `secrets`. Returns its Kafka port and its HTTP port too.
 fn start(dir: &tempfile::TempDir, host: &str, settings: &[&str]) -> (Node, u16, u16) {
