@@ -22,6 +22,7 @@ mod monitor;
 mod pages;
 mod params;
 mod patience;
+mod proposal;
 #[cfg(feature = "real")]
 pub mod real;
 mod records;
@@ -29,6 +30,7 @@ mod router;
 mod services;
 mod session;
 mod sign_in;
+mod submissions;
 mod view;
 mod visit;
 

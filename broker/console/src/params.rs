@@ -10,9 +10,11 @@ use crate::failure::Failure;
 pub(crate) const CARRIED: &str = "carried";
 /// The field that is set once the user has confirmed a change.
 pub(crate) const CONFIRMED: &str = "confirmed";
+/// The field with the id of a form or a confirmation.
+pub(crate) const SUBMISSION: &str = "submission";
 
 /// The fields of the query and of the form. The form's win.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Hash)]
 pub(crate) struct Params(BTreeMap<String, String>);
 
 impl Params {
@@ -20,7 +22,7 @@ impl Params {
         let mut all: BTreeMap<String, String> =
             form_urlencoded::parse(query.as_bytes()).into_owned().collect_tree();
         // A form is sent to its own URL, which a link may have chosen.
-        all.retain(|name, _| name != CARRIED && name != CONFIRMED);
+        all.retain(|name, _| ![CARRIED, CONFIRMED, SUBMISSION].contains(&name.as_str()));
         // Browsers send each line break of a text area as CR LF.
         all.extend(
             form_urlencoded::parse(form).map(|(name, value)| (name.into(), value.replace("\r\n", "\n"))),
@@ -54,7 +56,10 @@ impl Params {
         let wrong = |_| {
             Failure::invalid(format!("“{label}” needs a whole number, and “{text}” is none or is too large"))
         };
-        (!text.is_empty()).then(|| text.replace(',', "").parse().map_err(wrong)).transpose()
+        // Pages group digits by commas, so a number may be pasted with them. `1,5` is something else.
+        let is_grouped = text.split(',').skip(1).all(|group| group.len() == 3);
+        let digits = if is_grouped { text.replace(',', "") } else { text.to_owned() };
+        (!text.is_empty()).then(|| digits.parse().map_err(wrong)).transpose()
     }
 
     pub(crate) fn number<T: FromStr>(&self, name: &str, label: &str) -> Result<T, Failure> {
@@ -79,16 +84,11 @@ impl Params {
         Params(all)
     }
 
-    /// The one hidden field of a confirmation: all of these, even the empty ones, and with some replaced.
-    pub(crate) fn confirmed(&self, fixed: Vec<(&str, String)>) -> Params {
+    /// The one hidden field of the confirmation with this id: all of these, even the empty ones.
+    pub(crate) fn confirmed(&self, id: &str) -> Params {
         let mut all = self.clone();
-        all.0.extend(
-            fixed
-                .into_iter()
-                .chain([(CONFIRMED, "yes".into())])
-                .map(|(name, value)| (name.to_owned(), value)),
-        );
-        Params([(CARRIED.to_owned(), all.encoded())].into())
+        all.0.extend([(CONFIRMED.into(), "yes".into()), (SUBMISSION.into(), id.into())]);
+Params([(CARRIED.to_owned(), all.encoded())].into())
     }
 
     fn encoded(&self) -> String {
@@ -122,8 +122,14 @@ mod tests {
     fn a_name_survives_a_link_and_a_confirmation() {
         let name = "../a&b=c\r\n\u{0}<é>#";
         let first = Params::parse(group_url(name).split_once('?').unwrap().1, b"value=a%0D%0Ab");
-        let second = Params::parse("", first.confirmed(Vec::new()).encoded().as_bytes());
+        let second = Params::parse("", first.confirmed("1").encoded().as_bytes());
         assert_eq!((second.get("group"), second.get("value"), second.has(CONFIRMED)), (name, "a\nb", true));
+    }
+
+    #[test]
+    fn a_comma_only_groups_thousands() {
+        let number = |text: &str| Params::parse(&format!("n={text}"), b"").number::<i64>("n", "N").ok();
+        assert_eq!(["-1,500", "15", "1,5", "1,5000"].map(number), [Some(-1500), Some(15), None, None]);
     }
 
     #[test]
@@ -131,6 +137,6 @@ mod tests {
         let link = "value=old&confirmed=yes&carried=password%3Dknown";
         let first = Params::parse(link, b"value=&password=typed");
         assert_eq!((first.get("password"), first.has(CONFIRMED)), ("typed", false));
-        assert_eq!(Params::parse(link, first.confirmed(Vec::new()).encoded().as_bytes()).get("value"), "");
+        assert_eq!(Params::parse(link, first.confirmed("1").encoded().as_bytes()).get("value"), "");
     }
 }

@@ -9,7 +9,8 @@ use ottla_security::tls::Reloader;
 use parking_lot::Mutex;
 
 use crate::{
-    ConsoleConfig, identity::Identity, monitor::Monitor, records::Scans, services::Services, view::Notice,
+    ConsoleConfig, identity::Identity, monitor::Monitor, records::Scans, services::Services,
+    submissions::Submissions, view::Notice,
 };
 
 /// A page should rather report a broker that hangs than wait for it.
@@ -27,6 +28,7 @@ pub(crate) struct Session<E: Env> {
     pub(crate) monitor: Arc<Monitor<E>>,
     pub(crate) services: Arc<Services<E>>,
     pub(crate) scans: Arc<Scans<E>>,
+    pub(crate) submissions: Submissions,
     /// The results of recent changes, for the pages that follow them.
     notices: Mutex<VecDeque<(u64, Notice)>>,
     identity: Identity,
@@ -62,6 +64,7 @@ impl<E: Env> Session<E> {
             config: named,
             services,
             scans: Arc::default(),
+            submissions: Submissions::default(),
             notices: Mutex::default(),
             identity,
             stores: Mutex::new(stores),

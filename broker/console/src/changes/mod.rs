@@ -1,26 +1,32 @@
-//! Changes. Each has a form, and a function that turns the form into a [`Plan`] without changing anything.
+//! Changes. Each has a form, and a function that passes the form to an operation of `ottla-admin`, which returns a plan.
 //!
-//! Only this file runs plans, so the read-only mode, the confirmation and the audit apply to every change.
+//! Only this file applies plans, so the read-only mode, the confirmation and the audit apply to every change.
 
 mod access;
 mod cluster;
 mod connectors;
 mod groups;
+mod produce;
 mod schemas;
+mod settings;
 mod topics;
+mod transactions;
 
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use ottla_client::Env;
 use ottla_http::StatusCode;
+use tokio::sync::OwnedMutexGuard;
 
 use crate::{
     command::Command,
     failure::Failure,
-    params::{CARRIED, CONFIRMED, Params},
+    params::{CARRIED, CONFIRMED, Params, SUBMISSION},
     patience::within,
-    view::{Field, Form, Notice, Page, Reply, Section, Table, Tone},
+    proposal::Proposal,
+    submissions::Submission,
+    view::{Field, Form, Notice, Page, Reply, Section, Tone},
     visit::Visit,
 };
 
@@ -56,69 +62,10 @@ impl Dialog {
     }
 }
 
-/// A change that has been checked, and not made.
-struct Plan {
-    /// The resource in the audit log, as in `Topic:orders`.
-    resource: String,
-    command: Command,
-    /// What is reported afterwards.
-    done: String,
-    next: Option<String>,
-    /// What the user has to confirm first. A bad tone means that something is destroyed.
-    consequence: Option<(Tone, String)>,
-    preview: Option<Table>,
-    /// Parameters that the confirmation replaces, so that it does what the preview has shown.
-    fixed: Vec<(&'static str, String)>,
-    /// Makes the change, and may return a detail for the report.
-    run: BoxFuture<'static, Result<String, Failure>>,
-}
-
-impl Plan {
-    fn new<T, F: Into<Failure>>(
-        resource: String,
-        command: Command,
-        done: impl Into<String>,
-        run: impl Future<Output = Result<T, F>> + Send + 'static,
-    ) -> Plan {
-        let run = Box::pin(async { run.await.map(|_| String::new()).map_err(Into::into) });
-        Plan::reporting(resource, command, done, run)
-    }
-
-    fn reporting(
-        resource: String,
-        command: Command,
-        done: impl Into<String>,
-        run: BoxFuture<'static, Result<String, Failure>>,
-    ) -> Plan {
-        Plan {
-            resource,
-            command,
-            done: done.into(),
-            next: None,
-            consequence: None,
-            preview: None,
-            fixed: Vec::new(),
-            run,
-        }
-    }
-
-    fn then(self, next: impl Into<String>) -> Plan {
-        Plan { next: Some(next.into()), ..self }
-    }
-
-    fn asks(self, consequence: impl Into<String>) -> Plan {
-        Plan { consequence: Some((Tone::Warning, consequence.into())), ..self }
-    }
-
-    fn destroys(self, consequence: impl Into<String>) -> Plan {
-        Plan { consequence: Some((Tone::Bad, consequence.into())), ..self }
-    }
-}
-
 pub(crate) struct Change<E: Env> {
     section: Section,
     dialog: fn(&Params) -> Dialog,
-    plan: for<'a> fn(&'a Visit<E>) -> BoxFuture<'a, Result<Plan, Failure>>,
+    plan: for<'a> fn(&'a Visit<E>) -> BoxFuture<'a, Result<Proposal, Failure>>,
 }
 
 macro_rules! changes {
@@ -137,15 +84,15 @@ changes! {
     "configure-topic" => Topics, topics::configure_dialog, topics::configure;
     "add-partitions" => Topics, topics::add_partitions_dialog, topics::add_partitions;
     "delete-topic" => Topics, topics::delete_dialog, topics::delete;
-    "produce" => Topics, topics::produce_dialog, topics::produce;
+    "produce" => Topics, produce::produce_dialog, produce::produce;
     "reset-offsets" => Groups, groups::reset_dialog, groups::reset;
     "delete-group" => Groups, groups::delete_dialog, groups::delete;
-    "configure-broker" => Cluster, cluster::configure_dialog, cluster::configure;
+    "configure-broker" => Cluster, settings::configure_dialog, settings::configure;
     "reassign" => Cluster, cluster::reassign_dialog, cluster::reassign;
     "cancel-reassignment" => Cluster, cluster::cancel_dialog, cluster::cancel;
     "elect-leaders" => Cluster, cluster::elect_dialog, cluster::elect;
-    "abort-transaction" => Cluster, cluster::abort_dialog, cluster::abort;
-    "abort-hanging" => Cluster, cluster::abort_dialog, cluster::abort_hanging;
+    "abort-transaction" => Cluster, transactions::abort_dialog, transactions::abort;
+    "abort-hanging" => Cluster, transactions::abort_dialog, transactions::abort_hanging;
     "register-schema" => Schemas, schemas::register_dialog, schemas::register;
     "set-compatibility" => Schemas, schemas::compatibility_dialog, schemas::set_compatibility;
     "delete-subject" => Schemas, schemas::delete_dialog, schemas::delete;
@@ -177,7 +124,7 @@ fn addressed<E: Env>(visit: &Visit<E>, command: Command) -> Command {
 
 impl<E: Env> Change<E> {
     pub(crate) async fn handle(&self, visit: &Visit<E>, is_post: bool) -> Result<Reply, Failure> {
-        let Dialog { title, verb, first_verb, back, fields } = (self.dialog)(&visit.params);
+        let Dialog { title, verb, first_verb, back, mut fields } = (self.dialog)(&visit.params);
         let page = Page::new(self.section, &title).under("Back", &back);
         let refused = |page: Page, failure: Failure| {
             if is_post && failure.status == StatusCode::FORBIDDEN {
@@ -188,65 +135,87 @@ impl<E: Env> Change<E> {
         if visit.config.is_read_only {
             return Ok(refused(page, Failure::new(StatusCode::FORBIDDEN, "the console is read-only")).into());
         }
-        let form = (!fields.is_empty())
-            .then(|| Form::new(first_verb.unwrap_or(verb), fields, &visit.params).cancel(&back));
+        // Whichever form or confirmation this request shows has this id.
+        let id = visit.env().random_u64().to_string();
+        let form = (!fields.is_empty()).then(|| {
+            fields.push(Field::hidden(SUBMISSION));
+            let values = visit.params.with(&[(SUBMISSION, &id)]);
+            Form::new(first_verb.unwrap_or(verb), fields, &values).cancel(&back)
+        });
         if !is_post && form.is_some() {
             return Ok(page.with_all(form).into());
         }
-        let mut plan = match within(visit.env(), PLAN_WITHIN, "the cluster", (self.plan)(visit)).await {
-            Ok(plan) => plan,
-            Err(failure) => return Ok(refused(page, failure).with_all(form).into()),
+
+        let mut submission = visit.session.submissions.of(&visit.params).lock_owned().await;
+        let result = match std::mem::take(&mut *submission) {
+            Submission::Finished(result) => {
+                *submission = Submission::Finished(result.clone());
+                result
+            }
+            Submission::Shown(proposal) => apply(visit, *proposal, back, submission).await,
+            Submission::New => {
+                let proposal = match within(visit.env(), PLAN_WITHIN, "the cluster", (self.plan)(visit)).await {
+                    Ok(proposal) => Proposal { command: addressed(visit, proposal.command), ..proposal },
+                    Err(failure) => return Ok(refused(page, failure).with_all(form).into()),
+                };
+                // A script confirms in advance. A browser's confirmation was for a plan that is gone, and this one may differ.
+                let is_confirmed = visit.params.has(CONFIRMED) && !visit.params.has(SUBMISSION);
+                if !is_post || (proposal.needs_confirmation() && !is_confirmed) {
+                    let button = Form::new(verb, vec![Field::hidden(CARRIED)], &visit.params.confirmed(&id));
+                    return Ok(confirmation(visit, page, proposal, &id, button.cancel(&back)).into());
+                }
+                apply(visit, proposal, back, submission).await
+            }
         };
-        plan.command = addressed(visit, plan.command);
-        let is_confirmed = is_post && (plan.consequence.is_none() || visit.params.has(CONFIRMED));
-        if !is_confirmed {
-            return Ok(confirmation(page, plan, &visit.params, verb, &back).into());
-        }
-        Ok(match run(visit, plan, back).await {
+        Ok(match result {
             Ok(next) => Reply::Redirect(next),
             Err(failure) => page.failed(&failure).with_all(form).into(),
         })
     }
 }
 
-fn confirmation(page: Page, plan: Plan, params: &Params, verb: &str, back: &str) -> Page {
-    let (tone, consequence) = plan.consequence.unwrap_or_default();
-    let title = if tone == Tone::Bad { "This cannot be undone" } else { "Nothing has been changed yet" };
-    let carried = params.confirmed(plan.fixed);
-    page.with(Notice::new(tone, title).line(&consequence).command(plan.command.line()))
-        .with_all(plan.preview)
-        .with(
-            Form::new(verb, vec![Field::hidden(CARRIED)], &carried)
-                .destructive(tone == Tone::Bad)
-                .cancel(back),
-        )
+/// Shows a proposal, and keeps it for the confirmation with this id.
+fn confirmation<E: Env>(visit: &Visit<E>, page: Page, mut proposal: Proposal, id: &str, button: Form) -> Page {
+    let plan = &proposal.plan;
+    let is_destructive = plan.is_irreversible || !plan.risks.is_empty();
+    let tone = if is_destructive { Tone::Bad } else { Tone::Warning };
+    let title = if plan.is_irreversible { "This cannot be undone" } else { "Nothing has been changed yet" };
+    let lines = plan.risks.iter().map(|risk| &risk.harm).chain(&plan.consequence).chain(&plan.notes);
+    let notice = Notice::new(tone, title).lines(lines).command(proposal.command.line());
+    let page = page.with(notice).with_all(proposal.preview.take()).with(button.destructive(is_destructive));
+    visit.session.submissions.show(id, proposal);
+    page
 }
 
 /// Makes and audits the change, and returns the URL of the page that reports it.
-async fn run<E: Env>(visit: &Visit<E>, plan: Plan, back: String) -> Result<String, Failure> {
+async fn apply<E: Env>(
+    visit: &Visit<E>,
+    proposal: Proposal,
+    back: String,
+    mut submission: OwnedMutexGuard<Submission>,
+) -> Result<String, Failure> {
     let (report, reported) = tokio::sync::oneshot::channel();
-    let (own, detail) = (visit.detached(), plan.command.for_audit());
+    let own = visit.detached();
     // A browser that goes away must not leave a change without its audit event.
     visit.env().spawn("console-change", async move {
-        let mut result = within(own.env(), RUN_WITHIN, "the cluster", plan.run).await;
+        let Proposal { plan, command, next, .. } = proposal;
+        let (resource, notes) = (plan.resource.clone(), plan.notes.clone());
+        let mut result = within(own.env(), RUN_WITHIN, "the cluster", plan.apply()).await;
         if let Some(failure) =
             result.as_mut().err().filter(|failure| failure.status == StatusCode::GATEWAY_TIMEOUT)
         {
             failure.message += ". The change may still take effect";
         }
-        own.audit(
-            "change",
-            &plan.resource,
-            &detail,
-            result.as_ref().err().map_or("", |failure| &failure.message),
-        );
+        let error = result.as_ref().err().map_or("", |failure| &failure.message);
+        own.audit("change", &resource, &command.for_audit(), error);
+        own.env().sleep(SPREADS_WITHIN).await;
+        let result = result.map(|done| {
+            let notice = Notice::new(Tone::Good, done.summary).lines(notes).command(command.line());
+            let next = next.unwrap_or(back);
+            format!("{next}{}done={}", if next.contains('?') { '&' } else { '?' }, own.session.remember(notice))
+        });
+        *submission = Submission::Finished(result.clone());
         let _ = report.send(result);
     });
-    let detail = reported
-        .await
-        .map_err(|_| Failure::new(StatusCode::SERVICE_UNAVAILABLE, "the console is stopping"))??;
-    visit.env().sleep(SPREADS_WITHIN).await;
-    let notice = Notice::new(Tone::Good, plan.done).lines(Some(detail).filter(|detail| !detail.is_empty()));
-    let (next, id) = (plan.next.unwrap_or(back), visit.session.remember(notice.command(plan.command.line())));
-    Ok(format!("{next}{}done={id}", if next.contains('?') { '&' } else { '?' }))
+    reported.await.map_err(|_| Failure::new(StatusCode::SERVICE_UNAVAILABLE, "the console is stopping"))?
 }

@@ -1,6 +1,7 @@
 //! The console over HTTP. `.ci/suites/console` drives its pages in a browser.
 
 mod guards;
+mod submissions;
 
 use std::{
     io::{Read, Write},

@@ -1,0 +1,67 @@
+//! The forms and confirmations of a session, so that each takes effect once, and does what it has shown.
+
+use std::{
+    collections::VecDeque,
+    hash::{DefaultHasher, Hash, Hasher},
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+
+use crate::{
+    failure::Failure,
+    params::{CONFIRMED, Params, SUBMISSION},
+    proposal::Proposal,
+};
+
+/// A plan that is dropped for a newer one has to be confirmed again.
+const REMEMBERED_MAX: usize = 64;
+
+#[derive(Default)]
+pub(crate) enum Submission {
+    #[default]
+    New,
+    /// Its confirmation has shown this.
+    Shown(Box<Proposal>),
+    /// It was applied. After a success, this is the URL of the report.
+    Finished(Result<String, Failure>),
+}
+
+/// A request holds the lock until its change has finished, so a repetition waits for the result.
+type Slot = Arc<tokio::sync::Mutex<Submission>>;
+
+#[derive(Default)]
+pub(crate) struct Submissions(Mutex<VecDeque<(u64, Slot)>>);
+
+fn key(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+impl Submissions {
+    /// The submission that a request makes or repeats. A form that was edited after the Back button is a new one.
+    pub(crate) fn of(&self, params: &Params) -> Slot {
+        match params.get(SUBMISSION) {
+            "" => Slot::default(),
+            id if params.has(CONFIRMED) => self.find_or_insert(key(id), Submission::New),
+            _ => self.find_or_insert(key(params), Submission::New),
+        }
+    }
+
+    /// Keeps a proposal for the confirmation with this id.
+    pub(crate) fn show(&self, id: &str, proposal: Proposal) {
+        self.find_or_insert(key(id), Submission::Shown(Box::new(proposal)));
+    }
+
+    fn find_or_insert(&self, key: u64, submission: Submission) -> Slot {
+        let mut slots = self.0.lock();
+        if let Some((_, slot)) = slots.iter().find(|(known, _)| *known == key) {
+            return slot.clone();
+        }
+        let slot = Slot::new(submission.into());
+        slots.truncate(REMEMBERED_MAX - 1);
+        slots.push_front((key, slot.clone()));
+        slot
+    }
+}
