@@ -54,6 +54,12 @@ impl Command {
         self.each(option, [value])
     }
 
+    /// Passes text on standard input that, unlike a record, belongs in the audit log.
+    pub(crate) fn here_string(mut self, text: &str) -> Command {
+        self.options.push(format!("<<<{}", quoted(text)));
+        self
+    }
+
     /// Pipes text into the command.
     pub(crate) fn input(self, text: &str) -> Command {
         Command { input: Some(text.into()), ..self }
