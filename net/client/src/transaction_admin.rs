@@ -47,6 +47,8 @@ use crate::{
 
 const DESCRIBE: UpTo = UpTo(ApiKey::DescribeTransactions, 0);
 const STATE_TOPIC: &str = "__transaction_state";
+/// The most ids or partitions in one request.
+const BATCH_MAX: usize = 2_000;
 
 /// The transactions of a missing coordinator look as if they hung, though they may be committed.
 fn incomplete(why: &str) -> ClientError {
@@ -104,7 +106,13 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// The list would be incomplete, because a broker is unreachable or a coordinator is loading or unavailable.
     pub async fn list_transactions(&self) -> Result<Vec<Listed>, ClientError> {
-        let request = ListTransactionsRequest { duration_filter: -1, ..Default::default() };
+        self.list_transactions_in(&[]).await
+    }
+
+    /// Lists the ids in these states, or all if `states` is empty.
+    async fn list_transactions_in(&self, states: &[&str]) -> Result<Vec<Listed>, ClientError> {
+        let state_filters: Vec<Str> = states.iter().map(|state| Str::from(*state)).collect();
+        let request = ListTransactionsRequest { state_filters, duration_filter: -1, ..Default::default() };
         let before = self.coordinators().await?;
         let answers: Vec<ListTransactionsResponse> =
             self.call_all(ApiKey::ListTransactions, &request).await?;
@@ -162,6 +170,37 @@ impl<E: Env> Client<E> {
         check(state.error_code, Some(&state.transactional_id)).map(|()| state)
     }
 
+    /// Describes many transactional ids, in their order, with one request to each broker. Ids that do not exist are left out.
+    ///
+    /// # Errors
+    /// A broker is unreachable, or no coordinator responds for an id.
+    #[doc(hidden)]
+    pub async fn describe_transactions(&self, ids: &[Str]) -> Result<Vec<TransactionState>, ClientError> {
+        let mut described = Vec::new();
+        for batch in ids.chunks(BATCH_MAX) {
+            let request = DescribeTransactionsRequest { transactional_ids: batch.to_vec() };
+            let responses: Vec<DescribeTransactionsResponse> =
+                self.call_all(ApiKey::DescribeTransactions, &request).await?;
+            let mut states: Vec<TransactionState> =
+                responses.into_iter().flat_map(|response| response.transaction_states).collect();
+            states.retain(|state| state.error_code != ErrorCode::NotCoordinator.code());
+            // While a coordinator moves, two brokers can respond for an id. The last in this order counts.
+            states.sort_by_key(|state| (state.error_code == 0, state.producer_id, state.producer_epoch));
+            let mut by_id: BTreeMap<Str, TransactionState> = BTreeMap::new();
+            for state in states {
+                by_id.insert(state.transactional_id.clone(), state);
+            }
+            for id in batch {
+                let state = by_id.remove(id).ok_or_else(|| incomplete("a coordinator has moved: try again"))?;
+                if state.error_code != ErrorCode::TransactionalIdNotFound.code() {
+                    check(state.error_code, Some(id))?;
+                    described.push(state);
+                }
+            }
+        }
+        Ok(described)
+    }
+
     /// Describes the producers that have written to a partition.
     ///
     /// ```no_run
@@ -215,46 +254,87 @@ impl<E: Env> Client<E> {
         topic: &str,
         partition: i32,
     ) -> Result<Vec<Hanging>, ClientError> {
-        let producers = self.describe_producers(topic, partition).await?;
-        let open: Vec<_> = producers.into_iter().filter(|p| 0 <= p.current_txn_start_offset).collect();
+        self.hanging_transactions_in(&[(Str::from(topic), partition)]).await
+    }
+
+    /// Works like [`Client::hanging_transactions`] for many partitions, with a few requests to each broker.
+    ///
+    /// # Errors
+    /// The same.
+    #[doc(hidden)]
+    pub async fn hanging_transactions_in(&self, places: &[(Str, i32)]) -> Result<Vec<Hanging>, ClientError> {
+        let mut open = self.open_transactions_in(places).await?;
         if open.is_empty() {
-            return Ok(Vec::new());
+            return Ok(open);
         }
-        let ids: BTreeSet<i64> = open.iter().map(|producer| producer.producer_id).collect_tree();
-        let mut known = BTreeMap::new();
-        for listed in self.list_transactions().await? {
-            let is_open = matches!(&*listed.transaction_state, "Ongoing" | "PrepareCommit" | "PrepareAbort");
-            if !is_open || !ids.contains(&listed.producer_id) {
-                continue;
-            }
-            let state = match self.describe_transaction(&listed.transactional_id).await {
-                // It has ended and expired meanwhile.
-                Err(ClientError::Broker(ErrorCode::TransactionalIdNotFound, _)) => continue,
-                state => state?,
-            };
-            if state.topics.iter().any(|t| *t.topic == *topic && t.partitions.contains(&partition)) {
-                known.insert(listed.producer_id, state.producer_epoch);
+        let producers: BTreeSet<i64> = open.iter().map(|one| one.producer).collect_tree();
+        let mut listed = self.list_transactions_in(&["Ongoing", "PrepareCommit", "PrepareAbort"]).await?;
+        listed.retain(|one| producers.contains(&one.producer_id));
+        let mut ids: Vec<Str> = listed.into_iter().map(|one| one.transactional_id).collect();
+        ids.dedup();
+        let mut known: BTreeMap<(i64, Str, i32), i32> = BTreeMap::new();
+        for state in self.describe_transactions(&ids).await? {
+            for topic in &state.topics {
+                for index in &topic.partitions {
+                    known.insert((state.producer_id, topic.topic.clone(), *index), state.producer_epoch.into());
+                }
             }
         }
-        // A copy of the partition may be younger than that of the coordinator's log, and know later epochs.
-        let ends = |p: &ProducerState| {
-            known.get(&p.producer_id).is_some_and(|epoch| p.producer_epoch <= i32::from(*epoch))
-        };
-        // A transaction may have ended while the coordinators were asked.
-        let later = self.describe_producers(topic, partition).await?;
-        let is_open = |p: &ProducerState| {
-            later.iter().any(|l| l.current_txn_start_offset == p.current_txn_start_offset)
-        };
-        let hanging = open.into_iter().filter(|producer| !ends(producer) && is_open(producer));
-        let hanging = hanging.map(|producer| Hanging {
-            topic: topic.to_owned(),
-            partition,
-            from: producer.current_txn_start_offset,
-            producer: producer.producer_id,
-            epoch: producer.producer_epoch,
-            coordinator_epoch: producer.coordinator_epoch,
+        // A replica of the partition may be ahead of the coordinator's log, and know later epochs.
+        open.retain(|one| {
+            let key = (one.producer, Str::from(one.topic.as_str()), one.partition);
+            known.get(&key).is_none_or(|epoch| one.epoch > *epoch)
         });
-        Ok(hanging.collect())
+        // A transaction may have ended while the coordinators were asked.
+        let mut suspects: Vec<(Str, i32)> =
+            open.iter().map(|one| (Str::from(one.topic.as_str()), one.partition)).collect();
+        suspects.dedup();
+        let later = self.open_transactions_in(&suspects).await?;
+        let later: BTreeSet<(String, i32, i64)> =
+            later.into_iter().map(|one| (one.topic, one.partition, one.from)).collect_tree();
+        open.retain(|one| later.contains(&(one.topic.clone(), one.partition, one.from)));
+        Ok(open)
+    }
+
+    /// Returns the transactions that are open in these partitions, whether they hang or not, in the order of the partitions.
+    async fn open_transactions_in(&self, places: &[(Str, i32)]) -> Result<Vec<Hanging>, ClientError> {
+        let mut open = Vec::new();
+        for batch in places.chunks(BATCH_MAX) {
+            let mut names: Vec<&str> = batch.iter().map(|place| &*place.0).collect();
+            names.dedup();
+            self.ask_for(&names, false).await?;
+            let mut by_leader = BTreeMap::new();
+            for (name, index) in batch {
+                let (connection, _) = self.leader(name, *index).await?;
+                let address = connection.address().to_owned();
+                let topics: &mut Vec<TopicRequest> =
+                    &mut by_leader.entry(address).or_insert((connection, Vec::new())).1;
+                match topics.last_mut().filter(|last| last.name == *name) {
+                    Some(last) => last.partition_indexes.push(*index),
+                    None => topics.push(TopicRequest { name: name.clone(), partition_indexes: vec![*index] }),
+                }
+            }
+            for (connection, topics) in by_leader.into_values() {
+                let response: DescribeProducersResponse =
+                    connection.call(ApiKey::DescribeProducers, &DescribeProducersRequest { topics }).await?;
+                for topic in &response.topics {
+                    for result in &topic.partitions {
+                        self.doubt(&topic.name, check(result.error_code, result.error_message.as_ref()))?;
+                        let producers = result.active_producers.iter();
+                        open.extend(producers.filter(|p| p.current_txn_start_offset >= 0).map(|p| Hanging {
+                            topic: topic.name.to_string(),
+                            partition: result.partition_index,
+                            from: p.current_txn_start_offset,
+                            producer: p.producer_id,
+                            epoch: p.producer_epoch,
+                            coordinator_epoch: p.coordinator_epoch,
+                        }));
+                    }
+                }
+            }
+        }
+        open.sort_by(|a, b| (&a.topic, a.partition, a.from).cmp(&(&b.topic, b.partition, b.from)));
+        Ok(open)
     }
 
     /// Aborts a hanging transaction by writing an abort marker to its partition.
