@@ -1,22 +1,26 @@
-//! Finds hanging transactions in a whole cluster.
+//! Finds hanging transactions, and aborts transactions.
 
 use std::collections::BTreeMap;
 
 use ottla_client::{
-    ClientError, Env,
+    Client, ClientError, Env, ErrorCode, Str,
     messages::{
         ApiKey,
         generated::{
             describe_producers::{
                 DescribeProducersRequest, DescribeProducersResponse, request::TopicRequest,
             },
+            describe_transactions::response::TransactionState,
             metadata::{MetadataResponse, response::MetadataResponseTopic},
         },
     },
     transaction_admin::Hanging,
 };
 
-use crate::nodes::Nodes;
+use crate::{
+    nodes::Nodes,
+    operation::{Error, ErrorKind, Plan, Report},
+};
 
 fn led_by(node: i32, topic: &MetadataResponseTopic) -> TopicRequest {
     let led = topic.partitions.iter().filter(|partition| partition.leader_id == node);
@@ -35,7 +39,7 @@ pub async fn hanging<E: Env>(
     brokers: &BTreeMap<i32, String>,
     metadata: &MetadataResponse,
 ) -> Result<Vec<Hanging>, ClientError> {
-    let mut found = Vec::new();
+    let mut open = Vec::new();
     for (node, address) in brokers {
         for topics in metadata.topics.chunks(200) {
             let request = DescribeProducersRequest {
@@ -46,17 +50,131 @@ pub async fn hanging<E: Env>(
             for topic in &response.topics {
                 for partition in &topic.partitions {
                     if partition.active_producers.iter().any(|one| 0 <= one.current_txn_start_offset) {
-                        let index = partition.partition_index;
-                        found.extend(nodes.client.hanging_transactions(&topic.name, index).await?);
+                        open.push((topic.name.clone(), partition.partition_index));
                     }
                 }
             }
         }
     }
-    Ok(found)
+    open.sort();
+    nodes.client.hanging_transactions_in(&open).await
 }
 
 /// What a hanging transaction does, for a report of the cluster's health.
 pub fn harm(Hanging { topic, partition, from, .. }: &Hanging) -> String {
     format!("a hanging transaction blocks read_committed consumers of {topic}-{partition} at offset {from}")
+}
+
+/// What tells a transaction from the others of its transactional id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Identity {
+    /// The producer's id.
+    pub producer: i64,
+    /// The producer's epoch. Older clients keep it from one transaction to the next.
+    pub epoch: i16,
+    /// The transaction's start, in milliseconds since 1970.
+    pub started_ms: i64,
+}
+
+impl Identity {
+    /// That of the open transaction, if there is one and its outcome is not decided.
+    pub fn of(state: &TransactionState) -> Option<Identity> {
+        (&*state.transaction_state == "Ongoing").then_some(Identity {
+            producer: state.producer_id,
+            epoch: state.producer_epoch,
+            started_ms: state.transaction_start_time_ms,
+        })
+    }
+}
+
+/// Describes a transactional id.
+///
+/// # Errors
+/// There is no such id, or its coordinator does not respond.
+pub async fn describe<E: Env>(client: &Client<E>, id: &str) -> Result<TransactionState, Error> {
+    client.describe_transaction(id).await.map_err(|error| explain(id, error))
+}
+
+fn explain(id: &str, error: ClientError) -> Error {
+    match error {
+        _ if id.is_empty() => Error::invalid("the transactional id is empty: see `ottla txn list`"),
+        ClientError::Broker(ErrorCode::TransactionalIdNotFound, _) => {
+            Error::missing(format!("there is no transactional id {id}: see `ottla txn list`"))
+        }
+        ClientError::Broker(ErrorCode::ConcurrentTransactions, _) => decided(id),
+        error => error.into(),
+    }
+}
+
+fn decided(id: &str) -> Error {
+    let message = format!(
+        "the outcome of {id} is decided, but a partition has yet to write its marker: see `ottla txn describe`"
+    );
+    Error::new(ErrorKind::Unavailable, message)
+}
+
+fn ended(id: &str) -> Error {
+    Error::stale(format_args!("that transaction of {id} has ended"))
+}
+
+/// Plans to abort the open transaction of an id, and to fence its producer. There is no plan if nothing is open.
+///
+/// `shown` is the transaction that the user has chosen, if any.
+///
+/// # Errors
+/// There is no such id, the shown transaction has ended, or the outcome is decided.
+pub async fn abort<E: Env>(client: &Client<E>, id: &str, shown: Option<Identity>) -> Result<Option<Plan>, Error> {
+    let state = describe(client, id).await?;
+    let open = Identity::of(&state);
+    if shown.is_some() && shown != open {
+        return Err(ended(id));
+    }
+    if state.transaction_state.starts_with("Prepare") {
+        return Err(decided(id));
+    }
+    if open.is_none() {
+        return Ok(None);
+    }
+    let client = client.clone();
+    let name = id.to_owned();
+    let plan = Plan::new(format!("TransactionalId:{id}"), async move {
+        if Identity::of(&describe(&client, &name).await?) != open {
+            return Err(ended(&name));
+        }
+        client.terminate_transaction(&name).await.map_err(|error| explain(&name, error))?;
+        Ok(Report::new("Aborted the transaction").with("aborted", name))
+    });
+    Ok(Some(plan.destroys(format!(
+        "the records of the open transaction of {id} are discarded, and its producer is fenced"
+    ))))
+}
+
+/// Plans to abort the hanging transaction that begins at the offset `from` of a partition.
+///
+/// # Errors
+/// No transaction hangs there, or a coordinator is unavailable.
+pub async fn abort_hanging<E: Env>(client: &Client<E>, topic: &str, partition: i32, from: i64) -> Result<Plan, Error> {
+    let name = format!("{topic}-{partition}");
+    let missing = |what: String| Error::missing(format!("{what}: see `ottla txn find-hanging`"));
+    let place = [(Str::from(topic), partition)];
+    let found = match client.hanging_transactions_in(&place).await {
+        Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => {
+            return Err(missing(format!("there is no partition {name}")));
+        }
+        found => found?,
+    };
+    let Some(hanging) = found.into_iter().find(|hanging| hanging.from == from) else {
+        return Err(missing(format!("no hanging transaction of {name} begins at {from}")));
+    };
+    let consequence = format!("the transaction's records in {name} are discarded, from offset {from} on");
+    let client = client.clone();
+    let plan = Plan::new(format!("Topic:{topic}"), async move {
+        // The marker would end whichever transaction this producer has open there.
+        if !client.hanging_transactions_in(&place).await?.contains(&hanging) {
+            return Err(Error::stale(format_args!("the transaction in {name} has stopped hanging")));
+        }
+        client.abort_hanging(&hanging).await?;
+        Ok(Report::new("Aborted the transaction").with("aborted", name))
+    });
+    Ok(plan.destroys(consequence))
 }

@@ -1,8 +1,7 @@
 //! Transactional ids with their open transactions, and hanging transactions.
 
-use futures_util::future::join_all;
-use ottla_admin::transactions;
-use ottla_client::{Env, transaction_admin::Hanging};
+use ottla_admin::transactions::{self, Identity};
+use ottla_client::{Env, Str, transaction_admin::Hanging};
 
 use super::cluster_page;
 use crate::{
@@ -22,15 +21,20 @@ async fn known<E: Env>(visit: &Visit<E>) -> Result<Table, Failure> {
     let mut all = visit.ask(|| client.list_transactions()).await?;
     all.retain(|listed| is_wanted(&listed.transactional_id));
     all.sort_by_key(|listed| !is_open(&listed.transaction_state));
-    let ((shown, pager), mut calls) = (Pager::cut(&all, &visit.params), Vec::new());
-    for listed in shown {
-        calls.push(client.describe_transaction(&listed.transactional_id));
-    }
-    let rows = join_all(calls).await.into_iter().flatten().map(|state| {
+    let (shown, pager) = Pager::cut(&all, &visit.params);
+    let ids: Vec<Str> = shown.iter().map(|listed| listed.transactional_id.clone()).collect();
+    let states = visit.ask(|| client.describe_transactions(&ids)).await?;
+    let rows = states.into_iter().map(|state| {
         let (id, is_open) = (&*state.transactional_id, is_open(&state.transaction_state));
         let partitions =
             state.topics.iter().map(|topic| format!("{}: {}", &*topic.topic, list(&topic.partitions)));
         let age = visit.env().wall().0.saturating_sub(state.transaction_start_time_ms).max(0);
+        let abort = Identity::of(&state).and_then(|open| {
+            let [producer, epoch, started] =
+                [open.producer, i64::from(open.epoch), open.started_ms].map(|number| number.to_string());
+            let pairs = [("id", id), ("producer", &*producer), ("epoch", &*epoch), ("started", &*started)];
+            visit.action("Abort", "abort-transaction", &pairs)
+        });
         vec![
             id.into(),
             Cell::badge(if is_open { Tone::Warning } else { Tone::Plain }, &*state.transaction_state),
@@ -38,7 +42,7 @@ async fn known<E: Env>(visit: &Visit<E>) -> Result<Table, Failure> {
             Cell::Number(if is_open { duration(age) } else { UNKNOWN.into() }),
             Cell::Number(duration(state.transaction_timeout_ms.into())),
             partitions.collect::<Vec<_>>().join("; ").into(),
-            Cell::actions([visit.action("Abort", "abort-transaction", &[("id", id)]).filter(|_| is_open)]),
+            Cell::actions([abort]),
         ]
     });
     let columns =

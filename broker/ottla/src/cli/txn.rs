@@ -3,12 +3,13 @@
 use std::io::{Write as _, stdout};
 
 use clap::{Args, Subcommand};
-use ottla_client::{Client, ClientError, transaction_admin::Hanging};
-use ottla_core::{errors::ErrorCode, types::Timestamp};
+use ottla_admin::transactions;
+use ottla_client::{Client, Str, transaction_admin::Hanging};
+use ottla_core::types::Timestamp;
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, printable};
+use super::{Connect, Failure, Output, consent, printable};
 
 #[derive(Args)]
 pub(super) struct TxnArguments {
@@ -57,28 +58,17 @@ pub(super) async fn main(env: TokioEnv, arguments: TxnArguments, output: Output)
         TxnCommand::List => list(&client, output).await,
         TxnCommand::Describe { id } => describe(&client, &id, output).await,
         TxnCommand::Abort { id: Some(id), .. } => {
-            // The call would make an id that is not there.
-            let before = client.describe_transaction(&id).await.map_err(|e| missing(&id, e))?;
-            client.terminate_transaction(&id).await.map_err(|e| missing(&id, e))?;
-            let said = match &*before.transaction_state {
-                "Ongoing" => format!("aborted what {id} had open"),
-                _ => format!("{id} had nothing open; its producer is fenced"),
+            let Some(plan) = transactions::abort(&client, &id, None).await? else {
+                return say(output, &format!("{id} had nothing open"), json!({ "aborted": id, "was_open": false }));
             };
-            say(output, &said, json!({ "aborted": id }))
+            consent::apply(plan, false, output).await?;
+            say(output, &format!("aborted what {id} had open"), json!({ "aborted": id, "was_open": true }))
         }
         TxnCommand::Abort { id: None, topic, partition, from } => {
             let (topic, partition, from) =
                 (topic.unwrap_or_default(), partition.unwrap_or_default(), from.unwrap_or_default());
-            let hanging = client.hanging_transactions(&topic, partition).await.map_err(|e| match e {
-                ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _) => {
-                    format!("there is no partition {topic}-{partition}: see `ottla txn find-hanging`")
-                }
-                e => e.to_string(),
-            })?;
-            let found = hanging.iter().find(|hanging| hanging.from == from).ok_or_else(|| {
-                format!("no hanging transaction of {topic}-{partition} begins at {from}: see `ottla txn find-hanging`")
-            })?;
-            client.abort_hanging(found).await?;
+            let plan = transactions::abort_hanging(&client, &topic, partition, from).await?;
+            consent::apply(plan, false, output).await?;
             let place = json!({ "topic": topic, "partition": partition, "from": from });
             say(
                 output,
@@ -87,22 +77,6 @@ pub(super) async fn main(env: TokioEnv, arguments: TxnArguments, output: Output)
             )
         }
         TxnCommand::FindHanging { topic } => find_hanging(&client, topic.as_deref(), output).await,
-    }
-}
-
-fn missing(id: &str, why: ClientError) -> String {
-    match why {
-        _ if id.is_empty() => "the transactional id is empty: see `ottla txn list`".to_owned(),
-        ClientError::Broker(ErrorCode::TransactionalIdNotFound, _) => {
-            format!("there is no transactional id {id}: see `ottla txn list`")
-        }
-        ClientError::Broker(ErrorCode::ConcurrentTransactions, _) => {
-            format!(
-                "the outcome of {id} is decided, but a partition has yet to write its marker: see \
-                 `ottla txn describe`"
-            )
-        }
-        why => why.to_string(),
     }
 }
 
@@ -135,7 +109,7 @@ async fn list(client: &Client<TokioEnv>, output: Output) -> Result<(), Failure> 
 }
 
 async fn describe(client: &Client<TokioEnv>, id: &str, output: Output) -> Result<(), Failure> {
-    let state = client.describe_transaction(id).await.map_err(|e| missing(id, e))?;
+    let state = transactions::describe(client, id).await?;
     let partitions: Vec<String> = state
         .topics
         .iter()
@@ -171,14 +145,13 @@ async fn describe(client: &Client<TokioEnv>, id: &str, output: Output) -> Result
 async fn find_hanging(client: &Client<TokioEnv>, topic: Option<&str>, output: Output) -> Result<(), Failure> {
     let named = topic.map(|topic| [topic]);
     let metadata = client.describe_topics(named.as_ref().map(|names| &names[..])).await?;
-    let mut found: Vec<Hanging> = Vec::new();
+    let mut places = Vec::new();
     for topic in &metadata.topics {
         let name = topic.name.as_deref().unwrap_or_default();
         ottla_client::check(topic.error_code, topic.name.as_ref()).map_err(|e| super::missing(name, e))?;
-        for partition in &topic.partitions {
-            found.extend(client.hanging_transactions(name, partition.partition_index).await?);
-        }
+        places.extend(topic.partitions.iter().map(|partition| (Str::from(name), partition.partition_index)));
     }
+    let found = client.hanging_transactions_in(&places).await?;
     if output == Output::Json {
         let row = |h: &Hanging| json!({ "topic": h.topic, "partition": h.partition, "from": h.from, "producer": h.producer, "epoch": h.epoch });
         writeln!(stdout(), "{}", json!(found.iter().map(row).collect::<Vec<_>>()))?;
