@@ -16,7 +16,7 @@ use ottla_client::{
 };
 use ottla_core::share::config::{RETAINED_TOPICS, retained_topics};
 use ottla_core::{
-    collect::{CollectTree, FromItems},
+    collect::FromItems,
     share::config::STATE_TOPIC,
 };
 
@@ -233,17 +233,8 @@ fn is_unsupported(error: &ClientError) -> bool {
     matches!(error, ClientError::Unsupported(_))
 }
 
-/// Where a share group stands in the partitions in which it has a start.
-///
-/// # Errors
-/// The coordinator does not respond.
-pub async fn starts<E: Env>(client: &Client<E>, group: &str) -> Result<Offsets, ClientError> {
-    let offsets = client.share_offsets(group).await?;
-    Ok(offsets.into_iter().filter_map(|(place, offset)| Some((place, offset.start?))).collect_tree())
-}
-
 /// The topics whose retention waits for a group.
-async fn retained<E: Env>(client: &Client<E>, group: &str) -> Result<Vec<String>, ClientError> {
+pub(crate) async fn retained<E: Env>(client: &Client<E>, group: &str) -> Result<Vec<String>, ClientError> {
     match client.retry_for(LOADED_WITHIN, || client.group_configs(group)).await {
         // Deleting a group does not need that right. Health reports a wait that is left behind.
         Err(ClientError::Broker(ErrorCode::GroupAuthorizationFailed, _)) => Ok(Vec::new()),
@@ -261,7 +252,7 @@ async fn retained<E: Env>(client: &Client<E>, group: &str) -> Result<Vec<String>
 ///
 /// # Errors
 /// The coordinator does not respond.
-pub async fn reset_risk<E: Env>(
+pub(crate) async fn reset_risk<E: Env>(
     client: &Client<E>,
     group: &str,
     new_starts: &Offsets,
@@ -305,7 +296,7 @@ pub async fn topic_deletion_risk<E: Env>(
 ///
 /// # Errors
 /// The coordinator does not respond.
-pub async fn deletion_risk<E: Env>(client: &Client<E>, group: &str) -> Result<Option<String>, ClientError> {
+pub(crate) async fn deletion_risk<E: Env>(client: &Client<E>, group: &str) -> Result<Option<String>, ClientError> {
     let queue = Queue::ask(client, group).await?;
     let is_unknown = queue.partitions.iter().any(|p| p.status.as_ref().is_err_and(|e| !is_unsupported(e)));
     Ok(match (queue.total(|status| status.archiving), queue.lag()) {
@@ -321,22 +312,6 @@ pub async fn deletion_risk<E: Env>(client: &Client<E>, group: &str) -> Result<Op
         }
         _ => None,
     })
-}
-
-/// Deletes a group, after which retention no longer waits for it.
-///
-/// # Errors
-/// The group does not exist or has members, or a request fails.
-pub async fn delete_group<E: Env>(
-    client: &Client<E>,
-    group: &str,
-    is_share: bool,
-) -> Result<(), ClientError> {
-    client.delete_group(group).await?;
-    if is_share && !retained(client, group).await?.is_empty() {
-        client.alter_group_configs(group, &[(RETAINED_TOPICS, None)]).await?;
-    }
-    Ok(())
 }
 
 /// What a look at all share groups has found.

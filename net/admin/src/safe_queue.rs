@@ -28,7 +28,10 @@ use ottla_core::{
 
 use crate::{
     configuration::{Entry, origin},
+    groups::await_known,
+    operation::{Error, Plan},
     queues::{Queue, SHARE},
+    settings::Values,
 };
 
 /// The group's setting that names its dead-letter topic.
@@ -73,11 +76,40 @@ fn value_of<'a>(entries: &'a [Entry], name: &str) -> &'a str {
 }
 
 impl SafeQueue<'_> {
-    /// Creates what is missing, and returns the group's settings. A group that exists keeps its progress, so this can be repeated.
+    /// Plans [`create`](SafeQueue::create). The plan's result is the group's settings.
     ///
     /// # Errors
-    /// The name belongs to another kind of group, a setting would let jobs be lost, or a request fails.
-    pub async fn create<E: Env>(&self, client: &Client<E>) -> Result<BTreeMap<String, String>, ClientError> {
+    /// The name belongs to another kind of group, a setting would let jobs be lost, or the topic has another partition count.
+    pub async fn plan<E: Env>(self, client: &Client<E>) -> Result<Plan<BTreeMap<String, String>>, Error> {
+        if self.new_topic.partitions > 0
+            && let Ok(count) = client.partitions(self.topic).await
+            && count != self.new_topic.partitions
+        {
+            return Err(Error::invalid(format!(
+                "{} exists with a partition count of {count}: leave --partitions out, or use `ottla topic alter`",
+                self.topic
+            )));
+        }
+        self.inspect(client).await?;
+        let client = client.clone();
+        let group = self.group.to_owned();
+        let topic = self.topic.to_owned();
+        let SafeQueue { new_topic, settings, .. } = self;
+        Ok(Plan::new(format!("Group:{group}"), async move {
+            let queue = SafeQueue { group: &group, topic: &topic, new_topic, settings };
+            let settings = queue.create(&client).await?;
+            let values: Values =
+                settings.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect_tree();
+            await_known(&client, &group, &values).await;
+            Ok(settings)
+        }))
+    }
+
+    /// Checks the queue. Returns whether its group has members, the group's present settings, and its new ones.
+    async fn inspect<E: Env>(
+        &self,
+        client: &Client<E>,
+    ) -> Result<(bool, Vec<Entry>, BTreeMap<String, String>), ClientError> {
         let group = self.group;
         ottla_core::types::TopicName::new(self.topic).map_err(|why| ClientError::Misuse(why.to_string()))?;
         let has_members = match client.retry_for(WITHIN, || client.describe_group(group)).await {
@@ -99,6 +131,15 @@ impl SafeQueue<'_> {
                 self.topic
             )));
         }
+        Ok((has_members, present, settings))
+    }
+
+    /// Creates what is missing, and returns the group's settings. A group that exists keeps its progress, so this can be repeated.
+    ///
+    /// # Errors
+    /// The name belongs to another kind of group, a setting would let jobs be lost, or a request fails.
+    pub async fn create<E: Env>(&self, client: &Client<E>) -> Result<BTreeMap<String, String>, ClientError> {
+        let (has_members, present, settings) = self.inspect(client).await?;
         client.retry_for(WITHIN, || client.ensure_topic(self.topic, &self.new_topic)).await?;
         self.ensure_letter_topic(client, &settings[LETTER_TOPIC]).await?;
         self.configure(client, &settings, &present).await?;

@@ -6,13 +6,16 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
-use ottla_admin::safe_queue::{LETTER_TOPIC, SafeQueue};
+use ottla_admin::{
+    safe_queue::{LETTER_TOPIC, SafeQueue},
+    settings::Edits,
+};
 use ottla_client::table::NewTopic;
-use ottla_core::share::config::MEMBER_RECORDS_MAX;
+use ottla_core::{config::keys::Scope, share::config::MEMBER_RECORDS_MAX};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, complete, group::settings::await_known, printable, topic::settings};
+use super::{Connect, Failure, Output, complete, consent, printable};
 
 #[derive(Args)]
 pub(super) struct QueueArguments {
@@ -64,7 +67,9 @@ struct Create {
 
 pub(super) async fn main(env: TokioEnv, arguments: QueueArguments, output: Output) -> Result<(), Failure> {
     let QueueCommand::Create(create) = arguments.command;
-    let (topic, mut settings) = (create.topic.as_str(), settings(&create.configs)?);
+    let topic = create.topic.as_str();
+    let edits = Edits::parse(Scope::Group, &create.configs, &[])?;
+    let mut settings = edits.pairs();
     for (name, value) in [
         ("share.record.lock.duration.ms", create.lock.map(|lock| lock.as_millis())),
         ("share.delivery.count.limit", create.deliveries.map(u128::from)),
@@ -74,24 +79,10 @@ pub(super) async fn main(env: TokioEnv, arguments: QueueArguments, output: Outpu
         settings.extend(value.map(|value| (name.to_owned(), value.to_string())));
     }
     let client = arguments.connect.client(&env).await?;
-    if let (Some(wanted), Ok(count)) = (create.partitions, client.partitions(topic).await)
-        && wanted != count
-    {
-        return Err(format!(
-            "{topic} exists with a partition count of {count}: leave \
-             --partitions out, or use `ottla topic alter`"
-        )
-        .into());
-    }
     let group = create.group.as_deref().unwrap_or(topic);
     let new_topic = NewTopic::new(create.partitions.unwrap_or(-1), create.replication_factor);
-    let settings = SafeQueue { group, topic, new_topic, settings }.create(&client).await?;
-    await_known(
-        &client,
-        group,
-        &Vec::from_iter(settings.iter().map(|(name, value)| (name.as_str(), Some(value.as_str())))),
-    )
-    .await;
+    let plan = SafeQueue { group, topic, new_topic, settings }.plan(&client).await?;
+    let settings = consent::apply(plan.with_notes(edits.notes), false, output).await?;
     let letters = &settings[LETTER_TOPIC];
     match output {
         Output::Text => writeln!(

@@ -15,6 +15,7 @@ mod queues;
 mod quotas;
 mod recreated;
 mod remote_reads;
+mod resets;
 mod rotten;
 mod scaling;
 mod schema_ids;

@@ -2,25 +2,21 @@
 
 mod queue;
 mod redrive;
-pub(super) mod settings;
+mod settings;
 mod show;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Write as _, stdout};
 
 use clap::{Args, Subcommand};
 use ottla_admin::{
-    queues,
-    reset::{self, Reset},
+    groups,
+    reset::{self, Request, Reset},
 };
-use ottla_client::{Client, ClientError, Env, group_admin::Offsets};
-use ottla_core::{collect::CollectTree, errors::ErrorCode};
+use ottla_client::Env;
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{
-    Connect, Failure, LEADER_WITHIN, Output, check_partition, complete, missing, printable, terminal::note,
-};
+use super::{Connect, Failure, Output, complete, consent, offsets_file, terminal::note};
 
 #[derive(Args)]
 pub(super) struct GroupArguments {
@@ -127,139 +123,44 @@ pub(super) async fn main(env: TokioEnv, arguments: GroupArguments, output: Outpu
         GroupCommand::List => show::list(&client, output).await,
         GroupCommand::Describe { name } => show::describe(&client, &name, output).await,
         GroupCommand::Alter { name, configs, deleted } => {
-            settings::alter(&client, &name, &configs, &deleted, output).await
+            consent::carry_out(groups::configure(&client, &name, &configs, &deleted).await?, false, output).await
         }
         GroupCommand::Config { name } => settings::show(&client, &name, output).await,
         GroupCommand::Redrive(arguments) => redrive::main(&client, &arguments, output).await,
         GroupCommand::Delete { name, yes } => {
-            let is_share = client
-                .describe_group(&name)
-                .await
-                .is_ok_and(|group| group.kind == queues::SHARE && group.members.is_empty());
-            if is_share
-                && !yes
-                && let Some(risk) = queues::deletion_risk(&client, &name).await?
-            {
-                return Err(
-                    format!("{risk}: see `ottla group describe {name}`, or confirm with --yes").into()
-                );
-            }
-            queues::delete_group(&client, &name, is_share).await.map_err(|e| match e {
-                ClientError::Broker(ErrorCode::GroupIdNotFound, _) => {
-                    format!("there is no group {name}: see `ottla group list`")
-                }
-                e => e.to_string(),
-            })?;
-            match output {
-                Output::Text => writeln!(stdout(), "deleted {}", printable(&name))?,
-                Output::Json => writeln!(stdout(), "{}", json!({ "deleted": name }))?,
-            }
-            Ok(())
+            consent::carry_out(groups::delete(&client, &name).await?, yes, output).await
         }
         GroupCommand::ResetOffsets { name, topic, partition, target, share, yes, execute } => {
-            let (is_share, committed) = offsets_to_reset(&client, &name, share).await?;
-            let rows = targets(&client, &committed, &topic, &partition, &target).await?;
-            if rows.is_empty() {
-                return Err(format!("{name} has no committed offsets: specify topics with --topic").into());
-            }
-            let offsets: Offsets = rows.iter().map(|row| (row.place.clone(), row.to)).collect_tree();
-            if is_share
-                && !committed.is_empty()
-                && let Some(risk) = queues::reset_risk(&client, &name, &offsets).await?
-            {
-                if execute && !yes {
-                    return Err(
-                        format!("{risk}: see `ottla group describe {name}`, or confirm with --yes").into()
-                    );
-                }
-                note(risk);
-            }
-            match (execute, is_share) {
-                (false, _) => {}
-                (true, false) => client.commit_for(&name, &offsets).await?,
-                (true, true) => {
-                    client.retry_for(LEADER_WITHIN, || client.alter_share_offsets(&name, &offsets)).await?
-                }
+            let target = target.read(client.env().wall().0)?;
+            let request = Request { group: name, topics: topic, partitions: partition, target, wants_share: share };
+            let (mut plan, rows) = reset::plan(&client, request).await?;
+            // They follow the table.
+            let notes = std::mem::take(&mut plan.notes);
+            if execute {
+                consent::apply(plan, yes, output).await?;
+            } else {
+                plan.risks.iter().for_each(|risk| note(&risk.harm));
             }
             print_reset(&rows, execute, output)?;
-            if is_share {
-                note(
-                    "a share group gets every record from its new start on, also those that it has finished",
-                );
-            }
+            notes.iter().for_each(note);
             Ok(())
         }
     }
 }
 
-/// Returns whether a group without members is a share group, and its present offsets.
-async fn offsets_to_reset(
-    client: &Client,
-    name: &str,
-    wants_share: bool,
-) -> Result<(bool, Offsets), Failure> {
-    match client.retry_for(LEADER_WITHIN, || client.describe_group(name)).await {
-        Ok(group) if !group.members.is_empty() => {
-            Err(format!("{name} has members: stop them before resetting its offsets").into())
-        }
-        Ok(group) if group.kind == queues::SHARE => {
-            Ok((true, client.retry_for(LEADER_WITHIN, || queues::starts(client, name)).await?))
-        }
-        Ok(group) if wants_share => Err(format!("--share: {name} is a {} group", group.kind).into()),
-        Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _)) if wants_share => Ok((true, Offsets::new())),
-        Err(e) if wants_share || e.is_retriable() => Err(e.into()),
-        _ => Ok((false, client.committed(name).await?)),
+impl Target {
+    fn read(&self, now_ms: i64) -> Result<reset::Target, Failure> {
+        Ok(match (&self.to_time, self.to_offset, &self.from_file) {
+            _ if self.to_earliest => reset::Target::Earliest,
+            _ if self.to_latest => reset::Target::Latest,
+            (Some(text), ..) => reset::Target::Time(
+                ottla_input::time::parse_argument(text, now_ms).map_err(|why| format!("--to-time: {why}"))?,
+            ),
+            (_, Some(offset), _) => reset::Target::Offset(offset),
+            (.., Some(file)) => reset::Target::Listed(offsets_file::read(file).map_err(|e| format!("{file}: {e}"))?),
+            _ => reset::Target::Shift(self.shift_by.unwrap_or(0)),
+        })
     }
-}
-
-async fn targets(
-    client: &Client<TokioEnv>,
-    committed: &Offsets,
-    topics: &[String],
-    partitions: &[i32],
-    target: &Target,
-) -> Result<Vec<Reset>, Failure> {
-    let mut places: BTreeSet<(String, i32)> = BTreeSet::new();
-    let listed = target
-        .from_file
-        .as_deref()
-        .map(|file| super::offsets_file::read(file).map_err(|e| format!("{file}: {e}")))
-        .transpose()?;
-    if topics.is_empty() && listed.is_none() {
-        places.extend(committed.keys().cloned());
-    }
-    let mut named: BTreeMap<&String, Vec<i32>> =
-        topics.iter().map(|topic| (topic, partitions.to_vec())).collect_tree();
-    listed
-        .iter()
-        .flat_map(Offsets::keys)
-        .for_each(|(topic, partition)| named.entry(topic).or_default().push(*partition));
-    for (topic, partitions) in named {
-        let metadata = client.describe_topics(Some(&[topic])).await?;
-        let found = metadata.topics.first().ok_or("the broker's response does not include the topic")?;
-        ottla_client::check(found.error_code, found.name.as_ref()).map_err(|e| missing(topic, e))?;
-        let count = found.partitions.len() as i32;
-        partitions
-            .iter()
-            .try_for_each(|partition| check_partition(topic, *partition, found.partitions.len()))?;
-        places.extend(
-            (0..count)
-                .filter(|partition| partitions.is_empty() || partitions.contains(partition))
-                .map(|partition| (topic.clone(), partition)),
-        );
-    }
-    let time =
-        target.to_time.as_ref().map(|text| ottla_input::time::parse_argument(text, client.env().wall().0));
-    let time = time.transpose().map_err(|why| format!("--to-time: {why}"))?;
-    let target = match (time, target.to_offset, listed) {
-        _ if target.to_earliest => reset::Target::Earliest,
-        _ if target.to_latest => reset::Target::Latest,
-        (Some(ms), ..) => reset::Target::Time(ms),
-        (_, Some(offset), _) => reset::Target::Offset(offset),
-        (.., Some(offsets)) => reset::Target::Listed(offsets),
-        _ => reset::Target::Shift(target.shift_by.unwrap_or(0)),
-    };
-    Ok(reset::plan(client, committed, places.into_iter().collect(), &target, LEADER_WITHIN).await?)
 }
 
 fn print_reset(rows: &[Reset], executed: bool, output: Output) -> std::io::Result<()> {

@@ -1,5 +1,6 @@
 //! The console over HTTP. `.ci/suites/console` drives its pages in a browser.
 
+mod groups;
 mod guards;
 mod submissions;
 
