@@ -16,6 +16,7 @@ pub mod remote;
 pub mod replica;
 pub mod shard;
 pub mod share;
+pub mod shared_map;
 pub mod situations;
 pub mod throttle;
 pub mod transaction;

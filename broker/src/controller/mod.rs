@@ -341,22 +341,27 @@ impl<E: Env> Controller<E> {
         }
     }
 
-    /// Deletes and returns the topic selected by `find`, or returns `None` if there is none.
+    /// Deletes topics in one batch. Each is given by its name, or else by its id. Returns each topic, or `None` if there is none.
     ///
     /// # Errors
     /// This node is not the controller.
-    pub(crate) async fn delete_topic(
+    pub(crate) async fn delete_topics(
         &self,
-        find: impl FnOnce(&Image) -> Option<&TopicImage>,
-    ) -> Result<Option<TopicImage>, ErrorCode> {
+        wanted: &[(Option<String>, Uuid)],
+    ) -> Result<Vec<Option<TopicImage>>, ErrorCode> {
         let decide = |image: &Image| {
-            let found = find(image).cloned();
-            let mut records = Vec::from_iter(found.iter().flat_map(controller::delete_topic));
-            records.extend(
-                found
-                    .iter()
-                    .flat_map(|topic| controller::store::record_deletion(image, topic, self.env.wall())),
-            );
+            let mut seen = BTreeSet::new();
+            let mut found: Vec<Option<TopicImage>> = Vec::new();
+            for (name, id) in wanted {
+                let topic = match name {
+                    Some(name) => image.topic(name),
+                    None => image.topic_by_id(*id),
+                };
+                found.push(topic.filter(|topic| seen.insert(topic.id)).cloned());
+            }
+            let topics: Vec<&TopicImage> = found.iter().flatten().collect();
+            let mut records: Vec<Record> = topics.iter().copied().flat_map(controller::delete_topic).collect();
+            records.extend(controller::store::record_deletions(image, &topics, self.env.wall()));
             (records, found)
         };
         self.quorum.command(|image, _, _| decide(image)).await

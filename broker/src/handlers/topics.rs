@@ -56,6 +56,8 @@ use crate::{
 
 /// How long a deletion waits for the end of what was committed for its topic.
 const FORGOTTEN_WITHIN: Duration = Duration::from_secs(1);
+/// The most topics that one batch of the metadata log deletes.
+const DELETED_AT_ONCE: usize = 10_000;
 /// How often a deletion of records looks whether the other replicas have them still.
 const DELETED_LOOK: Duration = Duration::from_millis(10);
 
@@ -249,6 +251,8 @@ impl<E: Env> TopicApis<'_, E> {
         }
         let mut responses: Vec<DeletableTopicResult> = Vec::new();
         let mut answered = BTreeSet::new();
+        // The indexes of the responses whose topics the controller is to delete.
+        let mut pending = Vec::new();
         let doubly = self.named_doubly(asked.iter().filter(|one| is_legal(one)));
         for one in &asked {
             let is_named_once = one.0.is_some() == (one.1 == Uuid::ZERO);
@@ -280,13 +284,16 @@ impl<E: Env> TopicApis<'_, E> {
                 _ if !self.settings.latest().deletes_topics => {
                     Err((ErrorCode::TopicDeletionDisabled, "Topic deletion is disabled."))
                 }
-                _ => self.delete_topic(name.as_ref(), *id).await,
+                _ => self.charge_deletion(name.as_ref(), *id),
             };
             match outcome {
-                Ok(topic) => (result.name, result.topic_id) = (text(topic.name.as_str()), topic.id),
+                Ok(()) => pending.push(responses.len()),
                 Err((code, why)) => (result.error_code, result.error_message) = (code.code(), message(why)),
             }
             responses.push(result);
+        }
+        for some in pending.chunks(DELETED_AT_ONCE) {
+            self.delete_pending(some, &mut responses).await;
         }
         DeleteTopicsResponse { responses, ..Default::default() }
     }
@@ -302,35 +309,53 @@ impl<E: Env> TopicApis<'_, E> {
         named.filter(|id| ids.contains(id)).collect_tree()
     }
 
-    async fn delete_topic(
-        &self,
-        name: Option<&Str>,
-        id: Uuid,
-    ) -> Result<TopicImage, (ErrorCode, &'static str)> {
+    fn charge_deletion(&self, name: Option<&Str>, id: Uuid) -> Result<(), (ErrorCode, &'static str)> {
         let image = self.quorum.image();
         let partitions = name
             .map_or(image.topic_by_id(id), |name| image.topic(name))
             .map_or(0, |topic| topic.partitions.len());
-        if !self.is_within_quota(partitions, 5) {
-            return Err((ErrorCode::ThrottlingQuotaExceeded, OVER_QUOTA));
+        if self.is_within_quota(partitions, 5) {
+            Ok(())
+        } else {
+            Err((ErrorCode::ThrottlingQuotaExceeded, OVER_QUOTA))
         }
-        let deleted = self.channel.local.delete_topic(|image| match name {
-            Some(name) => image.topic(name),
-            None => image.topic_by_id(id),
-        });
-        let deleted = deleted.await;
-        let unknown = match name {
-            Some(_) => {
-                (ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition.")
-            }
-            None => (ErrorCode::UnknownTopicId, "This server does not host this topic ID."),
-        };
-        let deleted =
-            deleted.map_err(|code| (code, "The metadata log cannot be written."))?.ok_or(unknown)?;
+    }
+
+    /// Deletes the topics that the `responses` with the indexes `pending` name, and completes those responses.
+    async fn delete_pending(&self, pending: &[usize], responses: &mut [DeletableTopicResult]) {
+        let mut wanted = Vec::new();
+        for at in pending {
+            wanted.push((responses[*at].name.as_ref().map(Str::to_string), responses[*at].topic_id));
+        }
+        let outcome = self.channel.local.delete_topics(&wanted).await;
+        let mut deleted: Vec<(String, Uuid)> = Vec::new();
+        for (n, at) in pending.iter().enumerate() {
+            let result = &mut responses[*at];
+            let (code, why) = match outcome.as_ref().map(|found| found[n].as_ref()) {
+                Ok(Some(topic)) => {
+                    (result.name, result.topic_id) = (text(topic.name.as_str()), topic.id);
+                    deleted.push((topic.name.to_string(), topic.id));
+                    continue;
+                }
+                Ok(None) if result.name.is_some() => {
+                    (ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition.")
+                }
+                Ok(None) => (ErrorCode::UnknownTopicId, "This server does not host this topic ID."),
+                Err(code) => (*code, "The metadata log cannot be written."),
+            };
+            (result.error_code, result.error_message) = (code.code(), message(why));
+        }
+        if deleted.is_empty() {
+            return;
+        }
         // A coordinator that waits for other replicas goes on by itself.
-        let forgotten = self.groups.clone().delete_topic_offsets(deleted.name.to_string(), deleted.id);
+        let groups = Arc::clone(self.groups);
+        let forgotten = async move {
+            for (name, id) in deleted {
+                groups.clone().delete_topic_offsets(name, id).await;
+            }
+        };
         until(self.env.sleep(FORGOTTEN_WITHIN), forgotten).await;
-        Ok(deleted)
     }
 
     pub(super) async fn create_partitions(

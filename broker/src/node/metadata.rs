@@ -29,6 +29,22 @@ const OPEN_PAUSE: Duration = Duration::from_secs(1);
 /// The longest that a partition stays offline after its disk has recovered.
 const OPEN_PAUSE_MAX: Duration = Duration::from_secs(30);
 
+/// Whether the settings of this broker or of a group may have changed.
+fn may_change_settings(committed: &Committed) -> bool {
+    let Committed::Records(records) = committed else { return true };
+    !records.iter().all(|record| {
+        matches!(
+            record,
+            Record::Topic(_)
+                | Record::TopicConfig(_)
+                | Record::RemoveTopic(_)
+                | Record::Partition(_)
+                | Record::PartitionChange(_)
+                | Record::Access(_)
+        )
+    })
+}
+
 impl<E: Env> Broker<E> {
     /// Applies what is committed for as long as the node lives.
     pub(crate) async fn run_metadata(self: Arc<Self>) {
@@ -100,6 +116,7 @@ impl<E: Env> Broker<E> {
         let since = Delta::whole(self.replicas.topics(), opened, &image);
         let changed = self.replicas.apply(&since, &image).await;
         self.settle(&changed, &image);
+        self.queues.reconfigure();
         *taken_in = Some(image);
     }
 
@@ -147,6 +164,9 @@ impl<E: Env> Broker<E> {
             self.in_sync.propose(partition);
         }
         self.settle(&changed, image);
+        if may_change_settings(committed) {
+            self.queues.reconfigure();
+        }
         if changes_brokers {
             self.health.metadata_changed.notify_one();
             self.replicas.all().iter().for_each(|partition| self.in_sync.propose(partition));

@@ -31,11 +31,10 @@ mod sparse;
 mod table;
 
 use std::{
-    collections::BTreeSet,
     sync::{Arc, atomic::Ordering::Relaxed},
 };
 
-use ottla_core::{acl::Policy, collect::CollectTree, share::state::ShareStates, types::Mono};
+use ottla_core::{acl::Policy, share::state::ShareStates, types::Mono};
 use ottla_core::{
     env::Env,
     share::{
@@ -111,23 +110,20 @@ impl<E: Env> Queues<E> {
         }
     }
 
-    /// Follows new metadata: ends the queues whose leader epoch is over, and gives the others their groups' settings.
+    /// Ends the queues of the `changed` partitions that this broker does not lead in the same epoch any more.
     pub(crate) fn settle(&self, changed: &[Arc<Partition<E>>]) {
-        let queues = self.table.all();
-        if queues.is_empty() {
-            return;
-        }
-        let changed: BTreeSet<PartitionId> = changed.iter().map(|partition| partition.id()).collect_tree();
-        for queue in queues {
-            if changed.contains(&queue.key.partition) {
-                match self.table.led(queue.key.partition) {
-                    Ok((log, epoch)) if Arc::ptr_eq(&log, &queue.log) && epoch == queue.epoch => {}
-                    Ok(_) => queue.end(NOT_LEADER),
-                    Err(why) => queue.end(why),
-                }
+        for queue in changed.iter().flat_map(|partition| self.table.of_partition(partition.id())) {
+            match self.table.led(queue.key.partition) {
+                Ok((log, epoch)) if Arc::ptr_eq(&log, &queue.log) && epoch == queue.epoch => {}
+                Ok(_) => queue.end(NOT_LEADER),
+                Err(why) => queue.end(why),
             }
-            queue.reconfigure();
         }
+    }
+
+    /// Applies the current settings of the broker and of the groups to all queues.
+    pub(crate) fn reconfigure(&self) {
+        self.table.all().iter().for_each(|queue| queue.reconfigure());
     }
 
     /// Counts what retention has deleted, and unloads idle queues. This follows retention's runs, and so needs no timer.

@@ -102,6 +102,14 @@ impl<E: Env> Table<E> {
         self.lock().queues.values().cloned().collect()
     }
 
+    /// The queues of all groups on one partition.
+    pub(super) fn of_partition(&self, id: PartitionId) -> Vec<Arc<Queue<E>>> {
+        let loaded = self.lock();
+        let first = (id, Arc::<str>::default());
+        let queues = loaded.queues.range(first..).take_while(|((own, _), _)| *own == id);
+        queues.map(|(_, queue)| queue.clone()).collect()
+    }
+
     pub(super) fn count(&self) -> usize {
         self.lock().queues.len()
     }

@@ -110,17 +110,14 @@ impl Leases {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
 
     #[test]
     fn a_new_password_leaves_an_hour_and_a_deletion_nothing() {
         let with = |password: &str| {
-            Users::from([(
-                "ann".to_owned(),
-                BTreeMap::from([("M".to_owned(), Secret::from(password.to_owned()))]),
-            )])
+            let mut users = Users::default();
+            users.get_or_default("ann".to_owned()).insert("M".to_owned(), Secret::from(password.to_owned()));
+            users
         };
         let credential = Some(Secret::from("old".to_owned()));
         let lease = Lease { user: "ann".into(), mechanism: "M", credential, end: Mono::NEVER.0.into() };
@@ -129,7 +126,7 @@ mod tests {
         lease.compare(&with("new"), Mono(2));
         lease.compare(&with("newer"), Mono(3));
         assert_eq!((lease.end(), lease.is_revoked()), (Mono(2) + GRACE, false));
-        lease.compare(&Users::new(), Mono(4));
+        lease.compare(&Users::default(), Mono(4));
         lease.compare(&with("old"), Mono(5));
         assert!(lease.is_revoked());
     }

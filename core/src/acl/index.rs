@@ -1,8 +1,12 @@
 //! The set of all ACLs, indexed so that a decision visits only those that apply and allocates nothing.
 
-use std::{collections::BTreeMap, net::IpAddr, ops::Bound, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
-use ottla_base::acl::{Acl, EVERYONE, Hosts, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use ottla_base::acl::{
+    Acl, AclFilter, EVERYONE, Hosts, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
+};
+
+use crate::shared_map::SharedMap;
 
 /// Who asks, and how the node's configuration treats them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,9 +110,9 @@ impl Entry {
 }
 
 /// The ACLs of one resource pattern, by principal.
-type Pattern = BTreeMap<Box<str>, Vec<Entry>>;
-/// Patterns by name. Images share the patterns that have not changed.
-type Patterns = BTreeMap<Arc<[u8]>, Arc<Pattern>>;
+type Pattern = SharedMap<Box<str>, Vec<Entry>>;
+/// Patterns by name.
+type Patterns = SharedMap<Arc<[u8]>, Pattern>;
 
 /// All ACLs of a cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -139,8 +143,49 @@ impl Acls {
 
     /// All ACLs, grouped by resource pattern.
     pub fn iter(&self) -> impl Iterator<Item = &Acl> {
-        let patterns = self.patterns.values().flat_map(BTreeMap::values);
+        let patterns = self.patterns.values().flat_map(|patterns| patterns.values());
         patterns.flat_map(|pattern| pattern.values().flatten()).map(|entry| &entry.acl)
+    }
+
+    /// The ACLs that `filter` selects, in the order of [`Acls::iter`], and the number of steps that the search has taken.
+    /// Only a filter without a resource name takes a step for each pattern.
+    pub fn select(&self, filter: &AclFilter) -> (Vec<&Acl>, usize) {
+        let mut selected = Vec::new();
+        let mut steps = 0;
+        for pattern in self.candidates(filter) {
+            let entries: Vec<&Entry> = match &filter.principal {
+                Some(principal) => pattern.get(principal.as_str()).into_iter().flatten().collect(),
+                None => pattern.values().flatten().collect(),
+            };
+            steps += entries.len().max(1);
+            selected.extend(entries.into_iter().map(|entry| &entry.acl).filter(|acl| filter.matches(acl)));
+        }
+        (selected, steps)
+    }
+
+    /// The patterns in which `filter` may select ACLs.
+    fn candidates(&self, filter: &AclFilter) -> Vec<&Pattern> {
+        let mut found: Vec<&Pattern> = Vec::new();
+        for ((resource_type, pattern_type), patterns) in &self.patterns {
+            if filter.resource_type.is_some_and(|wanted| wanted != *resource_type) {
+                continue;
+            }
+            let Some(name) = filter.name.as_deref().map(str::as_bytes) else {
+                found.extend(patterns.values());
+                continue;
+            };
+            let mut names: Vec<&[u8]> = match (filter.pattern, *pattern_type) {
+                (PatternFilter::Match, PatternType::Literal) => vec![name, WILDCARD.as_bytes()],
+                (PatternFilter::Match, PatternType::Prefixed) => {
+                    self.prefix_lengths.range(..=name.len()).map(|(length, _)| &name[..*length]).collect()
+                }
+                _ => vec![name],
+            };
+            names.sort_unstable();
+            names.dedup();
+            found.extend(names.into_iter().filter_map(|name| patterns.get::<[u8]>(name)));
+        }
+        found
     }
 
     /// Whether the set has exactly this ACL.
@@ -158,8 +203,8 @@ impl Acls {
     pub fn set(&mut self, acl: &Acl, is_present: bool) {
         let kind = (acl.resource_type, acl.pattern_type);
         let patterns = self.patterns.entry(kind).or_default();
-        let pattern = Arc::make_mut(patterns.entry(acl.name.as_bytes().into()).or_default());
-        let entries = pattern.entry(acl.principal.as_str().into()).or_default();
+        let pattern = patterns.get_or_default(acl.name.as_bytes().into());
+        let entries = pattern.get_or_default(acl.principal.as_str().into());
         let before = entries.len();
         match entries.binary_search_by(|entry| entry.acl.cmp(acl)) {
             Err(at) if is_present => {
@@ -252,7 +297,7 @@ impl Acls {
     }
 
     fn literal(&self, resource_type: ResourceType, name: &str) -> Option<&Pattern> {
-        Some(self.patterns.get(&(resource_type, PatternType::Literal))?.get(name.as_bytes())?)
+        self.patterns.get(&(resource_type, PatternType::Literal))?.get(name.as_bytes())
     }
 
     /// The prefixed patterns that cover a name, longest first, and then the wildcard.
@@ -263,12 +308,11 @@ impl Acls {
             // The greatest key up to `rest` is either its prefix, or shows how long any prefix can still be.
             while !rest.is_empty() {
                 rest = &rest[..*self.prefix_lengths.range(..=rest.len()).next_back()?.0];
-                let (key, pattern) =
-                    patterns?.range::<[u8], _>((Bound::Unbounded, Bound::Included(rest))).next_back()?;
+                let (key, pattern) = patterns?.floor::<[u8]>(rest)?;
                 let common = key.iter().zip(rest).take_while(|(a, b)| a == b).count();
                 if common == key.len() {
                     rest = &rest[..common.saturating_sub(1)];
-                    return Some(&**pattern);
+                    return Some(pattern);
                 }
                 rest = &rest[..common];
             }

@@ -59,6 +59,22 @@ proptest! {
     }
 
     #[test]
+    fn selections_equal_a_linear_scan(all in vec(acl(), 0..80), like in acl(), given in any::<[bool; 3]>(), code in 1..=4i8) {
+        let acls = Acls::from_iter(&all);
+        let filter = AclFilter {
+            resource_type: given[0].then_some(like.resource_type),
+            name: given[1].then_some(like.name),
+            pattern: PatternFilter::from_code(code).unwrap(),
+            principal: given[2].then_some(like.principal),
+            host: None,
+            operation: None,
+            permission: None,
+        };
+        let expected: Vec<&Acl> = acls.iter().filter(|acl| filter.matches(acl)).collect();
+        prop_assert_eq!(acls.select(&filter).0, expected);
+    }
+
+    #[test]
     fn cve_2024_27309_log_and_snapshot_replay_to_the_same_acls(all in vec(acl(), 8), steps in vec((0..8usize, any::<bool>()), 0..40)) {
         let (mut image, mut expected) = (Image::default(), BTreeSet::new());
         for (at, is_present) in steps {
@@ -70,6 +86,14 @@ proptest! {
         image.snapshot().iter().for_each(|record| restored.replay(record));
         prop_assert_eq!(restored, image);
     }
+}
+
+#[test]
+fn an_exact_filter_takes_one_step() {
+    let acl = |n: usize| Acl::allow(&format!("User:{}", n % 50), Read, Topic, &format!("t{}", n / 50));
+    let all: Vec<Acl> = (0..2_500).map(acl).collect();
+    let acls = Acls::from_iter(&all);
+    assert_eq!(acls.select(&AclFilter::from(acl(777))), (vec![&all[777]], 1));
 }
 
 #[test]

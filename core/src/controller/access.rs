@@ -7,10 +7,11 @@ use crate::{
     acl::{Acl, Acls},
     quota::{Entity, QuotaKind, Quotas},
     secret::Secret,
+    shared_map::SharedMap,
 };
 
 /// The encoded SCRAM credentials of each user, by the name of the mechanism.
-pub type Users = BTreeMap<String, BTreeMap<String, Secret>>;
+pub type Users = SharedMap<String, BTreeMap<String, Secret>>;
 
 /// The cluster's users, ACLs and quotas.
 #[derive(Clone, Default, PartialEq)]
@@ -25,7 +26,7 @@ impl fmt::Debug for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Access")
             .field("acls", &self.acls)
-            .field("users", &self.users.keys())
+            .field("users", &Vec::from_iter(self.users.keys()))
             .field("quotas", &self.quotas)
             .finish()
     }
@@ -58,7 +59,7 @@ impl Access {
             AccessRecord::Credential { user, mechanism, credential } => {
                 self.has_had_users = true;
                 let users = Arc::make_mut(&mut self.users);
-                let credentials = users.entry(user.clone()).or_default();
+                let credentials = users.get_or_default(user.clone());
                 crate::planted!(
                     "sasl/keeps-the-old-password",
                     if credential.is_some() && credentials.contains_key(mechanism) {

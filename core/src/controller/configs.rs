@@ -280,8 +280,7 @@ fn record_topic(image: &Image, topic: &str, values: Values) -> Result<Vec<Record
         Record::TopicConfig(records::TopicConfig { topic_id: topic.id.0.to_vec(), name, value })
     };
     let mut records: Vec<Record> = changed.map(config).collect();
-    // Avoid cloning the whole image, because one request may change thousands of topics.
-    let mut then = image.excerpt(topic);
+    let mut then = image.clone();
     records.iter().for_each(|record| then.replay(record));
     let decide = |then: &Image, decide: fn(&Image, &TopicImage) -> Vec<Record>| {
         then.topic_by_id(topic.id).map_or(Vec::new(), |topic| decide(then, topic))

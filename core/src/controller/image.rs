@@ -10,7 +10,7 @@ use super::{
     store_state::StoreState,
 };
 use crate::{
-    collect::CollectTree,
+    shared_map::SharedMap,
     types::{BrokerEpoch, ClusterId, LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, TopicName, Uuid},
 };
 
@@ -135,7 +135,7 @@ impl TopicImage {
 
 /// Only reported to clients: no decision depends on it, so it does not make two images differ.
 #[derive(Clone, Debug, Default)]
-struct LastLeaders(BTreeMap<(Uuid, PartitionIndex), NodeId>);
+struct LastLeaders(SharedMap<(Uuid, PartitionIndex), NodeId>);
 
 impl PartialEq for LastLeaders {
     fn eq(&self, _: &LastLeaders) -> bool {
@@ -143,12 +143,14 @@ impl PartialEq for LastLeaders {
     }
 }
 
-/// Topics, brokers and counters. A copy shares the topics with what it was copied from.
+/// Topics, brokers and counters. A clone shares all that grows with the cluster, so each change can work on one.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Image {
-    topics: BTreeMap<String, Arc<TopicImage>>,
+    topics: SharedMap<String, Arc<TopicImage>>,
     topics_version: u64,
-    names: BTreeMap<Uuid, String>,
+    names: SharedMap<Uuid, String>,
+    /// The topics that have each name in metrics, in order. Only one request can create several.
+    metric_names: SharedMap<String, Vec<TopicName>>,
     brokers: BTreeMap<NodeId, BrokerImage>,
     next_producer_id: i64,
     partition_count: usize,
@@ -160,7 +162,7 @@ pub struct Image {
     /// The levels of features that were changed, each with the number of its change.
     features: BTreeMap<String, (i16, i64)>,
     /// The settings of all else than topics, by Kafka's number for what it is and by its name.
-    configs: BTreeMap<(i32, String), BTreeMap<String, String>>,
+    configs: SharedMap<(i32, String), BTreeMap<String, String>>,
     access: Access,
     links: Links,
     pub(super) health: Health,
@@ -279,6 +281,11 @@ impl Image {
         self.topic(self.names.get(&id)?)
     }
 
+    /// The first topic that has the same name in metrics as `name`.
+    pub(super) fn colliding_topic(&self, name: &TopicName) -> Option<&TopicName> {
+        self.metric_names.get(&name.in_metrics())?.first()
+    }
+
     /// A partition, by its topic's id and its number.
     pub fn partition(&self, id: Uuid, index: PartitionIndex) -> Option<&PartitionImage> {
         self.topic_by_id(id)?.partition(index)
@@ -355,29 +362,6 @@ impl Image {
         (wanted.max(1) as usize).min(replicas.max(1))
     }
 
-    /// Returns an image with one topic, the brokers and their settings: enough to decide about that topic, and quick to make
-    /// however many others there are.
-    pub(super) fn excerpt(&self, topic: &TopicImage) -> Image {
-        let name = topic.name.to_string();
-        let of_brokers = self.configs.range((BROKER, String::new())..(BROKER + 1, String::new()));
-        Image {
-            last_leaders: LastLeaders::default(),
-            names: [(topic.id, name.clone())].into(),
-            topics: [(name, Arc::new(topic.clone()))].into(),
-            brokers: self.brokers.clone(),
-            partition_count: topic.partitions.len(),
-            cluster_id: self.cluster_id.clone(),
-            features: self.features.clone(),
-            access: self.access.clone(),
-            links: self.links.clone(),
-            health: self.health.clone(),
-            store: StoreState::default(),
-            retention: BTreeMap::new(),
-            configs: of_brokers.map(|(key, configs)| (key.clone(), configs.clone())).collect_tree(),
-            ..*self
-        }
-    }
-
     fn by_id(&mut self, id: &[u8]) -> &mut TopicImage {
         let name = self.names.get(&uuid(id)).expect("META-1: a record names a topic that exists");
         let topic = self.topics.get_mut(name).expect("META-1: names and topics agree");
@@ -402,6 +386,9 @@ impl Image {
         match record {
             Record::Topic(r) => {
                 let name = TopicName::new(&r.name).expect("META-1: the controller checked the name");
+                let alike = self.metric_names.get_or_default(name.in_metrics());
+                let at = alike.partition_point(|other| *other < name);
+                alike.insert(at, name.clone());
                 let topic =
                     TopicImage { id: uuid(&r.id), name, partitions: Vec::new(), configs: BTreeMap::new() };
                 self.names.insert(topic.id, r.name.clone());
@@ -431,7 +418,14 @@ impl Image {
             Record::RemoveTopic(r) => {
                 let name = self.names.remove(&uuid(&r.id)).expect("META-1: a topic is removed once");
                 let topic = self.topics.remove(&name).expect("META-1: names and topics agree");
-                self.last_leaders.0.retain(|(id, _), _| *id != topic.id);
+                let alike = self.metric_names.get_or_default(topic.name.in_metrics());
+                alike.retain(|other| *other != topic.name);
+                if alike.is_empty() {
+                    self.metric_names.remove(&topic.name.in_metrics());
+                }
+                for (index, _) in topic.indexed() {
+                    self.last_leaders.0.remove(&(topic.id, index));
+                }
                 self.partition_count -= topic.partitions.len();
             }
             Record::TopicConfig(r) => {
@@ -481,7 +475,7 @@ impl Image {
             }
             Record::Config(r) => {
                 let key = (r.resource_type, r.resource.clone());
-                let configs = self.configs.entry(key.clone()).or_default();
+                let configs = self.configs.get_or_default(key.clone());
                 match &r.value {
                     Some(value) => configs.insert(r.name.clone(), value.clone()),
                     None => configs.remove(&r.name),
@@ -513,8 +507,10 @@ impl Image {
             let is_absent = p.absent.iter().any(|absent| absent.node == r.node);
             p.leader == Some(node) || p.damaged.contains(&r.node) || is_absent
         };
-        for topic in self.topics.values_mut().filter(|topic| topic.partitions.iter().any(is_touched)) {
-            for partition in Arc::make_mut(topic).partitions.iter_mut().filter(|p| is_touched(p)) {
+        let touched = self.topics().filter(|topic| topic.partitions.iter().any(is_touched));
+        let touched: Vec<Uuid> = touched.map(|topic| topic.id).collect();
+        for id in touched {
+            for partition in self.by_id(&id.0).partitions.iter_mut().filter(|p| is_touched(p)) {
                 // The broker reports again which copies it cannot open, before it is active.
                 partition.damaged.retain(|damaged| *damaged != r.node);
                 for absent in partition.absent.iter_mut().filter(|absent| absent.node == r.node) {
@@ -665,6 +661,13 @@ impl PartitionImage {
         assert!(held(&self.damaged) && !self.damaged.iter().any(is_trusted), "ISR-1: {self:?}");
         let absent: Vec<i32> = self.absent.iter().map(|absent| absent.node).collect();
         assert!(held(&absent) && !absent.iter().any(is_trusted), "ISR-1: {self:?}");
+    }
+}
+
+impl records::Config {
+    /// Whether this is a setting of one broker or of all, which topics may inherit.
+    pub fn is_about_brokers(&self) -> bool {
+        self.resource_type == BROKER
     }
 }
 

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, fmt, ops::Bound, sync::Arc};
 use super::records::{LinkRecord, Record};
 use crate::{
     secret::Secret,
+    shared_map::SharedMap,
     types::{LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid},
 };
 
@@ -34,7 +35,7 @@ pub type LinkSettings = BTreeMap<String, Secret>;
 #[derive(Clone, Default, PartialEq)]
 pub struct Links {
     settings: Arc<BTreeMap<String, LinkSettings>>,
-    topics: Arc<BTreeMap<String, Arc<LinkedTopic>>>,
+    topics: SharedMap<String, Arc<LinkedTopic>>,
     /// The ACLs and quotas that each link has copied; see [`link_access`](super::link_access).
     access: Arc<BTreeMap<String, BTreeMap<String, String>>>,
 }
@@ -144,8 +145,8 @@ impl Links {
                 }
             }
             LinkRecord::TopicField { topic, name, value } => {
-                let all = Arc::make_mut(&mut self.topics);
-                if set(&mut Arc::make_mut(all.entry(topic.clone()).or_default()).0, name, value.clone()) {
+                let all = &mut self.topics;
+                if set(&mut Arc::make_mut(all.get_or_default(topic.clone())).0, name, value.clone()) {
                     all.remove(topic);
                 }
             }
@@ -165,7 +166,7 @@ impl Links {
         for (link, copied) in &*self.access {
             records.extend(copied.keys().map(|key| access_record(link, key, true)));
         }
-        for (topic, fields) in &*self.topics {
+        for (topic, fields) in &self.topics {
             records
                 .extend(fields.0.iter().map(|(name, value)| topic_record(topic, name, Some(value.clone()))));
         }

@@ -51,13 +51,15 @@ pub fn is_deleted(image: &Image, topic: Uuid) -> bool {
     image.store.deleted.contains_key(&topic)
 }
 
-/// Returns the records that permit the removal of a deleted topic's objects, and forget old deletions.
-pub fn record_deletion(image: &Image, topic: &TopicImage, now: Timestamp) -> Vec<Record> {
-    if !is_tracked(image) || Binding::of(image).is_none() && !is_tiered(&topic.configs) {
+/// Returns the records that permit the removal of deleted topics' objects, and forget old deletions.
+pub fn record_deletions(image: &Image, topics: &[&TopicImage], now: Timestamp) -> Vec<Record> {
+    let stored = topics.iter().filter(|topic| Binding::of(image).is_some() || is_tiered(&topic.configs));
+    let new: Vec<Record> = stored.map(|topic| deletion(topic.id, Some(now))).collect();
+    if !is_tracked(image) || new.is_empty() {
         return Vec::new();
     }
-    let old = image.store.deletions().into_iter().filter(|(_, at)| at.0 < now.0 - DELETION_KEPT_MS);
-    old.map(|(id, _)| deletion(id, None)).chain([deletion(topic.id, Some(now))]).collect()
+    let old = image.store.deleted.iter().filter(|(_, at)| at.0 < now.0 - DELETION_KEPT_MS);
+    old.map(|(id, _)| deletion(*id, None)).chain(new).collect()
 }
 
 /// Returns the bound below which producer ids were assigned before a log last resumed from the store.

@@ -1,9 +1,10 @@
 //! What an image holds about the cluster's object store.
 
-use std::{collections::BTreeMap, sync::Arc};
-
 use super::records::{Binding, Record, StoreRecord};
-use crate::types::{Timestamp, Uuid};
+use crate::{
+    shared_map::SharedMap,
+    types::{Timestamp, Uuid},
+};
 
 /// The result of replaying [`StoreRecord`]s. Cloning is cheap.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -11,16 +12,17 @@ pub(super) struct StoreState {
     pub(super) binding: Option<Binding>,
     pub(super) backs_up_all: bool,
     pub(super) stale_producers_below: Option<i64>,
-    pub(super) deleted: Arc<BTreeMap<Uuid, Timestamp>>,
+    pub(super) deleted: SharedMap<Uuid, Timestamp>,
 }
 
 impl StoreState {
     pub(super) fn is_empty(&self) -> bool {
-        *self == StoreState::default()
+        let StoreState { binding, backs_up_all, stale_producers_below, deleted } = self;
+        binding.is_none() && !*backs_up_all && stale_producers_below.is_none() && deleted.is_empty()
     }
 
     /// The deleted topics with the time of each deletion, in the order of their records' stored names.
-    pub(super) fn deletions(&self) -> Vec<(Uuid, Timestamp)> {
+    fn deletions(&self) -> Vec<(Uuid, Timestamp)> {
         let mut deletions = Vec::from_iter(self.deleted.iter().map(|(topic, at)| (*topic, *at)));
         deletions.sort_by_cached_key(|(topic, _)| topic.to_string());
         deletions
@@ -32,7 +34,7 @@ impl StoreState {
             StoreRecord::BacksUpAll(is_on) => self.backs_up_all = is_on,
             StoreRecord::StaleProducersBelow(bound) => self.stale_producers_below = bound,
             StoreRecord::Deleted { topic, at } => {
-                let deleted = Arc::make_mut(&mut self.deleted);
+                let deleted = &mut self.deleted;
                 match at {
                     Some(at) => deleted.insert(topic, at),
                     None => deleted.remove(&topic),

@@ -58,9 +58,10 @@ pub fn create_topics(
     defaults: TopicDefaults,
     node: &config::BrokerConfig,
 ) -> (Vec<Record>, Vec<Result<(), Refusal>>) {
-    let (mut records, mut made, taken) = (Vec::new(), 0, names_in_metrics(image));
+    let mut records = Vec::new();
+    let mut made = 0;
     let decide = |(new, id): &(NewTopic, Uuid)| {
-        let topic = create_topic(image, &taken, new, defaults, *id)?;
+        let topic = create_topic(image, new, defaults, *id)?;
         let configs = new.configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
         super::tiering::check_topic(image, &new.name, &configs.collect_tree(), node)?;
         let count = topic.iter().filter(|r| matches!(r, Record::Partition(_))).count();
@@ -73,18 +74,8 @@ pub fn create_topics(
     (records, outcomes)
 }
 
-/// Maps each topic's name in metrics to its real name. On a collision, the first topic wins.
-fn names_in_metrics(image: &Image) -> BTreeMap<String, &TopicName> {
-    let mut taken = BTreeMap::new();
-    for topic in image.topics() {
-        taken.entry(topic.name.in_metrics()).or_insert(&topic.name);
-    }
-    taken
-}
-
 fn create_topic(
     image: &Image,
-    taken: &BTreeMap<String, &TopicName>,
     new: &NewTopic,
     defaults: TopicDefaults,
     id: Uuid,
@@ -99,7 +90,7 @@ fn create_topic(
             format!("Topic '{name}' is the internal metadata log and cannot be created by clients."),
         );
     }
-    if let Some(other) = taken.get(&name.in_metrics()) {
+    if let Some(other) = image.colliding_topic(&name) {
         return refuse(
             ErrorCode::InvalidTopicException,
             format!("Topic '{name}' collides with existing topic: {other}"),
@@ -403,7 +394,7 @@ mod tests {
         let broker = records::RegisterBroker { node: 1, incarnation: vec![0; 16], ..Default::default() };
         image.replay(&Record::RegisterBroker(broker));
         for record in
-            create_topic(&image, &BTreeMap::new(), &topic("a.b", 3, 1), DEFAULTS, Uuid([7; 16])).unwrap()
+            create_topic(&image, &topic("a.b", 3, 1), DEFAULTS, Uuid([7; 16])).unwrap()
         {
             image.replay(&record);
         }
@@ -430,7 +421,7 @@ mod tests {
     #[test]
     fn a_topic_that_cannot_be_is_refused_with_kafkas_code() {
         let code = |new: NewTopic| {
-            create_topic(&image(), &names_in_metrics(&image()), &new, DEFAULTS, Uuid([1; 16]))
+            create_topic(&image(), &new, DEFAULTS, Uuid([1; 16]))
                 .map(|r| r.len())
                 .map_err(|r| r.code.code())
         };
@@ -509,6 +500,13 @@ mod tests {
         assert_eq!(codes, [Ok(()), Ok(()), Err(17), Ok(())]);
         records.iter().for_each(|record| image.replay(record));
         assert_eq!(image.topics().map(|t| t.name.as_str()).collect::<Vec<_>>(), ["a", "a.b", "c.d", "c_d"]);
+        let name = TopicName::new("c_d").unwrap();
+        for left in [Some("c_d"), None] {
+            let first = image.colliding_topic(&name).unwrap();
+            let records = delete_topic(image.topic(first.as_str()).unwrap());
+            records.iter().for_each(|record| image.replay(record));
+            assert_eq!(image.colliding_topic(&name).map(TopicName::as_str), left);
+        }
     }
 
     #[test]

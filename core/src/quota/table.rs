@@ -4,9 +4,11 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use ottla_base::quota::{Entity, QuotaKind, Selector};
 
+use crate::shared_map::SharedMap;
+
 /// All quotas of a cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Quotas(BTreeMap<Entity, BTreeMap<QuotaKind, f64>>);
+pub struct Quotas(SharedMap<Entity, BTreeMap<QuotaKind, f64>>);
 
 /// The quota that applies to a client.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,13 +21,13 @@ pub struct Applicable {
 
 impl Quotas {
     /// Each entity with its quotas.
-    pub fn entities(&self) -> &BTreeMap<Entity, BTreeMap<QuotaKind, f64>> {
+    pub fn entities(&self) -> &SharedMap<Entity, BTreeMap<QuotaKind, f64>> {
         &self.0
     }
 
     /// Sets a quota, or removes it.
     pub fn set(&mut self, entity: &Entity, kind: QuotaKind, rate: Option<f64>) {
-        let rates = self.0.entry(entity.clone()).or_default();
+        let rates = self.0.get_or_default(entity.clone());
         match rate {
             Some(rate) => rates.insert(kind, rate),
             None => rates.remove(&kind),

@@ -51,19 +51,22 @@ fn filter(wire: &DeleteAclsFilter) -> Result<AclFilter, Refusal> {
 
 /// The ACLs that each filter selects.
 fn select(image: &Image, filters: &[DeleteAclsFilter]) -> Result<Vec<Result<Vec<Acl>, Refusal>>, Refusal> {
-    let (acls, mut selected, mut count) = (image.access().acls(), Vec::new(), 0);
-    if SCANNED_MAX < filters.len() * acls.count() {
-        return refuse(
-            ErrorCode::PolicyViolation,
-            format!(
-                "With this many ACLs a request may have at most {} filters: send several.",
-                SCANNED_MAX / acls.count()
-            ),
-        );
-    }
+    let acls = image.access().acls();
+    let mut selected = Vec::new();
+    let mut count = 0;
+    let mut scanned = 0;
     for wire in filters {
-        let matching = filter(wire)
-            .map(|filter| acls.iter().filter(|acl| filter.matches(acl)).cloned().collect::<Vec<_>>());
+        let matching = filter(wire).map(|filter| {
+            let (matching, steps) = acls.select(&filter);
+            scanned += steps;
+            matching.into_iter().cloned().collect::<Vec<Acl>>()
+        });
+        if scanned > SCANNED_MAX {
+            return refuse(
+                ErrorCode::PolicyViolation,
+                format!("The filters search more than {SCANNED_MAX} ACLs: name their resources, or send fewer."),
+            );
+        }
         count += matching.as_ref().map_or(0, Vec::len);
         check_count(count)?;
         selected.push(matching);
@@ -139,7 +142,7 @@ impl<E: Env> AccessApis<'_, E> {
             Err(refusal) => return request.refused(&refusal.into()),
         };
         let image = self.caller.image();
-        let matching: Vec<&Acl> = image.access().acls().iter().filter(|acl| filter.matches(acl)).collect();
+        let (matching, _) = image.access().acls().select(&filter);
         let resources = matching
             .chunk_by(|a, b| {
                 (a.resource_type, a.pattern_type, &a.name) == (b.resource_type, b.pattern_type, &b.name)

@@ -404,10 +404,11 @@ impl<E: Env> Flusher<E> {
         // Once the broker has stopped, its partitions' offsets are unavailable, so leave the file unchanged.
         let all = self.all().ok_or_else(|| io::Error::other("the broker has stopped"))?;
         for partition in all {
-            let key = (partition.topic.to_string(), partition.index);
+            let key = || (partition.topic.as_str().to_owned(), partition.index);
             match offset(&partition) {
-                Offset(0) => offsets.remove(&key),
-                at => offsets.insert(key, at),
+                Offset(0) if offsets.is_empty() => None,
+                Offset(0) => offsets.remove(&key()),
+                at => offsets.insert(key(), at),
             };
         }
         Ok(offsets)

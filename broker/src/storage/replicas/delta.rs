@@ -39,6 +39,7 @@ impl Delta {
                 Record::Health(HealthRecord::Condition { id, .. }) if id == METADATA_OUTDATED => {
                     delta.touch_all(image)
                 }
+                Record::Config(c) if !c.is_about_brokers() => {}
                 // Registrations start new leader epochs, and the other records change what topics inherit.
                 Record::RegisterBroker(_)
                 | Record::Defaults(_)
@@ -70,5 +71,23 @@ impl Delta {
 
     fn touch_all(&mut self, image: &Image) {
         image.topics().for_each(|topic| drop(self.touched.insert(topic.id, None)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_core::controller::records::{Config, Topic};
+
+    use super::*;
+
+    #[test]
+    fn a_setting_of_brokers_touches_all_topics_and_one_of_a_group_none() {
+        let mut image = Image::default();
+        image.replay(&Record::Topic(Topic { id: vec![7; 16], name: "t".into() }));
+        let touched = |resource_type: i32| {
+            let record = Record::Config(Config { resource_type, ..Config::default() });
+            Delta::of(&[record], &image).touched.len()
+        };
+        assert_eq!((touched(4), touched(32)), (1, 0));
     }
 }
