@@ -31,7 +31,7 @@ use crate::remote::read::Reads;
 use crate::storage::replicas::ReplicaManager;
 use crate::{broker::Broker, common::peers::ConnectionPurpose};
 
-/// Offsets of groups beyond this many have no series.
+/// Offsets beyond this many have no series of their own. They count in those of their group and topic.
 const OFFSETS_MAX: usize = 20_000;
 
 /// A leader has so long for an answer, and all together four times as long.
@@ -119,20 +119,24 @@ impl<E: Env> GroupMetrics<E> {
             };
             // The lag of a topic is known if that of each partition is.
             let mut sums: BTreeMap<&str, (i64, Option<i64>)> = BTreeMap::new();
+            // The greatest lag in each topic, among the partitions without series.
+            let mut oldest_ms: BTreeMap<&str, i64> = BTreeMap::new();
             for (topic, index, offset) in committed {
                 seen += 1;
                 if seen.is_multiple_of(AT_ONCE) {
                     self.env.yield_now().await;
                 }
                 let here = self.replicas.find(topic, *index);
-                if let Some(partition) = here.as_ref().filter(|_| seen <= OFFSETS_MAX) {
+                if let Some(partition) = &here
+                    && *offset < partition.last_high_watermark().0
+                {
                     partition.load(ottla_core::types::Offset(*offset), 0).await;
                 }
                 let here = here.map(|partition| {
                     let end = partition.last_high_watermark().0;
                     Behind {
                         end,
-                        written_ms: (*offset < end && seen <= OFFSETS_MAX)
+                        written_ms: (*offset < end)
                             .then(|| self.reads.arrival_of(&partition, *offset))
                             .flatten(),
                     }
@@ -142,20 +146,27 @@ impl<E: Env> GroupMetrics<E> {
                 let sum = sums.entry(topic).or_insert((0, Some(0)));
                 *sum =
                     (sum.0.saturating_add(*offset), sum.1.zip(lag).map(|(sum, lag)| sum.saturating_add(lag)));
+                let age_ms = behind.map(|behind| behind.written_ms.map_or(0, |at| (self.env.wall().0 - at).max(0)));
                 if OFFSETS_MAX < seen {
+                    if let Some(age_ms) = age_ms {
+                        let oldest = oldest_ms.entry(topic).or_insert(0);
+                        *oldest = age_ms.max(*oldest);
+                    }
                     continue;
                 }
                 let labels = format!("{group},{},partition=\"{index}\"", label("topic", topic));
                 offsets.add(&labels, offset);
-                if let (Some(behind), Some(lag)) = (behind, lag) {
+                if let (Some(age_ms), Some(lag)) = (age_ms, lag) {
                     lags.add(&labels, lag);
-                    let age_ms = behind.written_ms.map_or(0, |at| (self.env.wall().0 - at).max(0));
                     times.add(&labels, age_ms as f64 / 1_000.0);
                 }
             }
             for (topic, (offset, lag)) in sums {
                 let labels = format!("{group},{}", label("topic", topic));
                 offset_sums.add(&labels, offset);
+                if let Some(age_ms) = oldest_ms.get(topic) {
+                    times.add(&labels, *age_ms as f64 / 1_000.0);
+                }
                 if let Some(lag) = lag {
                     lag_sums.add(&labels, lag);
                 }

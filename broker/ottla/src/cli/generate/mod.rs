@@ -115,7 +115,7 @@ const PANELS: [Panel; 16] = [
     (
         "Consumer lag in records",
         "short",
-        &[("sum by (consumergroup, topic) (kafka_consumergroup_lag{JOB})", "{{consumergroup}}: {{topic}}")],
+        &[("sum by (consumergroup, topic) (kafka_consumergroup_lag_sum{JOB})", "{{consumergroup}}: {{topic}}")],
     ),
     (
         "Disk usage",
