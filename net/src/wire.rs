@@ -96,6 +96,8 @@ pub struct Reader {
     at: usize,
     end: usize,
     flexible: bool,
+    /// How many more elements the arrays may have, together.
+    elements_left: usize,
 }
 
 macro_rules! integers {
@@ -112,7 +114,12 @@ impl Reader {
     /// Reads `bytes` from their start.
     pub fn new(bytes: Bytes, flexible: bool) -> Self {
         let end = bytes.len();
-        Self { bytes, at: 0, end, flexible }
+        Self { bytes, at: 0, end, flexible, elements_left: usize::MAX }
+    }
+
+    /// Limits the number of elements in all arrays that follow.
+    pub fn limit_elements(&mut self, max: usize) {
+        self.elements_left = max;
     }
 
     /// Says whether what follows is flexible; a header and its body may differ.
@@ -235,9 +242,10 @@ impl Reader {
         if self.remaining() < count {
             return Err(DecodeError::Length(count as i64));
         }
-        if ARRAY_LENGTH_MAX < count {
+        if count > ARRAY_LENGTH_MAX.min(self.elements_left) {
             return Err(DecodeError::TooMany(count as u64));
         }
+        self.elements_left -= count;
         Ok(Some(count))
     }
 
@@ -512,6 +520,18 @@ impl Tags {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn nested_arrays_share_the_limit_on_elements() {
+        // Two arrays of two numbers each.
+        let read = |max: usize| {
+            let mut r = reader(&[3, 3, 1, 2, 3, 3, 4], true);
+            r.limit_elements(max);
+            r.nullable_array(|r| r.nullable_array(Reader::i8))
+        };
+        assert!(read(6).is_ok());
+        assert!(matches!(read(5), Err(DecodeError::TooMany(2))));
+    }
 
     fn reader(bytes: &[u8], flexible: bool) -> Reader {
         Reader::new(Bytes::copy_from_slice(bytes), flexible)

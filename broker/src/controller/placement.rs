@@ -4,6 +4,7 @@ use ottla_core::{
     controller::{Image, Refusal, elections::elect, partitions::Election, reassign::reassign},
     env::Env,
     errors::ErrorCode,
+    limits::{PARTITIONS_MAX, TOPIC_NAME_MAX_BYTES},
     types::PartitionIndex,
 };
 
@@ -16,14 +17,25 @@ pub(crate) struct PartitionRequest<'a, T> {
     pub(crate) change: T,
 }
 
-/// The outcome for each partition; an error if this node is not the controller.
+/// The outcome for each partition; an error if this node is not the controller, or the partitions are too many.
 type Outcomes = Result<Vec<Result<(), Refusal>>, ErrorCode>;
+
+/// Each partition can get a message of its own, so a request may not name more than a cluster can have.
+fn check_count(count: usize) -> Result<(), ErrorCode> {
+    if count > PARTITIONS_MAX { Err(ErrorCode::PolicyViolation) } else { Ok(()) }
+}
+
+/// Truncates a name that is too long for a topic, because those messages quote it. It stays too long.
+fn truncated(topic: &str) -> &str {
+    &topic[..topic.ceil_char_boundary(TOPIC_NAME_MAX_BYTES + 1)]
+}
 
 impl<E: Env> Controller<E> {
     /// Elects leaders.
     pub(crate) async fn elect(&self, wanted: &[PartitionRequest<'_, Election>]) -> Outcomes {
+        check_count(wanted.len())?;
         let decide = |image: &Image| {
-            decide_in_order(image, wanted, |image, w| elect(image, w.topic, w.index, w.change).map(Some))
+            decide_in_order(image, wanted, |image, w| elect(image, truncated(w.topic), w.index, w.change).map(Some))
         };
         self.quorum.command(|image, _, _| decide(image)).await
     }
@@ -34,9 +46,10 @@ impl<E: Env> Controller<E> {
         wanted: &[PartitionRequest<'_, Option<&[i32]>>],
         may_change_count: bool,
     ) -> Outcomes {
+        check_count(wanted.len())?;
         let decide = |image: &Image| {
             decide_in_order(image, wanted, |image, w| {
-                reassign(image, w.topic, w.index, w.change, may_change_count)
+                reassign(image, truncated(w.topic), w.index, w.change, may_change_count)
             })
         };
         self.quorum.command(|image, _, _| decide(image)).await

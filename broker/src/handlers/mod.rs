@@ -23,6 +23,7 @@ mod offsets;
 pub(crate) mod produce;
 mod quorum;
 pub(crate) mod request;
+mod response_size;
 mod rules;
 mod share;
 mod store;

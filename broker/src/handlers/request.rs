@@ -12,7 +12,7 @@ use bytes::{Bytes, BytesMut};
 use ottla_core::{
     acl::{ANONYMOUS, Policy, Requester},
     env::Env,
-    limits::FETCH_COPY_MAX_BYTES,
+    limits::{FETCH_COPY_MAX_BYTES, REQUEST_ELEMENTS_MAX},
     log::lookup::Slice,
     types::{Mono, NodeId},
 };
@@ -249,6 +249,8 @@ impl Request {
 
     /// Reads the body over an earlier one.
     pub(super) fn read<T: Message>(&self, message: &mut T) -> Result<(), Close> {
-        message.read(&mut self.body.clone(), self.version).map_err(|_| Close::Refused(Refusal::Undecodable))
+        let mut body = self.body.clone();
+        body.limit_elements(REQUEST_ELEMENTS_MAX);
+        message.read(&mut body, self.version).map_err(|_| Close::Refused(Refusal::Undecodable))
     }
 }

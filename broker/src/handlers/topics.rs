@@ -39,7 +39,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     caller::Caller,
-    configs::{alter::warn_of_settings, topic_configs},
+    configs::{Keys, alter::warn_of_settings, topic_configs},
     message,
     offsets::find_here,
     text,
@@ -207,7 +207,7 @@ impl<E: Env> TopicApis<'_, E> {
             num_partitions: topic.partitions.len() as i32,
             replication_factor: topic.partitions.first().map_or(-1, |p| p.replicas.len() as i16),
             configs: (5 <= version).then(|| {
-                topic_configs(&self.settings.latest(), &self.quorum.image(), topic)
+                topic_configs(&self.settings.latest(), &self.quorum.image(), topic, &Keys::default())
                     .iter()
                     .map(config)
                     .collect()

@@ -53,6 +53,7 @@ use ottla_net::{
     wire::Str,
 };
 
+use crate::handlers::response_size::ResponseSize;
 use super::{caller::Caller, codes::of_coordinator, message, offsets::find_here};
 use crate::{
     broker::Broker,
@@ -377,10 +378,13 @@ impl<E: Env> TransactionApis<'_, E> {
         request: &DescribeTransactionsRequest,
     ) -> DescribeTransactionsResponse {
         let mut response = DescribeTransactionsResponse::default();
+        let mut size = ResponseSize::default();
         for id in &request.transactional_ids {
             let mut state = TransactionState { transactional_id: id.clone(), ..Default::default() };
             let described = if id.is_empty() {
                 Err(ErrorCode::InvalidRequest)
+            } else if size.is_full() {
+                Err(ErrorCode::MessageTooLarge)
             } else {
                 let asked = self.transactions.ask(id, Request::Describe(id.to_string())).await;
                 asked.map_err(|why| of_coordinator(ApiKey::DescribeTransactions, why))
@@ -399,6 +403,9 @@ impl<E: Env> TransactionApis<'_, E> {
                 }
                 Ok(_) => state.error_code = ErrorCode::TransactionalIdNotFound.code(),
                 Err(code) => state.error_code = code.code(),
+            }
+            for topic in &state.topics {
+                size.add(size_of_val(topic) + topic.topic.len() + size_of_val(&topic.partitions[..]));
             }
             response.transaction_states.push(state);
         }
@@ -459,8 +466,13 @@ impl<E: Env> TransactionApis<'_, E> {
     }
 
     pub(super) fn describe_producers(&self, request: &DescribeProducersRequest) -> DescribeProducersResponse {
-        let describe = |topic: &Str, index: PartitionIndex| {
+        let mut size = ResponseSize::default();
+        let mut describe = |topic: &Str, index: PartitionIndex| {
             let mut response = PartitionResponse { partition_index: index.0, ..Default::default() };
+            if size.is_full() {
+                response.error_code = ErrorCode::MessageTooLarge.code();
+                return response;
+            }
             let found = match TopicName::new(topic) {
                 Ok(_) => {
                     if self.replicas.partition_count(topic) == 0 {
@@ -487,6 +499,7 @@ impl<E: Env> TransactionApis<'_, E> {
                 }
                 Err(code) => response.error_code = code.code(),
             }
+            size.add_encoded(ApiKey::DescribeProducers, &response);
             response
         };
         let topics = request.topics.iter().map(|topic| TopicResponse {

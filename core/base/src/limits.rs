@@ -5,7 +5,7 @@
 //! codec's window, or a whole batch for raw snappy.
 //!
 //! A connection that exceeds a bound of the wire is closed. Too many protocols or unused member ids get error 81, a regular
-//! expression that is too large 128, and the groups that do not fit into a response 10. A voter with more than 32 listeners
+//! expression that is too large 128, and the entries that do not fit into a response 10. A voter with more than 32 listeners
 //! gets error 42. Another node's metadata snapshot above 1 GiB is logged and not used.
 
 /// Largest request, in bytes. Kafka's `socket.request.max.bytes` at its default.
@@ -17,6 +17,8 @@ pub const ANSWER_SIZE_MAX_BYTES: usize = 300 * 1024 * 1024;
 pub const RECORDS_MAX_BYTES: usize = 280 * 1024 * 1024;
 /// Most elements in an array of the wire.
 pub const ARRAY_LENGTH_MAX: usize = 1_000_000;
+/// Most elements in all arrays of a request. Arrays nest, and each element can become an entry of the response.
+pub const REQUEST_ELEMENTS_MAX: usize = 2_000_000;
 /// Most elements for which memory is taken before they were read.
 pub const ARRAY_AHEAD_MAX: usize = 1_000;
 /// Most tagged fields in one struct of the wire.
@@ -92,8 +94,8 @@ pub const INTERNAL_SEGMENT_MAX_BYTES: u64 = 4 * 1024 * 1024;
 pub const GROUP_MAX_BYTES: usize = 16 * 1024 * 1024;
 /// Protocols that one member of a group may name.
 pub const PROTOCOLS_MAX: usize = 1_000;
-/// Bytes of one answer about groups: what lies behind is refused.
-pub const GROUP_ANSWER_MAX_BYTES: usize = 64 * 1024 * 1024;
+/// Bytes of one response that describes groups, offsets, settings, transactions or producers. Further entries are refused.
+pub const DESCRIPTIONS_MAX_BYTES: usize = 64 * 1024 * 1024;
 /// Memory of a compiled regular expression of a subscription, in bytes. The reversed one, which the fast engine needs too, may be
 /// 2.3 times as large as the 512 KiB that are meant.
 pub const REGEX_MAX_BYTES: usize = 1_280 * 1024;

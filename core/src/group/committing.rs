@@ -11,7 +11,7 @@ use super::{
     records::{CommittedOffset, OffsetKey, Record},
     stored::Stored,
 };
-use crate::{errors::ErrorCode, limits::GROUP_ANSWER_MAX_BYTES, planted, shard::Now, types::PartitionIndex};
+use crate::{errors::ErrorCode, limits::DESCRIPTIONS_MAX_BYTES, planted, shard::Now, types::PartitionIndex};
 
 /// The size of one offset in an OffsetFetch response, excluding its metadata, in bytes.
 const FETCHED_BYTES: usize = 32;
@@ -90,7 +90,7 @@ impl GroupCoordinator {
             planted!("group/first-open-offset-is-stable": is_open = is_open && offset.is_some());
             let told = if is_open { Err(ErrorCode::UnstableOffsetCommit) } else { Ok(offset.cloned()) };
             found.push((topic, index, told));
-            if bytes <= GROUP_ANSWER_MAX_BYTES { Ok(()) } else { Err(ErrorCode::MessageTooLarge) }
+            if bytes <= DESCRIPTIONS_MAX_BYTES { Ok(()) } else { Err(ErrorCode::MessageTooLarge) }
         };
         let taken = match wanted {
             Some(wanted) => wanted.into_iter().try_for_each(|place| {

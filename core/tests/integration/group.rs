@@ -22,7 +22,7 @@ use ottla_core::{
         stored::{Change, Held, Places},
         subscription::{Named, read_assignment, write_assignment},
     },
-    limits::GROUP_ANSWER_MAX_BYTES,
+    limits::DESCRIPTIONS_MAX_BYTES,
     log::retention_clock::Expiry,
     shard::{Decision, Now, Shard, Ticket, Within},
     types::{Mono, PartitionId, PartitionIndex, ProducerId, Timestamp, Uuid},
@@ -709,7 +709,7 @@ fn an_offset_that_is_asked_for_again_and_again_costs_its_size() {
         }
     };
     assert_eq!(fetch(100), Ok(100));
-    assert_eq!(fetch(GROUP_ANSWER_MAX_BYTES / 30_000 + 1), Err(ErrorCode::MessageTooLarge));
+    assert_eq!(fetch(DESCRIPTIONS_MAX_BYTES / 30_000 + 1), Err(ErrorCode::MessageTooLarge));
 }
 
 /// The end of a deleted topic may be heard after somebody has committed for the next one of its name.

@@ -12,7 +12,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::{collect::CollectTree, env::Env};
+use ottla_base::env::Env;
 use ottla_net::{
     messages::{
         ApiKey,
@@ -217,11 +217,16 @@ impl<E: Env> Client<E> {
             resource_name: Str::from(*name),
             configuration_keys: None,
         };
-        let request =
-            DescribeConfigsRequest { resources: names.iter().map(resource).collect(), ..Default::default() };
-        let response: DescribeConfigsResponse = self.call(ApiKey::DescribeConfigs, &request).await?;
-        let mut results: BTreeMap<_, _> =
-            response.results.into_iter().map(|result| (result.resource_name.clone(), result)).collect_tree();
+        let mut results = BTreeMap::new();
+        // A broker limits the size of a response.
+        for some in names.chunks(2_000) {
+            let resources = some.iter().map(resource).collect();
+            let request = DescribeConfigsRequest { resources, ..Default::default() };
+            let response: DescribeConfigsResponse = self.call(ApiKey::DescribeConfigs, &request).await?;
+            for result in response.results {
+                results.insert(result.resource_name.clone(), result);
+            }
+        }
         let configs = |name: &&str| {
             let result = results.remove(*name).ok_or(ClientError::Decode)?;
             check(result.error_code, result.error_message.as_ref()).map(|()| result.configs)

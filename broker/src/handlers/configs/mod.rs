@@ -5,9 +5,10 @@ mod loggers;
 mod queues;
 pub(super) mod stores;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::{
+    collect::CollectTree,
     config::{self, BrokerConfig, Kind, Override, Setting, kafka},
     controller,
     controller::{Image, TopicImage},
@@ -16,6 +17,7 @@ use ottla_core::{
     types::{NodeId, TopicName},
 };
 use ottla_net::{
+    messages::ApiKey,
     messages::generated::{
         describe_configs::{
             DescribeConfigsRequest, DescribeConfigsResponse,
@@ -29,7 +31,11 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::{message, text};
+use super::{
+    message,
+    response_size::{ResponseSize, TOO_LARGE},
+    text,
+};
 use crate::{
     broker::Broker,
     common::{loggers::Loggers, published::Published, settings::Settings},
@@ -66,8 +72,18 @@ pub(super) struct Entry {
     synonyms: Vec<(String, String, Source)>,
 }
 
+/// The names of the settings that a request asks for. Without any, it asks for all.
+#[derive(Default)]
+pub(super) struct Keys<'a>(BTreeSet<&'a str>);
+
+impl Keys<'_> {
+    fn includes(&self, name: &str) -> bool {
+        self.0.is_empty() || self.0.contains(name)
+    }
+}
+
 /// A topic's settings, in the order of their names. The cluster's `min.insync.replicas` counts where the topic has none.
-pub(super) fn topic_configs(settings: &Settings, image: &Image, topic: &TopicImage) -> Vec<Entry> {
+pub(super) fn topic_configs(settings: &Settings, image: &Image, topic: &TopicImage, keys: &Keys<'_>) -> Vec<Entry> {
     let overrides = &topic.configs;
     let replicas = topic.partitions.iter().map(|p| p.replicas.len() - p.adding.len()).min();
     let min_in_sync = image.default_min_in_sync(replicas.unwrap_or(1));
@@ -99,8 +115,8 @@ pub(super) fn topic_configs(settings: &Settings, image: &Image, topic: &TopicIma
         .iter()
         .chain(kafka::NEWER_TOPIC)
         .filter(|setting| overrides.contains_key(setting.name));
-    let mut entries: Vec<Entry> =
-        kafka::TOPIC.iter().chain(config::OTTLA_TOPIC).chain(optional).map(entry).collect();
+    let all = kafka::TOPIC.iter().chain(config::OTTLA_TOPIC).chain(optional);
+    let mut entries: Vec<Entry> = all.filter(|setting| keys.includes(setting.name)).map(entry).collect();
     let counts = min_in_sync.to_string();
     for entry in entries.iter_mut().filter(|e| e.name == MIN_IN_SYNC && e.source != Source::Topic) {
         if entry.value != counts {
@@ -170,7 +186,7 @@ fn broker_synonyms(settings: &Settings, name: &'static str) -> Vec<(String, Stri
 }
 
 /// A broker's settings. Those without effect have no value: a value would say that the broker uses it.
-fn broker_configs(settings: &Settings) -> Vec<Entry> {
+fn broker_configs(settings: &Settings, keys: &Keys<'_>) -> Vec<Entry> {
     let entry = |setting: &Setting| {
         let (mut value, mut source) = (settings.config.get(setting.name), source_of(settings, setting.name));
         let mut synonyms = broker_synonyms(settings, setting.name);
@@ -197,7 +213,7 @@ fn broker_configs(settings: &Settings) -> Vec<Entry> {
         .chain(kafka::NEWER_BROKER)
         .filter(|setting| settings.config.given(setting.name).is_some());
     let all = kafka::BROKER.iter().chain(throttles).chain(config::OTTLA_BROKER);
-    let mut entries: Vec<Entry> = all.map(entry).collect();
+    let mut entries: Vec<Entry> = all.filter(|setting| keys.includes(setting.name)).map(entry).collect();
     // Tools delete only what they find here.
     let of_listeners = settings.changes[1].iter().filter(|(name, _)| Override::parse(name).is_some());
     entries.extend(of_listeners.map(|(name, value)| dynamic_entry(name, value, Source::DynamicBroker)));
@@ -226,7 +242,7 @@ fn dynamic_entry(name: &str, value: &str, source: Source) -> Entry {
 }
 
 /// A group's settings.
-fn group_configs(settings: &Settings, own: &BTreeMap<String, String>) -> Vec<Entry> {
+fn group_configs(settings: &Settings, own: &BTreeMap<String, String>, keys: &Keys<'_>) -> Vec<Entry> {
     let entry = |setting: &'static Setting| {
         let (fallback, _) = settings.config.topic_default(setting);
         let given = own.get(setting.name);
@@ -247,7 +263,8 @@ fn group_configs(settings: &Settings, own: &BTreeMap<String, String>) -> Vec<Ent
         }
     };
     let optional = kafka::NEWER_GROUP.iter().chain(config::keys::OTTLA_GROUP);
-    kafka::GROUP.iter().chain(optional.filter(|setting| own.contains_key(setting.name))).map(entry).collect()
+    let all = kafka::GROUP.iter().chain(optional.filter(|setting| own.contains_key(setting.name)));
+    all.filter(|setting| keys.includes(setting.name)).map(entry).collect()
 }
 
 /// The settings of a subscription to metrics of clients.
@@ -300,12 +317,18 @@ impl<E: Env> ConfigApis<'_, E> {
     pub(super) fn describe_configs(&self, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
         // Kafka refuses all for one that it does not know.
         let unknown = request.resources.iter().find(|r| !KINDS.contains(&r.resource_type));
+        let mut size = ResponseSize::default();
         let results = request.resources.iter().map(|resource| {
             let mut result = DescribeConfigsResult {
                 resource_type: resource.resource_type,
                 resource_name: resource.resource_name.clone(),
                 ..Default::default()
             };
+            if size.is_full() {
+                result.error_code = ErrorCode::MessageTooLarge.code();
+                result.error_message = Some(Str::from_static(TOO_LARGE));
+                return result;
+            }
             let entries = match unknown {
                 Some(unknown) => Err((
                     ErrorCode::InvalidRequest,
@@ -317,6 +340,7 @@ impl<E: Env> ConfigApis<'_, E> {
                 Ok(configs) => (result.error_message, result.configs) = (Some(Str::new()), configs),
                 Err((code, why)) => (result.error_code, result.error_message) = (code.code(), message(why)),
             }
+            size.add_encoded(ApiKey::DescribeConfigs, &result);
             result
         });
         DescribeConfigsResponse { results: results.collect(), ..Default::default() }
@@ -367,11 +391,12 @@ impl<E: Env> ConfigApis<'_, E> {
         resource: &DescribeConfigsResource,
         with_synonyms: bool,
     ) -> Result<Vec<DescribeConfigsResourceResult>, (ErrorCode, String)> {
+        let keys = Keys(resource.configuration_keys.iter().flatten().map(|key| &**key).collect_tree());
         let mut configs = match resource.resource_type {
             LOGGER => self.describe_loggers(&resource.resource_name)?,
-            _ => self.entries(resource)?.iter().map(|entry| describe(entry, with_synonyms)).collect(),
+            _ => self.entries(resource, &keys)?.iter().map(|entry| describe(entry, with_synonyms)).collect(),
         };
-        if let Some(wanted) = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty()) {
+        if !keys.0.is_empty() {
             if resource.resource_type == BROKER {
                 let (name, value) = (config::RELEASE.into(), Some(env!("CARGO_PKG_VERSION").into()));
                 configs.push(DescribeConfigsResourceResult {
@@ -382,12 +407,15 @@ impl<E: Env> ConfigApis<'_, E> {
                     ..Default::default()
                 });
             }
-            configs.retain(|config| wanted.contains(&config.name));
+            configs.retain(|config| keys.includes(&config.name));
+            // Only what remains counts towards the size of the response.
+            configs.shrink_to_fit();
         }
         Ok(configs)
     }
 
-    fn entries(&self, resource: &DescribeConfigsResource) -> Result<Vec<Entry>, (ErrorCode, String)> {
+    /// The settings of a resource. It may have others besides `keys`, if they are cheap to compute.
+    fn entries(&self, resource: &DescribeConfigsResource, keys: &Keys<'_>) -> Result<Vec<Entry>, (ErrorCode, String)> {
         let name = &resource.resource_name;
         let entries = match resource.resource_type {
             TOPIC => {
@@ -397,13 +425,13 @@ impl<E: Env> ConfigApis<'_, E> {
                     (ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicOrPartition.name().to_owned())
                 };
                 let topic = image.topic(name).ok_or_else(unknown)?;
-                topic_configs(&self.settings.latest(), &image, topic)
+                topic_configs(&self.settings.latest(), &image, topic, keys)
             }
             BROKER if name.parse() == Ok(self.node.0) || name.is_empty() => {
                 if name.is_empty() {
                     cluster_configs(self.quorum.image().broker_configs(None))
                 } else {
-                    broker_configs(&self.settings.latest())
+                    broker_configs(&self.settings.latest(), keys)
                 }
             }
             BROKER => {
@@ -417,7 +445,7 @@ impl<E: Env> ConfigApis<'_, E> {
                 let why = "Default group resources are not allowed.";
                 return Err((ErrorCode::InvalidRequest, why.to_owned()));
             }
-            GROUP => group_configs(&self.settings.latest(), self.quorum.image().group_configs(name)),
+            GROUP => group_configs(&self.settings.latest(), self.quorum.image().group_configs(name), keys),
             CLIENT_METRICS if name.is_empty() => {
                 let why = "Client metrics subscription name must not be empty";
                 return Err((ErrorCode::InvalidRequest, why.to_owned()));
@@ -459,5 +487,25 @@ fn describe(entry: &Entry, with_synonyms: bool) -> DescribeConfigsResourceResult
             Kind::Password => 9,
         },
         documentation: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use ottla_core::types::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn only_the_requested_settings_are_computed() {
+        let settings = Settings::read(Arc::new(BrokerConfig::default()));
+        let name = TopicName::new("t").unwrap();
+        let topic = TopicImage { id: Uuid::ZERO, name, partitions: Vec::new(), configs: BTreeMap::new() };
+        let keys = Keys(BTreeSet::from([MIN_IN_SYNC, "nonsense"]));
+        assert_eq!(topic_configs(&settings, &Image::default(), &topic, &keys).len(), 1);
+        assert_eq!(broker_configs(&settings, &keys).len(), 1);
+        assert!(topic_configs(&settings, &Image::default(), &topic, &Keys::default()).len() > 30);
     }
 }

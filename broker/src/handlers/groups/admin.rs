@@ -6,7 +6,6 @@ use ottla_core::{
     env::Env,
     errors::ErrorCode,
     group::messages::{Answer, Described, Listed, Request},
-    limits::GROUP_ANSWER_MAX_BYTES,
 };
 use ottla_net::{
     messages::{
@@ -23,6 +22,7 @@ use ottla_net::{
     wire::Str,
 };
 
+use crate::handlers::response_size::ResponseSize;
 use super::{GroupApis, unanswered};
 use crate::handlers::message;
 
@@ -69,11 +69,11 @@ impl<E: Env> GroupApis<'_, E> {
         version: i16,
     ) -> DescribeGroupsResponse {
         let mut response = DescribeGroupsResponse::default();
-        let mut bytes = 0;
+        let mut size = ResponseSize::default();
         for name in &request.groups {
             let asked = Request::Describe(name.to_string());
             let mut group = DescribedGroup { group_id: name.clone(), ..Default::default() };
-            if GROUP_ANSWER_MAX_BYTES < bytes {
+            if size.is_full() {
                 group.error_code = ErrorCode::MessageTooLarge.code();
                 response.groups.push(group);
                 continue;
@@ -95,9 +95,7 @@ impl<E: Env> GroupApis<'_, E> {
                 }
                 other => group.error_code = unanswered(ApiKey::DescribeGroups, other).code(),
             }
-
-            let of = |m: &DescribedGroupMember| m.member_metadata.len() + m.member_assignment.len();
-            bytes += group.members.iter().map(of).sum::<usize>();
+            size.add_encoded(ApiKey::DescribeGroups, &group);
             response.groups.push(group);
         }
         response

@@ -14,7 +14,7 @@ use ottla_core::{
         messages::{Answer, Beaten, ConsumerDescription, ConsumerMember, Heartbeat, Refused, Request},
         stored::{AWAY, Places},
     },
-    limits::{GROUP_ANSWER_MAX_BYTES, TOPIC_NAME_MAX_BYTES},
+    limits::TOPIC_NAME_MAX_BYTES,
     types::{PartitionId, PartitionIndex, Uuid},
 };
 use ottla_net::{
@@ -34,6 +34,7 @@ use ottla_net::{
     wire::Str,
 };
 
+use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 use super::{Client, GroupApis, kept, unanswered};
 use crate::handlers::message;
 
@@ -173,19 +174,20 @@ impl<E: Env> GroupApis<'_, E> {
         &self,
         request: &ConsumerGroupDescribeRequest,
     ) -> ConsumerGroupDescribeResponse {
-        let (mut response, mut bytes) = (ConsumerGroupDescribeResponse::default(), 0);
+        let mut response = ConsumerGroupDescribeResponse::default();
+        let mut size = ResponseSize::default();
         // Groups without a name are refused, and come first.
         let (nameless, named): (Vec<&Str>, Vec<&Str>) =
             request.group_ids.iter().partition(|name| name.is_empty());
         for name in nameless.into_iter().chain(named) {
-            let found = match bytes {
+            let found = match size.is_full() {
                 _ if name.is_empty() => Err(Refused { code: ErrorCode::InvalidGroupId, why: String::new() }),
-                ..=GROUP_ANSWER_MAX_BYTES => self.describe_consumers(name).await,
-                _ => refused(ErrorCode::MessageTooLarge, "The response is too large: request fewer groups."),
+                true => refused(ErrorCode::MessageTooLarge, TOO_LARGE),
+                false => self.describe_consumers(name).await,
             };
             let mut group = match found {
                 Ok(found) => {
-                    bytes += size_of_description(&found);
+                    size.add(size_of_description(&found));
                     described(*found, &self.quorum.image())
                 }
                 Err(Refused { code, why }) => DescribedGroup {

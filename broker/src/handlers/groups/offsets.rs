@@ -9,7 +9,6 @@ use ottla_core::{
         messages::{Answer, Commit, Fetch, Identity, Request},
         records::CommittedOffset,
     },
-    limits::GROUP_ANSWER_MAX_BYTES,
     shard::Within,
     transaction::Speaker,
     types::{Mono, PartitionIndex, ProducerId, Timestamp, Uuid},
@@ -45,6 +44,7 @@ use ottla_net::{
     wire::Str,
 };
 
+use crate::handlers::response_size::ResponseSize;
 use super::{GroupApis, kept, unanswered};
 use crate::{common::settings::OFFSETS_TOPIC, handlers::transactions::offsets_partition};
 
@@ -338,18 +338,18 @@ impl<E: Env> GroupApis<'_, E> {
             response.topics = found.into_iter().map(topic).collect();
             return response;
         }
-        let mut bytes = 0;
+        let mut size = ResponseSize::default();
         for group in &request.groups {
-            if GROUP_ANSWER_MAX_BYTES < bytes {
+            if size.is_full() {
                 let (group_id, error_code) = (group.group_id.clone(), ErrorCode::MessageTooLarge.code());
                 response.groups.push(OffsetFetchResponseGroup { group_id, error_code, ..Default::default() });
                 continue;
             }
             let answered = self.offset_fetch_group(group, stable_at, version).await;
-            let partitions = answered.topics.iter().flat_map(|t| &t.partitions);
-            bytes += partitions
-                .map(|p| size_of_val(p) + p.metadata.as_ref().map_or(0, |m| m.len()))
-                .sum::<usize>();
+            for topic in &answered.topics {
+                let metadata: usize = topic.partitions.iter().map(|p| p.metadata.as_ref().map_or(0, |m| m.len())).sum();
+                size.add(size_of_val(topic) + topic.name.len() + size_of_val(&topic.partitions[..]) + metadata);
+            }
             response.groups.push(answered);
         }
         response

@@ -14,7 +14,6 @@ use ottla_core::{
             topology::{InternalTopic, Layout, Subtopology, Topology},
         },
     },
-    limits::GROUP_ANSWER_MAX_BYTES,
 };
 use ottla_net::{
     messages::{
@@ -27,6 +26,7 @@ use ottla_net::{
     wire::Str,
 };
 
+use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 use super::{
     GroupApis,
     streams::{by_subtopology, refused},
@@ -39,19 +39,20 @@ impl<E: Env> GroupApis<'_, E> {
         &self,
         request: &StreamsGroupDescribeRequest,
     ) -> StreamsGroupDescribeResponse {
-        let (mut groups, mut bytes) = (Vec::new(), 0);
+        let mut groups = Vec::new();
+        let mut size = ResponseSize::default();
         // Groups without a name are refused, and come first.
         let (nameless, named): (Vec<&Str>, Vec<&Str>) =
             request.group_ids.iter().partition(|name| name.is_empty());
         for name in nameless.into_iter().chain(named) {
-            let found = match bytes {
+            let found = match size.is_full() {
                 _ if name.is_empty() => refused(ErrorCode::InvalidGroupId, ""),
-                ..=GROUP_ANSWER_MAX_BYTES => self.describe_streams(name).await,
-                _ => refused(ErrorCode::MessageTooLarge, "The response is too large: request fewer groups."),
+                true => refused(ErrorCode::MessageTooLarge, TOO_LARGE),
+                false => self.describe_streams(name).await,
             };
             let group = match found {
                 Ok(found) => {
-                    bytes += found.bytes;
+                    size.add(found.bytes);
                     described(&found)
                 }
                 Err(Refused { code, why }) => DescribedGroup {

@@ -11,7 +11,6 @@ use ottla_core::{
         messages::{Answer, Beaten, ConsumerDescription, ConsumerMember, Refused, Request},
         share::Heartbeat,
     },
-    limits::GROUP_ANSWER_MAX_BYTES,
     share::{config::ShareGroupConfig, limits::MEMBER_ID_MAX_BYTES},
 };
 use ottla_net::{
@@ -31,6 +30,7 @@ use ottla_net::{
     wire::Str,
 };
 
+use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 use crate::{
     broker::Broker,
     common::{published::Published, settings::Settings},
@@ -157,18 +157,19 @@ impl<'a, E: Env> ShareGroupApis<'a, E> {
         &self,
         request: &ShareGroupDescribeRequest,
     ) -> ShareGroupDescribeResponse {
-        let (mut response, mut bytes) = (ShareGroupDescribeResponse::default(), 0);
+        let mut response = ShareGroupDescribeResponse::default();
+        let mut size = ResponseSize::default();
         // Groups without a name are refused, and come first.
         let (nameless, named): (Vec<&Str>, Vec<&Str>) =
             request.group_ids.iter().partition(|name| name.is_empty());
         for name in nameless.into_iter().chain(named) {
-            let found = match bytes {
-                ..=GROUP_ANSWER_MAX_BYTES => self.describe_one(name).await,
-                _ => refused(ErrorCode::MessageTooLarge, "The response is too large: request fewer groups."),
+            let found = match size.is_full() {
+                true => refused(ErrorCode::MessageTooLarge, TOO_LARGE),
+                false => self.describe_one(name).await,
             };
             let group = match found {
                 Ok(found) => {
-                    bytes += size_of_description(&found);
+                    size.add(size_of_description(&found));
                     described(*found, &self.quorum.image())
                 }
                 Err(refused) => DescribedGroup {

@@ -14,7 +14,6 @@ use ottla_core::{
         messages::{Answer, Refused, Request},
         share::Work,
     },
-    limits::GROUP_ANSWER_MAX_BYTES,
     share::state::ShareKey,
     types::{PartitionId, PartitionIndex, Uuid},
 };
@@ -47,6 +46,7 @@ use ottla_net::{
     wire::Str,
 };
 
+use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 use super::groups::{ShareGroupApis, reason, refused};
 use crate::{
     coordinators::{
@@ -65,11 +65,12 @@ impl<E: Env> ShareGroupApis<'_, E> {
         &self,
         request: &DescribeShareGroupOffsetsRequest,
     ) -> DescribeShareGroupOffsetsResponse {
-        let (mut response, mut bytes) = (DescribeShareGroupOffsetsResponse::default(), 0);
+        let mut response = DescribeShareGroupOffsetsResponse::default();
+        let mut size = ResponseSize::default();
         for asked in &request.groups {
-            let found = match bytes {
-                ..=GROUP_ANSWER_MAX_BYTES => self.offsets_of(asked).await,
-                _ => refused(ErrorCode::MessageTooLarge, "The response is too large: request fewer groups."),
+            let found = match size.is_full() {
+                true => refused(ErrorCode::MessageTooLarge, TOO_LARGE),
+                false => self.offsets_of(asked).await,
             };
             let mut group = DescribedGroup { group_id: asked.group_id.clone(), ..Default::default() };
             match found {
@@ -79,7 +80,7 @@ impl<E: Env> ShareGroupApis<'_, E> {
                 }
             }
             for topic in &group.topics {
-                bytes += topic.topic_name.len() + size_of_val(&topic.partitions[..]);
+                size.add(size_of_val(topic) + topic.topic_name.len() + size_of_val(&topic.partitions[..]));
             }
             response.groups.push(group);
         }
