@@ -19,6 +19,7 @@ mod directories;
 mod disks;
 mod examples;
 mod exhausted;
+mod growth;
 mod guides;
 mod hostile;
 mod journal;
