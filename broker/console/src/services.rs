@@ -1,10 +1,17 @@
 //! The REST APIs of the schema registry and of Connect, called with the visitor's credentials.
 
 use std::{
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
+use ottla_admin::{
+    connectors::RestClient,
+    operation::{Error, ErrorKind, Plan},
+};
 use ottla_base::relay;
 use ottla_client::{
     Client, Env,
@@ -19,8 +26,9 @@ use ottla_http::{
     client::Endpoint,
     header::{self, HeaderValue},
 };
+use ottla_schema::json::Json;
 use ottla_security::Properties;
-use ottla_serde::{Deserializer, RegistryClient};
+use ottla_serde::{Definition, Deserializer, RegistryClient, SchemaType};
 use serde_json::Value;
 
 use crate::{ConsoleConfig, ServiceUrl, failure::Failure, identity::Identity, patience::within};
@@ -53,6 +61,7 @@ const CONNECT: Kind = Kind {
              `ottla console --connect-url`",
 };
 
+#[derive(Clone)]
 pub(crate) struct Service {
     kind: &'static Kind,
     pub(crate) url: String,
@@ -61,7 +70,7 @@ pub(crate) struct Service {
     /// The visitor's address.
     relayed_for: Option<HeaderValue>,
     /// False for a guessed address, until it has reported this cluster's id.
-    is_ours: AtomicBool,
+    is_ours: Arc<AtomicBool>,
     has_signed_in: bool,
 }
 
@@ -101,7 +110,7 @@ impl Service {
             endpoint: url.split(',').next().filter(|first| !first.is_empty()).map(open).transpose()?,
             authorization,
             relayed_for: identity.address.and_then(|address| address.to_string().parse().ok()),
-            is_ours: is_given.into(),
+            is_ours: Arc::new(AtomicBool::new(is_given)),
             has_signed_in: identity.user.is_some(),
         })
     }
@@ -110,23 +119,19 @@ impl Service {
         Failure::new(StatusCode::NOT_IMPLEMENTED, self.kind.absent)
     }
 
-    async fn send(
-        &self,
-        env: &impl Env,
-        (method, path, body): (Method, &str, Option<&Value>),
-        authorization: Option<HeaderValue>,
-    ) -> Result<(StatusCode, Value), Failure> {
-        let endpoint = self.endpoint.as_ref().ok_or_else(|| self.absent())?;
-        let mut request = endpoint.request(method, body.map(Value::to_string).unwrap_or_default());
-        let uri = format!("{}{path}", endpoint.url().path().trim_end_matches('/')).parse();
-        *request.uri_mut() = uri.map_err(|_| Failure::invalid("the name is too long"))?;
-        request.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        request.headers_mut().extend(authorization.map(|value| (header::AUTHORIZATION, value)));
+    /// A client without the visitor's credentials.
+    fn anonymous<E: Env>(&self, env: &E) -> Result<RestClient<E>, Failure> {
+        let mut client = RestClient::new(env.clone(), self.endpoint.clone().ok_or_else(|| self.absent())?);
         if let Some(address) = &self.relayed_for {
-            request.headers_mut().insert(relay::HEADER, address.clone());
+            client.headers.insert(relay::HEADER, address.clone());
         }
-        let response = endpoint.send(env, request).await.map_err(|why| {
-            let why = format!("{} at {} does not respond: {why}", self.kind.name, endpoint.url());
+        Ok(client)
+    }
+
+    async fn probe<E: Env>(&self, env: &E, path: &str) -> Result<(StatusCode, Value), Failure> {
+        let client = self.anonymous(env)?;
+        let response = client.send(Method::GET, path, None).await.map_err(|why| {
+            let why = format!("{} at {} does not respond: {why}", self.kind.name, self.url);
             Failure::new(StatusCode::BAD_GATEWAY, why)
         })?;
         Ok((response.status(), serde_json::from_slice(response.body()).unwrap_or_default()))
@@ -138,7 +143,7 @@ impl Service {
             return Ok(());
         }
         let (path, pointer) = self.kind.cluster_id;
-        let asked = self.send(client.env(), (Method::GET, path, None), None);
+        let asked = self.probe(client.env(), path);
         let (_, about) = within(client.env(), PROBE_WITHIN, "", asked).await.map_err(|_| self.absent())?;
         let own = client.describe_topics(Some(&[])).await?.cluster_id;
         let is_ours = own.is_some() && about.pointer(pointer).and_then(Value::as_str) == own.as_deref();
@@ -156,7 +161,7 @@ impl Service {
         if !self.has_signed_in {
             return Ok(());
         }
-        let (status, _) = self.send(client.env(), (Method::GET, self.kind.guarded, None), None).await?;
+        let (status, _) = self.probe(client.env(), self.kind.guarded).await?;
         if status == StatusCode::UNAUTHORIZED {
             return Ok(());
         }
@@ -173,6 +178,26 @@ impl Service {
                 Err(Failure::new(StatusCode::FORBIDDEN, why))
             }
         }
+    }
+
+    /// Authorizes a plan again when it is applied, because the ACL may be revoked while its confirmation is shown.
+    pub(crate) fn guard<E: Env>(&self, client: &Client<E>, plan: Plan) -> Plan {
+        let service = self.clone();
+        let client = client.clone();
+        let consequence = plan.consequence.clone();
+        let is_irreversible = plan.is_irreversible;
+        let risks = plan.risks.clone();
+        let notes = plan.notes.clone();
+        let mut guarded = Plan::new(plan.resource.clone(), async move {
+            if let Err(Failure { status, message }) = service.authorize(&client, Operation::Alter).await {
+                let kind = if status == StatusCode::FORBIDDEN { ErrorKind::Denied } else { ErrorKind::Unavailable };
+                return Err(Error::new(kind, message));
+            }
+            plan.apply().await
+        });
+        guarded.consequence = consequence;
+        guarded.is_irreversible = is_irreversible;
+        guarded.with_risks(risks).with_notes(notes)
     }
 }
 
@@ -207,6 +232,14 @@ impl<E: Env> Services<E> {
         self.schemas.as_ref().ok_or_else(|| self.registry.absent())
     }
 
+    /// The Connect worker, if the visitor may use it for this operation.
+    pub(crate) async fn worker(&self, client: &Client<E>, operation: Operation) -> Result<RestClient<E>, Failure> {
+        self.connect.authorize(client, operation).await?;
+        let mut worker = self.connect.anonymous(client.env())?;
+        worker.headers.extend(self.connect.authorization.clone().map(|value| (header::AUTHORIZATION, value)));
+        Ok(worker)
+    }
+
     /// Calls the worker. Returns null for a response without a body.
     pub(crate) async fn call_connect(
         &self,
@@ -215,24 +248,16 @@ impl<E: Env> Services<E> {
         path: &str,
         body: Option<Value>,
     ) -> Result<Value, Failure> {
-        let worker = &self.connect;
-        worker
-            .authorize(client, if method.is_safe() { Operation::Describe } else { Operation::Alter })
-            .await?;
-        let (status, body) =
-            worker.send(client.env(), (method, path, body.as_ref()), worker.authorization.clone()).await?;
-        let status = if status == StatusCode::UNAUTHORIZED { StatusCode::FORBIDDEN } else { status };
-        match body["message"].as_str() {
-            _ if status.is_success() => Ok(body),
-            Some(message) => {
-                Err(Failure::new(status, message.split("\nYou can also find").next().unwrap_or(message)))
-            }
-            None => {
-                let why = format!("{} responds with {status}, and not as a Connect worker would", worker.url);
-                Err(Failure::new(StatusCode::BAD_GATEWAY, why))
-            }
-        }
+        let operation = if method.is_safe() { Operation::Describe } else { Operation::Alter };
+        let worker = self.worker(client, operation).await?;
+        Ok(worker.call(method, path, body.as_ref()).await?)
     }
+}
+
+/// The text of a schema, indented if it is JSON.
+pub(crate) fn indented(definition: &Definition) -> String {
+    let json = definition.schema.parse::<Json>().ok().filter(|_| definition.schema_type != SchemaType::Protobuf);
+    json.map_or_else(|| definition.schema.clone(), |json| format!("{json:#}\n"))
 }
 
 /// The statuses of a connector's tasks.

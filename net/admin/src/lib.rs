@@ -5,14 +5,20 @@
 
 pub mod access;
 pub mod configuration;
+pub mod connectors;
 pub mod fallback;
 pub mod groups;
 pub mod health;
+pub mod links;
+pub mod lag;
+pub mod leaders;
 pub mod log_dirs;
 pub mod mirror_status;
 pub mod nodes;
+pub mod numbers;
 pub mod operation;
 pub mod queues;
+pub mod reading;
 pub mod reassign;
 pub mod redrive;
 pub mod reset;

@@ -3,7 +3,6 @@
 mod api;
 mod change;
 mod java_worker;
-mod redaction;
 mod show;
 mod verify;
 mod worker;
@@ -11,6 +10,7 @@ mod worker;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use ottla_admin::connectors::Action;
 use ottla_client::TokioEnv;
 
 use self::{api::Api, change::Settings};
@@ -122,22 +122,14 @@ async fn manage(api: &Api, command: Command, output: Output) -> Result<(), Failu
         Command::List => show::list(api, output).await,
         Command::Status { name } => show::status(api, name.as_deref(), output).await,
         Command::Config(Name { name }) => show::config(api, &name, output).await,
-        Command::Pause(Name { name }) => change::act(api, &name, ("PUT", "/pause"), "paused", output).await,
-        Command::Resume(Name { name }) => {
-            change::act(api, &name, ("PUT", "/resume"), "resumed", output).await
-        }
-        Command::Stop(Name { name }) => change::act(api, &name, ("PUT", "/stop"), "stopped", output).await,
-        Command::Delete(Name { name }) => change::act(api, &name, ("DELETE", ""), "deleted", output).await,
+        Command::Pause(Name { name }) => change::act(api, &name, Action::Pause, output).await,
+        Command::Resume(Name { name }) => change::act(api, &name, Action::Resume, output).await,
+        Command::Stop(Name { name }) => change::act(api, &name, Action::Stop, output).await,
+        Command::Delete(Name { name }) => change::act(api, &name, Action::Delete, output).await,
         Command::Restart { name, task, failed } => {
-            let path = task.map_or_else(
-                || format!("/restart?includeTasks=true&onlyFailed={failed}"),
-                |task| format!("/tasks/{task}/restart"),
-            );
-            change::act(api, &name, ("POST", &path), "restarted", output).await
+            change::act(api, &name, Action::Restart { task, only_failed: failed }, output).await
         }
-        Command::Offsets { name, reset: true, .. } => {
-            change::act(api, &name, ("DELETE", "/offsets"), "reset the offsets of", output).await
-        }
+        Command::Offsets { name, reset: true, .. } => change::act(api, &name, Action::ResetOffsets, output).await,
         Command::Offsets { name, from: Some(file), .. } => {
             change::set_offsets(api, &name, &file, output).await
         }
@@ -147,9 +139,7 @@ async fn manage(api: &Api, command: Command, output: Output) -> Result<(), Failu
         Command::Repair { tables, delete } => {
             verify::run(api, &tables, verify::Mode::Repair { deletes: delete }, output).await
         }
-        Command::Dismiss(Name { name }) => {
-            change::act(api, &name, ("POST", "/dismiss"), "dismissed the warnings of", output).await
-        }
+        Command::Dismiss(Name { name }) => change::act(api, &name, Action::Dismiss, output).await,
         Command::JavaWorker(_) => unreachable!("it needs no worker"),
         Command::Plugins { class } => show::plugins(api, class.as_deref(), output).await,
     }
@@ -170,7 +160,7 @@ pub(super) fn main(
             TokioEnv::run(1, async |env| java_worker::write(&env, &arguments.connect, &worker, output).await)
         }
         Some(command) => {
-            TokioEnv::run(1, async |env| manage(&Api::new(env, &arguments)?, command, output).await)
+            TokioEnv::run(1, async |env| manage(&api::open(env, &arguments)?, command, output).await)
         }
     }
 }

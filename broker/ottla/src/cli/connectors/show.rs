@@ -2,11 +2,11 @@
 
 use std::io::{Write, stdout};
 
+use ottla_admin::connectors::{Redaction, path};
 use ottla_connect_postgres::CAPTURE_STOPPED;
 use serde_json::Value as Json;
 
-use super::api::{Api, path};
-use super::redaction::Redaction;
+use super::api::Api;
 use crate::cli::{Failure, Output, counted, printable, table};
 
 /// The most lines of a trace that are shown. Those of Kafka Connect are stack traces.

@@ -4,11 +4,13 @@
 use std::io::{Write, stdout};
 
 use clap::Args;
+use ottla_admin::connectors::path;
 use ottla_connect_postgres::{Difference, Finding};
+use ottla_http::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use super::api::{Api, path};
+use super::api::Api;
 use crate::cli::{Failure, Output, counted, printable, table};
 
 /// How many rows of a table are named.
@@ -125,7 +127,7 @@ pub(super) async fn run(
         }
         report.add(serde_json::from_value(
             api.call(
-                "POST",
+                Method::POST,
                 &path(source, if mode == Mode::Verify { "/verify" } else { "/repair" }),
                 Some(&body),
             )

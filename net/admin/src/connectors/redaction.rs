@@ -1,17 +1,20 @@
-//! Keeps a connector's passwords out of what the commands print. Kafka's workers return them as they are,
+//! Keeps a connector's passwords out of what is shown. Kafka's workers return them as they are,
 //! also in errors.
 
 use std::collections::BTreeSet;
 
+use ottla_client::Env;
 use ottla_security::secrets::{looks_secret, quotable};
 use serde_json::Value as Json;
 
-use super::api::{Api, path};
+use super::rest::{RestClient, path};
+use crate::operation::Error;
 
 pub(super) const HIDDEN: &str = "[hidden]";
 
+/// The secrets that have been seen in settings.
 #[derive(Default)]
-pub(super) struct Redaction {
+pub struct Redaction {
     /// The settings that a class defines as passwords.
     names: BTreeSet<String>,
     classes: BTreeSet<String>,
@@ -20,7 +23,10 @@ pub(super) struct Redaction {
 
 impl Redaction {
     /// Learns the secrets of an existing connector.
-    pub(super) async fn of(api: &Api, name: &str) -> Result<Redaction, crate::cli::Failure> {
+    ///
+    /// # Errors
+    /// Its settings cannot be read.
+    pub async fn of<E: Env>(api: &RestClient<E>, name: &str) -> Result<Redaction, Error> {
         let mut config = api.get(&path(name, "/config")).await?;
         let mut redaction = Redaction::default();
         redaction.mask(api, &mut config).await;
@@ -28,14 +34,12 @@ impl Redaction {
     }
 
     /// Hides the secrets of a configuration, and remembers them.
-    pub(super) async fn mask(&mut self, api: &Api, config: &mut Json) {
+    pub async fn mask<E: Env>(&mut self, api: &RestClient<E>, config: &mut Json) {
         if let Some(class) = config["connector.class"].as_str()
             && self.classes.insert(class.into())
         {
-            let settings = api
-                .get(&format!("/connector-plugins/{}/config", ottla_serde::escaped(class)))
-                .await
-                .unwrap_or_default();
+            let route = format!("/connector-plugins/{}/config", ottla_serde::escaped(class));
+            let settings = api.get(&route).await.unwrap_or_default();
             let passwords =
                 settings.as_array().into_iter().flatten().filter(|setting| setting["type"] == "PASSWORD");
             self.names.extend(passwords.filter_map(|setting| Some(setting["name"].as_str()?.to_owned())));
@@ -56,7 +60,7 @@ impl Redaction {
     }
 
     /// Removes the secrets from the traces of a status.
-    pub(super) fn scrub_status(&self, status: &mut Json) {
+    pub fn scrub_status(&self, status: &mut Json) {
         match status {
             Json::Array(items) => items.iter_mut().for_each(|item| self.scrub_status(item)),
             Json::Object(members) => members.iter_mut().for_each(|(name, member)| match member {
