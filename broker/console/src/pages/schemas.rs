@@ -2,7 +2,6 @@
 
 use futures_util::future::join_all;
 use ottla_client::Env;
-use ottla_schema::json::Json;
 use ottla_serde::{Method, Registered, SchemaType, escaped};
 use serde_json::Value;
 
@@ -10,6 +9,7 @@ use crate::{
     failure::Failure,
     format::counted,
     params::url,
+    services::indented,
     view::{Cell, Code, Diff, Facts, Field, Form, Page, Pager, Section, Table},
     visit::Visit,
 };
@@ -24,10 +24,7 @@ fn language(kind: SchemaType) -> String {
 
 /// The schema, indented, and followed by its references.
 fn readable(version: &Registered) -> String {
-    let definition = &version.definition;
-    let json =
-        definition.schema.parse::<Json>().ok().filter(|_| definition.schema_type != SchemaType::Protobuf);
-    let mut text = json.map_or_else(|| definition.schema.clone(), |json| format!("{json:#}\n"));
+    let mut text = indented(&version.definition);
     text.extend(
         version.references().map(|one| format!("reference {}={}:{}\n", one.name, one.subject, one.version)),
     );
@@ -107,11 +104,7 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
         &chosen,
     );
     let actions = [
-        visit.action(
-            "Register a version",
-            "register-schema",
-            &[("subject", subject), ("type", &kind.to_string())],
-        ),
+        visit.action("Register a version", "register-schema", &[("subject", subject), ("from", "latest")]),
         visit.action("Set compatibility", "set-compatibility", &[("subject", subject), ("level", level)]),
         visit.action("Delete subject", "delete-subject", &[("subject", subject)]),
     ];

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_admin::schemas::{self, Registration, refusal};
 use ottla_registry::Level;
 use ottla_schema::{Policy, Schema};
 use ottla_serde::{Definition, Error, Method, Registered, RegistryClient, escaped};
@@ -12,49 +13,15 @@ use super::{
     imports::{File, Files},
     source::Source,
 };
-use crate::cli::{Failure, Output};
+use crate::cli::{Failure, Output, consent::apply};
 
 /// The version of each imported file that the registry has, by its import path.
 type Versions<'a> = BTreeMap<&'a str, i32>;
-
-fn refusal(subject: &str, messages: &[String]) -> Failure {
-    ottla_admin::schemas::refusal(subject, messages).into()
-}
 
 /// A file with the references to its imports. `None` if one of them is not registered.
 fn linked(file: &File, versions: &Versions<'_>) -> Option<Definition> {
     file.imports.iter().try_fold(file.definition.clone(), |definition, name| {
         Some(definition.with_reference(name, name, *versions.get(name.as_str())?))
-    })
-}
-
-/// Sends a schema to the subject's path followed by `rest`.
-async fn post(
-    registry: &RegistryClient,
-    subject: &str,
-    rest: &str,
-    definition: &Definition,
-) -> Result<Registered, Error> {
-    registry
-        .call(Method::POST, &format!("/subjects/{}{rest}", escaped(subject)), Some(json!(definition)))
-        .await
-}
-
-async fn store(
-    registry: &RegistryClient,
-    subject: &str,
-    definition: &Definition,
-    query: &str,
-) -> Result<Registered, Failure> {
-    Ok(match post(registry, subject, &format!("/versions{query}"), definition).await {
-        Err(Error::Registry(409 | 40901, why)) => {
-            let messages =
-                registry.check(subject, definition).await.ok().filter(|messages| !messages.is_empty());
-            return Err(refusal(subject, &messages.unwrap_or(vec![why])));
-        }
-        // Older registries respond with the id alone.
-        Ok(Registered { version: 0, .. }) => post(registry, subject, query, definition).await?,
-        stored => stored?,
     })
 }
 
@@ -81,26 +48,23 @@ pub(super) async fn register(
             files.parse(registry, file).await?;
         }
     }
-    let (mut query, mut versions, mut imports) =
-        (format!("?normalize={normalizes}"), Versions::new(), Vec::new());
+    let mut versions = Versions::new();
+    let mut imports = Vec::new();
     for file in &files.imported {
         let definition = linked(file, &versions).expect(IN_ORDER);
-        // A look-up needs no permission to write. It may find a subject of the same name in another context.
-        let stored = match post(registry, &file.subject, &query, &definition).await {
-            Ok(found) if found.subject == file.subject => found,
-            _ => store(registry, &file.subject, &definition, &query).await?,
-        };
+        let how = Registration { normalizes, is_forced: false, is_import: true };
+        let plan = schemas::register(registry, &file.subject, definition.clone(), how)?;
+        let stored = apply(plan, false, session.output).await?;
         versions.insert(&file.name, stored.version);
         match (summary(&file.subject, &definition, &stored), session.output) {
             ((text, json), Output::Text) => session.print(&text, json)?,
             ((_, json), Output::Json) => imports.push(json),
         }
     }
-    if is_forced {
-        query += "&force=true";
-    }
     let definition = linked(&files.root, &versions).expect(IN_ORDER);
-    let stored = store(registry, &source.subject, &definition, &query).await?;
+    let how = Registration { normalizes, is_forced, is_import: false };
+    let plan = schemas::register(registry, &source.subject, definition.clone(), how)?;
+    let stored = apply(plan, false, session.output).await?;
     let (text, mut json) = summary(&source.subject, &definition, &stored);
     if !imports.is_empty() {
         json["imports"] = imports.into();
@@ -162,7 +126,7 @@ async fn check_file(
         Ok(found) => {
             (format!("compatible: {subject} has this schema as version {}", found.version), Some(found))
         }
-        _ if !messages.is_empty() => return Err(refusal(subject, &messages)),
+        _ if !messages.is_empty() => return Err(refusal(subject, &messages).into()),
         Err(Error::Registry(40401, _)) => (format!("compatible: {subject} has no versions yet"), None),
         Err(_) => (format!("compatible with {subject}"), None),
     })

@@ -7,6 +7,7 @@ use std::{
 };
 
 use clap::Args;
+use ottla_admin::schemas::reference;
 use ottla_core::config::decode_text;
 use ottla_schema::{json::Json, limits::TEXT_MAX_BYTES};
 use ottla_serde::{Definition, Reference, SchemaType};
@@ -33,14 +34,6 @@ pub(super) struct Source {
     /// A JSON file with the schema's "domainRules", "migrationRules" and "encodingRules".
     #[arg(long, value_name = "FILE")]
     rules: Option<PathBuf>,
-}
-
-fn reference(text: &str) -> Result<Reference, &'static str> {
-    let (name, target) = text.split_once('=').ok_or("expected NAME=SUBJECT or NAME=SUBJECT:VERSION")?;
-    let versioned =
-        target.rsplit_once(':').and_then(|(subject, version)| Some((subject, version.parse().ok()?)));
-    let (subject, version) = versioned.unwrap_or((target.trim_end_matches(":latest"), -1));
-    Ok(Reference { name: name.into(), subject: subject.into(), version })
 }
 
 /// Reads a JSON object. Other keys than `known` are refused, since a registry would ignore them.
