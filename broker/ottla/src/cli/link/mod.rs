@@ -11,20 +11,25 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use ottla_admin::{
+    links::{self, Cutover, Outcome},
+    words::counted,
+};
 use ottla_client::{
-    Client, ClientError, Env, TokioEnv,
+    Client, ClientError, TokioEnv,
     link::{
-        Link, LinkStatus, State,
+        Link, LinkStatus,
         settings::{self, Settings},
     },
     messages::ApiKey,
 };
-use ottla_core::collect::CollectTree;
 use ottla_net::env::read_config_file;
 use serde_json::json;
 
 use super::{
-    Connect, Failure, Output, counted, private_file,
+    Connect, Failure, Output,
+    consent::apply,
+    private_file,
     terminal::{done, note},
 };
 
@@ -180,32 +185,13 @@ impl Source {
 impl Topics {
     /// The chosen ones among the link's topics.
     fn among<'a>(&self, link: &str, all: impl Iterator<Item = &'a str>) -> Result<Vec<String>, Failure> {
-        let all: std::collections::BTreeSet<&str> = all.collect_tree();
-        if let Some(unknown) = self.topics.iter().find(|topic| !all.contains(topic.as_str())) {
-            return Err(
-                format!("the link {link} has no topic {unknown}: see `ottla link status {link}`").into()
-            );
-        }
-        Ok(all
-            .into_iter()
-            .map(str::to_owned)
-            .filter(|topic| self.topics.is_empty() || self.topics.contains(topic))
-            .collect())
+        Ok(links::choose(link, &self.topics, all)?)
     }
 }
 
-async fn create(link: &Link, name: &str, source: Source, output: Output) -> Result<(), Failure> {
-    let lists_users = source.acls == Some(true) || source.quotas == Some(true);
-    let topics = link.create(&source.settings()?).await?;
-    let has_begun = |status: &LinkStatus| {
-        topics.iter().all(|topic| status.partitions.contains_key(&(topic.as_str().into(), 0)))
-            && status
-                .partitions
-                .values()
-                .all(|partition| !(State::Starting..=State::Stalled).contains(&State::of(partition)))
-            && lists_users == status.details.missing_users.is_some()
-    };
-    let status = link.wait_for(has_begun).await?;
+async fn create(client: &Client, name: &str, source: Source, output: Output) -> Result<(), Failure> {
+    let plan = links::create(client, name, source.settings()?);
+    let Outcome { topics, status, .. } = apply(plan, false, output).await?;
     match output {
         Output::Text => writeln!(
             stdout(),
@@ -233,13 +219,9 @@ fn note_unencrypted(status: &LinkStatus) {
 }
 
 async fn alter(client: &Client, name: &str, source: Source, output: Output) -> Result<(), Failure> {
-    let (link, given) = (Link::new(client.clone(), name), source.settings()?);
-    link.alter(&given).await?;
+    let status = apply(links::alter(client, name, source.settings()?), false, output).await?;
     done(output, "altered", name)?;
-    if given.contains_key(settings::SECURITY) {
-        // The brokers need a moment to decrypt the credentials, which one of them may be unable to do.
-        client.env().sleep(Duration::from_secs(1)).await;
-        let status = link.status().await?;
+    if let Some(status) = status {
         note_unencrypted(&status);
         status.problem().inspect(|why| note(super::printable(why)));
     }
@@ -251,7 +233,7 @@ pub(super) async fn main(env: TokioEnv, arguments: LinkArguments, output: Output
     let link = |name: &str| Link::new(client.clone(), name);
     let result = async {
         match arguments.command {
-            LinkCommand::Create { name, source } => create(&link(&name), &name, source, output).await,
+            LinkCommand::Create { name, source } => create(&client, &name, source, output).await,
             LinkCommand::Alter { name, source } => alter(&client, &name, source, output).await,
             LinkCommand::Status { name: Some(name), partitions } => {
                 show::status(&[link(&name).status().await?], partitions, output)
@@ -261,23 +243,20 @@ pub(super) async fn main(env: TokioEnv, arguments: LinkArguments, output: Output
             }
             LinkCommand::Verify { name, topics } => verify::run(&link(&name), &topics, output).await,
             LinkCommand::Promote { name, topics, force, timeout, keep_grants } => {
-                decide::promote(
-                    &link(&name).keeping_grants(keep_grants),
-                    &topics,
-                    (!force).then_some(timeout),
-                    output,
-                )
-                .await
+                let cutover = Cutover { is_forced: force, keeps_grants: keep_grants };
+                let timeout = Duration::from_secs(timeout.into());
+                decide::promote(&client, &name, &topics.topics, cutover, timeout, output).await
             }
             LinkCommand::Resync { name, topics, yes } => {
-                decide::resync(&link(&name), &topics, yes, output).await
+                decide::resync(&client, &name, &topics.topics, yes, output).await
             }
             LinkCommand::Remove { name, force, keep_grants } => {
-                decide::remove(&client, &name, force, keep_grants, output).await
+                let cutover = Cutover { is_forced: force, keeps_grants: keep_grants };
+                decide::remove(&client, &name, cutover, output).await
             }
         }
     };
-    result.await.map_err(|failure: Failure| match failure.downcast_ref() {
+    result.await.map_err(|failure: Failure| match failure.downcast_ref().or(failure.source().and_then(|source| source.downcast_ref())) {
         Some(ClientError::Unsupported(ApiKey::AlterLink | ApiKey::DescribeLinks | ApiKey::ProbeLink)) => {
             format!("{} has a broker without links: they run in the target, on Ottla 0.2.0 or later. To copy into Kafka, use `ottla mirror`", arguments.connect.bootstrap).into()
         }
