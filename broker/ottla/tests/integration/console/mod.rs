@@ -2,6 +2,9 @@
 
 mod groups;
 mod guards;
+mod reader;
+mod topics;
+mod services;
 mod submissions;
 
 use std::{
