@@ -20,11 +20,12 @@
 //! # }
 //! ```
 
+mod buffer;
 mod fetch;
 pub(crate) mod record;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet},
     fmt,
     time::Duration,
 };
@@ -36,9 +37,19 @@ use ottla_base::{
     types::{Mono, Uuid},
 };
 
-use self::fetch::{Opening, Source};
 pub use self::record::{ConsumerRecord, Position};
-use crate::{Client, ClientError, TokioEnv, assignor::Partitions, backoff::Backoff};
+use self::{
+    buffer::Buffer,
+    fetch::{Opening, Source},
+};
+use crate::{
+    Client, ClientError, TokioEnv,
+    assignor::Partitions,
+    backoff::Backoff,
+    offsets::{EARLIEST, LATEST},
+    soon::Left,
+    topic_partition::Place,
+};
 
 /// Configuration of a [`Consumer`].
 ///
@@ -82,6 +93,9 @@ impl Default for ConsumerConfig {
 
 /// A topic and a partition's number.
 type Key = (String, i32);
+
+/// Lookups of offsets, by partitions, timestamp and isolation.
+type Lookups = Left<(Vec<Place>, i64, bool), Vec<Result<i64, ClientError>>>;
 
 /// A position in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -179,7 +193,8 @@ pub struct Consumer<E: Env = TokioEnv> {
     sources: BTreeMap<i32, Source<E>>,
     /// Connections to leaders that are being opened: a poll that was dropped does not begin them from scratch.
     opening: BTreeMap<i32, Opening<E>>,
-    ready: VecDeque<ConsumerRecord>,
+    ready: Buffer,
+    lookups: Lookups,
     /// Partitions that are not read for now.
     paused: BTreeSet<Key>,
     /// Where each partition ended when its leader answered last.
@@ -232,7 +247,8 @@ impl<E: Env> Consumer<E> {
             sources: BTreeMap::new(),
             opening: BTreeMap::new(),
             setback: None,
-            ready: VecDeque::new(),
+            ready: Buffer::default(),
+            lookups: Lookups::default(),
             paused: BTreeSet::new(),
             ends: BTreeMap::new(),
             is_committed: true,
@@ -487,8 +503,43 @@ impl<E: Env> Consumer<E> {
 
     /// Adds a partition, or moves in it, to where somebody has been.
     pub(crate) fn assign_at(&mut self, topic: &str, partition: i32, at: At) {
-        self.ready.retain(|r| r.partition != partition || *r.topic != *topic);
-        self.assigned.insert((topic.to_owned(), partition), at);
+        let key = (topic.to_owned(), partition);
+        self.ready.discard(&key);
+        self.assigned.insert(key, at);
+    }
+
+    /// Assigns many partitions, and returns the errors of those that it could not assign. The earliest or latest offsets take one
+    /// request for each leader.
+    pub(crate) async fn assign_all(&mut self, places: &[Place], from: Position) -> Vec<ClientError> {
+        let mut errors = Vec::new();
+        let timestamp = match from {
+            Position::Earliest => EARLIEST,
+            Position::Latest => LATEST,
+            Position::Offset(_) | Position::Timestamp(_) => {
+                for place in places {
+                    errors.extend(self.assign(&place.0, place.1, from).await.err());
+                }
+                return errors;
+            }
+        };
+        let client = self.client.clone();
+        let asked = places.to_vec();
+        let is_committed = self.is_committed;
+        let call = move || async move {
+            Ok::<_, ClientError>(client.find_offsets(&asked, timestamp, is_committed).await)
+        };
+        let question = (places.to_vec(), timestamp, is_committed);
+        let found = match self.lookups.ask(self.client.env(), question, call).await {
+            Ok(found) => found,
+            Err(e) => return vec![e],
+        };
+        for (place, offset) in places.iter().zip(found) {
+            match offset {
+                Ok(offset) => self.assign_at(&place.0, place.1, At::new(offset, -1)),
+                Err(e) => errors.push(e),
+            }
+        }
+        errors
     }
 
     /// Unassigns all partitions and discards buffered records.
@@ -511,7 +562,7 @@ impl<E: Env> Consumer<E> {
     pub(crate) fn forget_positions(&mut self) {
         self.opening.clear();
         self.assigned.clear();
-        self.ready.clear();
+        self.ready = Buffer::default();
         self.sources.clear();
         self.ends.clear();
     }
@@ -541,7 +592,7 @@ impl<E: Env> Consumer<E> {
         self.assigned.remove(&key);
         self.paused.remove(&key);
         self.ends.remove(&key);
-        self.ready.retain(|r| r.partition != partition || *r.topic != *topic);
+        self.ready.discard(&key);
     }
 
     /// Returns the offset of the next record to be consumed from a partition.
@@ -564,8 +615,9 @@ impl<E: Env> Consumer<E> {
 
     /// The same, with its leader epoch.
     pub(crate) fn at(&self, topic: &str, partition: i32) -> Option<At> {
-        let behind = self.assigned.get(&(topic.to_owned(), partition)).copied();
-        let first = self.ready.iter().find(|r| r.partition == partition && *r.topic == *topic);
+        let key = (topic.to_owned(), partition);
+        let behind = self.assigned.get(&key).copied();
+        let first = self.ready.first(&key);
         let topic_id = behind.map_or(Uuid::ZERO, |at| at.topic_id);
         first.map(|r| At { topic_id, ..At::new(r.offset, r.leader_epoch) }).or(behind)
     }
@@ -587,10 +639,7 @@ impl<E: Env> Consumer<E> {
     /// # }
     /// ```
     pub async fn next(&mut self) -> Result<Option<ConsumerRecord>, ClientError> {
-        if self.ready.is_empty() {
-            self.fetch().await?;
-        }
-        Ok(self.ready.pop_front())
+        Ok(self.poll_up_to(1).await?.pop())
     }
 
     /// Returns all records of the next fetch.
@@ -630,9 +679,6 @@ impl<E: Env> Consumer<E> {
         if self.ready.is_empty() {
             self.fetch().await?;
         }
-        if self.ready.len() <= max {
-            return Ok(std::mem::take(&mut self.ready).into());
-        }
-        Ok(self.ready.drain(..max).collect())
+        Ok(self.ready.take(max))
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::join_all;
 use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode};
 use ottla_net::messages::{
     ApiKey,
@@ -17,7 +18,10 @@ use ottla_net::messages::{
     },
 };
 
-use crate::{Client, ClientError, check, connection::Connection, outlined::outlined, topic_partition::Place};
+use crate::{
+    Client, ClientError, check, connection::Connection, metadata::about, outlined::outlined,
+    topic_partition::Place,
+};
 
 /// The timestamp that stands for the high watermark.
 pub const LATEST: i64 = -1;
@@ -34,29 +38,80 @@ impl<E: Env> Client<E> {
         places: &[Place],
         timestamp: i64,
     ) -> Result<BTreeMap<Place, i64>, ClientError> {
+        let found = self.find_offsets(places, timestamp, false).await;
+        let mut offsets = BTreeMap::new();
+        for (place, offset) in places.iter().zip(found) {
+            offsets.insert(place.clone(), offset?);
+        }
+        Ok(offsets)
+    }
+
+    /// Works like [`Client::list_offsets`], but returns a result for each partition, in their order. With `is_committed`, a
+    /// partition ends where its first open transaction begins.
+    pub async fn find_offsets(
+        &self,
+        places: &[Place],
+        timestamp: i64,
+        is_committed: bool,
+    ) -> Vec<Result<i64, ClientError>> {
+        if places.is_empty() {
+            return Vec::new();
+        }
         outlined(async move {
             let mut topics: Vec<&str> = places.iter().map(|place| &*place.0).collect();
+            topics.sort_unstable();
             topics.dedup();
-            self.ask_for(&topics, false).await?;
-            let mut by_leader = BTreeMap::new();
-            for place in places {
-                let (connection, _) = self.leader(&place.0, place.1).await?;
-                by_leader
-                    .entry(connection.address().to_owned())
-                    .or_insert((connection, Vec::new()))
-                    .1
-                    .push(place.clone());
-            }
-            let mut offsets = BTreeMap::new();
-            for (connection, places) in by_leader.into_values() {
-                for (offset, place) in list_at(&connection, &places, timestamp).await?.into_iter().zip(places)
-                {
-                    offsets.insert(place, offset?);
+            let request = about(topics.iter().copied(), false);
+            let metadata = match self.ask_metadata(request).await {
+                Ok(metadata) => metadata,
+                Err(e) => return vec![Err(e); places.len()],
+            };
+            let mut refused = BTreeMap::new();
+            for topic in &metadata.topics {
+                if let Err(e) = check(topic.error_code, topic.name.as_ref()) {
+                    refused.insert(topic.name.clone().unwrap_or_default(), e);
                 }
             }
-            Ok(offsets)
+            let mut by_leader: BTreeMap<i32, Vec<Place>> = BTreeMap::new();
+            let mut found: BTreeMap<Place, Result<i64, ClientError>> = BTreeMap::new();
+            for place in places {
+                let failed = |code| ClientError::Broker(code, format!("{}-{}", place.0, place.1));
+                let error = match (refused.get(&place.0), self.leadership(&place.0, place.1)) {
+                    (Some(e), _) => e.clone(),
+                    (None, Some((leader, _))) if leader >= 0 => {
+                        by_leader.entry(leader).or_default().push(place.clone());
+                        continue;
+                    }
+                    (None, Some(_)) => failed(ErrorCode::LeaderNotAvailable),
+                    (None, None) => failed(ErrorCode::UnknownTopicOrPartition),
+                };
+                found.insert(place.clone(), Err(error));
+            }
+            let mut calls = Vec::new();
+            for led in by_leader.values() {
+                calls.push(self.list_at_leader(led, timestamp, is_committed));
+            }
+            let responses = join_all(calls).await;
+            for (led, response) in by_leader.values().zip(responses) {
+                let offsets = response.unwrap_or_else(|e| vec![Err(e); led.len()]);
+                for (place, offset) in led.iter().zip(offsets) {
+                    found.insert(place.clone(), self.doubt(&place.0, offset));
+                }
+            }
+            places.iter().map(|place| found[place].clone()).collect::<Vec<_>>()
         })
         .await
+    }
+
+    /// `led` are one or more partitions with the same leader.
+    async fn list_at_leader(
+        &self,
+        led: &[Place],
+        timestamp: i64,
+        is_committed: bool,
+    ) -> Result<Vec<Result<i64, ClientError>>, ClientError> {
+        let (connection, _) = self.leader(&led[0].0, led[0].1).await?;
+        list_with_isolation(&connection, led, timestamp, is_committed).await
     }
 
     /// Returns the offset at which a leader epoch ends in a partition's log. A reader that has read further in that epoch has
@@ -92,6 +147,15 @@ pub(crate) async fn list_at<E: Env>(
     places: &[Place],
     timestamp: i64,
 ) -> Result<Vec<Result<i64, ClientError>>, ClientError> {
+    list_with_isolation(connection, places, timestamp, false).await
+}
+
+async fn list_with_isolation<E: Env>(
+    connection: &Connection<E>,
+    places: &[Place],
+    timestamp: i64,
+    is_committed: bool,
+) -> Result<Vec<Result<i64, ClientError>>, ClientError> {
     let partition =
         |place: &Place| ListOffsetsPartition { partition_index: place.1, timestamp, ..Default::default() };
     let topic = |run: &[Place]| ListOffsetsTopic {
@@ -99,7 +163,8 @@ pub(crate) async fn list_at<E: Env>(
         partitions: run.iter().map(partition).collect(),
     };
     let topics = places.chunk_by(|a, b| a.0 == b.0).map(topic).collect();
-    let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
+    let isolation_level = i8::from(is_committed);
+    let request = ListOffsetsRequest { replica_id: -1, isolation_level, topics, ..Default::default() };
     let response: ListOffsetsResponse = connection.call(ApiKey::ListOffsets, &request).await?;
     let results: BTreeMap<Place, _> = response
         .topics

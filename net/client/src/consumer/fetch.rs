@@ -1,6 +1,13 @@
 //! How a consumer fetches: its sessions with the leaders, the requests, and what their answers change.
 
-use std::{collections::BTreeMap, future::poll_fn, pin::Pin, sync::Arc, task::Poll, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    future::poll_fn,
+    pin::Pin,
+    sync::Arc,
+    task::Poll,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use ottla_base::{
@@ -355,8 +362,8 @@ impl<E: Env> Consumer<E> {
                 continue;
             }
             let (topic, partition) = key;
-            let id = self.client.look_up(topic).await?.id;
             if topics.last().is_none_or(|t| *t.topic != **topic) {
+                let id = self.client.look_up(topic).await?.id;
                 let topic = Str::from(topic.as_str());
                 topics.push(FetchTopic { topic, topic_id: id, partitions: Vec::new() });
             }
@@ -461,20 +468,25 @@ impl<E: Env> Consumer<E> {
                 at.is_of(topic_id);
                 let records = p.records.unwrap_or_default();
                 let mut aborted = Aborted::new(p.aborted_transactions.unwrap_or_default());
+                let mut read = VecDeque::new();
                 for (start, view) in batch::batches(&records) {
                     if self.is_committed && aborted.has(&view) {
                         at.offset = at.offset.max(view.last_offset().0 + 1);
                         continue;
                     }
-                    let bytes = records.slice(start..start + view.size().ok_or(ClientError::Decode)?);
-                    let (crcs, ready) = (self.config.check_crcs, &mut self.ready);
-                    if let Err(e) = read_batch(&name, key.1, &view, &bytes, crcs, at, ready) {
+                    let Some(size) = view.size() else {
+                        failed = Some(ClientError::Decode);
+                        break;
+                    };
+                    let bytes = records.slice(start..start + size);
+                    if let Err(e) = read_batch(&name, key.1, &view, &bytes, self.config.check_crcs, at, &mut read) {
                         // Another broker may have a good copy of it.
                         self.client.forget(&key.0);
                         failed = Some(e);
                         break;
                     }
                 }
+                self.ready.push(key, read);
             }
         }
         // Records that came beside are given first.

@@ -19,6 +19,7 @@ use crate::{
     api::UpTo,
     check,
     consumer::{At, Position},
+    topic_partition::Place,
 };
 
 /// The last version that names topics by their names.
@@ -161,6 +162,7 @@ impl<E: Env> GroupConsumer<E> {
         let fetched = self.coordinator.ask_once(FETCH, &request, within, code).await?;
         check(fetched.error_code, None)?;
         let (mut unset, mut pause) = (None, LOOK_AGAIN);
+        let mut uncommitted = Vec::new();
         for topic in &fetched.topics {
             for partition in &topic.partitions {
                 let index = partition.partition_index;
@@ -186,32 +188,49 @@ impl<E: Env> GroupConsumer<E> {
                         let at = At::new(offset, partition.committed_leader_epoch);
                         self.consumer.assign_at(&topic.name, index, at);
                     }
-                    _ => match self.begin_uncommitted(&topic.name, index).await {
-                        Err(e) if e.is_retriable() => _ = unset.get_or_insert(e),
-                        assigned => assigned?,
-                    },
+                    _ => uncommitted.push((topic.name.clone(), index)),
                 }
             }
+        }
+        for e in self.begin_uncommitted(uncommitted).await {
+            if !e.is_retriable() {
+                return Err(e);
+            }
+            unset.get_or_insert(e);
         }
         let again = self.client.env().now() + pause;
         (self.has_begun, self.unset) = (true, unset.map(|e| (e, again)));
         Ok(())
     }
 
-    /// Begins with a partition for which nothing was committed. One that came while this member was there has nothing that is older
-    /// than the member: it is read from its beginning.
-    async fn begin_uncommitted(&mut self, topic: &str, index: i32) -> Result<(), ClientError> {
-        let is_new = self.counts.get(topic).is_some_and(|count| *count <= index);
-        let place = (topic.to_owned(), index);
-        let from = match self.config.from {
-            // The end has moved since: what was read and not committed comes again.
-            Position::Latest if let Some(offset) = self.beginnings.get(&place) => Position::Offset(*offset),
-            Position::Latest if is_new => Position::Earliest,
-            from => from,
-        };
-        self.consumer.assign(topic, index, from).await?;
-        self.beginnings.extend(self.position(topic, index).map(|offset| (place, offset)));
-        Ok(())
+    /// Begins with the partitions for which nothing was committed, and returns the errors of those that have no position yet. One
+    /// that came while this member was there has nothing that is older than the member: it is read from its beginning.
+    async fn begin_uncommitted(&mut self, places: Vec<Place>) -> Vec<ClientError> {
+        let mut runs: Vec<(Position, Vec<Place>)> = Vec::new();
+        for place in places {
+            let key = (place.0.to_string(), place.1);
+            let is_new = self.counts.get(&key.0).is_some_and(|count| *count <= key.1);
+            let from = match self.config.from {
+                // The end has moved since: what was read and not committed comes again.
+                Position::Latest if let Some(offset) = self.beginnings.get(&key) => Position::Offset(*offset),
+                Position::Latest if is_new => Position::Earliest,
+                from => from,
+            };
+            match runs.last_mut() {
+                Some((same, run)) if *same == from => run.push(place),
+                _ => runs.push((from, vec![place])),
+            }
+        }
+        let mut errors = Vec::new();
+        for (from, run) in runs {
+            errors.extend(self.consumer.assign_all(&run, from).await);
+            for (topic, index) in run {
+                if let Some(offset) = self.position(&topic, index) {
+                    self.beginnings.insert((topic.to_string(), index), offset);
+                }
+            }
+        }
+        errors
     }
 
     /// Notes how many partitions the topics have that are new to this member, whether it reads them yet or not.
