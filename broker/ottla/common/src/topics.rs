@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ottla_client::{Client, ClientError, ErrorCode, TokioEnv};
+use ottla_client::{ClientError, ErrorCode};
 
 use crate::Failure;
 
@@ -18,16 +18,6 @@ pub fn check_partition(topic: &str, partition: i32, count: usize) -> Result<(), 
 
 /// How long a command waits for a new leader to know where its log ends.
 pub const LEADER_WITHIN: Duration = Duration::from_secs(30);
-
-/// The offset of a timestamp, or of an end as [`Client::list_offset`] takes it.
-pub async fn offset_at(
-    client: &Client<TokioEnv>,
-    topic: &str,
-    partition: i32,
-    timestamp: i64,
-) -> Result<i64, ClientError> {
-    client.retry_for(LEADER_WITHIN, || client.list_offset(topic, partition, timestamp)).await
-}
 
 /// Names a topic that does not exist, or cannot.
 pub fn missing(name: &str, e: ClientError) -> String {

@@ -43,8 +43,8 @@ pub struct ConsumeArguments {
     /// Prints only the records whose key, value or a header matches this regular expression.
     #[arg(long, value_name = "REGEX", allow_hyphen_values = true)]
     pub(super) grep: Option<String>,
-    /// Reads as a member of this group, and commits what was read. A pipe may hold lines that its reader never takes, so use
-    /// -n instead of `| head`.
+    /// Reads as a member of this group, and commits what was read. In a pipe, that is what its reader has taken. A reader such as
+    /// `head` may take more lines than it uses, so -n is more exact.
     #[arg(long, short, conflicts_with = "partition", add = complete::groups())]
     pub(super) group: Option<String>,
     /// Who assigns the group's partitions: a member, or the coordinator (KIP-848).

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use ottla_admin::reading::{Bounds, Latecomers, Ranges, Start};
 use ottla_cli_common::{
     Failure, SAID_AFTER,
     terminal::note,
@@ -19,48 +20,50 @@ use ottla_client::{
 use ottla_core::{env::Env, types::Mono};
 use ottla_net::env::TokioEnv;
 
-use super::{
-    ConsumeArguments, HeldUp,
-    bounds::{Bounds, Start},
-    format::Renderer,
-    is_unread, patience_with,
-    selection::Selection,
-};
+use super::{ConsumeArguments, HeldUp, format::Renderer, is_unread, patience_with, selection::Selection};
 
 /// The pause after a read that failed.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
-/// How often new partitions and new leaders are looked for.
-const REFRESH_EVERY: Duration = Duration::from_secs(2);
 
-struct Assignment<'a> {
-    client: &'a Client<TokioEnv>,
+struct Assignment {
     consumer: Consumer,
-    bounds: Bounds,
     /// The partitions that are being read, each with the offset at which it is done.
     ends: BTreeMap<Place, i64>,
-    /// The partitions that had no leader at the start.
-    leaderless: BTreeSet<Place>,
+    latecomers: Latecomers,
 }
 
-impl Assignment<'_> {
-    async fn add(&mut self, place: &Place, bounds: Bounds) -> Result<(), ClientError> {
-        let (from, end) = bounds.resolve(self.client, place).await?;
-        self.consumer.assign(&place.0, place.1, from).await?;
-        self.leaderless.remove(place);
-        self.ends.insert(place.clone(), end);
+/// Looks up the ranges of partitions that have a leader, which may be new and not ready yet.
+async fn resolve(client: &Client<TokioEnv>, bounds: Bounds, mut places: Vec<Place>) -> Result<Ranges, ClientError> {
+    let deadline = client.env().now() + LEADER_WITHIN;
+    let mut ranges = Ranges::new();
+    loop {
+        let (found, failure) = bounds.resolve(client, &places).await;
+        ranges.extend(found);
+        match failure {
+            None => return Ok(ranges),
+            Some(e) if e.is_retriable() && client.env().now() < deadline => {}
+            Some(e) => return Err(e),
+        }
+        places.retain(|place| !ranges.contains_key(place));
+        client.env().sleep(RETRY_AFTER).await;
+    }
+}
+
+fn with_leader(found: &BTreeMap<Place, bool>, has_leader: bool) -> Vec<Place> {
+    found.iter().filter(|(_, is_led)| **is_led == has_leader).map(|(place, _)| place.clone()).collect()
+}
+
+impl Assignment {
+    async fn add(&mut self, ranges: Ranges) -> Result<(), ClientError> {
+        for (place, range) in ranges {
+            self.consumer.assign(&place.0, place.1, Position::Offset(range.start)).await?;
+            self.ends.insert(place, range.end);
+        }
         Ok(())
     }
 
-    /// Adds the partitions that have a leader by now, and with `follows` also new ones. Failures are tried again next time.
-    async fn refresh(&mut self, selection: &Selection<'_>, follows: bool) {
-        let Ok(Ok(found)) = selection.find(self.client).await else { return };
-        for (place, _) in found.iter().filter(|(_, has_leader)| **has_leader) {
-            if self.leaderless.contains(place) {
-                let _ = self.add(place, self.bounds).await;
-            } else if follows && !self.ends.contains_key(place) {
-                let _ = self.add(place, self.bounds.starting_at(Position::Earliest)).await;
-            }
-        }
+    fn has_leaderless(&self) -> bool {
+        !self.latecomers.waiting().is_empty()
     }
 
     fn remove_finished(&mut self) {
@@ -73,8 +76,8 @@ impl Assignment<'_> {
         });
     }
 
-    fn check_start(&self) -> Result<(), String> {
-        match (self.bounds.from, self.ends.iter().max_by_key(|(_, end)| **end)) {
+    fn check_start(&self, from: Start) -> Result<(), String> {
+        match (from, self.ends.iter().max_by_key(|(_, end)| **end)) {
             (Start::At(Position::Offset(offset)), Some(((topic, partition), end))) if *end < offset => {
                 let what = if self.ends.len() == 1 { format!("{topic}-{partition}") } else { topic.clone() };
                 Err(format!("--from {offset}: {what} ends at {end}"))
@@ -85,7 +88,7 @@ impl Assignment<'_> {
 
     fn describe_leaderless(&self) -> String {
         let names: Vec<String> =
-            self.leaderless.iter().map(|(topic, partition)| format!("{topic}-{partition}")).collect();
+            self.latecomers.waiting().iter().map(|(topic, partition)| format!("{topic}-{partition}")).collect();
         format!(
             "no broker leads {}: start the brokers with its replicas (see `ottla cluster status`)",
             names.join(", ")
@@ -101,21 +104,22 @@ pub(super) async fn consume(
     renderer: &Renderer,
 ) -> Result<(), Failure> {
     let (env, topics, consumer) = (client.env(), arguments.topics.join(" or "), bounds.consumer(client));
-    let mut assignment =
-        Assignment { client, consumer, bounds, ends: BTreeMap::new(), leaderless: BTreeSet::new() };
+    let started_ms = env.wall().0;
+    let found = selection.find(client).await??;
+    let ranges = resolve(client, bounds, with_leader(&found, true)).await.map_err(|e| missing(&topics, e))?;
+    let leaderless: BTreeSet<Place> = with_leader(&found, false).into_iter().collect();
+    let mut latecomers = Latecomers::new(bounds, ranges.keys().cloned().collect(), leaderless);
+    if arguments.follow {
+        latecomers.follow(started_ms);
+    }
+    let mut assignment = Assignment { consumer, ends: BTreeMap::new(), latecomers };
     // This command says itself what it waits for.
     assignment.consumer.set_patience(Duration::ZERO);
-    for (place, has_leader) in selection.find(client).await?? {
-        if has_leader {
-            assignment.add(&place, bounds).await.map_err(|e| missing(&place.0, e))?;
-        } else {
-            assignment.leaderless.insert(place);
-        }
-    }
-    if !assignment.leaderless.is_empty() {
+    assignment.add(ranges).await?;
+    if assignment.has_leaderless() {
         note(format_args!("waiting: {}", assignment.describe_leaderless()));
     } else if arguments.until.is_none() {
-        assignment.check_start()?;
+        assignment.check_start(bounds.from)?;
     } else if let Position::Offset(offset) = bounds.until
         && assignment.ends.values().all(|end| *end < offset)
     {
@@ -125,20 +129,21 @@ pub(super) async fn consume(
     }
     let (mut left, leaders_by) = (arguments.count.unwrap_or(u64::MAX), env.now() + LEADER_WITHIN);
     let mut out = io::BufWriter::with_capacity(64 * 1024, io::stdout().lock());
-    let (mut fails_at, mut explains_at, mut refreshed_at) = (None, None, env.now());
+    let (mut fails_at, mut explains_at) = (None, None);
     let mut held = HeldUp::new(arguments, env.now());
     while 0 < left && !is_unread() {
-        if (arguments.follow || !assignment.leaderless.is_empty())
-            && refreshed_at + REFRESH_EVERY <= env.now()
+        // A request that fails is repeated next time.
+        if assignment.latecomers.is_due(env.now())
+            && let Ok(Ok(found)) = selection.find(client).await
         {
-            refreshed_at = env.now();
-            assignment.refresh(selection, arguments.follow).await;
+            let ranges = assignment.latecomers.look(client, with_leader(&found, true)).await;
+            assignment.add(ranges).await?;
         }
         if !arguments.follow {
             assignment.remove_finished();
         }
         if assignment.ends.is_empty() {
-            if assignment.leaderless.is_empty() {
+            if !assignment.has_leaderless() {
                 break;
             } else if !arguments.follow && leaders_by <= env.now() {
                 return Err(assignment.describe_leaderless().into());
@@ -162,7 +167,7 @@ pub(super) async fn consume(
             records => records.map_err(|e| missing(&topics, e))?,
         };
         (fails_at, explains_at) = (None, None);
-        held.look(records.is_empty() && assignment.leaderless.is_empty(), env.now());
+        held.look(records.is_empty() && !assignment.has_leaderless(), env.now());
         for run in records.chunk_by(|a, b| a.partition == b.partition && a.topic == b.topic) {
             let end =
                 assignment.ends.get(&(run[0].topic.to_string(), run[0].partition)).copied().unwrap_or(0);

@@ -1,16 +1,17 @@
 //! Reads as a member of a consumer group.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, io, time::Duration};
 
 use ottla_cli_common::{
     Failure, SAID_AFTER,
     terminal::{interruption, note},
-    topics::{LEADER_WITHIN, offset_at},
+    topics::LEADER_WITHIN,
 };
 use ottla_client::{
-    Client, ClientError,
-    consumer::Position,
+    Client, ClientError, Str,
+    consumer::{ConsumerRecord, Position},
     group::{GroupConfig, GroupConsumer, Protocol},
+    offsets::LATEST,
 };
 use ottla_core::{
     env::{Env, until},
@@ -19,15 +20,22 @@ use ottla_core::{
 use ottla_net::env::TokioEnv;
 
 use super::{
-    ConsumeArguments, HeldUp, arguments::GroupProtocol, format::Renderer, is_unread, patience_with,
-    printer::Printer, selection::Selection,
+    ConsumeArguments, HeldUp,
+    arguments::GroupProtocol,
+    format::Renderer,
+    is_unread, patience_with,
+    printer::{Printer, is_pipe},
+    selection::Selection,
 };
 
 /// How long a member waits for partitions: longer than the session of one that is lost (45 s).
 const GIVEN_WITHIN: Duration = Duration::from_secs(60);
 
 /// Records that a member prints before it commits them.
-const PRINTED_AT_ONCE: usize = 500;
+const PRINTED_AT_ONCE: u64 = 500;
+
+/// The first records go into a pipe one at a time, so that `head` takes no more than it prints. Doing so for all would be slow.
+const PRINTED_SINGLY: u64 = 100;
 
 /// How long a member that is told to stop waits for the reader of its pipe.
 const PRINTED_WITHIN: Duration = Duration::from_secs(1);
@@ -54,7 +62,7 @@ pub(super) async fn consume_in_group(
     if arguments.read_uncommitted {
         consumer.read_uncommitted();
     }
-    let mut printer = Printer::new(false)?;
+    let mut printer = Printer::new(is_pipe())?;
     let read = read_in_group(&client, &mut consumer, &mut printer, arguments, selection, renderer);
     let result = until(interruption()?, read).await;
     let is_printed = until(client.env().sleep(PRINTED_WITHIN), printer.written()).await;
@@ -70,6 +78,57 @@ pub(super) async fn consume_in_group(
     }
 }
 
+/// The ends that a member's partitions had when it got them.
+#[derive(Default)]
+struct Ends {
+    generation: i32,
+    offsets: BTreeMap<(Str, i32), i64>,
+    /// A partition that was short of its end at the last check. While it still is, the others need no check.
+    behind: Option<((Str, i32), i64)>,
+}
+
+impl Ends {
+    async fn are_reached(
+        &mut self,
+        client: &Client<TokioEnv>,
+        consumer: &GroupConsumer<TokioEnv>,
+    ) -> Result<bool, ClientError> {
+        if self.generation != consumer.generation() {
+            *self = Ends { generation: consumer.generation(), ..Ends::default() };
+        }
+        let position = |place: &(Str, i32)| consumer.position(&place.0, place.1);
+        let is_behind = |place: &(Str, i32), end: i64| position(place).is_some_and(|at| at < end);
+        if self.behind.as_ref().is_some_and(|(place, end)| is_behind(place, *end)) {
+            return Ok(false);
+        }
+        let mut places: Vec<(Str, i32)> = Vec::new();
+        for (topic, indexes) in consumer.assignment() {
+            let topic = Str::from(topic.as_str());
+            places.extend(indexes.iter().map(|index| (topic.clone(), *index)));
+        }
+        // A partition without a leader has no position yet.
+        let have_positions = places.iter().all(|place| position(place).is_some());
+        places.retain(|place| position(place).is_some() && !self.offsets.contains_key(place));
+        let found = client.retry_for(LEADER_WITHIN, || client.list_offsets(&places, LATEST)).await?;
+        self.offsets.extend(found);
+        // The last partition is usually the last to be read.
+        let last = self.offsets.iter().rfind(|(place, end)| is_behind(place, **end));
+        self.behind = last.map(|(place, end)| (place.clone(), *end));
+        Ok(have_positions && self.behind.is_none())
+    }
+}
+
+/// Commits what came before `unread`, the records that the reader of the pipe has not taken.
+async fn commit_before(
+    consumer: &mut GroupConsumer<TokioEnv>,
+    unread: &[ConsumerRecord],
+) -> Result<(), ClientError> {
+    for record in unread.iter().rev() {
+        consumer.seek(&record.topic, record.partition, Position::Offset(record.offset)).await?;
+    }
+    consumer.commit().await
+}
+
 /// Prints what the group gives this member, until the ends that there were when it got its partitions.
 async fn read_in_group(
     client: &Client<TokioEnv>,
@@ -80,7 +139,8 @@ async fn read_in_group(
     renderer: &Renderer,
 ) -> Result<(), Failure> {
     let mut left = arguments.count.unwrap_or(u64::MAX);
-    let mut ends = (-1, BTreeMap::new());
+    let mut singly = if is_pipe() { PRINTED_SINGLY } else { 0 };
+    let mut ends = Ends::default();
     // The partitions of a member that was lost are free once its session is over.
     let (joined_by, given_by) = (client.env().now() + LEADER_WITHIN, client.env().now() + GIVEN_WITHIN);
     let (mut has_joined, mut said_by) = (false, Some(client.env().now() + SAID_AFTER));
@@ -88,12 +148,14 @@ async fn read_in_group(
     let (mut failed_by, mut asked_by) = (None, client.env().now() + SAID_AFTER);
     let mut held = HeldUp::new(arguments, client.env().now());
     while 0 < left && !is_unread() {
-        let (mut lines, mut is_idle) = (Vec::new(), true);
-        for record in
-            consumer.poll_up_to(usize::try_from(left).unwrap_or(usize::MAX).min(PRINTED_AT_ONCE)).await?
-        {
-            is_idle = false;
-            left -= u64::from(renderer.render(&mut lines, &record).await?);
+        let at_once = if singly > 0 { 1 } else { left.min(PRINTED_AT_ONCE) };
+        let records = consumer.poll_up_to(at_once as usize).await?;
+        let is_idle = records.is_empty();
+        let mut lines = Vec::new();
+        for record in &records {
+            let printed = u64::from(renderer.render(&mut lines, record).await?);
+            left -= printed;
+            singly = singly.saturating_sub(printed);
         }
         // A follower waits for ever: say why.
         if consumer.last_retriable_error().is_none() {
@@ -114,7 +176,13 @@ async fn read_in_group(
             Some(_) => {}
         }
         if !lines.is_empty() {
-            until(consumer.stay(), printer.write(lines)).await.expect("a member stays until it is done")?;
+            let written =
+                until(consumer.stay(), printer.write(lines)).await.expect("a member stays until it is done");
+            if written.as_ref().is_err_and(|e| e.kind() == io::ErrorKind::BrokenPipe) {
+                // If this fails, the next member reads more records again.
+                let _ = commit_before(consumer, &records).await;
+            }
+            written?;
         }
         has_joined |= consumer.is_in();
         // A join waits for the session of a member that was lost.
@@ -129,12 +197,8 @@ async fn read_in_group(
         {
             return Err(format!("the group cannot be joined: {trouble}").into());
         }
-        let assignment = consumer.assignment();
-        let partitions: Vec<_> = assignment
-            .iter()
-            .flat_map(|(topic, all)| all.iter().map(|index| (topic.clone(), *index)))
-            .collect();
-        if !partitions.is_empty() && consumer.last_retriable_error().is_none() {
+        let has_partitions = consumer.assignment().values().any(|indexes| !indexes.is_empty());
+        if has_partitions && consumer.last_retriable_error().is_none() {
             asked_by = client.env().now() + SAID_AFTER;
         } else if asked_by <= client.env().now() {
             asked_by = client.env().now() + SAID_AFTER;
@@ -143,7 +207,7 @@ async fn read_in_group(
                 found?;
             }
         }
-        if !partitions.is_empty() {
+        if has_partitions {
             said_by = Some(client.env().now() + SAID_AFTER);
         } else if said_by.is_some_and(|at| at <= client.env().now()) {
             said_by = None;
@@ -159,7 +223,7 @@ async fn read_in_group(
         if !consumer.is_in() || arguments.follow {
             continue;
         }
-        if partitions.is_empty() {
+        if !has_partitions {
             if given_by <= client.env().now() {
                 return Err(
                     "other members of the group have all partitions: stop them, or wait with --follow".into(),
@@ -167,24 +231,7 @@ async fn read_in_group(
             }
             continue;
         }
-        if ends.0 != consumer.generation() {
-            ends = (consumer.generation(), BTreeMap::new());
-        }
-        let mut is_read = true;
-        for place @ (topic, partition) in &partitions {
-            // A partition without a leader has no position yet.
-            let Some(at) = consumer.position(topic, *partition) else {
-                is_read = false;
-                continue;
-            };
-            let end = match ends.1.get(place) {
-                Some(end) => *end,
-                None => offset_at(client, topic, *partition, -1).await?,
-            };
-            ends.1.insert(place.clone(), end);
-            is_read &= end <= at;
-        }
-        if is_read {
+        if ends.are_reached(client, consumer).await? {
             break;
         }
         held.look(is_idle && consumer.last_retriable_error().is_none(), client.env().now());

@@ -15,6 +15,7 @@ use std::{
     time::Duration,
 };
 
+use ottla_admin::reading::Start;
 use ottla_cli_common::{
     Failure, Output, SAID_AFTER, name_unreachable, terminal::note, topics::LEADER_WITHIN,
 };
@@ -24,14 +25,10 @@ use ottla_net::env::TokioEnv;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 pub use self::arguments::ConsumeArguments;
-use self::{
-    bounds::{Bounds, Start},
-    format::Renderer,
-    selection::Selection,
-};
+use self::{format::Renderer, selection::Selection};
 
 pub(super) async fn main(env: TokioEnv, arguments: ConsumeArguments, output: Output) -> Result<(), Failure> {
-    let (bounds, selection) = (Bounds::of(&arguments, env.wall().0)?, Selection::of(&arguments)?);
+    let (bounds, selection) = (bounds::parse(&arguments, env.wall().0)?, Selection::of(&arguments)?);
     let decoder = decoder::Decoder::of(&env, &arguments.connect, &arguments.decoder).await?;
     let renderer = Renderer::of(&arguments, decoder, output, io::stdout().is_terminal())?;
     let client = arguments.connect.client(&env).await?;
