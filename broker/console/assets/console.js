@@ -3,6 +3,7 @@
 
 const root = document.documentElement;
 const TAIL_ROWS_MAX = 200;
+const RETRY_AFTER_MS = 2000;
 let isPaused = false;
 let isPressed = false;
 let freshAt = new Date();
@@ -67,15 +68,19 @@ document.addEventListener("htmx:afterSwap", ({ target }) => {
 });
 
 for (const name of ["htmx:sendError", "htmx:timeout", "htmx:responseError"]) {
-  document.addEventListener(name, ({ detail: { xhr } }) => {
+  document.addEventListener(name, ({ target, detail: { xhr } }) => {
     const page = new DOMParser().parseFromString(xhr.responseText ?? "", "text/html");
     const why = xhr.status
       ? (page.querySelector(".notice p") ?? page.body).textContent
       : "The console does not respond: the node that serves it may be down.";
     byId("stale").textContent = `${why} This page shows the state of ${freshAt.toISOString().slice(11, 19)} UTC.`;
     byId("stale").hidden = false;
-    const scan = byId("scan-state");
-    // The lost response may have had matches, so the search cannot go on.
-    if (scan) scan.dataset.state = "ended";
+    if (target.id !== "scan-state") return;
+    // The console repeats the rows of a lost response. A refusal, such as for an expired search, is final.
+    const isFinal = xhr.status >= 400 && xhr.status < 500;
+    const summary = target.querySelector("[data-summary]");
+    summary.textContent = summary.textContent.replace(/^\w+/, isFinal ? "Stopped" : "Reconnecting");
+    if (isFinal) target.dataset.state = "ended";
+    else setTimeout(() => htmx.trigger(target, "retry"), RETRY_AFTER_MS);
   });
 }

@@ -13,6 +13,10 @@ use crate::{
     visit::Visit,
 };
 
+fn describe(shown: &Shown) -> String {
+    if shown.is_cut { format!("Only the beginning: {}", shown.summary()) } else { shown.summary() }
+}
+
 pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Reply, Failure> {
     let (params, name) = (&visit.params, visit.params.get("topic"));
     let (partition, offset): (i32, i64) =
@@ -48,8 +52,7 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Reply, Failure> {
     let mut decoder = Decoder::new(visit.client(), &visit.session.services, name);
     for (title, word, part, bytes) in parts {
         let shown = decoder.show(&record, part, true).await;
-        let about =
-            if shown.is_cut { format!("Only the beginning: {}", shown.summary()) } else { shown.summary() };
+        let about = describe(&shown);
         let actions = bytes
             .iter()
             .map(|_| Action::link(&format!("Download the {word}"), params.link(&[("download", word)])));
@@ -57,7 +60,7 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Reply, Failure> {
     }
     let cell = |shown: Shown| {
         let summary = if shown.is_remarkable() { shown.summary() } else { String::new() };
-        Cell::Code(shown.text).explained(&summary)
+        Cell::Code(if shown.is_cut { format!("{}…", shown.text) } else { shown.text }).explained(&summary)
     };
     let rows = record
         .headers
@@ -68,7 +71,15 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Reply, Failure> {
     } else {
         String::new()
     };
-    Ok(page
-        .with(Table::new(counted(record.header_count, "header"), &["Name", "Value"], rows).about(about))
-        .into())
+    page = page.with(Table::new(counted(record.header_count, "header"), &["Name", "Value"], rows).about(about));
+    // A value that is too long for the table, such as a stack trace, follows in full.
+    for (name, value) in &record.headers {
+        if Shown::plain(value.as_ref(), false).is_cut {
+            let shown = Shown::plain(value.as_ref(), true);
+            let title = format!("Header {}", Shown::plain(Some(name), false).text);
+            let about = describe(&shown);
+            page = page.with(Code { about, ..Code::new(title, shown.text) });
+        }
+    }
+    Ok(page.into())
 }

@@ -1,12 +1,19 @@
 //! A topic's records: a page of them, a search, or a live tail.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use askama::Template;
 use futures_util::future::join;
-use ottla_admin::sizes::Sizes;
+use ottla_admin::{
+    leaders::{At, Leaders},
+    reading::{Bounds, Latecomers, Start},
+    sizes::Sizes,
+};
 use ottla_base::collect::CollectTree;
-use ottla_client::{Env, group_admin::Offsets, messages::generated::metadata::MetadataResponse};
+use ottla_client::{Env, consumer::Position, group_admin::Offsets, messages::generated::metadata::MetadataResponse};
 use ottla_http::{StatusCode, text};
 use ottla_serde::Part;
 
@@ -14,7 +21,6 @@ use super::topic;
 use crate::{
     failure::Failure,
     format,
-    monitor::offsets::{At, Leaders},
     params::{Params, url},
     records::{Decoder, Excerpt, Filter, Progress, Reader, Scan, Shown, window},
     view::{Action, Field, Form, Html, Notice, Page, Reply, Tone},
@@ -22,6 +28,9 @@ use crate::{
 };
 
 type Ranges = BTreeMap<i32, Range<i64>>;
+
+/// A number from here on is taken for milliseconds since 1970, unless the form says that it is an offset.
+const TIME_MIN_MS: u64 = 100_000_000_000;
 
 struct Row {
     time: String,
@@ -105,20 +114,21 @@ fn form(params: &Params, partitions: usize) -> Form {
 
 /// Where to start. A value without a choice of its kind is taken for what it looks like.
 fn start(params: &Params) -> &str {
+    let is_offset = params.get("at").trim().replace(',', "").parse::<u64>().is_ok_and(|at| at < TIME_MIN_MS);
     match params.get("from") {
-        "" if params.has("at") && params.get("at").trim().parse::<u64>().is_ok() => "offset",
-        "" if params.has("at") => "time",
+        "" | "oldest" if is_offset => "offset",
+        "" | "oldest" if params.has("at") => "time",
         from => from,
     }
 }
 
-/// The ranges that the form selects. A partition whose leader does not respond is reported to `reader`.
+/// The ranges that the form selects. A partition whose leader does not respond is reported to `reader`, and is a latecomer.
 async fn select<E: Env>(
     visit: &Visit<E>,
     leaders: &Leaders<'_, E>,
     (starts, ends): &(Offsets, Offsets),
     reader: &mut Reader<E>,
-) -> Result<Ranges, Failure> {
+) -> Result<(Ranges, Latecomers), Failure> {
     let (params, name) = (&visit.params, visit.params.get("topic"));
     let partitions = leaders.topics.first().map_or(0, |topic| topic.partitions.len()) as i32;
     let chosen = match params.optional_number::<i32>("partition", "Partition")? {
@@ -126,7 +136,10 @@ async fn select<E: Env>(
         Some(index) => return Err(Failure::missing(format!("the topic has no partition {index}"))),
         None => 0..partitions,
     };
-    let offset = if start(params) == "offset" { params.number("at", "Offset or time")? } else { 0 };
+    if start(params) == "tail" && params.has("at") {
+        return Err(Failure::invalid("a live tail starts at the end: clear the field “Offset or time”"));
+    }
+    let offset: i64 = if start(params) == "offset" { params.number("at", "Offset or time")? } else { 0 };
     let by_time = if start(params) == "time" {
         let ms = ottla_input::time::parse_argument(
             &params.required("at", "Offset or time")?,
@@ -138,6 +151,8 @@ async fn select<E: Env>(
         None
     };
     let mut ranges = Ranges::new();
+    let mut started = BTreeSet::new();
+    let mut waiting = BTreeSet::new();
     for index in chosen {
         let place = (name.to_owned(), index);
         let first = by_time
@@ -146,11 +161,33 @@ async fn select<E: Env>(
         match (starts.get(&place), ends.get(&place), first) {
             (Some(start), Some(end), Some(first)) => {
                 ranges.insert(index, first.max(*start).min(*end)..*end);
+                started.insert(place);
             }
-            _ => reader.lacks(index),
+            _ => {
+                reader.lacks(index);
+                waiting.insert(place);
+            }
         }
     }
-    Ok(ranges)
+    let is_backwards = start(params).is_empty();
+    for (index, at) in cursor(params) {
+        if let Some(range) = ranges.get_mut(&index) {
+            *range =
+                if is_backwards { range.start..at.min(range.end) } else { at.max(range.start)..range.end };
+        }
+    }
+    let from = match start(params) {
+        "tail" => Position::Latest,
+        "time" => Position::Timestamp(reader.since_ms),
+        _ => Position::Offset(offset.max(0)),
+    };
+    let bounds = Bounds { from: Start::At(from), until: Position::Latest, is_committed: !params.has("uncommitted") };
+    Ok((ranges, Latecomers::new(bounds, started, waiting)))
+}
+
+/// Writes what [`cursor`] reads.
+fn write_cursor(positions: impl Iterator<Item = (i32, i64)>) -> String {
+    positions.map(|(index, at)| format!("{index}:{at}")).collect::<Vec<_>>().join(".")
 }
 
 /// The position of each partition on a later page, as in `0:120.1:95`.
@@ -162,17 +199,11 @@ fn cursor(params: &Params) -> BTreeMap<i32, i64> {
 async fn browse<E: Env>(
     visit: &Visit<E>,
     reader: &mut Reader<E>,
-    mut ranges: Ranges,
+    ranges: Ranges,
     record_bytes: u64,
 ) -> Records {
     let (params, name) = (&visit.params, visit.params.get("topic"));
     let is_backwards = start(params).is_empty();
-    for (index, at) in cursor(params) {
-        if let Some(range) = ranges.get_mut(&index) {
-            *range =
-                if is_backwards { range.start..at.min(range.end) } else { at.max(range.start)..range.end };
-        }
-    }
     let found = window::read(reader, ranges, is_backwards, record_bytes).await;
     let mut links = Vec::new();
     if params.has("cursor") {
@@ -187,8 +218,7 @@ async fn browse<E: Env>(
                 .iter()
                 .map(|(index, range)| (*index, if is_backwards { range.end } else { range.start })),
         );
-        let cursor =
-            positions.iter().map(|(index, at)| format!("{index}:{at}")).collect::<Vec<_>>().join(".");
+        let cursor = write_cursor(positions.into_iter());
         links.push(Action::link(
             if is_backwards { "Older" } else { "Newer" },
             params.link(&[("cursor", &cursor)]),
@@ -203,6 +233,8 @@ async fn browse<E: Env>(
         rows: rows(&mut decoder, name, found.records).await,
         empty: if !reader.problems().is_empty() {
             "No record could be read."
+        } else if reader.hidden().is_some() {
+            "There are no committed records here."
         } else if is_backwards && !params.has("cursor") {
             "There are no records."
         } else {
@@ -213,20 +245,30 @@ async fn browse<E: Env>(
 
 async fn read<E: Env>(visit: &Visit<E>, metadata: &MetadataResponse) -> Result<Vec<Html>, Failure> {
     let (params, name, filter) = (&visit.params, visit.params.get("topic"), Filter::new(&visit.params)?);
+    let started_ms = visit.env().wall().0;
     let brokers = visit.responding(metadata);
     let leaders = Leaders { nodes: visit.nodes(), brokers: &brokers, topics: &metadata.topics };
     let sizes = Sizes::of(visit.nodes(), &brokers, metadata.topics.first().and_then(topic::for_sizes));
     let (bounds, sizes) = join(leaders.bounds(), sizes).await;
     let mut reader = Reader::new(visit.client(), name, !params.has("uncommitted"));
-    let ranges = select(visit, &leaders, &bounds, &mut reader).await?;
+    let (ranges, mut latecomers) = select(visit, &leaders, &bounds, &mut reader).await?;
 
     let is_tail = start(params) == "tail";
     if is_tail || !filter.is_empty() {
         let decoder = Decoder::new(visit.client(), &visit.session.services, name);
-        let progress = Some(visit.session.scans.start(Scan::new(reader, decoder, filter, ranges, is_tail)));
+        let mut links = Vec::new();
+        if is_tail {
+            latecomers.follow(started_ms);
+            let ends = write_cursor(ranges.iter().map(|(index, range)| (*index, range.end)));
+            links.push(Action::link("All since the start", params.link(&[("from", "oldest"), ("cursor", &ends)])));
+        }
+        let partition = params.optional_number::<i32>("partition", "Partition")?;
+        let scan = Scan::new(reader, decoder, filter, ranges, is_tail, latecomers, partition);
+        let progress = Some(visit.session.scans.start(scan));
         return Ok(vec![
             Records {
                 title: if is_tail { "Live tail" } else { "Search, oldest first in each partition" },
+                links,
                 progress,
                 ..Records::default()
             }
@@ -239,10 +281,16 @@ async fn read<E: Env>(visit: &Visit<E>, metadata: &MetadataResponse) -> Result<V
     });
     let record_bytes = per_record.max().unwrap_or(0);
     let records = browse(visit, &mut reader, ranges, record_bytes).await;
-    let problems = Some(reader.problems()).filter(|problems| !problems.is_empty());
-    let notice =
-        problems.map(|problems| Notice::new(Tone::Bad, "Not all records can be read").lines(problems).into());
-    Ok(notice.into_iter().chain([records.into()]).collect())
+    let mut blocks: Vec<Html> = Vec::new();
+    let problems = reader.problems();
+    if !problems.is_empty() {
+        blocks.push(Notice::new(Tone::Bad, "Not all records can be read").lines(problems).into());
+    }
+    if let Some(hidden) = reader.hidden() {
+        blocks.push(Notice::new(Tone::Plain, "Some records are not committed yet").line(&hidden).into());
+    }
+    blocks.push(records.into());
+    Ok(blocks)
 }
 
 pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
@@ -256,12 +304,14 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
 
 pub(super) async fn next_slice<E: Env>(visit: &Visit<E>) -> Result<Reply, Failure> {
     let found = visit.params.get("id").parse().ok().and_then(|id| visit.session.scans.find(id));
-    let running = found.ok_or_else(|| Failure::missing("this search has expired: load the page again"))?;
+    let expired = || Failure::missing("this search has expired: load the page again");
+    let running = found.ok_or_else(expired)?;
     if visit.params.has("stop") {
         running.stop();
         return Ok(Reply::Other(text(StatusCode::NO_CONTENT, "")));
     }
-    let (found, progress) = running.next(visit.params.has("resume")).await;
+    let received: u64 = visit.params.get("received").parse().unwrap_or(0);
+    let (found, progress) = running.clone().next(received, visit.params.has("resume")).await.ok_or_else(expired)?;
     let mut scan = running.scan.lock().await;
     let topic = scan.topic().to_owned();
     let rows = rows(&mut scan.decoder, &topic, found).await;

@@ -10,17 +10,19 @@ use std::{
 use bytes::Bytes;
 use ottla_client::{Client, Env, Str, consumer::ConsumerRecord};
 use ottla_http::StatusCode;
-use ottla_schema::json::Json;
 use ottla_serde::{Error, Part, wire::SchemaId};
 
-use super::excerpt::{Clipped, Excerpt};
+use super::{
+    excerpt::{Clipped, Excerpt},
+    json,
+};
 use crate::{failure::Failure, format, patience::within, services::Services};
 
 const REGISTRY_WITHIN: Duration = Duration::from_secs(2);
-/// Any binary data may begin like a schema's id, so after so many unknown ids the registry is left in peace.
-const UNKNOWN_IDS_MAX: usize = 16;
-/// A longer document is not indented, because its tree would need many times its size.
-const INDENTED_MAX_BYTES: usize = 256 << 10;
+/// Any binary data may begin like a schema's id, so there can be any number of unknown ids to remember.
+const UNKNOWN_IDS_MAX: usize = 10_000;
+/// How long one list may spend on unknown ids of keys, and as long on those of values. A search has no such limit.
+const WASTED_MAX: Duration = Duration::from_secs(2);
 const IN_LIST_MAX_BYTES: usize = 400;
 const WHOLE_MAX_BYTES: usize = 256 << 10;
 
@@ -76,14 +78,8 @@ impl Shown {
     }
 
     fn of_text(text: &str, is_alone: bool) -> Shown {
-        let may_indent =
-            is_alone && text.len() <= INDENTED_MAX_BYTES && text.trim_start().starts_with(['{', '[']);
-        // The parser that keeps the order of fields also accepts comments, and drops a repeated key.
-        let is_strict = || serde_json::from_str::<serde_json::Value>(text).is_ok();
-        let indented = (may_indent && is_strict())
-            .then(|| text.parse::<Json>().ok())
-            .flatten()
-            .map(|json| format!("{json:#}"));
+        let is_json = || serde_json::from_str::<serde_json::Value>(text).is_ok();
+        let indented = if is_alone { json::indented(text).filter(|_| is_json()) } else { None };
         let (kind, text) = indented.as_deref().map_or(("text", text), |indented| ("JSON", indented));
         let end = text.floor_char_boundary(if is_alone { WHOLE_MAX_BYTES } else { IN_LIST_MAX_BYTES });
         Shown { text: text[..end].into(), is_cut: end < text.len(), kind: kind.into(), ..Shown::default() }
@@ -117,6 +113,14 @@ pub(super) fn schema_of(bytes: &[u8], header: Option<&[u8]>) -> Option<SchemaId>
     SchemaId::split(named).ok().map(|(id, _)| id).filter(|id| !matches!(id, SchemaId::Id(..=0)))
 }
 
+/// Why bytes were not decoded.
+#[derive(Clone)]
+pub(super) struct Undecoded {
+    pub(super) why: String,
+    /// The registry has failed, so they may well have a schema.
+    pub(super) is_temporary: bool,
+}
+
 /// Decodes the records of one topic, and remembers which schemas are missing.
 pub(crate) struct Decoder<E: Env> {
     client: Client<E>,
@@ -124,26 +128,37 @@ pub(crate) struct Decoder<E: Env> {
     topic: Str,
     known: BTreeSet<SchemaId>,
     unknown: BTreeMap<SchemaId, String>,
-    /// Why no further schema is looked up.
-    given_up: Option<String>,
+    /// Why no further schema is looked up until [`Decoder::retry`].
+    outage: Option<Undecoded>,
+    /// The time that showing keys, and values, has spent on unknown ids since then.
+    wasted: [Duration; 2],
+    /// Why the first schema that was not found is missing.
+    missing: Option<String>,
 }
 
 impl<E: Env> Decoder<E> {
     pub(crate) fn new(client: &Client<E>, services: &Arc<Services<E>>, topic: &str) -> Decoder<E> {
-        let (known, unknown, given_up) = Default::default();
         Decoder {
             client: client.clone(),
             services: services.clone(),
             topic: topic.into(),
-            known,
-            unknown,
-            given_up,
+            known: BTreeSet::new(),
+            unknown: BTreeMap::new(),
+            outage: None,
+            wasted: [Duration::ZERO; 2],
+            missing: None,
         }
     }
 
-    /// Why some records could not be decoded, if any could not.
-    pub(super) fn trouble(&self) -> Option<&str> {
-        self.given_up.as_ref().or(self.unknown.values().next()).map(String::as_str)
+    /// Why some records can never be decoded, if there were any.
+    pub(super) fn missing(&self) -> Option<&str> {
+        self.missing.as_deref()
+    }
+
+    /// Asks the registry again, even if it has failed before.
+    pub(super) fn retry(&mut self) {
+        self.outage = None;
+        self.wasted = [Duration::ZERO; 2];
     }
 
     pub(super) async fn json(
@@ -152,11 +167,12 @@ impl<E: Env> Decoder<E> {
         part: Part,
         bytes: Bytes,
         header: Option<&[u8]>,
-    ) -> Result<Vec<u8>, String> {
-        if let Some(why) =
-            self.unknown.get(&id).or(self.given_up.as_ref()).filter(|_| !self.known.contains(&id))
-        {
-            return Err(why.clone());
+    ) -> Result<Vec<u8>, Undecoded> {
+        if !self.known.contains(&id) {
+            let unknown = self.unknown.get(&id).map(|why| Undecoded { why: why.clone(), is_temporary: false });
+            if let Some(undecoded) = unknown.or_else(|| self.outage.clone()) {
+                return Err(undecoded);
+            }
         }
         let record = ConsumerRecord {
             topic: self.topic.clone(),
@@ -180,21 +196,27 @@ impl<E: Env> Decoder<E> {
         match within(self.client.env(), REGISTRY_WITHIN, "the schema registry", decode).await {
             Ok(decoded) => {
                 self.known.insert(id);
-                decoded
+                decoded.map_err(|why| Undecoded { why, is_temporary: false })
             }
             Err(Failure { status, message }) => {
-                let why = match status {
+                let why: String = match status {
                     StatusCode::NOT_FOUND => "the registry has no such schema".into(),
                     StatusCode::NOT_IMPLEMENTED => "the console knows no schema registry".into(),
                     _ => message,
                 };
-                self.unknown.insert(id, why.clone());
-                if status.is_server_error() {
-                    self.given_up = Some(why.clone());
-                } else if UNKNOWN_IDS_MAX <= self.unknown.len() {
-                    self.given_up = Some("it was not looked up, after many unknown ids".into());
+                let is_temporary = status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED;
+                if !is_temporary && self.missing.is_none() {
+                    self.missing = Some(why.clone());
                 }
-                Err(why)
+                if self.unknown.len() >= UNKNOWN_IDS_MAX {
+                    self.unknown.clear();
+                }
+                if status.is_server_error() {
+                    self.outage = Some(Undecoded { why: why.clone(), is_temporary });
+                } else {
+                    self.unknown.insert(id, why.clone());
+                }
+                Err(Undecoded { why, is_temporary })
             }
         }
     }
@@ -208,11 +230,18 @@ impl<E: Env> Decoder<E> {
         else {
             return Shown::plain(clipped, is_alone);
         };
-        let decoded = if clipped.is_whole() {
-            self.json(id, part, clipped.head.clone(), header).await
-        } else {
+        let side = usize::from(part == Part::Key);
+        let began = self.client.env().now();
+        let decoded: Result<Vec<u8>, String> = if !clipped.is_whole() {
             Err("only its own page decodes so large a record".into())
+        } else if self.wasted[side] > WASTED_MAX && self.outage.is_none() && !self.known.contains(&id) {
+            Err("only its own page looks it up, after so many unknown ids".into())
+        } else {
+            self.json(id, part, clipped.head.clone(), header).await.map_err(|undecoded| undecoded.why)
         };
+        if decoded.is_err() {
+            self.wasted[side] += self.client.env().now().since(began);
+        }
         match decoded {
             Ok(json) => {
                 let shown = Shown::of_text(&String::from_utf8_lossy(&json), is_alone);

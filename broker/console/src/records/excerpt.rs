@@ -23,6 +23,7 @@ impl Clipped {
     }
 }
 
+#[derive(Clone)]
 pub(crate) struct Excerpt {
     pub(crate) partition: i32,
     pub(crate) offset: i64,

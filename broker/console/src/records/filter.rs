@@ -6,7 +6,10 @@ use ottla_client::Env;
 use ottla_serde::Part;
 use regex::bytes::{Regex, RegexBuilder};
 
-use super::decode::{Decoder, schema_of};
+use super::{
+    decode::{Decoder, schema_of},
+    json,
+};
 use crate::{failure::Failure, params::Params};
 
 const PATTERN_MAX_BYTES: usize = 1 << 20;
@@ -16,6 +19,8 @@ pub(crate) struct Filter {
     key: Option<Vec<u8>>,
     /// What the key, the value or a header contains.
     pattern: Option<Regex>,
+    /// The pattern is a single word, which indenting JSON neither creates nor breaks.
+    is_word: bool,
 }
 
 /// The key and the value as JSON, where they have a schema.
@@ -39,7 +44,8 @@ impl Filter {
             })
         };
         let key = params.has("key").then(|| params.get("key").into());
-        Ok(Filter { key, pattern: params.has("text").then(build).transpose()? })
+        let is_word = text.chars().all(|c| c.is_alphanumeric() || "-_@".contains(c));
+        Ok(Filter { key, pattern: params.has("text").then(build).transpose()?, is_word })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -57,23 +63,45 @@ impl Filter {
         })
     }
 
-    /// Whether a record matches, unless that depends on a schema. This is the path of most records, and allocates nothing.
+    /// Whether a record matches, unless that depends on a schema. This is the path of most records.
     pub(super) fn decides(&self, record: &Record<'_>) -> Option<bool> {
         self.encoded(record).iter().all(Option::is_none).then(|| self.compare(record, &[None, None]))
     }
 
-    /// Whether a record matches, after decoding. What cannot be decoded is compared as bytes.
-    pub(super) async fn matches<E: Env>(&self, record: &Record<'_>, decoder: &mut Decoder<E>) -> bool {
+    /// Whether a record matches, after decoding. What has no schema after all is compared as bytes. The error says why the registry
+    /// cannot tell now.
+    pub(super) async fn matches<E: Env>(
+        &self,
+        record: &Record<'_>,
+        decoder: &mut Decoder<E>,
+    ) -> Result<bool, String> {
+        let mut outage = None;
         let mut decoded = Decoded::default();
         for (at, encoded) in self.encoded(record).into_iter().enumerate() {
             if let Some((part, bytes)) = encoded
                 && let Some(id) = schema_of(bytes, header(record, part))
             {
-                decoded[at] =
-                    decoder.json(id, part, Bytes::copy_from_slice(bytes), header(record, part)).await.ok();
+                match decoder.json(id, part, Bytes::copy_from_slice(bytes), header(record, part)).await {
+                    Ok(text) => decoded[at] = Some(text),
+                    Err(undecoded) if undecoded.is_temporary => outage = Some(undecoded.why),
+                    Err(_) => {}
+                }
             }
         }
-        self.compare(record, &decoded)
+        if self.compare(record, &decoded) { Ok(true) } else { outage.map_or(Ok(false), Err) }
+    }
+
+    /// Whether the pattern occurs in the bytes as they are stored, or as a record's page shows them.
+    fn occurs(&self, pattern: &Regex, bytes: &[u8]) -> bool {
+        if pattern.is_match(bytes) {
+            return true;
+        }
+        let is_json = matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'['));
+        if !is_json || (self.is_word && !bytes.contains(&b'\\')) {
+            return false;
+        }
+        let shown = str::from_utf8(bytes).ok().and_then(json::indented);
+        shown.is_some_and(|shown| pattern.is_match(shown.as_bytes()))
     }
 
     fn compare(&self, record: &Record<'_>, [key, value]: &Decoded) -> bool {
@@ -84,7 +112,7 @@ impl Filter {
         let contains = |pattern: &Regex| {
             let headers = record.headers().flat_map(|(name, value)| [Some(name), value]);
             let parts = [value.as_deref().or(record.value), key.as_deref().or(record.key)];
-            parts.into_iter().chain(headers).flatten().any(|bytes| pattern.is_match(bytes))
+            parts.into_iter().chain(headers).flatten().any(|bytes| self.occurs(pattern, bytes))
         };
         self.key.as_deref().is_none_or(is_key) && self.pattern.as_ref().is_none_or(contains)
     }

@@ -3,6 +3,7 @@
 mod decode;
 mod excerpt;
 mod filter;
+mod json;
 mod reader;
 mod scan;
 pub(crate) mod window;

@@ -100,6 +100,10 @@ pub(crate) struct Reader<E: Env> {
     /// What is left to read.
     pub(super) ranges: BTreeMap<i32, Range<i64>>,
     failures: BTreeMap<i32, u32>,
+    /// Whether a partition is retried until its leader returns.
+    pub(super) waits_for_leaders: bool,
+    /// The offsets between each partition's readable end and its high watermark, as of its last fetch.
+    withheld: BTreeMap<i32, Range<i64>>,
     /// Why partitions are incomplete.
     pub(super) problems: BTreeMap<i32, String>,
 }
@@ -119,6 +123,8 @@ impl<E: Env> Reader<E> {
             batches: None,
             ranges,
             failures,
+            waits_for_leaders: false,
+            withheld: BTreeMap::new(),
             problems,
         }
     }
@@ -194,6 +200,7 @@ impl<E: Env> Reader<E> {
             bytes: fetched.records.slice_ref(bytes),
         }));
         let readable = if self.config.read_committed { fetched.last_stable } else { fetched.high_watermark };
+        self.withheld.insert(partition, readable..fetched.high_watermark);
         let rest =
             fetched.next_offset()..if range.end == ENDLESS { ENDLESS } else { range.end.min(readable) };
         match &mut self.batches {
@@ -208,7 +215,7 @@ impl<E: Env> Reader<E> {
     fn fail(&mut self, partition: i32, range: Range<i64>, why: &ClientError) {
         let failures = self.failures.entry(partition).or_default();
         *failures += 1;
-        let goes_on = why.is_retriable() && (*failures <= RETRIES_MAX || range.end == ENDLESS);
+        let goes_on = why.is_retriable() && (*failures <= RETRIES_MAX || self.waits_for_leaders);
         self.problems.insert(partition, why.to_string());
         self.assign(partition, if goes_on { range } else { 0..0 });
     }
@@ -221,6 +228,25 @@ impl<E: Env> Reader<E> {
     /// Notes that a partition's leader does not respond.
     pub(crate) fn lacks(&mut self, partition: i32) {
         self.problems.entry(partition).or_insert("the leader does not respond".into());
+    }
+
+    /// How many offsets could be read, and have not been.
+    pub(super) fn lag(&self) -> i64 {
+        let mut lag = 0;
+        for (partition, range) in &self.ranges {
+            lag += self.withheld.get(partition).map_or(0, |withheld| (withheld.start - range.start).max(0));
+        }
+        lag
+    }
+
+    /// Says how many records open transactions hide, if any.
+    pub(crate) fn hidden(&self) -> Option<String> {
+        let known = self.withheld.values().filter(|range| range.start >= 0);
+        let offsets: i64 = known.map(|range| (range.end - range.start).max(0)).sum();
+        (offsets > 0).then(|| {
+            let records = crate::format::counted(offsets, "record");
+            format!("An open transaction hides up to {records}: choose “Include uncommitted” to see them")
+        })
     }
 
     /// A sentence for each cause.

@@ -11,24 +11,27 @@ use std::{
 };
 
 use askama::Template;
-use ottla_base::types::Mono;
-use ottla_client::Env;
+use ottla_admin::{nodes::NODE_WITHIN, reading::Latecomers};
+use ottla_base::{env::until, types::Mono};
+use ottla_client::{ClientConfig, Env};
 use parking_lot::Mutex;
+use tokio::sync::oneshot;
 
 use super::{
     Decoder, Excerpt, Filter, Reader,
     reader::{Batch, ENDLESS},
     window::EXCERPT_MAX_BYTES,
 };
-use crate::{
-    format::{bytes, count, counted},
-    view::PAGE_ROWS,
-};
+use crate::format::{bytes, count, counted, list};
 
 const SLICE: Duration = Duration::from_millis(300);
 /// A search pauses after so many matches.
 const MATCHES_AT_ONCE: u64 = 100;
-/// A tail that is further behind skips to the newest records.
+/// The time for finding the partitions that were added, or whose leader has returned.
+const LOOK_WITHIN: Duration = Duration::from_secs(4);
+/// The rows on the page of a tail. `console.js` removes the older ones.
+const TAIL_ROWS_MAX: usize = 200;
+/// A tail without a filter that is further behind skips to the newest records.
 const TAIL_BEHIND_MAX: i64 = 200_000;
 const SCANS_MAX: usize = 8;
 /// When an unused scan closes its connections, and when it is forgotten.
@@ -39,6 +42,17 @@ pub(crate) struct Scan<E: Env> {
     reader: Reader<E>,
     pub(crate) decoder: Decoder<E>,
     filter: Filter,
+    latecomers: Latecomers,
+    /// The only partition to read, if one was chosen.
+    partition: Option<i32>,
+    /// The partitions whose end was unknown when the tail began, and that it has joined since.
+    returned: Vec<i32>,
+    /// The rows of the last slice, which are sent until the page confirms them.
+    unconfirmed: Vec<Excerpt>,
+    /// The rows of all slices.
+    rows: u64,
+    /// Why the next record cannot be compared yet.
+    outage: Option<String>,
     /// The number of offsets to search; `None` for a tail.
     total: Option<i64>,
     records: u64,
@@ -57,6 +71,8 @@ pub(crate) struct Scan<E: Env> {
 pub(crate) struct Progress {
     pub(crate) id: u64,
     pub(crate) is_tail: bool,
+    /// The rows that a page with this element has received. Its next request confirms them.
+    received: u64,
     is_running: bool,
     has_more: bool,
     share: Option<f64>,
@@ -72,7 +88,10 @@ impl<E: Env> Scan<E> {
         filter: Filter,
         ranges: BTreeMap<i32, Range<i64>>,
         is_tail: bool,
+        latecomers: Latecomers,
+        partition: Option<i32>,
     ) -> Scan<E> {
+        reader.waits_for_leaders = true;
         let total = (!is_tail).then(|| length(&ranges));
         for (index, range) in ranges {
             reader.assign(index, if is_tail { range.end..ENDLESS } else { range });
@@ -82,6 +101,12 @@ impl<E: Env> Scan<E> {
             reader,
             decoder,
             filter,
+            latecomers,
+            partition,
+            returned: Vec::new(),
+            unconfirmed: Vec::new(),
+            rows: 0,
+            outage: None,
             total,
             records: 0,
             bytes: 0,
@@ -100,11 +125,47 @@ impl<E: Env> Scan<E> {
         self.total.is_some() && self.limit <= self.matches
     }
 
+    /// Adds the partitions that are new, or whose leader has returned. A request that fails is repeated next time.
+    async fn add_latecomers(&mut self) {
+        let client = self.reader.client.clone();
+        let topic = self.reader.topic.to_string();
+        let names = [topic.as_str()];
+        let Ok(metadata) = client.describe_topics(Some(&names)).await else { return };
+        let mut led = Vec::new();
+        for found in &metadata.topics {
+            for partition in &found.partitions {
+                let index = partition.partition_index;
+                if partition.leader_id >= 0 && self.partition.is_none_or(|chosen| chosen == index) {
+                    led.push((topic.clone(), index));
+                }
+            }
+        }
+        let waiting = self.latecomers.waiting().clone();
+        let impatient = client.reconfigured(ClientConfig { request_timeout: NODE_WITHIN, ..client.config().clone() });
+        for (place, range) in self.latecomers.look(&impatient, led).await {
+            self.reader.problems.remove(&place.1);
+            if let Some(total) = &mut self.total {
+                *total += (range.end - range.start).max(0);
+                self.reader.assign(place.1, range);
+                continue;
+            }
+            self.reader.assign(place.1, range.start..ENDLESS);
+            if waiting.contains(&place) {
+                self.returned.push(place.1);
+            }
+        }
+    }
+
     /// Reads for one slice of time. Returns the matches; for a tail, the newest first.
     async fn advance(&mut self, is_stopped: &AtomicBool) -> Vec<Excerpt> {
         let (env, mut found) = (self.reader.client.env().clone(), VecDeque::new());
+        if self.latecomers.is_due(env.now()) {
+            until(env.sleep(LOOK_WITHIN), self.add_latecomers()).await;
+        }
+        self.outage = None;
         let deadline = env.now() + SLICE;
         while !self.is_at_limit()
+            && self.outage.is_none()
             && !is_stopped.load(Relaxed)
             && let Some(batches) = self.reader.next(deadline).await
         {
@@ -114,15 +175,20 @@ impl<E: Env> Scan<E> {
                 if left.contains_key(&batch.partition) {
                     continue;
                 }
-                let from = if self.is_at_limit() || deadline + SLICE < env.now() {
+                let from = if self.is_at_limit() || self.outage.is_some() || deadline + SLICE < env.now() {
                     Some(batch.first_offset())
                 } else {
-                    self.look_at(&batch, &mut found).await
+                    self.look_at(&batch, &mut found, deadline + SLICE).await
                 };
                 left.extend(from.map(|from| (batch.partition, from..batch.wanted.end)));
             }
             left.into_iter().for_each(|(index, range)| self.reader.assign(index, range));
             env.yield_now().await;
+        }
+        let is_waiting = self.reader.ranges.is_empty() && !self.latecomers.waiting().is_empty();
+        if is_waiting || self.outage.is_some() {
+            // The page of a search asks for the next slice at once.
+            env.sleep(SLICE).await;
         }
         if self.total.is_none() {
             found.make_contiguous().reverse();
@@ -132,34 +198,45 @@ impl<E: Env> Scan<E> {
     }
 
     /// Returns the offset at which to go on, if that is not the end of the batch.
-    async fn look_at(&mut self, batch: &Batch, found: &mut VecDeque<Excerpt>) -> Option<i64> {
+    async fn look_at(&mut self, batch: &Batch, found: &mut VecDeque<Excerpt>, deadline: Mono) -> Option<i64> {
         let (partition, is_tail) = (batch.partition, self.total.is_none());
-        if is_tail && TAIL_BEHIND_MAX < batch.high_watermark - batch.first_offset() {
-            let next = batch.high_watermark - PAGE_ROWS as i64;
+        if is_tail && self.filter.is_empty() && TAIL_BEHIND_MAX < batch.high_watermark - batch.first_offset() {
+            let next = batch.high_watermark - TAIL_ROWS_MAX as i64;
             self.skipped += (next - batch.first_offset()) as u64;
             return Some(next);
         }
         let opened = batch.open().map_err(|why| self.reader.problems.insert(partition, why)).ok()?;
         self.bytes += batch.bytes.len() as u64;
+        let mut is_late = false;
         for one in opened.records() {
-            if self.is_at_limit() {
+            if self.is_at_limit() || is_late {
                 return Some(one.offset);
             }
-            self.records += 1;
             let is_match = match self.filter.decides(&one.record) {
                 Some(is_match) => is_match,
-                None => self.filter.matches(&one.record, &mut self.decoder).await,
+                None => {
+                    let decided = self.filter.matches(&one.record, &mut self.decoder).await;
+                    is_late = self.reader.client.env().now() > deadline;
+                    match decided {
+                        Ok(is_match) => is_match,
+                        Err(why) => {
+                            self.outage = Some(why);
+                            return Some(one.offset);
+                        }
+                    }
+                }
             };
+            self.records += 1;
             if !is_match {
                 continue;
             }
             self.matches += 1;
-            if is_tail && self.filter.is_empty() && one.offset < batch.high_watermark - PAGE_ROWS as i64 {
+            if is_tail && self.filter.is_empty() && one.offset < batch.high_watermark - TAIL_ROWS_MAX as i64 {
                 self.skipped += 1;
                 continue;
             }
             found.push_back(Excerpt::of(partition, &one, EXCERPT_MAX_BYTES));
-            if is_tail && PAGE_ROWS < found.len() {
+            if is_tail && found.len() > TAIL_ROWS_MAX {
                 found.pop_front();
                 self.skipped += 1;
             }
@@ -168,7 +245,7 @@ impl<E: Env> Scan<E> {
     }
 
     fn progress(&self, id: u64, is_stopped: bool) -> Progress {
-        let has_more = !self.reader.ranges.is_empty();
+        let has_more = !self.reader.ranges.is_empty() || !self.latecomers.waiting().is_empty();
         let is_running = has_more && !is_stopped && !self.is_at_limit();
         let matches =
             if self.matches == 1 { "1 match".into() } else { format!("{} matches", count(self.matches)) };
@@ -186,25 +263,36 @@ impl<E: Env> Scan<E> {
             }
             None => {
                 let matches = if self.filter.is_empty() { String::new() } else { format!(", {matches}") };
-                let skipped = if self.skipped == 0 {
-                    String::new()
-                } else {
-                    format!("; {} came too fast to be shown", count(self.skipped))
+                let left_out = match self.skipped + self.rows.saturating_sub(TAIL_ROWS_MAX as u64) {
+                    0 => String::new(),
+                    older => format!("; {} more than this page shows", count(older)),
+                };
+                let lag = match self.reader.lag() {
+                    0 => String::new(),
+                    lag => format!("; {} still to read", count(lag)),
                 };
                 format!(
-                    "{}: {read} since the start{matches}{skipped}",
+                    "{}: {read} since the start{matches}{left_out}{lag}",
                     if is_running { "Following" } else { "Stopped" }
                 )
             }
         };
         let mut problems = self.reader.problems();
-        let undecoded = self.decoder.trouble().filter(|_| !self.filter.is_empty());
+        problems.extend(self.reader.hidden());
+        problems.extend(self.outage.as_ref().map(|why| format!("Waiting for the schema registry: {why}")));
+        if !self.returned.is_empty() {
+            problems.push(format!(
+                "The tail began without partition {}, where it leaves out records with an earlier timestamp",
+                list(&self.returned)
+            ));
+        }
+        let undecoded = self.decoder.missing().filter(|_| !self.filter.is_empty());
         problems.extend(
             undecoded
                 .map(|why| format!("Some records seem to name a schema, and were compared as bytes: {why}")),
         );
         let share = self.total.map(|total| 1.0 - length(&self.reader.ranges) as f64 / total.max(1) as f64);
-        Progress { id, is_tail: self.total.is_none(), is_running, has_more, share, summary, problems }
+        Progress { id, is_tail: self.total.is_none(), received: self.rows, is_running, has_more, share, summary, problems }
     }
 }
 
@@ -215,6 +303,7 @@ fn length(ranges: &BTreeMap<i32, Range<i64>>) -> i64 {
 /// A scan that requests can find.
 pub(crate) struct Running<E: Env> {
     id: u64,
+    env: E,
     pub(crate) scan: tokio::sync::Mutex<Scan<E>>,
     is_stopped: AtomicBool,
 }
@@ -224,20 +313,36 @@ impl<E: Env> Running<E> {
         self.is_stopped.store(true, Relaxed);
     }
 
-    /// Reads the next slice. With `resumes`, it does so also after a stop or a pause.
-    pub(crate) async fn next(&self, resumes: bool) -> (Vec<Excerpt>, Progress) {
+    /// Returns the next slice, or the last one again if the page has not `received` all rows so far. With `resumes`, it goes on
+    /// after a stop or a pause.
+    pub(crate) async fn next(self: Arc<Self>, received: u64, resumes: bool) -> Option<(Vec<Excerpt>, Progress)> {
+        let env = self.env.clone();
+        let (sender, slice) = oneshot::channel();
+        // A request that is dropped must not take the records with it that have been fetched.
+        env.spawn("console-slice", async move {
+            let _ = sender.send(self.read(received, resumes).await);
+        });
+        slice.await.ok()
+    }
+
+    async fn read(&self, received: u64, resumes: bool) -> (Vec<Excerpt>, Progress) {
         let mut scan = self.scan.lock().await;
         if resumes {
             self.is_stopped.store(false, Relaxed);
             scan.limit = scan.matches + MATCHES_AT_ONCE;
         }
-        let found = scan.advance(&self.is_stopped).await;
+        scan.decoder.retry();
+        if received >= scan.rows {
+            let found = scan.advance(&self.is_stopped).await;
+            scan.rows += found.len() as u64;
+            scan.unconfirmed = found;
+        }
         scan.used_at = scan.reader.client.env().now();
         let progress = scan.progress(self.id, self.is_stopped.load(Relaxed));
         if !progress.is_running {
             scan.reader.rest();
         }
-        (found, progress)
+        (scan.unconfirmed.clone(), progress)
     }
 }
 
@@ -256,7 +361,7 @@ impl<E: Env> Scans<E> {
         let (id, mut all) = (env.random_u64(), self.0.lock());
         let progress = scan.progress(id, false);
         all.truncate(SCANS_MAX - 1);
-        all.push_front(Arc::new(Running { id, scan: scan.into(), is_stopped: false.into() }));
+        all.push_front(Arc::new(Running { id, env: env.clone(), scan: scan.into(), is_stopped: false.into() }));
         env.spawn("console-scan", expire(env.clone(), Arc::downgrade(self), id));
         progress
     }
