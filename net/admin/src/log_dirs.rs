@@ -22,6 +22,11 @@ use ottla_core::health::directory::DirState;
 
 use crate::{health, nodes::Nodes};
 
+/// The broker setting that lists the directories which get no new replicas.
+pub(crate) const CORDONED: &str = "cordoned.log.dirs";
+/// The controller knows no paths. With this value of [`CORDONED`] it places new partitions on other brokers.
+pub(crate) const ALL_DIRS: &str = "*";
+
 /// One log directory of a broker.
 #[derive(Clone, Debug, Default)]
 pub struct LogDir {

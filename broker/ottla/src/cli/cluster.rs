@@ -20,7 +20,7 @@ use ottla_core::{
     config,
     env::{Env, until},
 };
-use ottla_net::{env::TokioEnv, messages::generated::metadata::response::MetadataResponseTopic};
+use ottla_net::env::TokioEnv;
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
     process::getpgrp,
@@ -254,26 +254,18 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
         Some(ClusterCommand::AdoptStore { connect, take_over }) => {
             super::store::adopt(&connect.client(&env).await?, take_over, output).await
         }
-        Some(ClusterCommand::Finalize { connect }) => super::finalize::main(&env, &connect, output).await,
+        Some(ClusterCommand::Finalize { connect }) => {
+            let plan = ottla_admin::upgrade::finalize(&connect.client(&env).await?);
+            let (name, level) = super::consent::apply(plan, false, output).await?;
+            match output {
+                Output::Text => writeln!(stdout(), "the cluster has {name} {level}")?,
+                Output::Json => writeln!(stdout(), "{}", json!({ name: level }))?,
+            }
+            Ok(())
+        }
         Some(ClusterCommand::Unregister { connect, node, yes }) => {
-            let client = connect.client(&env).await?;
-            let cluster = client.describe_cluster().await?;
-            if cluster.brokers.iter().any(|broker| broker.broker_id == node && !broker.is_fenced) {
-                return Err(format!("node {node} is still running: shut it down permanently first").into());
-            }
-            let held = partitions_of(&client, node).await?;
-            if let Some(first) = held.first() {
-                let what = format!(
-                    "node {node} still has a replica of {}, such as {first}, which may be the only complete one: \
-                     `ottla reassign drain {node}` moves them",
-                    super::counted(held.len(), "partition")
-                );
-                super::consent(yes, &what, "unregister it anyway")?;
-            }
-            if !yes && let Some(risk) = fallback::risk_without(&client, node).await? {
-                super::consent(false, &risk, "unregister it anyway")?;
-            }
-            client.unregister_broker(node).await?;
+            let plan = ottla_admin::membership::unregister(&connect.client(&env).await?, node).await?;
+            super::consent::apply(plan, yes, output).await?;
             match output {
                 Output::Text => writeln!(stdout(), "node {node} is no longer a broker of this cluster")?,
                 Output::Json => writeln!(stdout(), "{}", json!({ "unregistered": node }))?,
@@ -282,17 +274,6 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
         }
         None => arguments.local.run(&env).await,
     }
-}
-
-/// The partitions that have a replica on a node.
-async fn partitions_of(client: &Client<TokioEnv>, node: i32) -> Result<Vec<String>, Failure> {
-    let metadata = client.describe_topics(None).await?;
-    let of_topic = |topic: &MetadataResponseTopic| {
-        let name = topic.name.as_ref().map(ToString::to_string).unwrap_or_default();
-        let held = topic.partitions.iter().filter(|p| p.replica_nodes.contains(&node));
-        held.map(|p| format!("{name}-{}", p.partition_index)).collect::<Vec<_>>()
-    };
-    Ok(metadata.topics.iter().flat_map(of_topic).collect())
 }
 
 /// Asks the process that runs a local cluster to start a node.

@@ -1,34 +1,15 @@
 //! `ottla quorum`: who votes about the metadata, who leads, and how far each has come; and voters that come and go.
 
-use std::{
-    io::{Write as _, stderr, stdout},
-    time::Duration,
-};
+use std::io::{Write as _, stdout};
 
 use clap::{Args, Subcommand};
-use ottla_client::{Client, ClientConfig};
-use ottla_core::{
-    env::{Env as _, net::split_address},
-    types::Uuid,
-};
-use ottla_net::{
-    env::TokioEnv,
-    messages::{
-        ApiKey,
-        generated::{
-            describe_configs::{
-                DescribeConfigsRequest, DescribeConfigsResponse, request::DescribeConfigsResource,
-            },
-            describe_quorum::{
-                DescribeQuorumResponse,
-                response::{PartitionData, ReplicaState},
-            },
-        },
-    },
-};
+use ottla_admin::membership;
+use ottla_client::Client;
+use ottla_core::types::Uuid;
+use ottla_net::{env::TokioEnv, messages::generated::describe_quorum::response::ReplicaState};
 use serde_json::json;
 
-use super::{Connect, Failure, Output, address};
+use super::{Connect, Failure, Output, consent::apply};
 
 #[derive(Args)]
 pub(super) struct QuorumArguments {
@@ -61,106 +42,20 @@ enum QuorumCommand {
     },
 }
 
-type Env = TokioEnv;
-
 fn parse_id(text: &str) -> Result<Uuid, String> {
     text.parse().map_err(|()| "a directory id has 22 characters: see `ottla quorum`".to_owned())
 }
 
-fn partition(quorum: &DescribeQuorumResponse) -> Result<&PartitionData, Failure> {
-    let told = quorum.topics.first().and_then(|t| t.partitions.first());
-    Ok(told.ok_or("the broker's response does not include the quorum")?)
-}
-
-/// The number of brokers among the kinds of settings.
-const BROKER: i8 = 4;
-const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
-
-/// Whether a node runs that asks for a vote by itself.
-async fn joins_again(client: &Client<Env>, node: i32) -> bool {
-    let brokers = client.describe_cluster().await.map(|cluster| cluster.brokers).unwrap_or_default();
-    let Some(broker) = brokers.iter().find(|broker| broker.broker_id == node && !broker.is_fenced) else {
-        return false;
-    };
-    // Each tells of its own settings alone.
-    let config = ClientConfig::new(&address(broker));
-    let own = client.reconfigured(ClientConfig { request_timeout: STARTED_WITHIN, ..config });
-    let resource = DescribeConfigsResource {
-        resource_type: BROKER,
-        resource_name: node.to_string().as_str().into(),
-        configuration_keys: Some(vec![AUTO_JOIN.into()]),
-    };
-    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-    let told: Result<DescribeConfigsResponse, _> = own.call(ApiKey::DescribeConfigs, &request).await;
-    let configs = told.into_iter().flat_map(|told| told.results).flat_map(|result| result.configs);
-    configs.into_iter().any(|config| config.value.as_deref() == Some("true"))
-}
-
-/// How long a node that is to vote has until it fetches the metadata.
-const STARTED_WITHIN: Duration = Duration::from_secs(3);
-/// The pause between two looks.
-const EVERY: Duration = Duration::from_millis(200);
-
-/// The directory of a node that is in a list, and in none but that one.
-async fn directory(client: &Client<Env>, node: i32, is_voter: bool) -> Result<Uuid, Failure> {
-    let deadline = client.env().now() + STARTED_WITHIN;
-    loop {
-        let quorum = client.describe_quorum().await?;
-        let partition = partition(&quorum)?;
-        let votes = partition.current_voters.iter().any(|s| s.replica_id == node);
-        let list = if is_voter { &partition.current_voters } else { &partition.observers };
-        let of_node: Vec<Uuid> =
-            list.iter().filter(|s| s.replica_id == node).map(|s| s.replica_directory_id).collect();
-        return match of_node[..] {
-            [one] => Ok(one),
-            [] if is_voter => Err(format!("node {node} is not a voter").into()),
-            [] if votes => Err(format!("node {node} is already a voter: see ottla quorum").into()),
-            // A node that was just started takes a moment.
-            [] if client.env().now() < deadline => {
-                client.env().sleep(EVERY).await;
-                continue;
-            }
-            [] => Err(format!(
-                "node {node} is not fetching metadata: start it with controller.quorum.bootstrap.servers, \
-                 and see ottla quorum"
-            )
-            .into()),
-            _ => Err(format!(
-                "node {node} has recently fetched with several directory ids: specify --directory"
-            )
-            .into()),
-        };
-    }
-}
-
-async fn change(client: &Client<Env>, command: QuorumCommand) -> Result<(), Failure> {
+async fn change(client: &Client<TokioEnv>, command: QuorumCommand, output: Output) -> Result<(), Failure> {
     match command {
-        QuorumCommand::Add { voter, directory: given, listener } => {
-            let wrong = || format!("'{voter}' is not of the form id@host:port");
-            let (node, address) = voter.split_once('@').ok_or_else(wrong)?;
-            let (host, port) = split_address(address).ok_or_else(wrong)?;
-            let node: i32 = node.parse().map_err(|_| wrong())?;
-            let directory = match given {
-                Some(given) => given,
-                None => directory(client, node, false).await?,
-            };
-            client.add_voter(node, directory, (&listener, host, port)).await?;
+        QuorumCommand::Add { voter, directory, listener } => {
+            let plan = membership::add_voter(client, &voter, directory, &listener).await?;
+            let (node, directory) = apply(plan, false, output).await?;
             writeln!(stdout(), "node {node} votes, by its directory {directory}")?;
         }
-        QuorumCommand::Remove { node, directory: given } => {
-            let directory = match given {
-                Some(given) => given,
-                None => directory(client, node, true).await?,
-            };
-            client.remove_voter(node, directory).await?;
+        QuorumCommand::Remove { node, directory } => {
+            apply(membership::remove_voter(client, node, directory).await?, false, output).await?;
             writeln!(stdout(), "node {node} no longer votes")?;
-            if joins_again(client, node).await {
-                let _ = writeln!(
-                    stderr(),
-                    "node {node} runs with {AUTO_JOIN}=true and will rejoin the voters within seconds: \
-                     stop it, or restart it without that setting"
-                );
-            }
         }
     }
     Ok(())
@@ -169,10 +64,10 @@ async fn change(client: &Client<Env>, command: QuorumCommand) -> Result<(), Fail
 pub(super) async fn main(env: TokioEnv, arguments: QuorumArguments, output: Output) -> Result<(), Failure> {
     let client = arguments.connect.client_of(&env, arguments.command.is_none()).await?;
     if let Some(command) = arguments.command {
-        return change(&client, command).await;
+        return change(&client, command, output).await;
     }
     let quorum = client.describe_quorum().await?;
-    let partition = partition(&quorum)?;
+    let partition = &quorum.topics[0].partitions[0];
     let address = |node: i32| {
         let listener = quorum.nodes.iter().find(|n| n.node_id == node).and_then(|n| n.listeners.first());
         listener.map_or(String::new(), |l| format!("{}:{}", l.host, l.port))

@@ -1,19 +1,57 @@
-//! Planning and throttling reassignments.
+//! Planning, beginning, throttling and awaiting reassignments.
 
+mod changes;
 mod ongoing;
 
+pub mod progress;
 pub mod throttle;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_client::{Client, ClientError, Env, cluster_admin::Place};
+use ottla_client::{
+    Client, ClientError, Env, cluster_admin::Place,
+    messages::generated::list_partition_reassignments::response::OngoingPartitionReassignment,
+};
 use ottla_core::collect::CollectTree;
 #[doc(inline)]
 pub use ottla_core::controller::planner::{Partition, Plan};
 
-pub(crate) use self::ongoing::Ongoing;
+pub use self::changes::{assign, balance, cancel, drain, move_partitions, replicate};
+pub(crate) use self::{changes::submit, ongoing::Ongoing};
 
 use crate::sizes::Sizes;
+
+/// A partition and its new replicas; `None` cancels its reassignment.
+pub type Move = (Place, Option<Vec<i32>>);
+
+/// The replicas that each partition of these topics has after the reassignments that are under way.
+async fn targets<E: Env>(client: &Client<E>, topics: &[String]) -> Result<BTreeMap<Place, Vec<i32>>, ClientError> {
+    let moving = client.reassignments().await?;
+    let names: Vec<&str> = topics.iter().map(String::as_str).collect();
+    targets_after(client, Some(&names), &moving).await
+}
+
+async fn targets_after<E: Env>(
+    client: &Client<E>,
+    topics: Option<&[&str]>,
+    moving: &[(Place, OngoingPartitionReassignment)],
+) -> Result<BTreeMap<Place, Vec<i32>>, ClientError> {
+    let mut targets: BTreeMap<Place, Vec<i32>> = BTreeMap::new();
+    for topic in client.describe_topics(topics).await?.topics {
+        for found in topic.partitions {
+            let place = (topic.name.as_deref().unwrap_or_default().to_owned(), found.partition_index);
+            targets.insert(place, found.replica_nodes);
+        }
+    }
+    // The broker may not know of a reassignment yet, so the controller's list counts.
+    for (place, state) in moving {
+        if let Some(replicas) = targets.get_mut(place) {
+            replicas.clone_from(&state.replicas);
+            replicas.retain(|broker| !state.removing_replicas.contains(broker));
+        }
+    }
+    Ok(targets)
+}
 
 /// A plan without changes, of the cluster as it will be after the reassignments that are under way.
 ///
@@ -21,20 +59,12 @@ use crate::sizes::Sizes;
 /// No broker responds, or the controller does not.
 pub async fn survey<E: Env>(client: &Client<E>) -> Result<Plan, ClientError> {
     let (brokers, sizes) = (client.describe_cluster().await?.brokers, Sizes::ask(client).await?);
-    let moving: BTreeMap<Place, _> = client.reassignments().await?.into_iter().collect_tree();
+    let moving = client.reassignments().await?;
     let mut partitions = Vec::new();
-    for topic in client.describe_topics(None).await?.topics {
-        for found in topic.partitions {
-            let place = (topic.name.as_deref().unwrap_or_default().to_owned(), found.partition_index);
-            let mut before = found.replica_nodes;
-            before.retain(|broker| {
-                moving.get(&place).is_none_or(|moving| !moving.removing_replicas.contains(broker))
-            });
-            let bytes = sizes.of_partition(&place).unwrap_or(0);
-            partitions.push(Partition::new(place, bytes, before));
-        }
+    for (place, replicas) in targets_after(client, None, &moving).await? {
+        let bytes = sizes.of_partition(&place).unwrap_or(0);
+        partitions.push(Partition::new(place, bytes, replicas));
     }
-    partitions.sort_by(|a, b| a.place.cmp(&b.place));
     let racks = brokers.iter().map(|broker| (broker.broker_id, broker.rack.as_deref().map(str::to_owned)));
     let active = brokers.iter().filter(|broker| !broker.is_fenced).map(|broker| broker.broker_id);
     let mut plan = Plan::new(racks.collect_tree(), active.collect_tree(), partitions);

@@ -13,7 +13,7 @@ use ottla_client::{
 
 /// The reassignments, by topic and partition.
 #[derive(Default)]
-pub(crate) struct Ongoing(BTreeMap<String, BTreeMap<i32, OngoingPartitionReassignment>>);
+pub struct Ongoing(BTreeMap<String, BTreeMap<i32, OngoingPartitionReassignment>>);
 
 impl Ongoing {
     /// Asks the controller, unless all replicas are in sync: a reassignment has ended by then.
@@ -21,13 +21,16 @@ impl Ongoing {
         client: &Client<E>,
         metadata: &MetadataResponse,
     ) -> Result<Ongoing, ClientError> {
+        Ok(Ongoing::new(if lacks_replicas(metadata) { client.reassignments().await? } else { Vec::new() }))
+    }
+
+    /// Takes the result of [`Client::reassignments`].
+    pub fn new(reassignments: Vec<((String, i32), OngoingPartitionReassignment)>) -> Ongoing {
         let mut ongoing = Ongoing::default();
-        if lacks_replicas(metadata) {
-            for ((topic, index), reassignment) in client.reassignments().await? {
-                ongoing.0.entry(topic).or_default().insert(index, reassignment);
-            }
+        for ((topic, index), reassignment) in reassignments {
+            ongoing.0.entry(topic).or_default().insert(index, reassignment);
         }
-        Ok(ongoing)
+        ongoing
     }
 
     /// The reassignment of a partition, unless it has begun or changed since the partition was described.
@@ -44,7 +47,7 @@ impl Ongoing {
     }
 
     /// The number of replicas that a partition had before its reassignment, if it has one.
-    pub(crate) fn replicas_before(&self, topic: &str, partition: &MetadataResponsePartition) -> usize {
+    pub fn replicas_before(&self, topic: &str, partition: &MetadataResponsePartition) -> usize {
         let adding = self.of(topic, partition).map_or(0, |found| found.adding_replicas.len());
         partition.replica_nodes.len().saturating_sub(adding)
     }

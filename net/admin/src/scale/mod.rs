@@ -13,16 +13,18 @@ use ottla_client::{Client, ClientError, Env, cluster_admin::Place};
 use ottla_core::collect::CollectTree;
 
 use crate::{
-    configuration, log_dirs,
+    configuration,
+    log_dirs::{self, ALL_DIRS, CORDONED},
     nodes::{Nodes, address, client_at},
-    reassign::{Plan, survey, throttle, topics_of},
-    sizes::{Sizes, readable},
+    reassign::{
+        Plan,
+        progress::{self, Progress},
+        submit, survey, throttle,
+    },
+    sizes::readable,
     words::{counted, partitions_that},
 };
 
-const CORDONED: &str = "cordoned.log.dirs";
-/// With this value the controller places new partitions on other brokers.
-const ALL_DIRS: &str = "*";
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 
 /// The brokers that a cluster is to have, and how to get there.
@@ -211,12 +213,10 @@ impl<E: Env> Run<'_, E> {
         if moves.is_empty() {
             return Ok(());
         }
-        if self.scaling.throttle.is_some() {
-            throttle::set(client, &topics_of(&moves), self.scaling.throttle).await?;
-            self.has_throttled = true;
-        }
         self.has_copied = true;
-        for (place, outcome) in client.reassign(&moves).await? {
+        let outcomes = submit(client, &moves, self.scaling.throttle).await?;
+        self.has_throttled = true;
+        for (place, outcome) in outcomes {
             // A topic that was deleted meanwhile gives a retriable error, and is not in the next plan.
             outcome?;
             self.scaled.reassigned.insert(place);
@@ -227,35 +227,32 @@ impl<E: Env> Run<'_, E> {
     /// Passes when no reassignment is left, and cleans up after them.
     async fn await_copying(&mut self) -> Result<(), Unfinished> {
         let client = &self.nodes.client;
-        let ongoing = client.reassignments().await?;
-        if let Some(((topic, index), _)) = ongoing.first() {
+        let ongoing = progress::list(client).await?;
+        if let Some(Progress { place: (topic, index), .. }) = ongoing.first() {
             self.has_copied = true;
-            if self.scaling.throttle.is_some() && !self.has_throttled {
-                throttle::set(client, &topics_of(&ongoing), self.scaling.throttle).await?;
+            if !self.has_throttled {
+                throttle::extend(client, Vec::new(), self.scaling.throttle).await?;
                 self.has_throttled = true;
             }
-            let places = ongoing.iter().map(|(place, _)| place.clone()).collect_tree();
+            let places = ongoing.iter().map(|one| one.place.clone()).collect_tree();
             if let Some((topic, index)) = first_leaderless(client, places).await? {
                 return Err(Unfinished::Waiting(format!(
                     "{topic}-{index} has no leader, so it cannot be copied. Start its brokers or, if its records are lost, \
                      run `ottla elect --unclean {topic}-{index}`"
                 )));
             }
-            let sizes = Sizes::ask(client).await?;
-            let left = ongoing.iter().map(|(place, state)| sizes.left_to_copy(place, &state.adding_replicas));
             return Err(Unfinished::Waiting(format!(
                 "{} being reassigned, such as {topic}-{index}, with {} left to copy",
                 partitions_that(ongoing.len(), ["is", "are"]),
-                readable(left.sum::<u64>())
+                readable(ongoing.iter().map(|one| one.bytes_left).sum::<u64>())
             )));
         }
-        // An interrupted run may have left its throttle.
-        if self.has_copied || self.scaling.throttle.is_some() {
-            throttle::remove(client).await?;
-        }
         if self.has_copied {
-            client.elect(None, false).await?;
+            progress::conclude(client).await?;
             self.has_copied = false;
+        } else if self.scaling.throttle.is_some() {
+            // An interrupted run may have left its throttle.
+            throttle::remove(client).await?;
         }
         Ok(())
     }

@@ -4,25 +4,21 @@ mod dirs;
 mod preview;
 mod progress;
 
-use std::{
-    collections::BTreeMap,
-    io::{IsTerminal, Write, stdin, stdout},
-};
+use std::io::{IsTerminal, Write, stdin, stdout};
 
 use bytesize::ByteSize;
 use clap::{Args, Subcommand};
-use ottla_admin::{
-    health::is_balancing,
-    reassign::{Partition, Plan, throttle, topics_of},
-};
-use ottla_client::{Client, cluster_admin::Place};
-use ottla_core::{collect::FromItems, env::until};
+pub(super) use ottla_admin::reassign::Move;
+use ottla_admin::{outcomes::PartitionPlan, reassign};
+use ottla_client::Client;
+use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
 
 use super::{
-    Connect, Failure, Output, complete, confirm, consent,
-    elect::{place, print_outcomes},
-    terminal::{interruption, note},
+    Connect, Failure, Output, complete, confirm,
+    consent::review,
+    elect::{NOTHING, apply_each},
+    terminal::interruption,
 };
 
 #[derive(Args)]
@@ -102,9 +98,6 @@ pub(super) fn rate(text: &str) -> Result<u64, &'static str> {
         .ok_or("expected bytes per second, at least 1kB, as in 50MB")
 }
 
-/// A partition and its new replicas; `None` cancels its reassignment.
-pub(super) type Move = (Place, Option<Vec<i32>>);
-
 pub(super) async fn main(env: TokioEnv, arguments: ReassignArguments, output: Output) -> Result<(), Failure> {
     let client = &arguments.connect.client(&env).await?;
     match &arguments.command {
@@ -112,53 +105,20 @@ pub(super) async fn main(env: TokioEnv, arguments: ReassignArguments, output: Ou
             balance(client, topic, *execute, pace, output).await
         }
         ReassignCommand::Move { moves, yes, pace } => {
-            let plan = survey(client, &[]).await?;
-            let moves = moves.iter().map(|text| parse_move(text, &plan)).collect::<Result<Vec<_>, _>>()?;
-            let moves = moves.concat();
-            confirm_shrinking(client, &plan, &moves, *yes).await?;
-            start(client, &moves, pace, output).await
+            let change = reassign::move_partitions(client, moves, pace.throttle).await?;
+            begin(client, change, *yes, pace, output).await
         }
         ReassignCommand::Drain { broker, pace } => {
-            let mut plan = survey(client, &[]).await?;
-            // A broker that was unregistered too early may still have replicas.
-            if !plan.racks.contains_key(broker) && !plan.partitions.iter().any(|p| p.before.contains(broker))
-            {
-                return Err(format!("there is no broker {broker}: see `ottla cluster status`").into());
-            }
-            let is_running = plan.active.contains(broker);
-            plan.drain(*broker)?;
-            if is_running && is_balancing(client).await? {
-                client.alter_broker_config(Some(*broker), dirs::CORDONED, Some("*")).await?;
-                note(format_args!(
-                    "broker {broker} is now cordoned, so that the balancer moves nothing back. To undo that, run \
-                     `ottla cluster alter --node {broker} --delete-config {}`",
-                    dirs::CORDONED
-                ));
-            }
-            start(client, &plan.moves(), pace, output).await
+            let change = reassign::drain(client, *broker, pace.throttle).await?;
+            begin(client, change, false, pace, output).await
         }
         ReassignCommand::Cancel { partitions } => {
-            let mut moves = partitions
-                .iter()
-                .map(|text| Ok((place(text)?, None)))
-                .collect::<Result<Vec<Move>, Failure>>()?;
-            if moves.is_empty() {
-                moves.extend(client.reassignments().await?.into_iter().map(|(place, _)| (place, None)));
-            }
-            submit(client, &moves, output, "cancelled").await?;
-            if !moves.is_empty() && client.reassignments().await?.is_empty() {
-                throttle::remove(client).await?;
-            }
-            Ok(())
+            let change = reassign::cancel(client, partitions).await?;
+            apply_each(change, false, output, "cancelled", NOTHING).await.map(drop)
         }
         ReassignCommand::Dirs(command) => dirs::main(client, command, output).await,
         ReassignCommand::List => progress::list(client, output).await,
-        ReassignCommand::Wait { throttle: rate } => {
-            if rate.is_some() {
-                throttle::set(client, &topics_of(&client.reassignments().await?), *rate).await?;
-            }
-            finish(client, output).await
-        }
+        ReassignCommand::Wait { throttle } => finish(client, *throttle, output).await,
     }
 }
 
@@ -169,40 +129,19 @@ pub(super) async fn plan_replication(
     count: usize,
     is_confirmed: bool,
 ) -> Result<Vec<Move>, Failure> {
-    let mut plan = survey(client, topics).await?;
-    plan.replicate(topics, count)?;
-    confirm_shrinking(client, &plan, &plan.moves(), is_confirmed).await?;
-    Ok(plan.moves())
+    let (change, layout) = reassign::replicate(client, topics, count, None).await?;
+    review(&change.plan, is_confirmed)?;
+    Ok(layout.moves())
 }
 
-/// Gets consent for moves that leave a partition fewer replicas than its `min.insync.replicas`.
-async fn confirm_shrinking(
+/// Begins the moves of [`plan_replication`], which has obtained the consent.
+pub(super) async fn start(
     client: &Client<TokioEnv>,
-    plan: &Plan,
     moves: &[Move],
-    is_confirmed: bool,
+    pace: &Pace,
+    output: Output,
 ) -> Result<(), Failure> {
-    let before = BTreeMap::from_items(plan.partitions.iter().map(|p| (&p.place, p.before.len())));
-    let mut fewest = BTreeMap::<&str, usize>::new();
-    for (place, count) in moves.iter().filter_map(|(place, replicas)| Some((place, replicas.as_ref()?.len())))
-    {
-        if before.get(place).is_some_and(|before| count < *before) {
-            fewest.entry(&place.0).and_modify(|least| *least = count.min(*least)).or_insert(count);
-        }
-    }
-    if is_confirmed || fewest.is_empty() {
-        return Ok(());
-    }
-    let metadata = client.describe_topics(Some(&Vec::from_iter(fewest.keys().copied()))).await?;
-    for (topic, least) in
-        ottla_admin::configuration::of_topics(client, &metadata, "min.insync.replicas").await?
-    {
-        let risk = format!(
-            "{topic} would have fewer replicas than its min.insync.replicas of {least}: lower that first"
-        );
-        consent(fewest[topic.as_str()] >= least.parse().unwrap_or(0), &risk, "go on anyway")?;
-    }
-    Ok(())
+    begin(client, reassign::assign(client, moves, pace.throttle).await?, true, pace, output).await
 }
 
 async fn balance(
@@ -212,114 +151,46 @@ async fn balance(
     pace: &Pace,
     output: Output,
 ) -> Result<(), Failure> {
-    let mut plan = survey(client, topics).await?;
-    if let Some(down) =
-        plan.partitions.iter().flat_map(|p| &p.before).find(|broker| !plan.active.contains(broker))
-    {
-        return Err(format!(
-            "broker {down} has replicas and is not active: start it, or run `ottla reassign drain {down}`"
-        )
-        .into());
-    }
-    plan.balance(topics);
-    let (moves, is_text) = (plan.moves(), output == Output::Text);
-    if moves.is_empty() && !execute {
-        return submit(client, &[], output, "").await;
-    }
-    if !moves.is_empty() && (is_text || !execute) {
-        preview::print(&plan, output)?;
+    let (change, layout) = reassign::balance(client, topics, pace.throttle).await?;
+    let is_balanced = layout.changes().next().is_none();
+    let is_text = output == Output::Text;
+    if !is_balanced && (is_text || !execute) {
+        preview::print(&layout, output)?;
     }
     match execute {
         true => {}
+        false if is_balanced => {
+            let text = if is_text { idle(client).await? } else { "[]" };
+            return Ok(writeln!(stdout(), "{text}")?);
+        }
         false if !is_text => return Ok(()),
         false if stdin().is_terminal() => {
             confirm("Clients keep working meanwhile", "Carry out this plan?", "nothing was changed")?
         }
         false => return Ok(writeln!(stdout(), "nothing was changed: --execute carries out this plan")?),
     }
-    start(client, &moves, pace, output).await
+    begin(client, change, false, pace, output).await
 }
 
-/// Fails unless all `topics` exist.
-async fn survey(client: &Client<TokioEnv>, topics: &[String]) -> Result<Plan, Failure> {
-    let plan = ottla_admin::reassign::survey(client).await?;
-    match topics.iter().find(|topic| plan.partitions.iter().all(|p| p.place.0 != **topic)) {
-        Some(topic) => Err(format!("there is no topic {topic}: see `ottla topic list`").into()),
-        None => Ok(plan),
-    }
+/// What is printed if no partition has to move.
+async fn idle(client: &Client<TokioEnv>) -> Result<&'static str, Failure> {
+    let is_quiet = client.reassignments().await?.is_empty();
+    Ok(if is_quiet { NOTHING } else { "no new reassignment is needed: `ottla reassign list` shows those under way" })
 }
 
-/// A name such as `logs-1` is a partition if there is one, and otherwise a topic.
-fn parse_move(text: &str, plan: &Plan) -> Result<Vec<Move>, Failure> {
-    let form = || format!("{text}: give it as topic-partition=broker,broker or topic=broker,broker");
-    let (name, brokers) = text.split_once('=').ok_or_else(form)?;
-    let mut brokers = brokers
-        .split(',')
-        .map(|id| id.trim().parse())
-        .collect::<Result<Vec<i32>, _>>()
-        .map_err(|_| form())?;
-    for down in
-        brokers.iter().filter(|broker| plan.racks.contains_key(broker) && !plan.active.contains(broker))
-    {
-        note(format_args!("broker {down} is not active: a new replica on it waits until it is started"));
-    }
-    let of_topic: Vec<&Partition> = plan.partitions.iter().filter(|p| p.place.0 == name).collect();
-    match place(name) {
-        Ok(place) if of_topic.is_empty() || plan.partitions.iter().any(|p| p.place == place) => {
-            Ok(vec![(place, Some(brokers))])
-        }
-        _ if of_topic.is_empty() => Err(format!("there is no topic {name}: see `ottla topic list`").into()),
-        _ => {
-            let in_turn = |partition: &Partition| {
-                let replicas = brokers.clone();
-                brokers.rotate_left(1);
-                (partition.place.clone(), Some(replicas))
-            };
-            Ok(of_topic.into_iter().map(in_turn).collect())
-        }
-    }
-}
-
-async fn submit(
+async fn begin(
     client: &Client<TokioEnv>,
-    moves: &[Move],
-    output: Output,
-    success: &str,
-) -> Result<(), Failure> {
-    let text = match output {
-        _ if !moves.is_empty() => return print_outcomes(&client.reassign(moves).await?, output, success),
-        Output::Json => "[]",
-        Output::Text if client.reassignments().await?.is_empty() => "nothing to do",
-        Output::Text => "no new reassignment is needed: `ottla reassign list` shows those under way",
-    };
-    Ok(writeln!(stdout(), "{text}")?)
-}
-
-pub(super) async fn start(
-    client: &Client<TokioEnv>,
-    moves: &[Move],
+    change: PartitionPlan,
+    yes: bool,
     pace: &Pace,
     output: Output,
 ) -> Result<(), Failure> {
-    let is_throttled = pace.throttle.is_some();
-    if is_throttled
-        && let topics = [topics_of(moves), topics_of(&client.reassignments().await?)].concat()
-        && !topics.is_empty()
-    {
-        throttle::set(client, &topics, pace.throttle).await?;
-        if moves.is_empty() {
-            note(format_args!("the new throttle applies to the reassignments that are under way"));
-        }
-    }
-    let submitted = submit(client, moves, output, "begun").await;
-    if submitted.is_err() && is_throttled && client.reassignments().await?.is_empty() {
-        throttle::remove(client).await?;
-    }
-    submitted?;
+    let idle = idle(client).await?;
+    let report = apply_each(change, yes, output, "begun", idle).await?;
     if pace.wait {
-        finish(client, output).await?;
-    } else if output == Output::Text && !moves.is_empty() {
-        let also = if is_throttled { " It also removes the throttle." } else { "" };
+        finish(client, None, output).await?;
+    } else if output == Output::Text && !report.steps.is_empty() {
+        let also = if pace.throttle.is_some() { " It also removes the throttle." } else { "" };
         writeln!(
             stdout(),
             "The brokers copy now: keep all of them running until `ottla reassign wait` returns.{also}"
@@ -328,14 +199,11 @@ pub(super) async fn start(
     Ok(())
 }
 
-async fn finish(client: &Client<TokioEnv>, output: Output) -> Result<(), Failure> {
-    let waited = until(interruption()?, progress::wait(client)).await;
+async fn finish(client: &Client<TokioEnv>, rate: Option<u64>, output: Output) -> Result<(), Failure> {
+    let waited = until(interruption()?, progress::wait(client, rate)).await;
     waited.ok_or(
         "interrupted. The brokers go on copying, and any throttle stays: run `ottla reassign wait`",
     )??;
-    throttle::remove(client).await?;
-    // A partition whose preferred leader is not in sync keeps the leader that it has.
-    client.elect(None, false).await?;
     if output == Output::Text {
         writeln!(stdout(), "no reassignment is left")?;
     }

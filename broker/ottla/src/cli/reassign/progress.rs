@@ -5,50 +5,31 @@ use std::{
     time::Duration,
 };
 
-use ottla_client::{Client, ClientError, Env, cluster_admin::Place};
-use ottla_net::{
-    env::TokioEnv, messages::generated::list_partition_reassignments::response::OngoingPartitionReassignment,
-};
+use ottla_admin::reassign::progress::{self as reassignments, Progress};
+use ottla_client::{Client, ClientError, Env};
+use ottla_net::env::TokioEnv;
 use serde_json::json;
 
 use crate::cli::{
-    Failure, LEADER_WITHIN, Output, counted,
-    sizes::{Sizes, readable},
+    Failure, Output, counted,
+    sizes::readable,
     terminal::{note, progress},
 };
 
-const POLL_EVERY: Duration = Duration::from_millis(500);
 /// How often a line of progress goes to a log, where there is no bar.
 const LINE_EVERY: Duration = Duration::from_secs(10);
 
-struct Ongoing {
-    place: Place,
-    state: OngoingPartitionReassignment,
-    bytes_left: u64,
-}
-
-async fn ongoing(client: &Client<TokioEnv>) -> Result<Vec<Ongoing>, ClientError> {
-    let all = client.reassignments().await?;
-    let sizes = if all.is_empty() { Sizes::default() } else { Sizes::ask(client).await? };
-    let one = |(place, state): (Place, OngoingPartitionReassignment)| Ongoing {
-        bytes_left: sizes.left_to_copy(&place, &state.adding_replicas),
-        place,
-        state,
-    };
-    Ok(all.into_iter().map(one).collect())
-}
-
 pub(super) async fn list(client: &Client<TokioEnv>, output: Output) -> Result<(), Failure> {
-    let all = ongoing(client).await?;
+    let all = reassignments::list(client).await?;
     if output == Output::Json {
-        let one = |Ongoing { place: (topic, index), state, bytes_left }| {
+        let one = |Progress { place: (topic, index), state, bytes_left }| {
             json!({ "topic": topic, "partition": index, "replicas": state.replicas, "adding": state.adding_replicas,
                     "removing": state.removing_replicas, "bytes_left": bytes_left })
         };
         return Ok(writeln!(stdout(), "{}", all.into_iter().map(one).collect::<serde_json::Value>())?);
     }
     writeln!(stdout(), "{:<40} {:<16} {:<12} {:<12} LEFT", "PARTITION", "REPLICAS", "ADDING", "REMOVING")?;
-    for Ongoing { place: (topic, index), state, bytes_left } in all {
+    for Progress { place: (topic, index), state, bytes_left } in all {
         let [replicas, adding, removing] =
             [state.replicas, state.adding_replicas, state.removing_replicas].map(|ids| format!("{ids:?}"));
         let name = format!("{topic}-{index}");
@@ -57,13 +38,11 @@ pub(super) async fn list(client: &Client<TokioEnv>, output: Output) -> Result<()
     Ok(())
 }
 
-/// Returns when no reassignment is left in the cluster.
-pub(super) async fn wait(client: &Client<TokioEnv>) -> Result<(), ClientError> {
+/// Shows the progress until no reassignment is left in the cluster.
+pub(super) async fn wait(client: &Client<TokioEnv>, rate: Option<u64>) -> Result<(), ClientError> {
     let (env, bar, mut total) = (client.env(), progress(Some(0)), 0);
     let mut next_line = env.now() + LINE_EVERY;
-    while let all = client.retry_for(LEADER_WITHIN, || ongoing(client)).await?
-        && !all.is_empty()
-    {
+    let report = |all: &[Progress]| {
         let (left, partitions) =
             (all.iter().map(|one| one.bytes_left).sum::<u64>(), counted(all.len(), "partition"));
         if bar.is_hidden() && next_line <= env.now() {
@@ -74,7 +53,6 @@ pub(super) async fn wait(client: &Client<TokioEnv>) -> Result<(), ClientError> {
         bar.set_length(total);
         bar.set_position(total - left);
         bar.set_message(partitions);
-        env.sleep(POLL_EVERY).await;
-    }
-    Ok(())
+    };
+    reassignments::wait(client, rate, report).await
 }
