@@ -25,7 +25,7 @@ impl<E: Env> Mirror<E> {
             ];
             let values = [
                 status.partitions as f64,
-                status.lag_records as f64,
+                status.lag().map_or(f64::NAN, |lag| lag as f64),
                 status.lag_seconds,
                 status.problems.len() as f64,
             ];

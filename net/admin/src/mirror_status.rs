@@ -30,7 +30,7 @@ pub struct FlowStatus {
     pub at_ms: i64,
     /// How many partitions are copied.
     pub partitions: usize,
-    /// How many records the source has that were not copied yet.
+    /// How many records were not copied yet when the source last responded. See [`FlowStatus::lag`].
     pub lag_records: i64,
     /// The time since the slowest partition last had all records of the source.
     pub lag_seconds: f64,
@@ -46,6 +46,16 @@ pub struct FlowStatus {
 }
 
 impl FlowStatus {
+    /// How many records the target lacks. `None` if the flow has a problem, since it may then not know the source's ends.
+    pub fn lag(&self) -> Option<i64> {
+        self.problems.is_empty().then_some(self.lag_records)
+    }
+
+    /// The seconds since the slowest partition had everything. `None` if a flow with a problem has not measured any.
+    pub fn seconds_behind(&self) -> Option<f64> {
+        (self.problems.is_empty() || self.lag_seconds > 0.0).then_some(self.lag_seconds)
+    }
+
     /// Merges in another part of the flow: sums the counts, keeps the longer lag, and skips duplicate problems.
     pub fn add(&mut self, part: FlowStatus) {
         self.partitions += part.partitions;
@@ -215,4 +225,17 @@ pub async fn read<E: Env>(target: &Client<E>, source: &str) -> Result<FlowStatus
         status.add(lane);
     }
     Ok(status)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::FlowStatus;
+
+    #[test]
+    fn one_stopped_lane_makes_the_lag_unknown() {
+        let mut flow = FlowStatus { lag_records: 7, ..FlowStatus::default() };
+        assert_eq!(flow.lag(), Some(7));
+        flow.add(FlowStatus { problems: vec!["it was stopped".into()], ..FlowStatus::default() });
+        assert_eq!((flow.lag(), flow.seconds_behind()), (None, None));
+    }
 }

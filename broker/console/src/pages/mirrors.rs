@@ -3,12 +3,12 @@
 use ottla_admin::mirror_status::FlowStatus;
 use ottla_client::{
     ClientError, Env,
-    link::{LinkStatus, State, lag},
+    link::{LinkStatus, State},
 };
 
+use super::queue::age;
 use crate::{
     failure::Failure,
-    format::duration,
     params::{Params, topic_url},
     view::{Cell, Html, Notice, Page, Section, Table, Tone},
     visit::Visit,
@@ -23,6 +23,12 @@ fn links(all: &[LinkStatus]) -> Table {
             None if link.partitions.is_empty() && !link.promoted.is_empty() => {
                 Cell::badge(Tone::Plain, "Promoted")
             }
+            None if link.partitions.is_empty() => {
+                Cell::badge(Tone::Warning, "No topics").explained("It has found no topic of the source to follow")
+            }
+            None if link.partitions.values().any(|partition| State::of(partition) == State::Starting) => {
+                Cell::badge(Tone::Plain, "Starting")
+            }
             None => Cell::badge(Tone::Good, "Following"),
         };
         vec![
@@ -30,10 +36,8 @@ fn links(all: &[LinkStatus]) -> Table {
             state,
             Cell::Code(link.source.clone()),
             Cell::count(Some(link.partitions.len())),
-            Cell::count(Some(link.partitions.values().map(lag).sum::<i64>())),
-            Cell::Number(duration(
-                link.partitions.values().map(|partition| partition.lag_ms).max().unwrap_or(0).max(0),
-            )),
+            Cell::count(LinkStatus::lag_of(link.partitions.values()).filter(|_| !link.partitions.is_empty())),
+            age(LinkStatus::lag_ms_of(link.partitions.values()).filter(|_| !link.partitions.is_empty())),
         ]
     };
     Table::new(
@@ -63,7 +67,7 @@ fn linked_partitions(all: &[LinkStatus], params: &Params) -> Option<Table> {
             link.name.as_str().into(),
             Cell::badge(tone, state.name()).explained(&partition.problem),
             Cell::count(Some(partition.end_offset).filter(|end| 0 <= *end)),
-            Cell::count(Some(lag(partition))),
+            Cell::count(LinkStatus::lag_of([*partition])),
         ]
     });
     (!partitions.is_empty()).then_some(table)
@@ -80,8 +84,8 @@ fn mirrors(all: &[FlowStatus]) -> Table {
             flow.flow.as_str().into(),
             state.explained(&flow.problems.join("; ")),
             Cell::count(Some(flow.partitions)),
-            Cell::count(Some(flow.lag_records)),
-            Cell::Number(duration((flow.lag_seconds * 1e3) as i64)),
+            Cell::count(flow.lag()),
+            age(flow.seconds_behind().map(|seconds| (seconds * 1e3) as i64)),
         ]
     };
     Table::new(

@@ -75,17 +75,23 @@ fn show(flows: &[FlowStatus], output: Output) -> Result<(), Failure> {
             flow.flow.clone(),
             state(flow).into(),
             flow.partitions.to_string(),
-            flow.lag_records.to_string(),
-            format!("{:.1}", flow.lag_seconds),
+            flow.lag().map_or("-".into(), |lag| lag.to_string()),
+            flow.seconds_behind().map_or("-".into(), |seconds| format!("{seconds:.1}")),
             flow.offsets_age_seconds.map_or("-".into(), |age| format!("{age:.1}")),
         ]
+    };
+    let to_json = |flow: &FlowStatus| {
+        let mut value = json!(flow);
+        value["lag_records"] = json!(flow.lag());
+        value["lag_seconds"] = json!(flow.seconds_behind());
+        value
     };
     match output {
         Output::Text => table::print(
             ["FLOW", "STATE", "PARTITIONS", "LAG", "SECONDS", "OFFSETS-AGE"],
             flows.iter().map(row),
         )?,
-        Output::Json => writeln!(stdout(), "{}", json!(flows))?,
+        Output::Json => writeln!(stdout(), "{}", serde_json::Value::from_iter(flows.iter().map(to_json)))?,
     }
     for flow in flows.iter().filter(|_| output == Output::Text) {
         flow.notes

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_client::link::{State, lag};
+use ottla_client::link::{LinkStatus, State};
 use ottla_core::env::Env;
 
 use super::family::{Family, label};
@@ -43,7 +43,7 @@ pub(super) async fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
         for partition in &link.partitions {
             let [records, seconds, stalled, stopped, verifying, bytes] =
                 topics.entry(&partition.topic).or_default();
-            *records += lag(partition) as f64;
+            *records += LinkStatus::lag_of([partition]).map_or(f64::NAN, |lag| lag as f64);
             *seconds = seconds.max(partition.lag_ms as f64 / 1e3);
             *stalled += f64::from(State::of(partition) == State::Stalled);
             *stopped += f64::from(State::Stalled < State::of(partition));

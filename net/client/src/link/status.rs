@@ -110,6 +110,28 @@ pub fn lag(partition: &DescribedLinkPartition) -> i64 {
 }
 
 impl LinkStatus {
+    /// How many records some partitions lack. `None` if one has not heard from its source, or does not copy.
+    pub fn lag_of<'a>(partitions: impl IntoIterator<Item = &'a DescribedLinkPartition>) -> Option<i64> {
+        let known = |partition: &DescribedLinkPartition| {
+            let state = State::of(partition);
+            let copies = state < State::Stalled || state == State::Incomplete;
+            (copies && partition.source_end_offset >= 0).then(|| lag(partition))
+        };
+        partitions.into_iter().map(known).sum()
+    }
+
+    /// The milliseconds since the slowest of some partitions had everything. `None` if one has not heard from its source.
+    pub fn lag_ms_of<'a>(partitions: impl IntoIterator<Item = &'a DescribedLinkPartition>) -> Option<i64> {
+        let mut most = 0_i64;
+        for partition in partitions {
+            if partition.source_end_offset < 0 {
+                return None;
+            }
+            most = most.max(partition.lag_ms);
+        }
+        Some(most)
+    }
+
     /// The gravest problem, or `None` if the link is healthy.
     pub fn problem(&self) -> Option<String> {
         let ailing = || self.partitions.values().filter(|partition| State::Starting < State::of(partition));
@@ -234,5 +256,26 @@ impl<E: Env> Client<E> {
             .zip(join_all(calls).await)
             .map(|(link, reply)| Ok((link, details(reply)?)))
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lag_is_unknown_without_news_from_the_source() {
+        let partition = |state: State, source_end_offset| DescribedLinkPartition {
+            state: state as i8,
+            end_offset: 10,
+            source_end_offset,
+            ..Default::default()
+        };
+        let following = partition(State::Following, 15);
+        assert_eq!(LinkStatus::lag_of([&following, &following]), Some(10));
+        for other in [partition(State::Starting, -1), partition(State::Stalled, -1), partition(State::Stalled, 10)] {
+            assert_eq!(LinkStatus::lag_of([&following, &other]), None);
+        }
+        assert_eq!(LinkStatus::lag_ms_of([&following, &partition(State::Stalled, -1)]), None);
     }
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use ottla_client::{
-    link::{LinkStatus, State, lag},
+    link::{LinkStatus, State},
     messages::generated::describe_links::response::DescribedLinkPartition as Partition,
 };
 use serde_json::{Value, json};
@@ -19,9 +19,8 @@ const PROBLEMS_MAX: usize = 10;
 /// Some partitions, summed up.
 struct Summary {
     state: &'static str,
-    /// Unknown until the source has responded.
     records: Option<i64>,
-    seconds: f64,
+    seconds: Option<f64>,
 }
 
 impl Summary {
@@ -32,8 +31,8 @@ impl Summary {
                 .map(|partition| State::of(partition))
                 .max()
                 .map_or("promoted", State::name),
-            records: partitions.iter().map(|partition| source_end(partition).map(|_| lag(partition))).sum(),
-            seconds: partitions.iter().map(|partition| partition.lag_ms).max().unwrap_or(0) as f64 / 1e3,
+            records: LinkStatus::lag_of(partitions.iter().copied()),
+            seconds: LinkStatus::lag_ms_of(partitions.iter().copied()).map(|ms| ms as f64 / 1e3),
         }
     }
 }
@@ -44,6 +43,10 @@ fn source_end(partition: &Partition) -> Option<i64> {
 
 fn cell(number: Option<i64>) -> String {
     number.map_or("-".into(), |number| number.to_string())
+}
+
+fn tenths(seconds: Option<f64>) -> String {
+    seconds.map_or("-".into(), |seconds| format!("{seconds:.1}"))
 }
 
 /// Each topic with its partition count.
@@ -133,7 +136,7 @@ pub(super) fn status(links: &[LinkStatus], by_partition: bool, output: Output) -
                 end,
                 source_end,
                 records,
-                format!("{seconds:.1}"),
+                tenths(seconds),
             ]
         };
         let rows =
@@ -143,7 +146,7 @@ pub(super) fn status(links: &[LinkStatus], by_partition: bool, output: Output) -
         let rows = links.iter().flat_map(|link| {
             let mut topics = topics(link);
             if topics.is_empty() {
-                topics.push(("-".into(), 0, Summary { state: "no topics", records: Some(0), seconds: 0.0 }));
+                topics.push(("-".into(), 0, Summary { state: "no topics", records: None, seconds: None }));
             }
             topics.into_iter().map(|(topic, count, Summary { state, records, seconds })| {
                 [
@@ -153,7 +156,7 @@ pub(super) fn status(links: &[LinkStatus], by_partition: bool, output: Output) -
                     count.to_string(),
                     state.into(),
                     cell(records),
-                    format!("{seconds:.1}"),
+                    tenths(seconds),
                     offsets_age(link).filter(|_| state != "promoted").map_or("-".into(), |age| {
                         format!("{}{age:.1}", if link.details.may_be_older { ">" } else { "" })
                     }),

@@ -1,7 +1,7 @@
 //! The links and mirrors that write into a cluster, for `ottla health`.
 
 use ottla_admin::health::Condition;
-use ottla_client::{Client, ClientError, ErrorCode, link::lag};
+use ottla_client::{Client, ClientError, ErrorCode, link::LinkStatus};
 use serde_json::{Value, json};
 
 use crate::cli::{Failure, counted};
@@ -11,15 +11,17 @@ pub(super) struct Copying {
     kind: &'static str,
     name: String,
     partitions: usize,
-    lag_records: i64,
-    lag_seconds: f64,
+    lag_records: Option<i64>,
+    lag_seconds: Option<f64>,
 }
 
 impl Copying {
     pub(super) fn line(&self) -> String {
-        let (partitions, records) =
-            (counted(self.partitions, "partition"), counted(self.lag_records, "record"));
-        format!("{} {}: {partitions}, {records} and {:.1} s behind", self.kind, self.name, self.lag_seconds)
+        let lag = match self.lag_records.zip(self.lag_seconds) {
+            Some((records, seconds)) => format!("{} and {seconds:.1} s behind", counted(records, "record")),
+            None => "the lag is not known yet".to_owned(),
+        };
+        format!("{} {}: {}, {lag}", self.kind, self.name, counted(self.partitions, "partition"))
     }
 
     pub(super) fn json(&self) -> Value {
@@ -47,9 +49,9 @@ pub(super) async fn check(client: &Client) -> Result<Result<Vec<Copying>, Condit
                 "see `ottla link status`",
             )));
         }
-        let lag_seconds =
-            link.partitions.values().map(|partition| partition.lag_ms).max().unwrap_or(0) as f64 / 1e3;
-        let (partitions, lag_records) = (link.partitions.len(), link.partitions.values().map(lag).sum());
+        let lag_seconds = LinkStatus::lag_ms_of(link.partitions.values()).map(|ms| ms as f64 / 1e3);
+        let lag_records = LinkStatus::lag_of(link.partitions.values());
+        let partitions = link.partitions.len();
         all.push(Copying { kind: "link", name: link.name, partitions, lag_records, lag_seconds });
     }
     for flow in ottla_mirror::flows_into(client).await? {
@@ -66,8 +68,8 @@ pub(super) async fn check(client: &Client) -> Result<Result<Vec<Copying>, Condit
             kind: "mirror",
             name: flow.flow,
             partitions: flow.partitions,
-            lag_records: flow.lag_records,
-            lag_seconds: flow.lag_seconds,
+            lag_records: Some(flow.lag_records),
+            lag_seconds: Some(flow.lag_seconds),
         });
     }
     Ok(Ok(all))
