@@ -1,7 +1,10 @@
 //! The blocks of a share group's page: its problems, its figures, and its partitions.
 
-use ottla_admin::queues::{Queue, QueuePartition};
-use ottla_client::{Env, group_admin::GroupDescription};
+use ottla_admin::{
+    dead_letters,
+    queues::{Queue, QueuePartition},
+};
+use ottla_client::{Env, group_admin::GroupDescription, share::admin::QueueTotals};
 
 use super::{figures, groups::state_badge};
 use crate::{
@@ -17,13 +20,24 @@ pub(super) fn age(ms: Option<i64>) -> Cell {
     Cell::Number(ms.map_or(UNKNOWN.into(), duration))
 }
 
+/// The sum of one of the totals, if all leaders have reported theirs.
+fn total(queue: &Queue, of: fn(QueueTotals) -> i64) -> Option<i64> {
+    queue.partitions.iter().map(|partition| partition.totals().map(of)).sum()
+}
+
 fn verdict(queue: &Queue, members: usize) -> Notice {
+    let dead = total(queue, |t| t.dead_lettered).unwrap_or(0);
     let (stuck, warnings) = (queue.stuck_dead_letters(), queue.warnings());
     let notice = match queue.lag() {
         _ if !stuck.is_empty() => Notice::new(Tone::Bad, "Dead letters cannot be written"),
         _ if !warnings.is_empty() => Notice::new(Tone::Warning, "The queue needs attention"),
         _ if queue.partitions.is_empty() => Notice::new(Tone::Plain, "The group has no partitions yet"),
         None => Notice::new(Tone::Plain, "The lag is not known"),
+        Some(0) if dead > 0 => {
+            let tone = if total(queue, |t| t.accepted) == Some(0) { Tone::Warning } else { Tone::Plain };
+            Notice::new(tone, "The queue is empty, but jobs have failed")
+                .line(&format!("the group has written {} so far", counted(dead, "dead letter")))
+        }
         Some(0) => Notice::new(Tone::Good, "The queue is empty").line("the group has finished every record"),
         Some(lag) if members == 0 => Notice::new(Tone::Warning, "No worker is running")
             .line(&format!("the group has no members, and {}", counted(lag, "unfinished record"))),
@@ -71,12 +85,20 @@ pub(super) async fn blocks<E: Env>(
         );
         (history.read.now, Html::from(chart))
     });
+    let dead = total(&queue, |t| t.dead_lettered);
+    let letters = match dead_letters::topic_of(visit.client(), name).await {
+        Ok(Some(topic)) => Cell::link(dead.map_or(topic.clone(), count), url("records", &[("topic", topic.as_str())])),
+        _ => Cell::count(dead),
+    };
     let facts = Facts::default()
         .with("State", state_badge(&group.state))
         .with("Lag", Cell::count(queue.lag()))
         .with("In flight", Cell::count(queue.total(|s| s.in_flight)))
         .with("Retrying", Cell::count(queue.total(|s| s.awaiting_retry)))
         .with("Oldest unfinished", age(queue.oldest_age_ms(now_ms)))
+        .with("Accepted", Cell::count(total(&queue, |t| t.accepted)))
+        .with("Dead letters", letters)
+        .with("Dropped", Cell::count(total(&queue, |t| t.dropped())))
         .with("Members", count(group.members.len()))
         .with("Finished per second", Cell::rate(finished))
         .with("Protocol", Cell::from(group.kind));
@@ -86,7 +108,7 @@ pub(super) async fn blocks<E: Env>(
         "Lag",
         "In flight",
         "Retrying",
-        "Not due",
+        "Not due (at least)",
         "Archiving",
         "Accepted",
         "Dead letters",
@@ -101,4 +123,24 @@ pub(super) async fn blocks<E: Env>(
          their dead letter; dropped ones have none",
     );
     Ok(vec![verdict(&queue, group.members.len()).into(), facts.into(), chart, table.into()])
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_client::share::admin::{QueueStatus, ShareOffset};
+
+    use super::*;
+
+    #[test]
+    fn a_queue_whose_jobs_have_all_failed_is_not_well() {
+        let mut totals = QueueTotals::default();
+        totals.dead_lettered = 3;
+        let mut status = QueueStatus::default();
+        status.totals = Some(totals);
+        let mut offset = ShareOffset::default();
+        offset.lag = Some(0);
+        let partition = QueuePartition { place: ("jobs".into(), 0), offset, status: Ok(status) };
+        let shown = Html::from(verdict(&Queue { partitions: vec![partition] }, 1)).to_string();
+        assert!(shown.contains("notice warning") && shown.contains("3 dead letters"), "{shown}");
+    }
 }
