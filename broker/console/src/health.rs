@@ -21,8 +21,9 @@ pub(crate) fn unlisted_brokers(survey: &Survey) -> BTreeSet<i32> {
     replicas.copied().filter(|node| !survey.status.brokers.contains_key(node)).collect_tree()
 }
 
-/// `surroundings` are the problems of links, connectors and the like.
-pub(crate) fn verdict(survey: &Survey, surroundings: Vec<String>) -> Notice {
+/// `surroundings` are the problems of links, connectors and the like, once they have been checked.
+pub(crate) fn verdict(survey: &Survey, surroundings: Option<Vec<String>>) -> Notice {
+    let is_checked = surroundings.is_some();
     let (status, unlisted) = (&survey.status, unlisted_brokers(survey));
     let (responding, without_controller) = (status.responding(), survey.without_controller().ok().flatten());
     let down: Vec<i32> = status
@@ -59,7 +60,7 @@ pub(crate) fn verdict(survey: &Survey, surroundings: Vec<String>) -> Notice {
         ));
     }
     let has_own_problems = !reasons.is_empty();
-    reasons.extend(surroundings);
+    reasons.extend(surroundings.unwrap_or_default());
     reasons.extend(
         status
             .reported(Severity::Warning)
@@ -83,6 +84,10 @@ pub(crate) fn verdict(survey: &Survey, surroundings: Vec<String>) -> Notice {
         [] if is_grave => "Some partitions refuse records".into(),
         [] if has_own_problems => "The cluster is degraded".into(),
         [] if !reasons.is_empty() => "The brokers are well, but something needs attention".into(),
+        [] if !is_checked => {
+            let why = "transactions, queues, links, mirrors and connectors are being checked";
+            return Notice::new(Tone::Plain, "The brokers are well").line(why);
+        }
         [] => {
             if let Some(risk) = status.risk() {
                 return Notice::new(Tone::Warning, "All is well, but one failure could do harm").line(&risk);

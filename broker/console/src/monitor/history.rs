@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use ottla_admin::lag::Watch;
 use ottla_base::{collect::CollectTree, types::is_internal};
 use ottla_client::{cluster_admin::Place, group_admin::Offsets};
 
@@ -35,14 +36,13 @@ impl Rate {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct GroupHistory {
     pub(crate) lag: Points,
     pub(crate) read: Rate,
     /// The rate of the partitions that the group has offsets for.
     pub(crate) written: Rate,
-    /// For each partition with lag, the committed offset, and when it was first seen there.
-    pub(crate) waiting: BTreeMap<Place, (i64, i64)>,
+    pub(crate) watch: Watch,
 }
 
 #[derive(Default)]
@@ -74,7 +74,7 @@ fn advance(before: &Offsets, now: &Offsets, place: &Place) -> i64 {
 impl GroupHistory {
     fn record(&mut self, name: &str, before: Option<&Snapshot>, now: &Snapshot) {
         let Some(committed) = &now.groups[name].committed else { return };
-        if let Some(lag) = now.lag(name) {
+        if let Some(lag) = now.lag_at_least(name) {
             push(&mut self.lag, now.at_ms, lag as f64);
         }
         match before.and_then(|before| Some((before, before.groups.get(name)?.committed.as_ref()?))) {
@@ -85,15 +85,10 @@ impl GroupHistory {
                 self.read.add((before.at_ms, now.at_ms), sum(earlier, committed));
                 self.written.add((before.at_ms, now.at_ms), sum(&before.ends, &now.ends));
             }
-            None => (self.read, self.written, self.waiting) = Default::default(),
+            None => (self.read, self.written, self.watch) = Default::default(),
         }
-        let behind =
-            committed.iter().filter(|(place, offset)| now.ends.get(place).is_some_and(|end| *offset < end));
-        let since = |(place, offset): (&Place, &i64)| {
-            let unmoved = self.waiting.get(place).filter(|(earlier, _)| earlier == offset);
-            (place.clone(), unmoved.copied().unwrap_or((*offset, now.at_ms)))
-        };
-        self.waiting = behind.map(since).collect_tree();
+        let state = &now.groups[name].listed.group_state;
+        self.watch.record(now.at_ms, state, committed, &now.last_stable, &now.ends);
     }
 }
 

@@ -1,12 +1,12 @@
 //! Samples the cluster while pages are open. Health, charts and the figures in long lists come from here.
 
 mod history;
-pub(crate) mod offsets;
 mod snapshot;
 mod surroundings;
 
 use std::{sync::Arc, time::Duration};
 
+pub(crate) use ottla_admin::leaders as offsets;
 use ottla_admin::{nodes::Nodes, status::Minimums};
 use ottla_base::{env::until, types::Mono};
 use ottla_client::{Client, Env};
@@ -26,6 +26,7 @@ const SAMPLE_EVERY: Duration = Duration::from_millis(1_500);
 const PAUSE_PER_ITEM: Duration = Duration::from_micros(300);
 const PAUSE_MAX: Duration = Duration::from_secs(20);
 const SURROUNDINGS_EVERY: Duration = Duration::from_secs(10);
+const SURROUNDINGS_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 struct State {
@@ -33,11 +34,13 @@ struct State {
     viewed_at: Option<Mono>,
     /// The last sample, or why it has failed.
     latest: Option<Result<Arc<Snapshot>, String>>,
+    /// The last sample that has succeeded.
+    last_good: Option<Arc<Snapshot>>,
     history: History,
     /// The brokers that have responded in the last sample.
     addresses: Vec<String>,
-    /// The problems of transactions, links, mirrors and connectors.
-    surroundings: Vec<String>,
+    /// The problems of transactions, links, mirrors and connectors; `None` until they have been checked.
+    surroundings: Option<Vec<String>>,
 }
 
 pub(crate) struct Monitor<E: Env> {
@@ -73,6 +76,11 @@ impl<E: Env> Monitor<E> {
         self.state.lock().latest.clone()?.ok()
     }
 
+    /// The last sample that has succeeded, which may be old.
+    pub(crate) fn last_good(&self) -> Option<Arc<Snapshot>> {
+        self.state.lock().last_good.clone()
+    }
+
     pub(crate) fn with_history<T>(&self, read: impl FnOnce(&History) -> T) -> T {
         read(&self.state.lock().history)
     }
@@ -88,7 +96,7 @@ impl<E: Env> Monitor<E> {
             .unwrap_or_default()
     }
 
-    pub(crate) fn surroundings(&self) -> Vec<String> {
+    pub(crate) fn surroundings(&self) -> Option<Vec<String>> {
         self.state.lock().surroundings.clone()
     }
 
@@ -101,22 +109,25 @@ impl<E: Env> Monitor<E> {
 
         loop {
             let before = self.latest();
-            let taken = Snapshot::take(&self.nodes, &minimums).await;
+            let taken = Snapshot::take(&self.nodes, &minimums).await.map(Arc::new);
             let items = taken.as_ref().map_or(0, |taken| taken.survey.status.partitions + taken.groups.len());
             {
                 let mut state = self.state.lock();
                 if let Ok(snapshot) = &taken {
                     state.history.record(before.as_deref(), snapshot);
                     state.addresses = snapshot.survey.status.responding().into_values().collect();
+                    state.last_good = Some(snapshot.clone());
+                } else {
+                    state.surroundings = None;
                 }
-                state.latest = Some(taken.map(Arc::new).map_err(|why| why.to_string()));
+                state.latest = Some(taken.map_err(|why| why.to_string()));
             }
             drop(before);
             self.sampled.send_replace(());
             env.sleep((SAMPLE_EVERY + PAUSE_PER_ITEM * items as u32).min(PAUSE_MAX)).await;
             let mut state = self.state.lock();
             if state.viewed_at.is_some_and(|at| at + VIEWED_FOR <= env.now()) {
-                (state.viewed_at, state.latest, state.surroundings) = (None, None, Vec::new());
+                (state.viewed_at, state.latest, state.last_good, state.surroundings) = (None, None, None, None);
                 return;
             }
         }
@@ -127,8 +138,10 @@ impl<E: Env> Monitor<E> {
         let mut sampled = self.sampled.subscribe();
         while sampled.changed().await.is_ok() {
             if let Some(snapshot) = self.latest() {
-                let problems = surroundings::problems(&self.nodes, &self.services, &snapshot.survey).await;
-                self.state.lock().surroundings = problems;
+                let check = surroundings::problems(&self.nodes, &self.services, &snapshot.survey);
+                let problems = until(self.nodes.client.env().sleep(SURROUNDINGS_WITHIN), Box::pin(check)).await;
+                let late = "the check of transactions, queues, links, mirrors and connectors has timed out";
+                self.state.lock().surroundings = Some(problems.unwrap_or_else(|| vec![late.to_owned()]));
                 drop(snapshot);
                 self.nodes.client.env().sleep(SURROUNDINGS_EVERY).await;
             }

@@ -36,6 +36,7 @@ pub(crate) struct Snapshot {
     pub(crate) at_ms: i64,
     pub(crate) survey: Survey,
     pub(crate) starts: Offsets,
+    pub(super) last_stable: Offsets,
     pub(crate) ends: Offsets,
     /// The partitions whose leader has not responded.
     unavailable: BTreeSet<Place>,
@@ -118,8 +119,8 @@ impl Snapshot {
         }
         let leaders = Leaders { nodes, brokers: &brokers, topics: &survey.metadata.topics };
         let at_ms = client.env().wall().0;
-        let ((starts, ends), sizes, mut groups) =
-            join3(leaders.bounds(), Sizes::of(nodes, &brokers, None), sample_groups(nodes, &brokers)).await;
+        let ((starts, last_stable, ends), sizes, mut groups) =
+            join3(leaders.stable_bounds(), Sizes::of(nodes, &brokers, None), sample_groups(nodes, &brokers)).await;
         subtract_from_ends(&mut groups, &ends);
         let places = survey.metadata.topics.iter().flat_map(|topic| {
             topic
@@ -128,21 +129,40 @@ impl Snapshot {
                 .map(|p| (topic.name.as_deref().unwrap_or_default().to_owned(), p.partition_index))
         });
         let unavailable = places.filter(|place| !ends.contains_key(place)).collect_tree();
-        Ok(Snapshot { at_ms, survey, starts, ends, unavailable, sizes, groups })
+        Ok(Snapshot { at_ms, survey, starts, last_stable, ends, unavailable, sizes, groups })
     }
 
-    /// The lag of a group, unless it has no offsets or a partition is unavailable.
+    /// The lag of a group in the topics in which it has committed, if that of each partition is known.
     pub(crate) fn lag(&self, group: &str) -> Option<i64> {
-        self.lag_in(
-            self.groups.get(group)?.committed.as_ref().filter(|committed| !committed.is_empty())?.iter(),
-        )
+        self.lag_in(self.committed(group)?.iter())
     }
 
-    /// The lag of some committed offsets. Those of a deleted topic have none.
-    pub(crate) fn lag_in<'a>(
-        &self,
-        mut committed: impl Iterator<Item = (&'a Place, &'a i64)>,
-    ) -> Option<i64> {
+    /// The lag of a group in the partitions in which it has committed, unless one is unavailable.
+    pub(crate) fn lag_at_least(&self, group: &str) -> Option<i64> {
+        self.behind(self.committed(group)?.iter())
+    }
+
+    fn committed(&self, group: &str) -> Option<&Offsets> {
+        self.groups.get(group)?.committed.as_ref().filter(|committed| !committed.is_empty())
+    }
+
+    /// The lag in the topics of some committed offsets. It is not known if a partition has records and no commit.
+    pub(crate) fn lag_in<'a>(&self, committed: impl Iterator<Item = (&'a Place, &'a i64)>) -> Option<i64> {
+        let committed: BTreeMap<&Place, &i64> = committed.collect_tree();
+        let topics: BTreeSet<&String> = committed.keys().map(|place| &place.0).collect_tree();
+        for topic in topics {
+            let all = (topic.clone(), 0)..=(topic.clone(), i32::MAX);
+            let is_unknown =
+                |(place, end): (&Place, &i64)| !committed.contains_key(place) && self.starts.get(place) != Some(end);
+            if self.unavailable.range(all.clone()).next().is_some() || self.ends.range(all).any(is_unknown) {
+                return None;
+            }
+        }
+        self.behind(committed.into_iter())
+    }
+
+    /// The distance of some committed offsets from the ends. Those of a deleted topic have none.
+    fn behind<'a>(&self, mut committed: impl Iterator<Item = (&'a Place, &'a i64)>) -> Option<i64> {
         committed.try_fold(0_i64, |sum, (place, offset)| {
             let lag = self.ends.get(place).map_or(0, |end| end.saturating_sub(*offset).max(0));
             (!self.unavailable.contains(place)).then(|| sum.saturating_add(lag))
@@ -154,9 +174,9 @@ impl Snapshot {
         self.unavailable.iter().all(|(topic, _)| topic != "__consumer_offsets")
     }
 
-    /// The lag of all sampled groups, unless a part of it is not known.
+    /// The distance of all sampled offsets from the ends, unless a leader or a coordinator does not respond.
     pub(super) fn total_lag(&self) -> Option<i64> {
-        self.lag_in(self.groups.values().flat_map(|group| group.committed.iter().flatten()))
+        self.behind(self.groups.values().flat_map(|group| group.committed.iter().flatten()))
             .filter(|_| self.has_all_groups())
     }
 

@@ -1,13 +1,28 @@
 //! The problems that a cluster's status does not show: hanging transactions, a failing object store, stuck queues, and stalled
 //! links, mirrors and connectors.
 
-use ottla_admin::{nodes::Nodes, queues::QueueCheck, status::Survey, tiers, transactions};
-use ottla_client::Env;
+use ottla_admin::{
+    nodes::Nodes,
+    operation::{Error, ErrorKind},
+    queues::QueueCheck,
+    status::Survey,
+    tiers, transactions,
+};
+use ottla_client::{ClientError, Env};
 use ottla_http::{Method, StatusCode};
 
 use crate::services::{Services, has_failed};
 
-/// What cannot be asked is left out: the user may lack the permission, and a missing broker is reported anyway.
+/// Returns what a check has found. Its failure is a problem, unless the user lacks the permission or the cluster the feature.
+fn checked<T>(problems: &mut Vec<String>, what: &str, result: Result<Vec<T>, ClientError>) -> Vec<T> {
+    result.map_err(Error::from).unwrap_or_else(|error| {
+        if !matches!(error.kind, ErrorKind::Denied | ErrorKind::Unsupported) {
+            problems.push(format!("{what} cannot be checked: {error}"));
+        }
+        Vec::new()
+    })
+}
+
 pub(super) async fn problems<E: Env>(
     nodes: &Nodes<E>,
     services: &Services<E>,
@@ -15,8 +30,8 @@ pub(super) async fn problems<E: Env>(
 ) -> Vec<String> {
     let (client, mut problems) = (&nodes.client, Vec::new());
     problems.extend(survey.status.why_no_groups(nodes).await.ok().flatten());
-    let hanging =
-        transactions::hanging(nodes, &survey.status.responding(), &survey.metadata).await.unwrap_or_default();
+    let hanging = transactions::hanging(nodes, &survey.status.responding(), &survey.metadata).await;
+    let hanging = checked(&mut problems, "transactions", hanging);
     problems.extend(
         hanging
             .first()
@@ -25,10 +40,12 @@ pub(super) async fn problems<E: Env>(
     problems.extend(tiers::problems(&tiers::ask(nodes, &survey.status.responding(), None).await));
     let queues = QueueCheck::run(client, &survey.metadata).await;
     problems.extend(queues.stuck.iter().map(|(group, why)| format!("share group {group}: {why}")));
-    for link in client.links().await.unwrap_or_default() {
+    let links = client.links().await;
+    for link in checked(&mut problems, "links", links) {
         problems.extend(link.problem().map(|why| format!("link {}: {why}", link.name)));
     }
-    for flow in ottla_admin::mirror_status::flows_into(client).await.unwrap_or_default() {
+    let flows = ottla_admin::mirror_status::flows_into(client).await;
+    for flow in checked(&mut problems, "mirrors", flows) {
         problems.extend(flow.problems.first().map(|why| format!("mirror {}: {why}", flow.flow)));
     }
     match services.call_connect(client, Method::GET, "/connectors?expand=status", None).await {
@@ -39,8 +56,8 @@ pub(super) async fn problems<E: Env>(
                 failed.map(|(name, _)| format!("connector {name} has failed: its page has the cause")),
             );
         }
-        Err(failure) if failure.status == StatusCode::BAD_GATEWAY => problems.push(failure.message),
-        Err(_) => {}
+        Err(failure) if [StatusCode::FORBIDDEN, StatusCode::NOT_IMPLEMENTED].contains(&failure.status) => {}
+        Err(failure) => problems.push(format!("connectors cannot be checked: {}", failure.message)),
     }
     problems
 }

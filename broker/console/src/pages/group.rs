@@ -1,94 +1,50 @@
 //! A group: why it lags, its lag over time, its partitions and its members.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::cmp::Reverse;
 
-use futures_util::future::join;
-use ottla_admin::queues::SHARE;
-use ottla_base::collect::CollectTree;
-use ottla_client::{
-    Env,
-    cluster_admin::Place,
-    group_admin::{GroupDescription, GroupMember, Offsets},
+use ottla_admin::{
+    lag::{GroupLag, Level, Progress, name_of, topics_of},
+    leaders::Leaders,
+    queues::SHARE,
 };
+use ottla_client::{Env, group_admin::GroupDescription};
 
-use super::{figures, groups::state_badge, queue};
+use super::{
+    figures,
+    groups::{lag_cell, state_badge},
+    queue,
+};
 use crate::{
     failure::Failure,
     format::{count, counted, list},
-    lag::{Evidence, Progress},
-    monitor::{
-        GroupHistory,
-        offsets::{At, Leaders},
-    },
+    monitor::GroupHistory,
     params::url,
-    view::{Cell, Chart, Facts, Html, Notice, PAGE_ROWS, Page, Section, Table},
+    view::{Cell, Chart, Facts, Html, Notice, PAGE_ROWS, Page, Section, Table, Tone},
     visit::Visit,
 };
 
-fn name_of(member: &GroupMember) -> String {
-    let name = member.instance.as_ref().unwrap_or(&member.client_id);
-    format!("{name} at {}", member.client_host.trim_start_matches('/'))
-}
-
-/// Each partition that the group has an offset for or is assigned, unless its topic is gone.
-async fn progress<E: Env>(
-    visit: &Visit<E>,
-    group: &GroupDescription,
-    committed: &Offsets,
-) -> Result<Vec<Progress>, Failure> {
-    let mut members: BTreeMap<Place, Option<String>> =
-        committed.keys().map(|place| (place.clone(), None)).collect_tree();
-    for member in &group.members {
-        for (topic, partitions) in &member.assigned {
-            members.extend(partitions.iter().map(|index| ((topic.clone(), *index), Some(name_of(member)))));
-        }
-    }
-    let names: Vec<&str> =
-        members.keys().map(|(topic, _)| topic.as_str()).collect_tree::<BTreeSet<_>>().into_iter().collect();
-    let metadata = visit.ask(|| visit.client().describe_topics(Some(&names))).await?;
-    let brokers = visit.responding(&metadata);
-    let leaders = Leaders { nodes: visit.nodes(), brokers: &brokers, topics: &metadata.topics };
-    let ((starts, ends), stable) = join(leaders.bounds(), leaders.offsets(At::LastStable)).await;
-    let existing: BTreeSet<&str> = metadata
-        .topics
-        .iter()
-        .filter(|t| !t.partitions.is_empty())
-        .filter_map(|t| t.name.as_deref())
-        .collect_tree();
-    let one = |(place, member): (Place, Option<String>)| {
-        let [committed, start, last_stable, end] =
-            [committed, &starts, &stable, &ends].map(|offsets| offsets.get(&place).copied());
-        Progress { place, committed, start, last_stable, end, member, waiting_ms: 0 }
+fn summary(group: &GroupDescription, lag: &GroupLag, history: &GroupHistory, now_ms: i64) -> Vec<Html> {
+    let cause = lag.cause(history.written.now.zip(history.read.now));
+    let tone = match cause.level {
+        Level::Unknown => Tone::Plain,
+        Level::Good => Tone::Good,
+        Level::Warning => Tone::Warning,
+        Level::Bad => Tone::Bad,
     };
-    Ok(members.into_iter().filter(|((topic, _), _)| existing.contains(topic.as_str())).map(one).collect())
-}
-
-fn summary(
-    group: &GroupDescription,
-    partitions: &mut [Progress],
-    history: &GroupHistory,
-    now_ms: i64,
-) -> Vec<Html> {
-    for partition in partitions.iter_mut() {
-        let unmoved =
-            history.waiting.get(&partition.place).filter(|(offset, _)| Some(*offset) == partition.committed);
-        partition.waiting_ms = unmoved.map_or(0, |(_, since_ms)| now_ms - since_ms);
-    }
-    let rates = history.written.now.zip(history.read.now);
-    let evidence = Evidence { state: &group.state, members: group.members.len(), partitions, rates };
-    let (tone, title, reasons) = evidence.explain();
-    let facts = Facts::default()
+    let mut facts = Facts::default()
         .with("State", state_badge(&group.state))
-        .with("Lag", Cell::count(partitions.iter().all(|p| p.end.is_some()).then(|| evidence.lag())))
+        .with("Lag", lag_cell(lag.total(), Some(lag.at_least())))
         .with("Members", count(group.members.len()))
         .with("Read per second", Cell::rate(history.read.now))
         .with("Written per second", Cell::rate(history.written.now))
         .with("Protocol", Cell::from(group.kind).explained(&group.protocol));
-    let chart = Chart::of_counts("Lag over time", &[("Records behind".into(), &history.lag)], now_ms);
-    vec![Notice::new(tone, title).lines(reasons).into(), facts.into(), chart.into()]
+    if let Some(open) = &lag.transaction {
+        let id = open.id.as_deref();
+        let link = Cell::link(id.unwrap_or("Find it"), url("transactions", &[("q", id.unwrap_or_default())]));
+        facts = facts.with("Open transaction", link);
+    }
+    let chart = Chart::of_counts("Lag over time", &[("Records after the commits".into(), &history.lag)], now_ms);
+    vec![Notice::new(tone, cause.title).lines(cause.reasons).into(), facts.into(), chart.into()]
 }
 
 /// The blocks above the members, for a group that commits offsets.
@@ -97,18 +53,18 @@ async fn consumer_blocks<E: Env>(
     name: &str,
     group: &GroupDescription,
 ) -> Result<Vec<Html>, Failure> {
-    let committed = visit.ask(|| visit.client().committed(name)).await?;
-    let mut partitions = progress(visit, group, &committed).await?;
     let sampled_ms = figures(visit).await.map(|snapshot| snapshot.at_ms);
-    let mut blocks = visit.session.monitor.with_history(|history| {
-        let history = history.groups.get(name).filter(|_| sampled_ms.is_some());
-        summary(
-            group,
-            &mut partitions,
-            history.unwrap_or(&GroupHistory::default()),
-            sampled_ms.unwrap_or(visit.env().wall().0),
-        )
+    let history = visit.session.monitor.with_history(|history| {
+        history.groups.get(name).filter(|_| sampled_ms.is_some()).cloned().unwrap_or_default()
     });
+    let committed = visit.ask(|| visit.client().committed(name)).await?;
+    let names = topics_of(group, &committed);
+    let metadata = visit.ask(|| visit.client().describe_topics(Some(&names))).await?;
+    let brokers = visit.responding(&metadata);
+    let leaders = Leaders { nodes: visit.nodes(), brokers: &brokers, topics: &metadata.topics };
+    let lag = GroupLag::measure(&leaders, group, &committed, &history.watch).await;
+    let mut blocks = summary(group, &lag, &history, sampled_ms.unwrap_or(visit.env().wall().0));
+    let mut partitions = lag.partitions;
 
     // On one page, rows should not jump about. Over several, the first should have those that matter.
     if PAGE_ROWS < partitions.len() {

@@ -8,7 +8,7 @@ use ottla_client::Env;
 use super::figures;
 use crate::{
     failure::Failure,
-    format::counted,
+    format::{count, counted},
     monitor::list_groups,
     params::group_url,
     view::{Cell, Form, Page, Section, Table, Tone},
@@ -29,11 +29,19 @@ pub(super) fn state_badge(state: &str) -> Cell {
     Cell::badge(state_tone(state), if state.is_empty() { "Unknown" } else { state })
 }
 
+/// A lag, or else what is known of it.
+pub(super) fn lag_cell(exact: Option<i64>, at_least: Option<i64>) -> Cell {
+    match (exact, at_least) {
+        (None, Some(least @ 1..)) => Cell::Number(format!("at least {}", count(least))),
+        _ => Cell::count(exact),
+    }
+}
+
 pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
     let metadata = visit.ask(|| visit.client().describe_topics(Some(&[]))).await?;
     let mut groups = list_groups(visit.nodes(), &visit.responding(&metadata)).await;
     let (params, snapshot, is_wanted) = (&visit.params, figures(visit).await, visit.name_filter());
-    let lag = |name: &str| snapshot.as_ref()?.lag(name);
+    let lag = |name: &str| snapshot.as_ref()?.lag_at_least(name);
     groups.retain(|group| is_wanted(&group.group_id));
     if params.get("sort") == "lag" {
         groups.sort_by_cached_key(|group| Reverse(lag(&group.group_id)));
@@ -64,7 +72,7 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
             group.group_type.to_lowercase().into(),
             topics(name).into(),
             Cell::rate(rate),
-            Cell::count(lag(name)),
+            lag_cell(snapshot.as_ref().and_then(|snapshot| snapshot.lag(name)), lag(name)),
         ]
     });
     let empty = &visit.none_of("groups");

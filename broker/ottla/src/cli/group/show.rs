@@ -1,20 +1,29 @@
 //! `ottla group list` and `ottla group describe`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::{Write as _, stdout};
 use std::time::Duration;
 
-use ottla_admin::queues;
-use ottla_client::Client;
-use ottla_core::collect::CollectTree;
+use ottla_admin::{
+    lag::{GroupLag, Watch, topics_of},
+    leaders::Leaders,
+    nodes::Nodes,
+    queues,
+};
+use ottla_client::{Client, group_admin::GroupDescription};
+use ottla_core::{
+    collect::CollectTree,
+    env::{Env, net::join_address},
+};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
 use super::queue;
 use crate::cli::{Failure, Output, counted, printable};
 
-/// How long a partition may take to have a leader that tells its end.
+/// How long a partition may take to have a leader that reports its end.
 const END_WITHIN: Duration = Duration::from_secs(1);
+const RETRY_AFTER: Duration = Duration::from_millis(250);
 
 pub(super) async fn list(client: &Client<TokioEnv>, output: Output) -> Result<(), Failure> {
     let mut groups = client.list_groups().await?;
@@ -40,36 +49,43 @@ pub(super) async fn list(client: &Client<TokioEnv>, output: Output) -> Result<()
     Ok(())
 }
 
+async fn measure(client: &Client<TokioEnv>, name: &str, group: &GroupDescription) -> Result<GroupLag, Failure> {
+    let committed = client.committed(name).await?;
+    let topics = topics_of(group, &committed);
+    let nodes = Nodes::new(client);
+    let deadline = client.env().now() + END_WITHIN;
+    loop {
+        let metadata = client.describe_topics(Some(&topics)).await?;
+        let brokers: BTreeMap<i32, String> =
+            metadata.brokers.iter().map(|b| (b.node_id, join_address(&b.host, b.port))).collect_tree();
+        let leaders = Leaders { nodes: &nodes, brokers: &brokers, topics: &metadata.topics };
+        let lag = GroupLag::measure(&leaders, group, &committed, &Watch::default()).await;
+        if lag.partitions.iter().all(|p| p.end.is_some()) || client.env().now() >= deadline {
+            return Ok(lag);
+        }
+        client.env().sleep(RETRY_AFTER).await;
+    }
+}
+
 pub(super) async fn describe(client: &Client<TokioEnv>, name: &str, output: Output) -> Result<(), Failure> {
     let group = client.describe_group(name).await?;
     if group.kind == queues::SHARE {
         return queue::describe(client, name, &group, output).await;
     }
-    let committed = client.committed(name).await?;
-    // Partitions that members read are listed even if nothing was committed for them yet.
-    let mut owners = BTreeMap::new();
-    for member in &group.members {
-        for (topic, partitions) in &member.assigned {
-            for partition in partitions {
-                owners.insert((topic.clone(), *partition), member);
-            }
-        }
-    }
-    let places: BTreeSet<(String, i32)> = committed.keys().chain(owners.keys()).cloned().collect_tree();
+    let measured = measure(client, name, &group).await?;
+    let cause = measured.cause(None);
     let mut rows = Vec::new();
-    for place in places {
-        // A partition without a leader has no end that is known.
-        let end = client.retry_for(END_WITHIN, || client.list_offset(&place.0, place.1, -1)).await.ok();
-        let offset = committed.get(&place).copied();
-        let lag = offset.zip(end).map(|(offset, end)| end - offset);
-        let owner = owners.get(&place).map(|m| m.id.clone());
-        rows.push((place, offset, end, lag, owner));
+    // Partitions that members read are listed even if nothing was committed for them yet.
+    for p in measured.partitions.iter().filter(|p| p.committed.is_some() || p.member_id.is_some()) {
+        let lag = p.committed.zip(p.end).map(|(offset, end)| end - offset);
+        rows.push((p.place.clone(), p.committed, p.end, lag, p.member_id.clone()));
     }
     if output == Output::Json {
         let partitions: Vec<_> = rows
             .iter()
             .map(|((topic, partition), offset, end, lag, owner)| json!({ "topic": topic, "partition": partition, "offset": offset, "end": end, "lag": lag, "member": owner }))
             .collect();
+        let cause = json!({ "id": cause.id, "title": cause.title, "reasons": cause.reasons });
         let members: Vec<_> = group
             .members
             .iter()
@@ -78,7 +94,7 @@ pub(super) async fn describe(client: &Client<TokioEnv>, name: &str, output: Outp
         writeln!(
             stdout(),
             "{}",
-            json!({ "group": name, "type": group.kind, "state": group.state, "protocol": group.protocol, "members": members, "partitions": partitions })
+            json!({ "group": name, "type": group.kind, "state": group.state, "protocol": group.protocol, "members": members, "partitions": partitions, "lag": measured.total(), "cause": cause })
         )?;
         return Ok(());
     }
@@ -112,5 +128,6 @@ pub(super) async fn describe(client: &Client<TokioEnv>, name: &str, output: Outp
             printable(&owner.unwrap_or_default())
         )?;
     }
+    writeln!(stdout(), "\n{}: {}", cause.title, printable(&cause.reasons.join("; ")))?;
     Ok(())
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::{join, join_all};
-use ottla_admin::nodes::Nodes;
 use ottla_client::{
     Env,
     group_admin::Offsets,
@@ -20,10 +19,14 @@ use ottla_client::{
     offsets::{EARLIEST, LATEST},
 };
 
+use crate::nodes::Nodes;
+
 /// Which offset to find.
 #[derive(Clone, Copy)]
-pub(crate) enum At {
+pub enum At {
+    /// The log start offset.
     Start,
+    /// The high watermark.
     End,
     /// Where the first open transaction begins, or else the end.
     LastStable,
@@ -32,10 +35,13 @@ pub(crate) enum At {
 }
 
 /// Some topics, and the brokers that may be asked about them.
-pub(crate) struct Leaders<'a, E: Env> {
-    pub(crate) nodes: &'a Nodes<E>,
-    pub(crate) brokers: &'a BTreeMap<i32, String>,
-    pub(crate) topics: &'a [MetadataResponseTopic],
+pub struct Leaders<'a, E: Env> {
+    /// The connections to the brokers.
+    pub nodes: &'a Nodes<E>,
+    /// The addresses of the brokers, by id.
+    pub brokers: &'a BTreeMap<i32, String>,
+    /// The topics, with the leaders of their partitions.
+    pub topics: &'a [MetadataResponseTopic],
 }
 
 fn request(topics: &[MetadataResponseTopic], leader: i32, at: At) -> ListOffsetsRequest {
@@ -62,7 +68,8 @@ fn request(topics: &[MetadataResponseTopic], leader: i32, at: At) -> ListOffsets
 }
 
 impl<E: Env> Leaders<'_, E> {
-    pub(crate) async fn offsets(&self, at: At) -> Offsets {
+    /// Sends one request to each leader.
+    pub async fn offsets(&self, at: At) -> Offsets {
         let mut calls = Vec::new();
         for (node, address) in self.brokers {
             let request = request(self.topics, *node, at);
@@ -84,7 +91,18 @@ impl<E: Env> Leaders<'_, E> {
     }
 
     /// The starts and the ends.
-    pub(crate) async fn bounds(&self) -> (Offsets, Offsets) {
+    pub async fn bounds(&self) -> (Offsets, Offsets) {
         join(self.offsets(At::Start), self.offsets(At::End)).await
+    }
+
+    /// The starts, the last stable offsets and the ends. A last stable offset is below its end only if a transaction is open.
+    pub async fn stable_bounds(&self) -> (Offsets, Offsets, Offsets) {
+        let (starts, ends) = self.bounds().await;
+        // In the other order, a record that arrives between the requests would look like an open transaction.
+        let mut stable = self.offsets(At::LastStable).await;
+        for (place, offset) in &mut stable {
+            *offset = ends.get(place).map_or(*offset, |end| (*end).min(*offset));
+        }
+        (starts, stable, ends)
     }
 }
