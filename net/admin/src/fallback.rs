@@ -1,64 +1,74 @@
 //! Tells whether removing a setting or a broker would let a default delete data.
 
+use std::fmt;
+
 use ottla_client::{Client, ClientError, Env};
 use ottla_core::{config::BrokerConfig, controller::retention_defaults};
-use ottla_net::messages::{ApiKey, generated::describe_configs::DescribeConfigsRequest};
 
-use crate::{
-    configuration::{TOPIC, entries, of_broker, request},
-    health,
-};
+use crate::{configuration::Entry, health, operation::Risk};
 
-/// Kafka's numbers for the sources of values.
-const OF_TOPIC: i8 = 1;
-const OF_BROKER: i8 = 2;
-const OF_ALL_BROKERS: i8 = 3;
+const ACTION: &str = "let the default remove records";
 
 /// Whose settings are removed.
 #[derive(Clone, Copy)]
-pub enum Subject<'a> {
-    /// A topic's.
+pub(crate) enum Subject<'a> {
     Topic(&'a str),
     /// The dynamic ones of one broker, or of all.
     Brokers(Option<i32>),
 }
 
-/// Describes the first of the `removed` settings whose default keeps less.
-///
-/// # Errors
-/// The settings cannot be described.
-pub async fn risk<E: Env>(
-    client: &Client<E>,
-    subject: Subject<'_>,
-    removed: &[String],
-) -> Result<Option<String>, ClientError> {
-    for (broker_key, topic_key) in retention_defaults::SETTINGS {
-        let (own_key, source) = match (subject, topic_key) {
-            (Subject::Topic(_), Some(key)) => (key, OF_TOPIC),
-            (Subject::Topic(_), None) => continue,
-            (Subject::Brokers(Some(_)), _) => (broker_key, OF_BROKER),
-            (Subject::Brokers(None), _) => (broker_key, OF_ALL_BROKERS),
-        };
-        if !removed.iter().any(|name| name == own_key) {
-            continue;
-        }
-        let mut sources = synonyms(client, subject, own_key).await?;
-        let Some(at) = sources.iter().position(|(from, ..)| *from == source) else { continue };
-        let (_, _, old) = sources.remove(at);
-        let mut defaults = BrokerConfig::default();
-        for (_, name, value) in sources[at..].iter().rev() {
-            // A value that this release does not take leaves the built-in default.
-            let _ = defaults.set(name, value);
-        }
-        if let Some(new) = retention_defaults::lowered(broker_key, &old, &defaults) {
-            let whose =
-                if let Subject::Topic(name) = subject { format!(" of {name}") } else { String::new() };
-            return Ok(Some(format!(
-                "{own_key} would change from {old} to the default {new}, which removes data{whose}"
-            )));
+impl Subject<'_> {
+    /// Kafka's number for the source of its values.
+    fn source(self) -> i8 {
+        match self {
+            Subject::Topic(_) => 1,
+            Subject::Brokers(Some(_)) => 2,
+            Subject::Brokers(None) => 3,
         }
     }
-    Ok(None)
+
+    /// Whether it sets a setting itself. `entry` has its synonyms.
+    pub(crate) fn has_own_value(self, entry: &Entry) -> bool {
+        entry.config_source == self.source() || entry.synonyms.iter().any(|one| one.source == self.source())
+    }
+}
+
+impl fmt::Display for Subject<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Subject::Topic(name) => write!(f, "the topic {name}"),
+            Subject::Brokers(Some(node)) => write!(f, "broker {node}"),
+            Subject::Brokers(None) => f.write_str("all brokers"),
+        }
+    }
+}
+
+/// The risk of removing a setting whose default keeps less. `entry` has its synonyms, with the one in force first.
+pub(crate) fn risk(subject: Subject<'_>, entry: &Entry) -> Option<Risk> {
+    let key: &str = &entry.name;
+    let (broker_key, _) = retention_defaults::SETTINGS.into_iter().find(|(broker_key, topic_key)| match subject {
+        Subject::Topic(_) => *topic_key == Some(key),
+        Subject::Brokers(_) => *broker_key == key,
+    })?;
+    let at = entry.synonyms.iter().position(|one| one.source == subject.source())?;
+    let old = entry.synonyms[at].value.as_deref()?;
+    let mut defaults = BrokerConfig::default();
+    for one in entry.synonyms[at + 1..].iter().rev() {
+        if let Some(value) = one.value.as_deref() {
+            // A value that this release does not take leaves the built-in default.
+            let _ = defaults.set(&one.name, value);
+        }
+    }
+    let new = retention_defaults::lowered(broker_key, old, &defaults)?;
+    let whose = if let Subject::Topic(name) = subject { format!(" of {name}") } else { String::new() };
+    Some(Risk::new(format!("{key} would change from {old} to the default {new}, which removes data{whose}"), ACTION))
+}
+
+/// The risk of removing a broker's setting that cannot be described.
+pub(crate) fn unknown_risk(key: &str, error: &ClientError) -> Option<Risk> {
+    let decides_retention = retention_defaults::SETTINGS.iter().any(|(broker_key, _)| *broker_key == key);
+    decides_retention
+        .then(|| Risk::new(format!("the default of {key} is not known, and may remove data: {error}"), ACTION))
 }
 
 /// Describes what may be removed once `node` is unregistered, and its settings no longer count.
@@ -72,22 +82,4 @@ pub async fn risk_without<E: Env>(client: &Client<E>, node: i32) -> Result<Optio
     Ok(other.map(|found| {
         format!("{}. Without node {node}, its value may apply to all and remove data", found.cause)
     }))
-}
-
-/// Returns the source, name and value of everything that sets `key`, with the one in force first.
-async fn synonyms<E: Env>(
-    client: &Client<E>,
-    subject: Subject<'_>,
-    key: &str,
-) -> Result<Vec<(i8, String, String)>, ClientError> {
-    let entry = match subject {
-        Subject::Topic(name) => {
-            let request =
-                DescribeConfigsRequest { include_synonyms: true, ..request(TOPIC, name, Some(key)) };
-            entries(client.call(ApiKey::DescribeConfigs, &request).await?)?.pop()
-        }
-        Subject::Brokers(node) => of_broker(client, node, key).await?,
-    };
-    let synonyms = entry.into_iter().flat_map(|entry| entry.synonyms);
-    Ok(synonyms.filter_map(|one| Some((one.source, one.name.to_string(), one.value?.to_string()))).collect())
 }

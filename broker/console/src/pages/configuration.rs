@@ -12,7 +12,7 @@ use regex::Regex;
 use super::topic;
 use crate::{
     failure::Failure,
-    format::{bytes, counted, duration},
+    format::{bytes, counted},
     view::{Action, Cell, Field, Form, Page, Section, Table, Tone},
     visit::Visit,
 };
@@ -21,6 +21,19 @@ use crate::{
 const DESCRIPTION_BYTES: usize = 250;
 /// Kafka's descriptions have HTML tags.
 static TAG: LazyLock<Regex> = LazyLock::new(|| Regex::new("</?[a-z][^<>]*>").expect("the pattern is valid"));
+
+/// An exact duration, as in `2 days 12 h`.
+fn duration(mut ms: i64) -> String {
+    let day = if ms < 2 * 86_400_000 { "day" } else { "days" };
+    let mut parts = Vec::new();
+    for (size, unit) in [(86_400_000, day), (3_600_000, "h"), (60_000, "min"), (1_000, "s"), (1, "ms")] {
+        if ms >= size {
+            parts.push(format!("{} {unit}", ms / size));
+            ms %= size;
+        }
+    }
+    parts.join(" ")
+}
 
 /// A duration or a size in units that people read.
 fn meaning(name: &str, value: &str) -> String {
@@ -40,7 +53,7 @@ fn table<E: Env>(
     change: impl Fn(&Entry) -> Option<Action>,
 ) -> Table {
     let is_wanted = visit.name_filter();
-    all.retain(|entry| is_wanted(&entry.name) && (entry.value.is_some() || origin(entry) != "default"));
+    all.retain(|entry| is_wanted(&entry.name));
     all.sort_by_cached_key(|entry| (origin(entry) == "default", entry.name.clone()));
     let columns = ["Setting", "Value", "Origin", "Actions"];
     let row = |entry: &Entry| {
@@ -49,6 +62,7 @@ fn table<E: Env>(
         let end = about.match_indices(". ").map(|(at, _)| at + 1).find(|end| DESCRIPTION_BYTES <= *end);
         let about = &about[..end.unwrap_or(about.len())];
         let value = match entry.value.as_deref() {
+            None if origin(entry) == "default" => "Not set".into(),
             _ if entry.is_sensitive => "Hidden".into(),
             Some("") | None => "".into(),
             Some(value) => Cell::Code(value.into()).explained(&meaning(&entry.name, value)),
@@ -109,10 +123,12 @@ pub(super) async fn of_broker<E: Env>(visit: &Visit<E>) -> Result<Page, Failure>
     };
     let change = |entry: &Entry| {
         let value = entry.value.as_deref().unwrap_or_default();
+        // The form starts where the value in force is set.
+        let scope = if origin(entry) == "cluster" { "all" } else { "" };
         visit.action(
             "Change",
             "configure-broker",
-            &[("setting", &entry.name), ("broker", &id), ("value", value)],
+            &[("setting", &entry.name), ("broker", &id), ("value", value), ("scope", scope)],
         )
     };
     let filter = Form::by_name(&visit.params, [Field::hidden("broker")]);

@@ -10,6 +10,7 @@ use std::{
 };
 
 use clap::{Args, ValueEnum, value_parser};
+use ottla_admin::settings::{Edits, Scope};
 use ottla_check::{Config, Criteria, Operator, Report, Verdict};
 use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
@@ -19,7 +20,6 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::{
     Connect, EXIT_USAGE, Failure, Output, printable, report,
     terminal::{interruption, note},
-    topic::settings,
 };
 
 /// The cluster has violated a guarantee.
@@ -184,7 +184,9 @@ impl Workload {
         config.prefix.clone_from(&self.prefix);
         config.partitions = self.partitions;
         config.replication_factor = self.replication_factor;
-        config.topic_settings = settings(&self.configs)?;
+        let settings = Edits::parse(Scope::Topic, &self.configs, &[])?;
+        settings.notes.iter().for_each(note);
+        config.topic_settings = settings.pairs();
         config.acks = match self.acks {
             Acks::Leader => 1,
             Acks::All => -1,

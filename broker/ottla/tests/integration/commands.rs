@@ -350,11 +350,11 @@ fn a_topic_of_the_clusters_own_is_not_deleted_unasked() {
     let said = complaint(&mut tool(at, &["topic", "delete", "__consumer_offsets"]));
     assert!(said.contains("offsets of every group") && said.contains("--yes"), "{said}");
     assert!(ottla(at, &["topic", "list"], "").contains("__consumer_offsets"));
-    for forgetful in [["--config", "cleanup.policy=compact,delete"], ["--delete-config", "cleanup.policy"]] {
-        let alter = [&["topic", "alter", "__consumer_offsets"][..], &forgetful].concat();
-        let said = complaint(&mut tool(at, &alter));
-        assert!(said.contains("offsets of every group") && said.contains("--yes"), "{said}");
-    }
+    let alter = |option, value| complaint(&mut tool(at, &["topic", "alter", "__consumer_offsets", option, value]));
+    let said = alter("--config", "cleanup.policy=compact,delete");
+    assert!(said.contains("offsets of every group") && said.contains("--yes"), "{said}");
+    let said = alter("--delete-config", "cleanup.policy");
+    assert!(said.contains("would lose its cleanup.policy"), "{said}");
     ottla(at, &["topic", "alter", "__consumer_offsets", "--config", "segment.bytes=2000000"], "");
     ottla(at, &["topic", "delete", "__consumer_offsets", "--yes"], "");
     assert!(!ottla(at, &["topic", "list"], "").contains("__consumer_offsets"));

@@ -3,13 +3,11 @@
 use std::io::{Write as _, stdout};
 
 use clap::Args;
-use ottla_admin::store::{self, Attach};
-use ottla_client::{Client, Env};
-use ottla_input::time::parse_argument;
+use ottla_admin::topics;
+use ottla_client::Client;
 use serde_json::json;
 
-use super::propagation::await_brokers;
-use crate::cli::{Failure, Output, printable, store::explain};
+use crate::cli::{Failure, Output, printable};
 
 #[derive(Args)]
 pub(super) struct AttachArguments {
@@ -33,22 +31,9 @@ pub(super) async fn attach(
     output: Output,
 ) -> Result<(), Failure> {
     let AttachArguments { name, at, new_name, dry_run } = arguments;
-    let at_ms = at
-        .as_deref()
-        .map(|text| parse_argument(text, client.env().wall().0))
-        .transpose()
-        .map_err(|why| format!("--at: {why}"))?;
-    let attach = Attach {
-        topic: name,
-        new_name: new_name.as_deref(),
-        at_ms: at_ms.map(|ms| ms.max(0)),
-        is_dry_run: *dry_run,
-    };
-    let partitions = store::attach(client, &attach).await.map_err(explain)?;
+    let plan = topics::attach(client, name, new_name.as_deref(), at.as_deref(), *dry_run)?;
+    let partitions = plan.apply().await?;
     let topic = new_name.as_ref().unwrap_or(name);
-    if !dry_run {
-        await_brokers(client, topic, |count| count > 0).await;
-    }
     if output == Output::Json {
         let rows = partitions.iter().map(|p| json!({ "partition": p.index, "start": p.start_offset, "end": p.end_offset, "problem": p.problem.as_deref() }));
         writeln!(

@@ -1,0 +1,207 @@
+//! Changes of settings: their text, their consequences, and the operation that changes those of brokers.
+
+use std::collections::BTreeMap;
+
+use ottla_client::{
+    Client, ClientError, Env, Str, check,
+    messages::{
+        ApiKey,
+        generated::incremental_alter_configs::{
+            IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+            request::{AlterConfigsResource, AlterableConfig},
+        },
+    },
+};
+pub use ottla_core::config::keys::Scope;
+use ottla_core::{config, env::net::join_address};
+
+use crate::{
+    configuration::{BROKER, Entry, of_broker},
+    fallback::{self, Subject},
+    operation::{Error, Plan, Report},
+};
+
+/// The new value of each setting. `None` removes a value, so that the inherited one applies.
+pub type Values = BTreeMap<String, Option<String>>;
+
+/// Changes of settings that are made in one request, because half of them could remove records.
+#[derive(Clone, Debug, Default)]
+pub struct Edits {
+    /// The changes.
+    pub values: Values,
+    /// What may surprise the user.
+    pub notes: Vec<String>,
+    /// Refuses to remove a value that is only inherited. Otherwise that gives a note, so that a script can be repeated.
+    pub is_strict: bool,
+}
+
+impl Edits {
+    /// Reads the texts `name=value` to set, of which the last for a name counts, and the names to remove.
+    ///
+    /// # Errors
+    /// A text has another form, or a name to remove is unknown or is also set.
+    pub fn parse(scope: Scope, set: &[String], removed: &[String]) -> Result<Edits, Error> {
+        // Whether the setting has an effect, if it exists.
+        let effect = |name: &str| match scope {
+            Scope::Topic => config::topic_setting(name).map(|_| !config::TOPIC_NOT_HONOURED.contains(&name)),
+            Scope::Group => config::group_setting(name).map(|_| true),
+            Scope::Broker => (config::broker_setting(name).is_some() || config::Override::parse(name).is_some())
+                .then(|| config::has_effect(name)),
+        };
+        let mut edits = Edits::default();
+        for text in set {
+            let (name, value) = text
+                .split_once('=')
+                .ok_or_else(|| Error::invalid(format!("--config {text}: expected name=value")))?;
+            if let Some(Some(earlier)) = edits.values.insert(name.to_owned(), Some(value.to_owned())) {
+                edits.notes.push(format!(
+                    "{name}={earlier} is ignored: the last value wins. Write a list as {name}=a,b"
+                ));
+            }
+            if effect(name) == Some(false) {
+                edits.notes.push(format!("{name} has no effect in this release"));
+            }
+        }
+        for name in removed {
+            if effect(name).is_none() {
+                return Err(Error::invalid(format!(
+                    "--delete-config {name}: there is no such setting, see docs/reference/configuration.md"
+                )));
+            }
+            if let Some(Some(_)) = edits.values.insert(name.clone(), None) {
+                return Err(Error::invalid(format!(
+                    "{name} appears in both --config and --delete-config: use only one"
+                )));
+            }
+        }
+        Ok(edits)
+    }
+
+    /// The changes in the form that the client takes.
+    pub fn changes(&self) -> Vec<(&str, Option<&str>)> {
+        self.values.iter().map(|(name, value)| (name.as_str(), value.as_deref())).collect()
+    }
+
+    /// The settings that get a value.
+    pub fn pairs(&self) -> Vec<(String, String)> {
+        self.values.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect()
+    }
+
+    /// Checks that a removal removes something, and returns a note if it does not. `entry` has its synonyms.
+    pub(crate) fn check_removal(&self, subject: Subject<'_>, entry: &Entry) -> Result<Option<String>, Error> {
+        let name: &str = &entry.name;
+        if self.values.get(name) != Some(&None) || subject.has_own_value(entry) {
+            return Ok(None);
+        }
+        let why = format!("{name} is not set for {subject}, so there is no value to remove there");
+        if self.is_strict { Err(Error::invalid(why)) } else { Ok(Some(why)) }
+    }
+
+    /// What has been done, for a report.
+    pub(crate) fn summary(&self) -> String {
+        let names = Vec::from_iter(self.values.keys().map(String::as_str)).join(", ");
+        let is_removal = self.values.values().all(Option::is_none);
+        format!("{} {names}", if is_removal { "Removed the value of" } else { "Set" })
+    }
+
+    /// Gives a plan the notes and the consequences of these changes, and the `further` ones.
+    pub(crate) fn described(&self, mut plan: Plan, further: Option<String>) -> Plan {
+        plan.notes.extend(self.notes.iter().cloned());
+        let mut sentences = Vec::new();
+        let mut decides_deletion = false;
+        for (name, value) in &self.values {
+            sentences.push(match value {
+                Some(value) => format!("`{name}` becomes “{value}”"),
+                None => format!("`{name}` loses this value, and the inherited one applies"),
+            });
+            decides_deletion |=
+                ["retention", "cleanup.policy", "compaction.lag", "unclean"].iter().any(|word| name.contains(word));
+            if name.ends_with("cleanup.policy") && value.as_deref().is_some_and(has_delete_policy) {
+                plan.notes.push("retention removes old records, even the last one of a key".to_owned());
+            }
+        }
+        if decides_deletion {
+            sentences.push("Records that the new value does not protect can be deleted at once, and for good".into());
+            plan.is_irreversible = true;
+        }
+        sentences.extend(further);
+        plan.causes(sentences.join(". "))
+    }
+}
+
+/// Whether a `cleanup.policy` lets retention delete records.
+pub(crate) fn has_delete_policy(policies: &str) -> bool {
+    policies.split(',').any(|policy| policy.trim() == "delete")
+}
+
+/// The names whose values are removed.
+pub(crate) fn removed(values: &Values) -> Vec<String> {
+    values.iter().filter(|(_, value)| value.is_none()).map(|(name, _)| name.clone()).collect()
+}
+
+/// One resource of an `IncrementalAlterConfigs` request.
+pub(crate) fn resource(resource_type: i8, name: &str, values: &Values) -> AlterConfigsResource {
+    const SET: i8 = 0;
+    const DELETE: i8 = 1;
+    let configs = values.iter().map(|(name, value)| AlterableConfig {
+        name: Str::from(name.as_str()),
+        config_operation: if value.is_some() { SET } else { DELETE },
+        value: value.as_deref().map(Str::from),
+    });
+    AlterConfigsResource { resource_type, resource_name: Str::from(name), configs: configs.collect() }
+}
+
+/// Plans to change dynamic settings of the broker `node`, or of all brokers.
+///
+/// # Errors
+/// The cluster would refuse the change, or does not respond.
+pub async fn alter_brokers<E: Env>(client: &Client<E>, node: Option<i32>, edits: &Edits) -> Result<Plan, Error> {
+    validate(client, node, &edits.values).await?;
+    let subject = Subject::Brokers(node);
+    let mut risks = Vec::new();
+    let mut notes = Vec::new();
+    for name in removed(&edits.values) {
+        match of_broker(client, node, &name).await {
+            Ok(Some(entry)) => {
+                notes.extend(edits.check_removal(subject, &entry)?);
+                risks.extend(fallback::risk(subject, &entry));
+            }
+            Ok(None) => {}
+            Err(error) if edits.is_strict => return Err(error.into()),
+            // A setting may be what keeps its broker from responding.
+            Err(error) => risks.extend(fallback::unknown_risk(&name, &error)),
+        }
+    }
+    let report = Report::new(format!("{} for {subject}", edits.summary())).with("altered", subject.to_string());
+    let client = client.clone();
+    let own = edits.clone();
+    let plan = Plan::new("Cluster:kafka-cluster", async move {
+        let changes = own.changes();
+        client.alter_broker_configs(node, &changes).await?;
+        Ok(report)
+    });
+    let reach = match node {
+        Some(node) => format!("This applies only to broker {node}"),
+        None => "This applies to all brokers that have no dynamic value of their own".to_owned(),
+    };
+    Ok(edits.described(plan, Some(reach)).with_risks(risks).with_notes(notes))
+}
+
+async fn validate<E: Env>(client: &Client<E>, node: Option<i32>, values: &Values) -> Result<(), ClientError> {
+    let name = node.map_or(String::new(), |node| node.to_string());
+    let request =
+        IncrementalAlterConfigsRequest { resources: vec![resource(BROKER, &name, values)], validate_only: true };
+    // Only the broker itself can check the files of its key stores and trust stores.
+    let mut own_address = None;
+    if values.keys().any(|name| name.contains(".ssl.")) {
+        let brokers = client.describe_topics(Some(&[])).await?.brokers;
+        let own = brokers.iter().find(|broker| node == Some(broker.node_id));
+        own_address = own.map(|broker| join_address(&broker.host, broker.port));
+    }
+    let key = ApiKey::IncrementalAlterConfigs;
+    let response: IncrementalAlterConfigsResponse = match own_address {
+        Some(address) => client.connection_to(&address).await?.call(key, &request).await?,
+        None => client.call(key, &request).await?,
+    };
+    response.responses.iter().try_for_each(|result| check(result.error_code, result.error_message.as_ref()))
+}

@@ -1,0 +1,152 @@
+//! Creates topics, changes their settings and adds partitions.
+
+use ottla_client::{Client, ClientError, Env, ErrorCode};
+
+use super::{
+    lookup::{Found, accepted, distinct, in_words, resource, steps},
+    propagation::await_brokers,
+    requests::{self, NewTopic, Outcome},
+    risks::{self, Alteration},
+};
+use crate::{
+    fallback::Subject,
+    operation::{Error, Plan, Report, Step},
+    settings::{Edits, Values},
+};
+
+/// What new topics are like.
+#[derive(Clone, Debug)]
+pub struct Creation {
+    /// The number of partitions, or -1 for the broker's default.
+    pub partitions: i32,
+    /// The replication factor, or -1 for the broker's default.
+    pub replicas: i16,
+    /// Their own settings.
+    pub settings: Edits,
+    /// Leaves a topic that exists as it is, instead of failing.
+    pub if_not_exists: bool,
+}
+
+impl Creation {
+    /// The steps, or the first failure with the steps of the other topics.
+    fn conclude(&self, names: &[String], outcomes: Vec<Outcome>) -> Result<Vec<Step>, Error> {
+        let mut steps = Vec::new();
+        let mut failure: Option<Error> = None;
+        for (name, outcome) in names.iter().cloned().zip(outcomes) {
+            match outcome {
+                Ok(()) => steps.push(Step { verb: "created", name }),
+                Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) if self.if_not_exists => {
+                    steps.push(Step { verb: "exists", name });
+                }
+                Err(_) if failure.is_some() => {}
+                Err(ClientError::Broker(ErrorCode::InvalidReplicationFactor, why)) if self.replicas < 0 => {
+                    let help = "Use --replication-factor, or change default.replication.factor";
+                    failure = Some(Error::invalid(format!("{why} {help}")));
+                }
+                Err(error) => failure = Some(error.into()),
+            }
+        }
+        match failure {
+            Some(error) => Err(error.after(steps)),
+            None => Ok(steps),
+        }
+    }
+}
+
+/// Plans to create topics. The steps are `created` and `exists`.
+///
+/// # Errors
+/// The cluster would refuse one of them, or does not respond.
+pub async fn create<E: Env>(client: &Client<E>, names: &[String], creation: Creation) -> Result<Plan, Error> {
+    let names = distinct(names);
+    let mut topics = Vec::new();
+    for name in &names {
+        topics.push(NewTopic {
+            name: name.clone(),
+            partitions: creation.partitions,
+            replicas: creation.replicas,
+            settings: creation.settings.pairs(),
+        });
+    }
+    let validated = requests::create(client, &topics, true).await;
+    creation.conclude(&names, validated).map_err(|error| error.after(Vec::new()))?;
+    let client = client.clone();
+    let notes = creation.settings.notes.clone();
+    let plan = Plan::new(resource(&names), async move {
+        let outcomes = requests::create(&client, &topics, false).await;
+        let steps = creation.conclude(&names, outcomes)?;
+        await_brokers(&client, &names, 1..=usize::MAX).await;
+        Ok(Report { summary: format!("Created {}", in_words(&names)), steps })
+    });
+    Ok(plan.with_notes(notes))
+}
+
+/// Plans to change the settings of topics, and then to raise their number of `partitions`. The steps are `altered`.
+///
+/// # Errors
+/// A topic does not exist, or the cluster would refuse a change or does not respond.
+pub async fn alter<E: Env>(
+    client: &Client<E>,
+    names: &[String],
+    edits: &Edits,
+    partitions: Option<i32>,
+) -> Result<Plan, Error> {
+    let found = Found::ask(client, names).await?;
+    let mut alterations = Vec::new();
+    let mut settings: Vec<(String, Values)> = Vec::new();
+    let mut counts: Vec<(String, i32)> = Vec::new();
+    for name in &found.names {
+        alterations.push(Alteration { name: name.clone(), settings: edits.values.clone(), partitions });
+        if !edits.values.is_empty() {
+            settings.push((name.clone(), edits.values.clone()));
+        }
+        counts.extend(partitions.map(|count| (name.clone(), count)));
+    }
+    accepted(&found.names, requests::configure(client, &settings, true).await)?;
+    accepted(&found.names, requests::add_partitions(client, &counts, true).await)?;
+
+    let current = risks::current_settings(client, &alterations).await?;
+    let mut all_risks = Vec::new();
+    let mut notes = Vec::new();
+    for alteration in &alterations {
+        let entries = current.get(&alteration.name).map(Vec::as_slice).unwrap_or_default();
+        all_risks.extend(risks::of_alteration(alteration, entries));
+        for entry in entries {
+            notes.extend(edits.check_removal(Subject::Topic(&alteration.name), entry)?);
+        }
+    }
+    let topics = in_words(&found.names);
+    let growth = partitions.map(|count| {
+        let from = match found.metadata.topics.as_slice() {
+            [topic] => format!(" from {}", topic.partitions.len()),
+            _ => String::new(),
+        };
+        format!(
+            "this grows {topics}{from} to {count} partitions. A key's new records may go to another partition than its old ones"
+        )
+    });
+    let summary = match partitions {
+        Some(count) => format!("Raised the number of partitions of {topics} to {count}"),
+        None => edits.summary(),
+    };
+
+    let client = client.clone();
+    let mut plan = Plan::new(resource(&found.names), async move {
+        found.again(&client).await?;
+        let names = &found.names;
+        let mut done = steps("altered", names, requests::configure(&client, &settings, false).await)?;
+        if let Some(count) = partitions {
+            done = match steps("altered", names, requests::add_partitions(&client, &counts, false).await) {
+                Err(error) if !settings.is_empty() => {
+                    let message = format!("the settings were changed, but partitions were not added: {error}");
+                    return Err(error.worded(message));
+                }
+                result => result?,
+            };
+            await_brokers(&client, names, count as usize..=usize::MAX).await;
+        }
+        Ok(Report { summary, steps: done })
+    });
+    plan.is_irreversible = partitions.is_some();
+    Ok(edits.described(plan, growth).with_risks(all_risks).with_notes(notes))
+}
