@@ -22,8 +22,10 @@ use crate::{
 /// The heading and the tabs that a topic's pages share.
 pub(super) fn page<E: Env>(visit: &Visit<E>, topic: &MetadataResponseTopic, tab: &str) -> Page {
     let name = visit.params.get("topic");
-    let (own, (tone, state)) =
-        ([("topic", name)], topics::state(topic, &visit.session.monitor.silent_brokers()));
+    let own = [("topic", name)];
+    let snapshot = visit.session.monitor.latest();
+    let ongoing = snapshot.as_ref().map(|snapshot| &snapshot.survey.ongoing);
+    let (tone, state) = topics::state(topic, &visit.session.monitor.silent_brokers(), ongoing);
     let tabs = [
         ("Records", url("records", &own)),
         ("Partitions", topic_url(name)),
@@ -67,9 +69,11 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
     let records = |partition: &MetadataResponsePartition| {
         Some(ends.get(&place(partition))? - starts.get(&place(partition))?)
     };
+    let ongoing = snapshot.as_ref().map(|snapshot| &snapshot.survey.ongoing);
+    let replication_factor = topics::replicas(&topic, ongoing);
     let facts = Facts::default()
         .with("Partitions", Cell::count(Some(topic.partitions.len())))
-        .with("Replicas", Cell::count(topic.partitions.iter().map(|p| p.replica_nodes.len()).min()))
+        .with("Replicas", Cell::count(replication_factor))
         .with("Records", Cell::count(topic.partitions.iter().map(records).sum::<Option<i64>>()))
         .with(
             "Records per second",
@@ -89,11 +93,10 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
             Cell::count(ends.get(&place(partition)).copied()),
             Cell::count(records(partition)),
             Cell::bytes(sizes.of_partition(&place(partition))),
-            Cell::actions([visit.action(
-                "Reassign",
-                "reassign",
-                &[("partition", &index), ("topic", name), ("brokers", &now)],
-            )]),
+            Cell::actions([
+                visit.action("Reassign", "reassign", &[("partition", &index), ("topic", name), ("brokers", &now)]),
+                visit.action("Trim", "trim-topic", &[("partition", &index), ("topic", name)]),
+            ]),
         ]
     });
     let partitions = partitions.about("The leader is filled; a replica that is not in sync is dashed");

@@ -50,6 +50,8 @@ pub struct Survey {
     pub metadata: MetadataResponse,
     /// The quorum, or why it cannot be described.
     pub quorum: Result<DescribeQuorumResponse, ClientError>,
+    /// The reassignments, if they can be listed.
+    pub ongoing: Ongoing,
 }
 
 /// What a broker reports about itself.
@@ -129,7 +131,7 @@ impl Survey {
                 }
             }
         }
-        Ok(Survey { status, metadata, quorum })
+        Ok(Survey { status, metadata, quorum, ongoing })
     }
 
     /// Why the status may be out of date, if no controller leads.
