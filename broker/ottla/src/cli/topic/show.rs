@@ -5,8 +5,9 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::join;
 use ottla_admin::configuration::origin;
-use ottla_client::{Client, ClientError, Env, ErrorCode};
+use ottla_client::{Client, ClientError, Env, ErrorCode, offsets::{EARLIEST, LATEST}};
 use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
 use serde_json::json;
@@ -57,12 +58,13 @@ pub(super) async fn describe(client: &Client<TokioEnv>, name: &str, output: Outp
     let metadata = client.describe_topics(Some(&[name])).await?;
     let topic = metadata.topics.first().ok_or("the broker's response does not include the topic")?;
     ottla_client::check(topic.error_code, topic.name.as_ref()).map_err(|e| missing(name, e))?;
+    let places = Vec::from_iter(topic.partitions.iter().map(|p| (name.to_owned(), p.partition_index)));
+    let (starts, ends) =
+        join(client.find_offsets(&places, EARLIEST, false), client.find_offsets(&places, LATEST, false)).await;
     let mut partitions = Vec::new();
-    for p in &topic.partitions {
-        // A partition without a leader tells nothing.
-        let start = client.list_offset(name, p.partition_index, -2).await.unwrap_or(-1);
-        let end = client.list_offset(name, p.partition_index, -1).await.unwrap_or(-1);
-        partitions.push((p, start, end));
+    for ((p, start), end) in topic.partitions.iter().zip(starts).zip(ends) {
+        // A partition without a leader has no known offsets.
+        partitions.push((p, start.unwrap_or(-1), end.unwrap_or(-1)));
     }
     let quorum = until(client.env().sleep(CONTROLLER_WITHIN), client.describe_quorum()).await;
     if matches!(quorum, None | Some(Err(ClientError::Broker(ErrorCode::RequestTimedOut, _)))) {
