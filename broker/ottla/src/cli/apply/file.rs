@@ -2,7 +2,8 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    env,
+    env, fs,
+    io::Read,
     net::IpAddr,
     path::Path,
 };
@@ -15,13 +16,16 @@ use ottla_client::{
 };
 use ottla_core::acl::Hosts;
 use ottla_core::{
-    config::{self, Kind, keys::Scope},
+    config::{self, Kind, decode_text, keys::Scope},
+    limits::{ACCESS_ENTRIES_MAX, ACCESS_NAME_MAX_BYTES},
     types::is_internal,
 };
 
 use super::yaml::{self, Node, nearest};
 use crate::cli::{acl::grant::Grant, private_file};
 
+/// The export of a cluster at all its limits has about half as many, with names of usual length.
+const BYTES_MAX: u64 = 128 << 20;
 /// The keys of an ACL that list resources.
 pub(super) const RESOURCE_KEYS: [(ResourceType, &str); 3] = [
     (ResourceType::Topic, "topics"),
@@ -90,7 +94,8 @@ impl Patterns {
 impl File {
     pub(super) fn read(path: &Path) -> Result<File, String> {
         let directory = path.parent().unwrap_or(Path::new(""));
-        File::parse(&private_file::read_text(path)?, directory)
+        read_text(path)
+            .and_then(|text| File::parse(&text, directory))
             .map_err(|why| format!("{}: {why}", path.display()))
     }
 
@@ -119,6 +124,7 @@ impl File {
         }
         for node in root.list_at("acls")? {
             file.acls.extend(acls(node)?);
+            check_acl_count(node, file.acls.len())?;
             if node.flag("consumer")? && node.list_at("groups")?.is_empty() {
                 file.notes
                     .push(node.error("a consumer in a group also needs Read on that group, under groups"));
@@ -137,6 +143,24 @@ impl File {
         }
         Ok(file)
     }
+}
+
+fn read_text(path: &Path) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    let read = fs::File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes));
+    if read.map_err(|e| e.to_string())? as u64 > BYTES_MAX {
+        return Err(format!("the file exceeds the limit of {} MiB", BYTES_MAX >> 20));
+    }
+    decode_text(&bytes)
+}
+
+fn check_acl_count(node: &Node, count: usize) -> Result<(), String> {
+    if count > ACCESS_ENTRIES_MAX {
+        return Err(node.error(format_args!(
+            "a file can have at most {ACCESS_ENTRIES_MAX} ACLs, one for each operation on each resource: use prefixes"
+        )));
+    }
+    Ok(())
 }
 
 fn twice(node: &Node, what: &str) -> String {
@@ -258,6 +282,7 @@ fn acls(node: &Node) -> Result<Vec<Acl>, String> {
     if resources.is_empty() {
         return Err(node.error("name a resource with topics, groups, transactionalIds or cluster"));
     }
+    check_acl_count(node, resources.len())?;
     for item in node.list_at("operations")? {
         let text = item.text()?;
         operations.push(text.parse::<Operation>().map_err(|why| item.error(format_args!("{text}: {why}")))?);
@@ -267,6 +292,10 @@ fn acls(node: &Node) -> Result<Vec<Acl>, String> {
         return Err(node.error("say what this ACL is about, with operations, producer or consumer"));
     }
     let who = node.require("principal")?;
+    // Each of the ACLs has a copy.
+    if who.name()?.len() > ACCESS_NAME_MAX_BYTES {
+        return Err(who.error(format_args!("a principal can have at most {ACCESS_NAME_MAX_BYTES} bytes")));
+    }
     let grant = Grant {
         principal: &principal(who.name()?).map_err(|why| who.error(why))?,
         permission: match node.get("permission") {

@@ -69,6 +69,7 @@ fn a_mistake_is_named_with_its_line() {
         ("topics:\n- name: !!str a", "tags are not supported"),
         ("topics:\n\t- name: a", "invalid YAML"),
         ("topics: []\n\0users: []", "line 2: a NUL character"),
+        ("{\"topics\": *a}", "line 1, column 12: invalid YAML"),
         ("topics: []\n---\nusers: []", "a second document"),
         ("topics: [[[[[[[[[[[[a]]]]]]]]]]]]", "nested too deeply"),
         ("users:\n- {name: a, password: hunter2}", "use passwordFile or passwordEnv"),
@@ -80,6 +81,27 @@ fn a_mistake_is_named_with_its_line() {
         let why = parse(text).err().unwrap_or_default();
         assert!(why.contains(expected) && !why.contains("hunter2"), "{text}: {why}");
     }
+}
+
+#[test]
+fn aliases_expand_within_limits() {
+    let topics = Vec::from_iter((0..1_000).map(|n| format!("t{n}"))).join(",");
+    let mut text = format!("acls:\n- {{principal: first, producer: true, topics: &all [{topics}]}}\n");
+    text.extend((0..200).map(|n| format!("- {{principal: u{n}, producer: true, topics: *all}}\n")));
+    assert!(parse(&text).err().unwrap().starts_with("line 202: a file can have at most 200000 ACLs"));
+    let text = format!("ignore:\n  topics: [&long {}{}]", "a".repeat(128_000), ", *long".repeat(5_000));
+    assert!(parse(&text).err().unwrap().contains("with its aliases expanded"));
+}
+
+#[test]
+fn a_large_export_is_read_back() {
+    let acl = |n: u32| Acl::allow("User:a", Operation::Read, ResourceType::Group, &format!("g{n:0999}"));
+    let state = State { acls: (0..4_500).map(acl).collect(), ..State::default() };
+    let text = Export::of(&state, &Protection { file: &File::default(), caller: None }).to_yaml();
+    assert!(text.len() > 4 << 20);
+    let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+    std::fs::write(&path, text).unwrap();
+    assert!(File::read(&path).unwrap().acls == state.acls);
 }
 
 #[test]

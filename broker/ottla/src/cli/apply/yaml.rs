@@ -13,18 +13,23 @@ use saphyr_parser::{Event, Parser, ScalarStyle, StrInput};
 /// With `ANCHORS_MAX`, this bounds the depth of a tree, which is built and dropped recursively.
 const DEPTH_MAX: usize = 8;
 const ANCHORS_MAX: usize = 500;
+/// Keys and values, with every alias expanded. The export of a cluster at all its limits has about 8 million.
+const VALUES_MAX: usize = 10_000_000;
+/// A text counts once more for every so many bytes.
+const BYTES_PER_VALUE: usize = 64;
 
 #[derive(Clone)]
 pub(super) struct Node {
     pub(super) line: usize,
-    value: Rc<Value>,
+    value: Value,
 }
 
+#[derive(Clone)]
 enum Value {
     Null,
-    Text(String),
-    List(Vec<Node>),
-    Map(Vec<(String, Node)>),
+    Text(Rc<str>),
+    List(Rc<[Node]>),
+    Map(Rc<[(String, Node)]>),
 }
 
 /// Reads the only document of a text. A text without one is null.
@@ -33,12 +38,16 @@ pub(super) fn parse(text: &str) -> Result<Node, String> {
     if let Some((before, _)) = text.split_once('\0') {
         return Err(format!("line {}: a NUL character: is this a text file?", before.split('\n').count()));
     }
-    let mut reader = Reader { parser: Parser::new_from_str(text), anchors: BTreeMap::new() };
+    // Without this marker, all of a JSON text could be a key, and the parser would hold its tokens until the end.
+    let marker = if text.starts_with(['{', '[']) { "--- " } else { "" };
+    let text = [marker, text].concat();
+    let parser = Parser::new_from_str(&text);
+    let mut reader = Reader { parser, marker, anchors: BTreeMap::new(), values: 0 };
     let mut root: Option<Node> = None;
     loop {
         match reader.event()? {
             (Event::StreamEnd, line) => {
-                return Ok(root.unwrap_or_else(|| Node { line, value: Rc::new(Value::Null) }));
+                return Ok(root.unwrap_or(Node { line, value: Value::Null }));
             }
             (Event::Nothing | Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd, _) => {}
             (event, line) => match reader.node(event, line, 0)? {
@@ -52,7 +61,11 @@ pub(super) fn parse(text: &str) -> Result<Node, String> {
 
 struct Reader<'a> {
     parser: Parser<'a, StrInput<'a>>,
-    anchors: BTreeMap<usize, Rc<Value>>,
+    /// What precedes the first line.
+    marker: &'a str,
+    /// Each with the number of values in it.
+    anchors: BTreeMap<usize, (Value, usize)>,
+    values: usize,
 }
 
 impl<'a> Reader<'a> {
@@ -62,7 +75,8 @@ impl<'a> Reader<'a> {
             Some(Err(e)) => {
                 let is_alias = e.info().contains("anchor");
                 let advice = if is_alias { ". Put a name that starts with * or & in quotes" } else { "" };
-                let (line, column) = (e.marker().line(), e.marker().col() + 1);
+                let line = e.marker().line();
+                let column = e.marker().col().saturating_sub(if line == 1 { self.marker.len() } else { 0 }) + 1;
                 Err(format!("line {line}, column {column}: invalid YAML: {}{advice}", e.info()))
             }
             None => Err("the file ends too early".into()),
@@ -71,6 +85,8 @@ impl<'a> Reader<'a> {
 
     fn node(&mut self, event: Event<'a>, line: usize, depth: usize) -> Result<Node, String> {
         let error = |why: &str| format!("line {line}: {why}");
+        let before = self.values;
+        self.values += 1;
         let (value, anchor) = match event {
             _ if DEPTH_MAX < depth => return Err(error("this is nested too deeply")),
             Event::Scalar(_, _, _, Some(_))
@@ -79,21 +95,26 @@ impl<'a> Reader<'a> {
                 return Err(error("tags are not supported: put a value that starts with ! in quotes"));
             }
             Event::Alias(anchor) => {
-                let value = self.anchors.get(&anchor).ok_or_else(|| error("an alias of its own parent"))?;
-                return Ok(Node { line, value: value.clone() });
+                let (value, count) =
+                    self.anchors.get(&anchor).cloned().ok_or_else(|| error("an alias of its own parent"))?;
+                self.values = before + count;
+                (value, 0)
             }
             Event::Scalar(text, style, anchor, None) => {
                 let is_null =
                     style == ScalarStyle::Plain && ["", "~", "null", "Null", "NULL"].contains(&&*text);
-                (if is_null { Value::Null } else { Value::Text(text.into_owned()) }, anchor)
+                self.values += text.len() / BYTES_PER_VALUE;
+                (if is_null { Value::Null } else { Value::Text(Rc::from(&*text)) }, anchor)
             }
-            Event::SequenceStart(anchor, None) => (Value::List(self.items(depth + 1)?), anchor),
-            Event::MappingStart(anchor, None) => (Value::Map(self.entries(depth + 1)?), anchor),
+            Event::SequenceStart(anchor, None) => (Value::List(self.items(depth + 1)?.into()), anchor),
+            Event::MappingStart(anchor, None) => (Value::Map(self.entries(depth + 1)?.into()), anchor),
             _ => return Err(error("expected a value")),
         };
-        let value = Rc::new(value);
+        if self.values > VALUES_MAX {
+            return Err(error(&format!("a file can have at most {VALUES_MAX} keys and values, with its aliases expanded")));
+        }
         if anchor != 0 {
-            self.anchors.insert(anchor, value.clone());
+            self.anchors.insert(anchor, (value.clone(), self.values - before));
         }
         if ANCHORS_MAX < self.anchors.len() {
             return Err(error(&format!("a file can have at most {ANCHORS_MAX} anchors")));
@@ -138,11 +159,11 @@ impl Node {
     }
 
     pub(super) fn is_null(&self) -> bool {
-        matches!(*self.value, Value::Null)
+        matches!(self.value, Value::Null)
     }
 
     pub(super) fn text(&self) -> Result<&str, String> {
-        match &*self.value {
+        match &self.value {
             Value::Text(text) => Ok(text),
             Value::Null => {
                 Err(self.error("a value is missing. Put it in quotes if it is empty or the word null"))
@@ -190,7 +211,7 @@ impl Node {
 
     /// Null is an empty list.
     pub(super) fn list(&self) -> Result<&[Node], String> {
-        match &*self.value {
+        match &self.value {
             Value::Null => Ok(&[]),
             Value::List(items) => Ok(items),
             _ => Err(self.error("expected a list: write [a, b], or start each item with '- '")),
@@ -199,7 +220,7 @@ impl Node {
 
     /// Null is an empty mapping.
     pub(super) fn entries(&self) -> Result<&[(String, Node)], String> {
-        match &*self.value {
+        match &self.value {
             Value::Null => Ok(&[]),
             Value::Map(entries) => Ok(entries),
             _ => Err(self.error("expected a mapping: write 'key: value', with a space after the colon")),
