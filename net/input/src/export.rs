@@ -75,8 +75,8 @@ pub fn write(out: &mut impl Write, record: &Record<'_>, topic: Option<&str>, off
 
 /// Whether a line has all fields of an exported record, and no others.
 pub(crate) fn is_exported(line: &[u8]) -> bool {
-    let has_all = |json: serde_json::Value| {
-        ["headers", "key", "offset", "partition", "timestamp"].iter().all(|name| json.get(name).is_some())
+    let has_all = |fields: std::collections::BTreeMap<String, serde::de::IgnoredAny>| {
+        ["headers", "key", "offset", "partition", "timestamp"].iter().all(|name| fields.contains_key(*name))
     };
     serde_json::from_slice::<Exported<Text<'_>>>(line).is_ok()
         && serde_json::from_slice(line).is_ok_and(has_all)

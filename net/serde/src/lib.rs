@@ -28,6 +28,7 @@ mod client;
 mod codec;
 mod connection;
 mod deserializer;
+mod rows;
 mod serializer;
 pub mod wire;
 
@@ -38,6 +39,8 @@ pub use codec::input::parse_json;
 pub use deserializer::{Deserializer, Part};
 pub use ottla_http::Method;
 pub use ottla_schema::{Reference, SchemaType};
+#[doc(hidden)]
+pub use rows::RowSerializer;
 pub use serializer::Serializer;
 
 /// Why a call has failed.

@@ -21,10 +21,10 @@ use crate::{
 #[derive(Clone)]
 pub struct Serializer {
     id: i32,
-    codec: Arc<Codec>,
+    pub(crate) codec: Arc<Codec>,
     /// The indexes of the Protobuf message.
     message: Vec<usize>,
-    columns: Arc<BTreeMap<String, Column>>,
+    pub(crate) columns: Arc<BTreeMap<String, Column>>,
 }
 
 impl Serializer {
@@ -92,7 +92,7 @@ impl Serializer {
         names.next().filter(|_| names.next().is_none())
     }
 
-    fn prefix(&self) -> Vec<u8> {
+    pub(crate) fn prefix(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(128);
         out.push(0);
         out.extend(self.id.to_be_bytes());
@@ -146,6 +146,8 @@ impl Serializer {
 
     /// The same for a row from [`parse_json`](crate::parse_json).
     pub fn serialize_exact_row(&self, mut row: Object) -> Result<Bytes> {
+        let parsed = row.iter().filter(|(name, _)| self.columns.get(*name).is_some_and(|own| !own.is_text));
+        input::check_parts(parsed.filter_map(|(_, cell)| cell.as_str()).map(input::parts).sum())?;
         row.retain(|name, cell| self.columns.get(name).is_none_or(|column| column.convert(cell)));
         self.serialize_exact(&row.into())
     }

@@ -7,7 +7,7 @@ use super::input::parse_json;
 #[derive(Clone, Copy)]
 pub(crate) struct Column {
     /// The field can be a string, so a cell is not read as a number.
-    pub(super) is_text: bool,
+    pub(crate) is_text: bool,
     /// The empty string is a value of the field. It is not one of an enum or a decimal.
     pub(super) can_be_empty: bool,
     pub(super) is_nullable: bool,
@@ -25,6 +25,30 @@ impl Column {
         }
         self.is_nullable || *cell != Json::Null
     }
+
+    /// Like [`convert`](Self::convert), but overwrites `cell` and reuses its memory. A cell without a column stays as it is.
+    pub(crate) fn read(column: Option<Column>, text: Option<&str>, cell: &mut Json) -> bool {
+        let previous = std::mem::replace(cell, Json::Null);
+        if let Some(text) = text {
+            let mut buffer = match previous {
+                Json::Number(buffer) | Json::String(buffer) => buffer,
+                _ => String::new(),
+            };
+            buffer.clear();
+            buffer.push_str(text);
+            let is_number = column.is_some_and(|column| !column.is_text) && is_plain_number(text);
+            *cell = if is_number { Json::Number(buffer) } else { Json::String(buffer) };
+        }
+        column.is_none_or(|column| column.convert(cell))
+    }
+}
+
+/// Whether a text is a number of JSON without an exponent.
+fn is_plain_number(text: &str) -> bool {
+    let unsigned = text.strip_prefix('-').unwrap_or(text).as_bytes();
+    let (whole, rest) = unsigned.split_at(unsigned.iter().take_while(|byte| byte.is_ascii_digit()).count());
+    matches!(whole, [b'0'] | [b'1'..=b'9', ..])
+        && (rest.is_empty() || matches!(rest, [b'.', _, ..]) && rest[1..].iter().all(u8::is_ascii_digit))
 }
 
 /// Text that is no other value stays text: it may be a date, and otherwise the encoder reports it.

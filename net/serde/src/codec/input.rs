@@ -8,6 +8,10 @@ use crate::{Error, Result};
 
 /// Above the deepest value that Avro and Protobuf accept.
 const DEPTH_MAX: usize = 256;
+/// A parsed value takes up to 50 times the memory of its text. This keeps it to a few hundred megabytes.
+const PARTS_MAX: usize = 4 << 20;
+/// The parts that an array or an object counts as, for its allocations.
+const CONTAINER_PARTS: usize = 8;
 
 /// Where the numbers of a value come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,11 +25,42 @@ pub(super) enum Numbers {
 /// Parses JSON for [`Serializer::serialize_exact`](crate::Serializer::serialize_exact). Numbers stay as they are written.
 ///
 /// # Errors
-/// The text is not JSON, has a key twice in one object, or is nested deeper than 256 levels.
+/// The text is not JSON, has a key twice in one object, is nested deeper than 256 levels, or has millions of parts.
 pub fn parse_json(text: &[u8]) -> Result<Json> {
     let text = str::from_utf8(text).map_err(not_json)?;
     serde_json::from_str::<IgnoredAny>(text).map_err(not_json)?;
+    // An array or an object takes two bytes, so a shorter text cannot exceed the limit.
+    if text.len() > 2 * PARTS_MAX / CONTAINER_PARTS {
+        check_parts(parts(text))?;
+    }
     Tokens(text).value(0)
+}
+
+/// About the number of names and values in a JSON text.
+pub(crate) fn parts(text: &str) -> usize {
+    let mut count = 0;
+    let mut is_in_string = false;
+    let mut bytes = text.bytes();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'"' => is_in_string = !is_in_string,
+            b'\\' => _ = bytes.next(),
+            b',' | b':' if !is_in_string => count += 1,
+            b'[' | b'{' if !is_in_string => count += CONTAINER_PARTS,
+            _ => {}
+        }
+    }
+    count
+}
+
+pub(crate) fn check_parts(count: usize) -> Result<()> {
+    if count > PARTS_MAX {
+        return Err(Error::data(format_args!(
+            "the value has {count} parts, counting an array or object as {CONTAINER_PARTS}, but the limit is {PARTS_MAX}: \
+             split it into several records"
+        )));
+    }
+    Ok(())
 }
 
 pub(super) fn not_json(why: impl std::fmt::Display) -> Error {
@@ -119,16 +154,45 @@ pub(super) fn by_name(members: &Object) -> Vec<(&String, &Json)> {
     entries
 }
 
-/// The same value with the members of all objects ordered by name.
-pub(super) fn sorted(value: &Json) -> Json {
+/// Prints a value with the members of all objects ordered by name.
+pub(super) fn write_sorted(value: &Json, out: &mut Vec<u8>) {
     match value {
-        Json::Array(items) => Json::Array(items.iter().map(sorted).collect()),
-        Json::Object(members) => by_name(members)
-            .into_iter()
-            .map(|(name, value)| (name.clone(), sorted(value)))
-            .collect::<Object>()
-            .into(),
-        other => other.clone(),
+        Json::Null => out.extend_from_slice(b"null"),
+        Json::Bool(value) => out.extend_from_slice(if *value { "true" } else { "false" }.as_bytes()),
+        Json::Number(text) => out.extend_from_slice(text.as_bytes()),
+        Json::String(text) => write_string(text, out),
+        Json::Array(items) => {
+            out.push(b'[');
+            for (at, item) in items.iter().enumerate() {
+                if at > 0 {
+                    out.push(b',');
+                }
+                write_sorted(item, out);
+            }
+            out.push(b']');
+        }
+        Json::Object(members) => {
+            out.push(b'{');
+            for (at, (name, member)) in by_name(members).into_iter().enumerate() {
+                if at > 0 {
+                    out.push(b',');
+                }
+                write_string(name, out);
+                out.push(b':');
+                write_sorted(member, out);
+            }
+            out.push(b'}');
+        }
+    }
+}
+
+fn write_string(text: &str, out: &mut Vec<u8>) {
+    if text.bytes().any(|byte| matches!(byte, b'"' | b'\\' | 0..=0x1f)) {
+        out.extend_from_slice(Json::from(text).to_string().as_bytes());
+    } else {
+        out.push(b'"');
+        out.extend_from_slice(text.as_bytes());
+        out.push(b'"');
     }
 }
 

@@ -60,14 +60,21 @@ impl Codec {
         match self {
             Codec::Avro(codec) => codec.encode(value, Numbers::Exact, out),
             Codec::Protobuf(codec) => codec.encode(message, value, out),
-            Codec::Json(codec) => codec.encode_text(input::sorted(value).to_string().as_bytes(), out),
+            Codec::Json(codec) => {
+                let mut text = Vec::new();
+                input::write_sorted(value, &mut text);
+                codec.encode_text(&text, out)
+            }
         }
     }
 
     pub(crate) fn encode_text(&self, message: &[usize], text: &[u8], out: &mut Vec<u8>) -> Result<()> {
         match self {
             // The validator would see only the last of two equal keys.
-            Codec::Json(codec) => input::parse_json(text).and_then(|_| codec.encode_text(text, out)),
+            Codec::Json(codec) => {
+                input::parse_json(text)?;
+                codec.encode_text(text, out)
+            }
             _ => self.encode(message, &input::parse_json(text)?, out),
         }
     }

@@ -1,5 +1,7 @@
 //! `ottla produce --schema`: encodes JSON values and table rows by a registered schema.
 
+use std::cell::RefCell;
+
 use bytes::Bytes;
 use clap::Args;
 use ottla_cli_common::{
@@ -10,7 +12,7 @@ use ottla_cli_common::{
 use ottla_client::TokioEnv;
 use ottla_input::{Format, Record};
 use ottla_schema::json::{Json, Object};
-use ottla_serde::{Error, Part, Registered, RegistryClient, Serializer, parse_json, wire::SchemaId};
+use ottla_serde::{Error, Part, Registered, RegistryClient, RowSerializer, Serializer, parse_json, wire::SchemaId};
 
 #[derive(Args)]
 pub(super) struct EncoderArguments {
@@ -42,7 +44,9 @@ pub(super) struct Encoder {
     drops_unknown: bool,
     unknown_noted: std::sync::Once,
     /// Of the current input.
-    pub(super) format: Format,
+    format: Format,
+    /// For the current table, once its first row has been encoded.
+    rows: RefCell<Option<RowSerializer>>,
 }
 
 impl Encoder {
@@ -79,8 +83,14 @@ impl Encoder {
             value,
             drops_unknown: arguments.drop_unknown,
             format: Format::Lines,
+            rows: RefCell::new(None),
             unknown_noted: std::sync::Once::new(),
         }))
+    }
+
+    pub(super) fn begin_input(&mut self, format: Format) {
+        self.format = format;
+        self.rows = RefCell::new(None);
     }
 
     /// The encoded key and value. `None` stands for one that stays as it is, as null does.
@@ -133,12 +143,24 @@ impl Encoder {
 
     fn encode_value(&self, serializer: &Serializer, text: &[u8]) -> Result<Bytes, String> {
         let is_table = matches!(self.format, Format::Csv | Format::Tsv);
-        let encoded = match (is_table || self.drops_unknown).then(|| parse_json(text)) {
+        let mut rows = self.rows.borrow_mut();
+        if let Some(encoded) = rows.as_mut().and_then(|rows| rows.serialize(text)) {
+            return Ok(encoded);
+        }
+        let members = match (is_table || self.drops_unknown).then(|| parse_json(text)) {
             // The fields of a value that names its Protobuf message are not those of the serializer.
-            Some(Ok(Json::Object(members))) if !members.contains_key("@message") => {
-                self.encode_object(serializer, *members, is_table)
+            Some(Ok(Json::Object(members))) if !members.contains_key("@message") => Some(*members),
+            _ => None,
+        };
+        let encoded = match members {
+            Some(members) => {
+                // If this row is refused, the load ends.
+                if is_table && rows.is_none() {
+                    *rows = Some(RowSerializer::new(serializer, &members, self.drops_unknown));
+                }
+                self.encode_object(serializer, members, is_table)
             }
-            _ => serializer.serialize_text(text),
+            None => serializer.serialize_text(text),
         };
         encoded.map_err(|e| {
             let why = e.to_string();

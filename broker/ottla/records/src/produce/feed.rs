@@ -169,7 +169,7 @@ impl Sink for Collector<'_> {
     }
 
     fn format(&mut self, format: ottla_input::Format) {
-        self.0.borrow_mut().encoder.iter_mut().for_each(|encoder| encoder.format = format);
+        self.0.borrow_mut().encoder.iter_mut().for_each(|encoder| encoder.begin_input(format));
     }
 
     fn note(&mut self, text: String) {

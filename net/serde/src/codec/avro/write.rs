@@ -307,11 +307,15 @@ impl<'a> Writer<'a> {
 
     /// The names are compared before any value, so that a union does not descend into records that cannot fit.
     fn record(&mut self, fields: &[Field], members: &Object, depth: usize) -> Fitted {
-        let position = |field: &Field| {
+        let position = |(at, field): (usize, &Field)| {
+            // Members are usually in the order of the fields, and a comparison is cheaper than a hash.
+            if members.get_index(at).is_some_and(|(name, _)| *name == field.name) {
+                return Some(at);
+            }
             [&field.name].into_iter().chain(&field.aliases).find_map(|name| members.get_index_of(name))
         };
         let (given, mut is_used): (Vec<_>, _) =
-            (fields.iter().map(position).collect(), vec![false; members.len()]);
+            (fields.iter().enumerate().map(position).collect(), vec![false; members.len()]);
         given.iter().flatten().for_each(|at| is_used[*at] = true);
         self.steps += (fields.len() + members.len()) / BYTES_PER_STEP;
         let is_nullable = |field: &Field| match &self.types[field.of].kind {

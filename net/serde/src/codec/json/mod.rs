@@ -12,7 +12,10 @@ use jsonschema::{Draft, PatternOptions, Registry, Retrieve, Uri, Validator};
 use ottla_schema::{Schema, json::Json};
 use serde_json::Value;
 
-use super::{column::Column, input::not_json};
+use super::{
+    column::Column,
+    input::{not_json, write_sorted},
+};
 use crate::{Error, Result};
 
 /// How many `$ref`s and branches are followed to find the type of a column.
@@ -122,6 +125,25 @@ impl JsonCodec {
         self.validate(&serde_json::from_slice(text).map_err(not_json)?)?;
         out.extend_from_slice(text.trim_ascii());
         Ok(())
+    }
+
+    /// Encodes a valid object of scalars whose members are ordered by name. `instance` is the previous one, whose memory is reused.
+    pub(crate) fn encode_flat(&self, row: &Json, instance: &mut Value, out: &mut Vec<u8>) -> Option<()> {
+        let Json::Object(members) = row else { return None };
+        if !instance.as_object().is_some_and(|previous| previous.keys().eq(members.keys())) {
+            *instance = Value::Object(members.keys().map(|name| (name.clone(), Value::Null)).collect());
+        }
+        for (member, value) in members.values().zip(instance.as_object_mut()?.values_mut()) {
+            match (member, value) {
+                (Json::Array(_) | Json::Object(_), _) => return None,
+                (Json::String(text), Value::String(previous)) => previous.clone_from(text),
+                (Json::Number(text), value) => *value = Value::Number(text.parse().ok()?),
+                (other, value) => *value = other.to_value(),
+            }
+        }
+        self.validate(instance).ok()?;
+        write_sorted(row, out);
+        Some(())
     }
 
     /// A schema, its branches and the targets of their references, each with its document.

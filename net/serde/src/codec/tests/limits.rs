@@ -23,6 +23,16 @@ fn avro_items_without_bytes_are_limited_by_the_payload() {
 }
 
 #[test]
+fn a_value_of_millions_of_parts_is_refused() {
+    let items = "[],".repeat(500_000);
+    for (kind, text) in [(Json, "{}"), (Avro, LIST), (Protobuf, "syntax='proto3'; message M {}")] {
+        let error = Subject::new(kind, text).encode(&format!(r#"{{"samples":[{items}0]}}"#)).unwrap_err();
+        assert!(error.contains("the limit is 4194304"), "{error}");
+    }
+    assert!(Subject::new(Json, "{}").encode(&format!(r#""\"{items}""#)).is_ok());
+}
+
+#[test]
 fn encoder_and_decoder_have_the_same_depth() {
     let list = Subject::new(Avro, LIST);
     assert!(list.copy(&nested(r#"{"next":"#, 63, "null", "}")).is_ok());

@@ -2,6 +2,7 @@
 
 mod limits;
 mod round_trip;
+mod rows;
 mod values;
 
 use ottla_harness::mutation::Mutator;
