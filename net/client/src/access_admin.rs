@@ -248,6 +248,20 @@ impl<E: Env> Client<E> {
         entity: &Entity,
         changes: &[(QuotaKind, Option<f64>)],
     ) -> Result<(), ClientError> {
+        self.send_quotas(entity, changes, false).await
+    }
+
+    /// The same as [`alter_quotas`](Self::alter_quotas), or only its checks.
+    ///
+    /// # Errors
+    /// The same.
+    #[doc(hidden)]
+    pub async fn send_quotas(
+        &self,
+        entity: &Entity,
+        changes: &[(QuotaKind, Option<f64>)],
+        validate_only: bool,
+    ) -> Result<(), ClientError> {
         let entity = entity
             .components()
             .map(|(kind, name)| EntityData { entity_type: kind.into(), entity_name: name.map(Str::from) })
@@ -261,7 +275,7 @@ impl<E: Env> Client<E> {
             })
             .collect();
         let request =
-            AlterClientQuotasRequest { entries: vec![EntryData { entity, ops }], validate_only: false };
+            AlterClientQuotasRequest { entries: vec![EntryData { entity, ops }], validate_only };
         let response: AlterClientQuotasResponse = self.call(ApiKey::AlterClientQuotas, &request).await?;
         response.entries.iter().try_for_each(|entry| check(entry.error_code, entry.error_message.as_ref()))
     }

@@ -1,8 +1,9 @@
 //! Users, ACLs and quotas.
 
+use ottla_admin::access::principal;
 use ottla_client::{
     ClientError, Env, ErrorCode,
-    acl::{Acl, AclFilter, PatternType, Permission},
+    acl::{Acl, AclFilter, EVERYONE, PatternType, Permission},
     quota::{Entity, QuotaKind},
 };
 
@@ -10,7 +11,7 @@ use crate::{
     failure::Failure,
     format::{bytes, counted},
     params::url,
-    view::{Cell, Form, Notice, Page, Section, Table, Tone},
+    view::{Cell, Field, Form, Notice, Page, Section, Table, Tone},
     visit::Visit,
 };
 
@@ -33,7 +34,7 @@ pub(super) async fn users<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
         |(name, credentials)| {
             let own = [("user", name.as_str())];
             vec![
-                Cell::link(*name, url("acls", &[("q", &format!("User:{name}"))])),
+                Cell::link(*name, url("acls", &[("principal", &format!("User:{name}"))])),
                 credentials.keys().map(|scram| scram.name()).collect::<Vec<_>>().join(", ").into(),
                 Cell::actions([
                     visit.action("Set password", "set-password", &own),
@@ -84,13 +85,16 @@ pub(super) async fn acls<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
     };
     let is_wanted = visit.name_filter();
     all.retain(|acl| is_wanted(&acl.principal) || is_wanted(&acl.name));
+    if let Ok(wanted) = principal(visit.params.get("principal").trim()) {
+        all.retain(|acl| acl.principal == wanted || acl.principal == EVERYONE);
+    }
     all.sort_by(|a, b| (&a.principal, a).cmp(&(&b.principal, b)));
     let columns = ["Principal", "Permission", "Operation", "Resource type", "Name", "Host", "Actions"];
     let table =
         Table::paged(counted(all.len(), "ACL"), &columns, (&all, &visit.params), |acl| acl_row(visit, acl));
     Ok(page("ACLs")
         .actions([visit.action("Create ACL", "create-acl", &[])])
-        .with(Form::by_name(&visit.params, []))
+        .with(Form::by_name(&visit.params, [Field::text("principal", "Applies to")]))
         .with(table))
 }
 

@@ -6,13 +6,14 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use ottla_admin::access::{quota_rate, quotas};
 use ottla_client::{
     TokioEnv,
     quota::{Entity, QuotaKind, Selector},
 };
 use serde_json::{Value, json};
 
-use super::{Connect, Failure, Output, table};
+use super::{Connect, Failure, Output, consent::carry_out, table};
 
 #[derive(Args)]
 pub(super) struct QuotaArguments {
@@ -75,10 +76,7 @@ impl Clients {
             name.map_or(if is_default { Selector::Default } else { Selector::Absent }, Selector::Named)
         };
         Entity {
-            user: selector(
-                self.user.map(|name| name.strip_prefix("User:").unwrap_or(&name).into()),
-                self.default_user,
-            ),
+            user: selector(self.user, self.default_user),
             client_id: selector(self.client_id, self.default_client_id),
             ip: selector(self.ip.map(|ip| ip.to_canonical().to_string()), self.default_ip),
         }
@@ -97,26 +95,14 @@ fn kind(key: &str) -> Result<QuotaKind, String> {
 fn quota(text: &str) -> Result<(QuotaKind, f64), String> {
     let (key, rate) = text.split_once('=').ok_or("write QUOTA=RATE")?;
     let kind = kind(key)?;
-    Ok((kind, ottla_admin::access::quota_rate(kind, rate)?))
+    Ok((kind, quota_rate(kind, rate)?))
 }
 
 pub(super) async fn main(env: TokioEnv, arguments: QuotaArguments, output: Output) -> Result<(), Failure> {
     let client = arguments.connect.client(&env).await?;
-    let (entity, changes): (Entity, Vec<_>) = match arguments.command {
-        QuotaCommand::Set { clients, quotas } => {
-            (clients.entity(), quotas.into_iter().map(|(kind, rate)| (kind, Some(rate))).collect())
-        }
-        QuotaCommand::Delete { clients, quotas } => {
-            let entity = clients.entity();
-            let present = client.list_quotas().await?.remove(&entity).unwrap_or_default().into_keys();
-            (
-                entity,
-                present
-                    .filter(|kind| quotas.is_empty() || quotas.contains(kind))
-                    .map(|kind| (kind, None))
-                    .collect(),
-            )
-        }
+    let plan = match arguments.command {
+        QuotaCommand::Set { clients, quotas: rates } => quotas::set(&client, &clients.entity(), &rates).await?,
+        QuotaCommand::Delete { clients, quotas: kinds } => quotas::delete(&client, &clients.entity(), &kinds).await?,
         QuotaCommand::List => {
             let all = client.list_quotas().await?;
             let rows = all
@@ -135,9 +121,5 @@ pub(super) async fn main(env: TokioEnv, arguments: QuotaArguments, output: Outpu
             }?);
         }
     };
-    if changes.is_empty() {
-        return Err(format!("{entity} has no such quota: see `ottla quota list`").into());
-    }
-    client.alter_quotas(&entity, &changes).await?;
-    Ok(super::terminal::done(output, "altered", &entity.to_string())?)
+    carry_out(plan, false, output).await
 }

@@ -7,9 +7,12 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use ottla_admin::{
+    access::users::{self, Password},
+    operation::ErrorKind,
+};
 use ottla_client::{
-    Client, ClientError, Env, TokioEnv,
-    acl::AclFilter,
+    Client, Env, TokioEnv,
     security::{Scram, Secret},
 };
 use ottla_core::collect::CollectTree;
@@ -17,8 +20,10 @@ use ottla_security::sasl::{ITERATIONS, Jaas, random_text};
 use serde_json::{Value, json};
 
 use super::{
-    Connect, Failure, Output, counted, printable, private_file, profiles,
-    stored_passwords::{Change, Login},
+    Connect, Failure, Output,
+    consent::{apply, carry_out},
+    printable, private_file, profiles,
+    stored_passwords::Change,
     table, terminal,
 };
 
@@ -67,50 +72,12 @@ struct NewPassword {
 
 pub(super) async fn main(env: TokioEnv, arguments: UserArguments, output: Output) -> Result<(), Failure> {
     let client = arguments.connect.client(&env).await?;
-    let users = client.list_users().await?;
-    let find = |name: &String| {
-        users.get(name).ok_or_else(|| format!("there is no user {name}: see `ottla user list`"))
-    };
-    let own = Login::of(&arguments.connect.properties).map(|login| login.user);
     match &arguments.command {
-        UserCommand::Delete { name } if own.as_ref() == Some(name) => {
-            Err(format!("you are connected as {name}, and would be locked out: delete it as another user")
-                .into())
-        }
-        UserCommand::Create(new) if users.contains_key(&new.name) => {
-            Err(format!("the user {} exists: use `ottla user password` to change its password", new.name)
-                .into())
-        }
-        UserCommand::Create(new)
-            if new.name.starts_with("User:") || ["*", "ANONYMOUS"].contains(&&*new.name) =>
-        {
-            Err("give the name without User:, and use neither * nor ANONYMOUS".into())
-        }
-        UserCommand::Create(new) => new.set(&client, &arguments.connect, "created", output).await,
-        UserCommand::Password(new) => {
-            find(&new.name)?;
-            new.set(&client, &arguments.connect, "altered", output).await?;
-            if own.as_ref() == Some(&new.name) {
-                terminal::note(
-                    "other files and running programs that have the old password need the new one",
-                );
-            }
-            Ok(())
-        }
-        UserCommand::Delete { name } => {
-            for scram in find(name)?.keys() {
-                client.delete_password(name, *scram).await?;
-            }
-            let own = AclFilter { principal: Some(format!("User:{name}")), ..AclFilter::default() };
-            if let Ok(count @ 1..) = client.describe_acls(&own).await.map(|acls| acls.len()) {
-                terminal::note(format_args!(
-                    "a new user of this name would inherit {}: see `ottla acl delete`",
-                    counted(count, "ACL")
-                ));
-            }
-            Ok(super::terminal::done(output, "deleted", name)?)
-        }
+        UserCommand::Create(new) => new.set(&client, &arguments.connect, true, output).await,
+        UserCommand::Password(new) => new.set(&client, &arguments.connect, false, output).await,
+        UserCommand::Delete { name } => carry_out(users::delete(&client, name).await?, false, output).await,
         UserCommand::List if output == Output::Json => {
+            let users = client.list_users().await?;
             let one = |(name, credentials): (&String, &BTreeMap<Scram, i32>)| {
                 let iterations: BTreeMap<_, _> =
                     credentials.iter().map(|(scram, count)| (scram.name(), count)).collect_tree();
@@ -119,6 +86,7 @@ pub(super) async fn main(env: TokioEnv, arguments: UserArguments, output: Output
             Ok(writeln!(stdout(), "{}", users.iter().map(one).collect::<Value>())?)
         }
         UserCommand::List => {
+            let users = client.list_users().await?;
             let rows = users.iter().map(|(name, credentials)| {
                 [name.clone(), credentials.keys().map(|scram| scram.name()).collect::<Vec<_>>().join(", ")]
             });
@@ -132,7 +100,7 @@ impl NewPassword {
         &self,
         client: &Client,
         connect: &Connect,
-        verb: &str,
+        is_new: bool,
         output: Output,
     ) -> Result<(), Failure> {
         let password: Secret = match self.password_file.as_deref() {
@@ -142,19 +110,20 @@ impl NewPassword {
             Some(path) => private_file::read_text(path)?.lines().next().unwrap_or_default().into(),
             None => random_text(|| client.env().random_u64()).into(),
         };
-        let own = Login::of(&connect.properties).filter(|own| own.user == self.name);
-        let mut mechanisms = self.mechanism.map_or(Scram::VALUES.to_vec(), |only| vec![only]);
-        // Once the mechanism of this command has changed, it cannot open another connection.
-        mechanisms.sort_by_key(|scram| own.as_ref().is_some_and(|own| own.scram == *scram));
-        for scram in mechanisms {
-            let result = client.set_password(&self.name, scram, &password, self.iterations).await;
-            if result.as_ref().is_err_and(ClientError::is_retriable)
-                && own.is_some()
-                && self.password_file.is_none()
-            {
+        let stored = Password { secret: password.clone(), only: self.mechanism, iterations: self.iterations };
+        let (verb, plan) = match is_new {
+            true => ("created", users::create(client, &self.name, stored).await?),
+            false => ("altered", users::set_password(client, &self.name, stored).await?),
+        };
+        let is_own = client.security().scram_of(&self.name).is_some();
+        if let Err(failure) = apply(plan, false, output).await {
+            let is_uncertain = failure.downcast_ref::<ottla_admin::operation::Error>().is_some_and(|error| {
+                !error.steps.is_empty() || matches!(error.kind, ErrorKind::Timeout | ErrorKind::Unavailable)
+            });
+            if is_uncertain && is_own && self.password_file.is_none() {
                 terminal::note(format_args!("the password may have been changed to {}", password.expose()));
             }
-            result?;
+            return Err(failure);
         }
         let notes = Change { connect, user: &self.name, only: self.mechanism, password: &password }.store();
         let saved = self.save.as_deref().map(|path| self.write_client(path, connect, &password));
@@ -168,6 +137,9 @@ impl NewPassword {
             (Output::Text, None) => writeln!(stdout(), "{verb} {}", printable(&self.name))?,
         }
         notes.iter().for_each(terminal::note);
+        if is_own {
+            terminal::note("other files and running programs that have the old password need the new one");
+        }
         Ok(saved.unwrap_or(Ok(()))?)
     }
 

@@ -158,6 +158,15 @@ impl Security {
         self.login.is_some()
     }
 
+    /// The variant of SCRAM, if the client logs in with one as this user.
+    #[doc(hidden)]
+    pub fn scram_of(&self, user: &str) -> Option<Scram> {
+        match self.login.as_deref()? {
+            Login::Scram(client) if client.is_user(user) => Some(client.scram),
+            _ => None,
+        }
+    }
+
     /// The TLS configuration, with which a long-running program can reload its certificates.
     pub fn tls(&self) -> Option<&Arc<Tls>> {
         self.tls.as_ref()

@@ -43,6 +43,11 @@ impl ScramClient {
         ScramClient { scram, user: gs2::escape(user), password, derived: Mutex::default() }
     }
 
+    /// Whether it logs in as this user.
+    pub fn is_user(&self, user: &str) -> bool {
+        self.user == gs2::escape(user)
+    }
+
     /// The first message.
     pub fn first(&self, nonce: &str) -> String {
         format!("n,,n={},r={nonce}", self.user)

@@ -6,6 +6,7 @@ use std::{
 };
 
 use clap::Args;
+use ottla_admin::access::misfit;
 use ottla_client::{
     Client,
     messages::{
@@ -22,7 +23,7 @@ use ottla_core::{
 use serde_json::{Value, json};
 
 use super::{
-    resources::{Resources, misfit, principal},
+    resources::{Resources, principal},
     to_json,
 };
 use crate::cli::{Failure, Output, printable};
@@ -85,7 +86,7 @@ pub(super) async fn main(client: &Client, question: &Question, output: Output) -
     let Question { principal, operation, resources, host, member_of } = question;
     let [(kind, name)] = resources.required()?[..] else { return Err("name only one resource".into()) };
     if !kind.operations().contains(operation) {
-        return Err(misfit(kind));
+        return Err(misfit(kind).into());
     }
     let policy = policy(client).await?;
     let all =

@@ -1,25 +1,23 @@
 //! `ottla acl`: adds, lists and deletes ACLs.
 
 mod explain;
-pub(super) mod grant;
 mod resources;
 
-use std::{
-    collections::BTreeSet,
-    io::{IsTerminal, Write, stdin, stdout},
-};
+use std::io::{IsTerminal, Write, stdin, stdout};
 
 use clap::{Args, Subcommand};
+use ottla_admin::access::{Grant, acls};
 use ottla_client::{Client, TokioEnv};
 use ottla_core::acl::Hosts;
-use ottla_core::acl::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType};
+use ottla_core::acl::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission};
 use serde_json::{Value, json};
 
-use self::{
-    grant::Grant,
-    resources::{Resources, principal},
+use self::resources::{Resources, principal};
+use super::{
+    Connect, Failure, Output,
+    consent::{apply, confirm},
+    counted, printable, table,
 };
-use super::{Connect, Failure, Output, confirm, consent, counted, printable, table};
 
 #[derive(Args)]
 pub(super) struct AclArguments {
@@ -97,7 +95,7 @@ struct Selection {
 }
 
 impl NewAcls {
-    fn acls(&self, permission: Permission) -> Result<Vec<Acl>, Failure> {
+    async fn create(&self, client: &Client, permission: Permission, output: Output) -> Result<Vec<Acl>, Failure> {
         let grant = Grant {
             principal: &self.principal,
             permission,
@@ -108,7 +106,8 @@ impl NewAcls {
             consumer: self.consumer,
             host: self.host,
         };
-        grant.acls("--prefixed", "repeat --topic for each topic")
+        let plan = acls::create(client, &grant, "--prefixed", "repeat --topic for each topic").await?;
+        apply(plan, false, output).await
     }
 }
 
@@ -136,35 +135,13 @@ impl Selection {
     }
 }
 
-async fn find(client: &Client, filters: &[AclFilter]) -> Result<Vec<Acl>, Failure> {
-    let mut found = BTreeSet::new();
-    for filter in filters {
-        found.extend(client.describe_acls(filter).await?);
-    }
-    Ok(found.into_iter().collect())
-}
-
 pub(super) async fn main(env: TokioEnv, arguments: AclArguments, output: Output) -> Result<(), Failure> {
     let client = arguments.connect.client(&env).await?;
     let (verb, acls) = match &arguments.command {
-        AclCommand::Allow(new) | AclCommand::Deny(new) => {
-            let acls = new.acls(if matches!(arguments.command, AclCommand::Allow(_)) {
-                Permission::Allow
-            } else {
-                Permission::Deny
-            })?;
-            client.create_acls(&acls).await?;
-            if new.consumer
-                && acls.iter().all(|acl| {
-                    acl.permission == Permission::Allow && acl.resource_type != ResourceType::Group
-                })
-            {
-                super::terminal::note(format_args!("a consumer in a group also needs --group NAME"));
-            }
-            (Some("added"), acls)
-        }
-        AclCommand::List(selection) => (None, find(&client, &selection.filters(PatternFilter::Match)).await?),
-        AclCommand::Delete { selection, yes } => (Some("deleted"), delete(&client, selection, *yes).await?),
+        AclCommand::Allow(new) => (Some("added"), new.create(&client, Permission::Allow, output).await?),
+        AclCommand::Deny(new) => (Some("added"), new.create(&client, Permission::Deny, output).await?),
+        AclCommand::List(selection) => (None, acls::find(&client, &selection.filters(PatternFilter::Match)).await?),
+        AclCommand::Delete { selection, yes } => (Some("deleted"), delete(&client, selection, *yes, output).await?),
         AclCommand::Explain(question) => return explain::main(&client, question, output).await,
     };
     match (output, verb) {
@@ -190,53 +167,24 @@ pub(super) async fn main(env: TokioEnv, arguments: AclArguments, output: Output)
     Ok(())
 }
 
-async fn delete(client: &Client, selection: &Selection, is_confirmed: bool) -> Result<Vec<Acl>, Failure> {
+async fn delete(client: &Client, selection: &Selection, yes: bool, output: Output) -> Result<Vec<Acl>, Failure> {
     if selection.principal.is_none() && selection.resources.given().is_empty() {
         return Err("name the principal or the resource whose ACLs are to be deleted".into());
     }
     let filters = selection.filters(PatternFilter::Is(PatternType::Literal));
-    let found = find(client, &filters).await?;
-    if found.is_empty() {
-        return Err("no ACL has these fields: see `ottla acl list`, and add --prefixed for a prefix".into());
-    }
-    if !is_confirmed && stdin().is_terminal() {
-        let lines: String = found.iter().map(|acl| printable(&acl.to_string()) + "\n").collect();
+    let (mut plan, found) = acls::delete(client, &filters).await?;
+    plan.risks.iter_mut().for_each(|risk| risk.harm = printable(&risk.harm));
+    let asks = !yes && stdin().is_terminal();
+    if asks {
+        let rules = found.iter().map(|acl| printable(&acl.to_string()) + "\n");
+        let lines: String = rules.chain(plan.risks.iter().map(|risk| format!("{}\n", risk.harm))).collect();
         confirm(
             &format!("{lines}This deletes {}", counted(found.len(), "ACL")),
             "Go on?",
             "nothing was deleted",
         )?;
-    } else if !is_confirmed && let Some(risk) = widening(client, &found, &[]).await? {
-        consent(false, &printable(&risk), "delete it")?;
     }
-    Ok(client.delete_acls(&filters).await?)
-}
-
-/// Describes how deleting `acls` would allow more than before, if it would although others are `added`.
-pub(super) async fn widening(
-    client: &Client,
-    acls: &[Acl],
-    added: &[Acl],
-) -> Result<Option<String>, Failure> {
-    const OPEN: &str = "allow.everyone.if.no.acl.found";
-    if let Some(denial) = acls.iter().find(|acl| acl.permission == Permission::Deny) {
-        return Ok(Some(format!("deleting '{denial}' may allow what it denies")));
-    }
-    // A user who may delete ACLs may lack DescribeConfigs.
-    let setting = ottla_admin::configuration::of_broker(client, None, OPEN).await.ok().flatten();
-    if !setting.and_then(|entry| entry.value).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-        return Ok(None);
-    }
-    let mut left = client.describe_acls(&AclFilter::default()).await?;
-    left.retain(|acl| !acls.contains(acl));
-    left.extend_from_slice(added);
-    let is_covered = |acl: &&Acl| {
-        left.iter().any(|other| other.resource_type == acl.resource_type && other.covers(&acl.name))
-    };
-    Ok(acls
-        .iter()
-        .find(|acl| !is_covered(acl))
-        .map(|acl| format!("'{acl}' is the last ACL of its resource, which {OPEN} then opens to everyone")))
+    apply(plan, yes || asks, output).await
 }
 
 pub(super) fn to_json(acl: &Acl) -> Value {

@@ -4,8 +4,6 @@ use clap::Args;
 pub(super) use ottla_admin::access::principal;
 use ottla_core::acl::{CLUSTER, ResourceType};
 
-use crate::cli::Failure;
-
 #[derive(Args)]
 pub(super) struct Resources {
     /// A topic, or * for all.
@@ -39,13 +37,4 @@ impl Resources {
             .filter(|given| !given.is_empty())
             .ok_or("name a resource with --topic, --group, --transactional-id or --cluster")
     }
-}
-
-/// The error for an operation that a type of resource does not have.
-pub(super) fn misfit(kind: ResourceType) -> Failure {
-    format!(
-        "a {kind} has only the operations {}",
-        kind.operations().iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
-    )
-    .into()
 }

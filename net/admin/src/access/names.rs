@@ -3,6 +3,8 @@
 use bytesize::ByteSize;
 use ottla_client::quota::QuotaKind;
 
+use crate::operation::Error;
+
 /// Reads a user's name or a principal.
 ///
 /// # Errors
@@ -16,6 +18,31 @@ pub fn principal(text: &str) -> Result<String, &'static str> {
         name if name == text && name.to_lowercase().starts_with("group:") => Err("write the type as Group:"),
         name => Ok(format!("User:{name}")),
     }
+}
+
+/// Reads the principal of a new ACL or quota, which would silently apply to nobody after a typing mistake.
+pub(super) fn new_principal(text: &str) -> Result<String, Error> {
+    let whole = principal(text.trim()).map_err(Error::invalid)?;
+    let (kind, name) = whole.split_once(':').unwrap_or_default();
+    // The subject of a certificate has commas too.
+    if name.contains(", ") && !name.contains('=') {
+        return Err(Error::invalid(format!("'{name}' would be taken for one name: give one at a time")));
+    }
+    Ok(format!("{kind}:{}", name.trim()))
+}
+
+/// Checks the name of a new SCRAM user.
+///
+/// # Errors
+/// ACLs could not tell the user from another principal.
+pub fn check_user_name(name: &str) -> Result<(), &'static str> {
+    if name.starts_with("User:") || ["*", "ANONYMOUS"].contains(&name) {
+        return Err("give the name without User:, and use neither * nor ANONYMOUS");
+    }
+    if name.is_empty() || name != name.trim() {
+        return Err("the name is empty, or begins or ends with a space");
+    }
+    Ok(())
 }
 
 /// Reads the rate of a quota. Bytes may have a unit.

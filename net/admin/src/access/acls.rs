@@ -1,0 +1,182 @@
+//! Creates and deletes ACLs.
+
+use std::collections::BTreeSet;
+
+use ottla_client::{
+    Client, ClientError, Env, ErrorCode,
+    acl::{Acl, AclFilter, PatternType, Permission, ResourceType, WILDCARD},
+};
+use ottla_core::limits::ACCESS_CHANGES_MAX;
+
+use super::grant::Grant;
+use crate::{
+    configuration,
+    operation::{Error, Plan, Risk, Step},
+    words::counted,
+};
+
+const OPEN: &str = "allow.everyone.if.no.acl.found";
+
+/// One ACL in full, or the number of several.
+fn described(acls: &[Acl]) -> String {
+    match acls {
+        [acl] => acl.to_string(),
+        _ => counted(acls.len(), "ACL"),
+    }
+}
+
+fn resource(acls: &[Acl]) -> String {
+    let names = BTreeSet::from_iter(acls.iter().map(|acl| format!("{}:{}", acl.resource_type, acl.name)));
+    Vec::from_iter(names).join(",")
+}
+
+fn steps(verb: &'static str, acls: &[Acl]) -> Vec<Step> {
+    acls.iter().map(|acl| Step { verb, name: acl.to_string() }).collect()
+}
+
+/// Plans to create the ACLs of a grant, which are its result. [`Grant::acls`] explains the last two arguments.
+///
+/// # Errors
+/// An ACL would match nothing, or the cluster has no authorizer.
+pub async fn create<E: Env>(
+    client: &Client<E>,
+    grant: &Grant<'_>,
+    for_prefix: &str,
+    for_several: &str,
+) -> Result<Plan<Vec<Acl>>, Error> {
+    let acls = grant.acls(for_prefix, for_several)?;
+    let first = AclFilter::from(acls.first().cloned().ok_or_else(|| Error::invalid("name a resource"))?);
+    if let Err(error @ ClientError::Broker(ErrorCode::SecurityDisabled, _)) = client.describe_acls(&first).await {
+        return Err(error.into());
+    }
+    let is_denial = grant.permission == Permission::Deny;
+    let lacks_group =
+        grant.consumer && !is_denial && acls.iter().all(|acl| acl.resource_type != ResourceType::Group);
+    let rules = described(&acls);
+    let client = client.clone();
+    let mut plan = Plan::new(resource(&acls), async move {
+        let mut created: usize = 0;
+        for some in acls.chunks(ACCESS_CHANGES_MAX) {
+            if let Err(error) = client.create_acls(some).await {
+                return Err(Error::from(error).after(steps("added", &acls[..created])));
+            }
+            created += some.len();
+        }
+        Ok(acls)
+    });
+    plan.consequence = is_denial
+        .then(|| format!("{rules}. This overrides every ACL that allows it, and running clients fail at once"));
+    Ok(plan.with_notes(lacks_group.then(|| "a consumer in a group also needs --group NAME".to_owned())))
+}
+
+/// The ACLs that any of the filters selects, in order.
+///
+/// # Errors
+/// The cluster has no authorizer, or the client may not describe it.
+pub async fn find<E: Env>(client: &Client<E>, filters: &[AclFilter]) -> Result<Vec<Acl>, Error> {
+    let mut found = BTreeSet::new();
+    for filter in filters {
+        found.extend(client.describe_acls(filter).await?);
+    }
+    Ok(found.into_iter().collect())
+}
+
+/// Plans to delete the ACLs that the filters select, and returns them beside the plan. An ACL that is created later stays.
+/// The plan's result is those that still existed.
+///
+/// # Errors
+/// No ACL is selected, or the ACLs cannot be read.
+pub async fn delete<E: Env>(
+    client: &Client<E>,
+    filters: &[AclFilter],
+) -> Result<(Plan<Vec<Acl>>, Vec<Acl>), Error> {
+    let found = find(client, filters).await?;
+    if found.is_empty() {
+        return Err(Error::missing("no ACL has these fields: see `ottla acl list`, and add --prefixed for a prefix"));
+    }
+    let risk = widening(client, &found, &[]).await?;
+    let has_risk = risk.is_some();
+    let acls = found.clone();
+    let client = client.clone();
+    let plan = Plan::new(resource(&found), async move {
+        if !has_risk && widening(&client, &acls, &[]).await?.is_some() {
+            return Err(Error::stale("this deletion has come to open a resource to everyone"));
+        }
+        let mut deleted: Vec<Acl> = Vec::new();
+        for some in acls.chunks(ACCESS_CHANGES_MAX) {
+            let exact: Vec<AclFilter> = some.iter().cloned().map(AclFilter::from).collect();
+            match client.delete_acls(&exact).await {
+                Ok(more) => deleted.extend(more),
+                Err(error) => return Err(Error::from(error).after(steps("deleted", &deleted))),
+            }
+        }
+        if deleted.is_empty() { Err(Error::stale("somebody else has made this deletion")) } else { Ok(deleted) }
+    });
+    let consequence = format!("this ends at once, also for running clients: {}", described(&found));
+    Ok((plan.destroys(consequence).with_risks(risk), found))
+}
+
+/// How deleting `deleted` would allow more than before, if it would although others are `added`.
+///
+/// # Errors
+/// The ACLs cannot be read.
+pub async fn widening<E: Env>(client: &Client<E>, deleted: &[Acl], added: &[Acl]) -> Result<Option<Risk>, Error> {
+    if let Some(denial) = deleted.iter().find(|acl| acl.permission == Permission::Deny) {
+        return Ok(Some(Risk::new(format!("deleting '{denial}' may allow what it denies"), "delete it")));
+    }
+    // A user who may delete ACLs may lack DescribeConfigs.
+    let setting = configuration::of_broker(client, None, OPEN).await.ok().flatten();
+    if !setting.and_then(|entry| entry.value).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+        return Ok(None);
+    }
+    let all = client.describe_acls(&AclFilter::default()).await?;
+    Ok(first_uncovered(&all, deleted, added).map(|acl| {
+        let harm = format!("'{acl}' is the last ACL of its resource, which {OPEN} then opens to everyone");
+        Risk::new(harm, "delete it")
+    }))
+}
+
+/// The first deleted ACL whose resource no ACL covers afterwards.
+fn first_uncovered<'a>(all: &[Acl], deleted: &'a [Acl], added: &[Acl]) -> Option<&'a Acl> {
+    let gone = BTreeSet::from_iter(deleted);
+    let mut patterns = BTreeSet::new();
+    let mut prefix_lengths = BTreeSet::new();
+    for acl in all.iter().filter(|acl| !gone.contains(acl)).chain(added) {
+        patterns.insert((acl.resource_type, acl.pattern_type, acl.name.as_str()));
+        if acl.pattern_type == PatternType::Prefixed {
+            prefix_lengths.insert(acl.name.len());
+        }
+    }
+    for acl in deleted {
+        let name = acl.name.as_str();
+        let prefixes = prefix_lengths.range(..=name.len()).filter_map(|length| name.get(..*length));
+        let mut covering = prefixes
+            .map(|prefix| (PatternType::Prefixed, prefix))
+            .chain([(PatternType::Literal, name), (PatternType::Literal, WILDCARD)]);
+        if !covering.any(|(pattern, text)| patterns.contains(&(acl.resource_type, pattern, text))) {
+            return Some(acl);
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_client::acl::Operation;
+
+    use super::*;
+
+    #[test]
+    fn a_resource_stays_covered_by_its_name_a_prefix_or_the_wildcard() {
+        let on = |name: &str| Acl::allow("User:bob", Operation::Read, ResourceType::Topic, name);
+        let prefix = |name: &str| Acl { pattern_type: PatternType::Prefixed, ..on(name) };
+        let deleted = [Acl { operation: Operation::Write, ..on("payroll") }];
+        let group = Acl { resource_type: ResourceType::Group, ..on("*") };
+        for other in [on("payroll"), on("*"), on("pay"), prefix("pay"), prefix("payrolls"), group] {
+            let is_covered = other.resource_type == ResourceType::Topic && other.covers("payroll");
+            let all = [deleted[0].clone(), other];
+            assert_eq!(first_uncovered(&all, &deleted, &[]).is_none(), is_covered, "{}", all[1]);
+            assert_eq!(first_uncovered(&deleted, &deleted, &all[1..]).is_none(), is_covered, "{}", all[1]);
+        }
+    }
+}
