@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use ottla_base::env::net::split_port;
 use ottla_http::{
-    Request, Response, StatusCode,
+    Method, Request, Response, StatusCode,
     header::{HeaderName, HeaderValue},
     text,
 };
@@ -32,6 +32,19 @@ pub(crate) fn host(request: &Request) -> (&str, Option<u16>) {
     split_port(header(request, "host"))
 }
 
+/// Whether only the port can set a form's origin apart from the console's, which is unknown if a proxy has removed it from the
+/// `Host` header. Such a form changes the cluster only with the key of its session.
+///
+/// A sign-in or sign-out needs no key: a page on another port of this host can replace the session's cookie anyway.
+pub(crate) fn has_unverified_port(request: &Request) -> bool {
+    let (name, port) = host(request);
+    let origin = header(request, "origin").split_once("://").map(|(_, at)| split_port(at));
+    request.method() == Method::POST
+        && header(request, "sec-fetch-site").is_empty()
+        && port.is_none()
+        && origin.is_some_and(|(other, port)| other == name && port.is_some())
+}
+
 /// The response to a request that another site may have caused.
 pub(crate) fn refusal(request: &Request, hosts: &[String]) -> Option<Response> {
     // DNS rebinding: a page whose name now resolves to this address has the same origin as the console.
@@ -47,6 +60,7 @@ pub(crate) fn refusal(request: &Request, hosts: &[String]) -> Option<Response> {
         // A proxy may have rewritten the Host header, but the browser knows.
         "same-origin" | "none" => false,
         // Browsers send that header only to HTTPS and to loopback addresses.
+        "" if has_unverified_port(request) => false,
         "" => {
             let origin = header(request, "origin");
             !origin.is_empty() && origin.split_once("://").is_none_or(|(_, at)| at != header(request, "host"))

@@ -13,7 +13,7 @@ use crate::{
     Access, ConsoleConfig, assets, changes,
     failure::Failure,
     guard, pages,
-    params::{Params, url},
+    params::{Params, SUBMISSION, url},
     patience::within,
     session::Session,
     sign_in::{self, Sessions},
@@ -117,7 +117,10 @@ impl<E: Env> Console<E> {
                 return self.sign_in(request, peer, mechanisms, sessions, params()).await;
             }
             Users::SignIn(_, sessions) if route == "sign-out" && is_post => {
-                sessions.sign_out(request);
+                if let Some(session) = sessions.sign_out(request) {
+                    let visit = Visit { config: self.config.clone(), session, params: params(), address: peer.host };
+                    visit.audit("signed_out", "", "", "");
+                }
                 let cookie = sign_in::cookie(request, self.config.has_tls, None);
                 return with_header(redirect("sign-in"), "set-cookie", &cookie);
             }
@@ -134,7 +137,12 @@ impl<E: Env> Console<E> {
         };
         let Ok(_turn) = self.requests.try_acquire() else { return busy() };
         let visit = Visit { config: self.config.clone(), session, params: params(), address: peer.host };
+        let has_key = visit.params.get(SUBMISSION).starts_with(&visit.session.form_key);
         let reply = match changes::find(route) {
+            Some(_) if guard::has_unverified_port(request) && !has_key => {
+                let why = "this form is from another origin or an earlier session: open it again";
+                Err(Failure::new(StatusCode::FORBIDDEN, why))
+            }
             Some(change) => Box::pin(change.handle(&visit, is_post)).await,
             None => within(visit.env(), PAGE_WITHIN, "the cluster", pages::show(route, &visit)).await,
         };
@@ -174,8 +182,10 @@ impl<E: Env> Console<E> {
                     return with_header(redirect(next.trim_end_matches('?')), "set-cookie", &cookie);
                 }
                 Err(why) => {
-                    let user = params.get("user");
-                    let (principal, address) = (&user[..user.floor_char_boundary(256)], peer.host.as_str());
+                    let user = params.get("user").trim();
+                    let claimed = format!("User:{}", &user[..user.floor_char_boundary(256)]);
+                    let principal = if user.is_empty() { "" } else { claimed.as_str() };
+                    let address = peer.host.as_str();
                     tracing::info!(target: "ottla::audit", event = "authentication_failed", principal, address, listener = "HTTP", action = "Console", detail = why.message.as_str());
                     failure = Some(why);
                 }

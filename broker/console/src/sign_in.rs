@@ -292,9 +292,8 @@ impl<E: Env> Sessions<E> {
         }
     }
 
-    pub(crate) fn sign_out(&self, request: &Request) {
-        if let Some(token) = token_of(request) {
-            self.by_token.lock().remove(&token);
-        }
+    /// Ends the session of a request, and returns it.
+    pub(crate) fn sign_out(&self, request: &Request) -> Option<Arc<Session<E>>> {
+        Some(self.by_token.lock().remove(&token_of(request)?)?.session)
     }
 }

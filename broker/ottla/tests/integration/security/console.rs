@@ -69,6 +69,24 @@ fn a_user_signs_in_and_its_acls_decide() {
     );
     send("sign-out", cookie, "x=y");
     assert_eq!(wages(cookie), (303, false));
+    for event in ["authentication_failed", "authenticated", "denied", "signed_out"] {
+        let is_it = |line: &str| {
+            let entry: Value = serde_json::from_str(line).unwrap_or_default();
+            entry["event"] == event && entry["action"] == "Console" && entry["principal"] == "User:ann"
+        };
+        wait_for(event, || secured.read("audit").lines().any(is_it).then_some(()));
+    }
+
+    // Each change logs in anew, so the second needs the password that the first has set.
+    secured.run("acl allow ann --operation alter --cluster");
+    let cookie = sign_in(&secured, at, "user=ann&password=secret");
+    for password in ["second", "third"] {
+        let changed = send("set-password?user=ann", &cookie, &format!("password={password}&confirmed=yes"));
+        assert_eq!(changed.status(), 303, "{}", String::from_utf8_lossy(changed.body()));
+        let report = send(changed.headers()[header::LOCATION].to_str().unwrap(), &cookie, "");
+        assert!(String::from_utf8_lossy(report.body()).contains("need the new one"));
+    }
+    sign_in(&secured, at, "user=ann&password=third");
 }
 
 #[test]
