@@ -2,15 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use ottla_admin::apply::{Protection, RESOURCE_KEYS, State, is_throttle};
 use ottla_client::acl::{Acl, Operation, PatternType, Permission, WILDCARD};
 use ottla_core::collect::CollectTree;
 use serde_json::{Value, json};
 
-use super::{
-    file::{ENTITY_KEYS, RESOURCE_KEYS},
-    protection::Protection,
-    state::{State, is_throttle},
-};
+use super::file::ENTITY_KEYS;
 
 /// The keys of one item, in the order in which they are written.
 type Item = Vec<(&'static str, Value)>;

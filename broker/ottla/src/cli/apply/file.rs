@@ -1,4 +1,4 @@
-//! What a file asks for. Everything that needs no cluster is checked here.
+//! Reads a file. Everything that needs no cluster is checked here.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,9 +8,12 @@ use std::{
     path::Path,
 };
 
-use ottla_admin::access::{principal, quota_rate};
+use ottla_admin::{
+    access::{Grant, check_user_name, principal, quota_rate},
+    apply::{File, Patterns, RESOURCE_KEYS, User, WantedTopic},
+};
 use ottla_client::{
-    acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType},
+    acl::{Acl, CLUSTER, Operation, Permission, ResourceType},
     quota::{Entity, QuotaKind},
     security::{Scram, Secret},
 };
@@ -22,16 +25,10 @@ use ottla_core::{
 };
 
 use super::yaml::{self, Node, nearest};
-use crate::cli::{acl::grant::Grant, private_file};
+use crate::cli::private_file;
 
 /// The export of a cluster at all its limits has about half as many, with names of usual length.
 const BYTES_MAX: u64 = 128 << 20;
-/// The keys of an ACL that list resources.
-pub(super) const RESOURCE_KEYS: [(ResourceType, &str); 3] = [
-    (ResourceType::Topic, "topics"),
-    (ResourceType::Group, "groups"),
-    (ResourceType::TransactionalId, "transactionalIds"),
-];
 /// Each type of quota entity, with the keys for a named one and for the default.
 pub(super) const ENTITY_KEYS: [(&str, &str, &str); 3] = [
     ("user", "user", "defaultUser"),
@@ -39,110 +36,67 @@ pub(super) const ENTITY_KEYS: [(&str, &str, &str); 3] = [
     ("ip", "ip", "defaultIp"),
 ];
 
-#[derive(Default)]
-pub(super) struct File {
-    pub(super) topics: BTreeMap<String, Topic>,
-    pub(super) users: BTreeMap<String, User>,
-    pub(super) acls: BTreeSet<Acl>,
-    pub(super) quotas: BTreeMap<Entity, BTreeMap<QuotaKind, f64>>,
-    pub(super) ignored_topics: Patterns,
-    pub(super) ignored_users: Patterns,
-    pub(super) notes: Vec<String>,
+fn patterns(items: &[Node], prefix: &str) -> Result<Patterns, String> {
+    let one = |item: &Node| -> Result<String, String> {
+        let name = item.name()?;
+        if name.strip_suffix('*').unwrap_or(name).contains('*') {
+            return Err(item.error(format_args!("{name}: a * is only allowed at the end")));
+        }
+        Ok(name.strip_prefix(prefix).unwrap_or(name).to_owned())
+    };
+    items.iter().map(one).collect::<Result<_, _>>().map(Patterns)
 }
 
-#[derive(Clone, Debug, Default)]
-pub(super) struct Topic {
-    pub(super) line: usize,
-    pub(super) partitions: Option<i32>,
-    pub(super) replication_factor: Option<i16>,
-    /// The values are in the form in which brokers describe them.
-    pub(super) config: BTreeMap<String, String>,
-    /// Suggestions for settings that this program does not know. Only the cluster can say whether they are wrong.
-    pub(super) hints: Vec<String>,
+pub(super) fn read(path: &Path) -> Result<File, String> {
+    let directory = path.parent().unwrap_or(Path::new(""));
+    read_text(path)
+        .and_then(|text| parse(&text, directory))
+        .map_err(|why| format!("{}: {why}", path.display()))
 }
 
-pub(super) struct User {
-    pub(super) line: usize,
-    /// Without one, the user must exist and is left as it is.
-    pub(super) password: Option<Secret>,
-    pub(super) mechanisms: BTreeSet<Scram>,
-}
-
-/// Names, or prefixes that end in `*`.
-#[derive(Default)]
-pub(super) struct Patterns(pub(super) Vec<String>);
-
-impl Patterns {
-    pub(super) fn matches(&self, name: &str) -> bool {
-        self.0
-            .iter()
-            .any(|pattern| pattern.strip_suffix('*').map_or(pattern == name, |start| name.starts_with(start)))
-    }
-
-    fn read(items: &[Node], prefix: &str) -> Result<Patterns, String> {
-        let one = |item: &Node| -> Result<String, String> {
-            let name = item.name()?;
-            if name.strip_suffix('*').unwrap_or(name).contains('*') {
-                return Err(item.error(format_args!("{name}: a * is only allowed at the end")));
+/// Password files are relative to `directory`.
+pub(super) fn parse(text: &str, directory: &Path) -> Result<File, String> {
+    let (root, mut file) = (yaml::parse(text)?, File::default());
+    root.check_keys(&["topics", "users", "acls", "quotas", "ignore"])?;
+    let mut metric_names = BTreeMap::new();
+    for node in root.list_at("topics")? {
+        let (name, topic) = topic(node)?;
+        match metric_names.insert(name.replace('.', "_"), name) {
+            Some(other) if other == name => return Err(twice(node, &format!("the topic {name}"))),
+            Some(other) => {
+                return Err(
+                    node.error(format_args!("{name} collides with {other}: Kafka treats . and _ alike"))
+                );
             }
-            Ok(name.strip_prefix(prefix).unwrap_or(name).to_owned())
+            None => file.topics.insert(name.to_owned(), topic),
         };
-        items.iter().map(one).collect::<Result<_, _>>().map(Patterns)
     }
-}
-
-impl File {
-    pub(super) fn read(path: &Path) -> Result<File, String> {
-        let directory = path.parent().unwrap_or(Path::new(""));
-        read_text(path)
-            .and_then(|text| File::parse(&text, directory))
-            .map_err(|why| format!("{}: {why}", path.display()))
+    for node in root.list_at("users")? {
+        let (name, user) = user(node, directory)?;
+        if file.users.insert(name.to_owned(), user).is_some() {
+            return Err(twice(node, &format!("the user {name}")));
+        }
     }
-
-    /// Password files are relative to `directory`.
-    pub(super) fn parse(text: &str, directory: &Path) -> Result<File, String> {
-        let (root, mut file) = (yaml::parse(text)?, File::default());
-        root.check_keys(&["topics", "users", "acls", "quotas", "ignore"])?;
-        let mut metric_names = BTreeMap::new();
-        for node in root.list_at("topics")? {
-            let (name, topic) = topic(node)?;
-            match metric_names.insert(name.replace('.', "_"), name) {
-                Some(other) if other == name => return Err(twice(node, &format!("the topic {name}"))),
-                Some(other) => {
-                    return Err(
-                        node.error(format_args!("{name} collides with {other}: Kafka treats . and _ alike"))
-                    );
-                }
-                None => file.topics.insert(name.to_owned(), topic),
-            };
+    for node in root.list_at("acls")? {
+        file.acls.extend(acls(node)?);
+        check_acl_count(node, file.acls.len())?;
+        if node.flag("consumer")? && node.list_at("groups")?.is_empty() {
+            file.notes
+                .push(node.error("a consumer in a group also needs Read on that group, under groups"));
         }
-        for node in root.list_at("users")? {
-            let (name, user) = user(node, directory)?;
-            if file.users.insert(name.to_owned(), user).is_some() {
-                return Err(twice(node, &format!("the user {name}")));
-            }
-        }
-        for node in root.list_at("acls")? {
-            file.acls.extend(acls(node)?);
-            check_acl_count(node, file.acls.len())?;
-            if node.flag("consumer")? && node.list_at("groups")?.is_empty() {
-                file.notes
-                    .push(node.error("a consumer in a group also needs Read on that group, under groups"));
-            }
-        }
-        for node in root.list_at("quotas")? {
-            let entity = entity(node)?;
-            if file.quotas.insert(entity.clone(), rates(node.require("rates")?)?).is_some() {
-                return Err(twice(node, &format!("the quota of {entity}")));
-            }
-        }
-        if let Some(ignore) = root.get("ignore") {
-            ignore.check_keys(&["topics", "users"])?;
-            file.ignored_topics = Patterns::read(ignore.list_at("topics")?, "")?;
-            file.ignored_users = Patterns::read(ignore.list_at("users")?, "User:")?;
-        }
-        Ok(file)
     }
+    for node in root.list_at("quotas")? {
+        let entity = entity(node)?;
+        if file.quotas.insert(entity.clone(), rates(node.require("rates")?)?).is_some() {
+            return Err(twice(node, &format!("the quota of {entity}")));
+        }
+    }
+    if let Some(ignore) = root.get("ignore") {
+        ignore.check_keys(&["topics", "users"])?;
+        file.ignored_topics = patterns(ignore.list_at("topics")?, "")?;
+        file.ignored_users = patterns(ignore.list_at("users")?, "User:")?;
+    }
+    Ok(file)
 }
 
 fn read_text(path: &Path) -> Result<String, String> {
@@ -167,7 +121,7 @@ fn twice(node: &Node, what: &str) -> String {
     node.error(format_args!("{what} is listed twice: join the entries"))
 }
 
-fn topic(node: &Node) -> Result<(&str, Topic), String> {
+fn topic(node: &Node) -> Result<(&str, WantedTopic), String> {
     node.check_keys(&["name", "partitions", "replicationFactor", "config"])?;
     let name = node.require("name")?.name()?;
     let is_legal = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
@@ -181,11 +135,11 @@ fn topic(node: &Node) -> Result<(&str, Topic), String> {
             node.error(format_args!("{name} belongs to the brokers: change it with `ottla topic alter`"))
         );
     }
-    let mut topic = Topic {
+    let mut topic = WantedTopic {
         line: node.line,
         partitions: node.get("partitions").map(count).transpose()?,
         replication_factor: node.get("replicationFactor").map(count).transpose()?,
-        ..Topic::default()
+        ..WantedTopic::default()
     };
     for (key, value) in node.get("config").map(Node::entries).transpose()?.unwrap_or_default() {
         if value.is_null() {
@@ -224,9 +178,7 @@ fn user<'a>(node: &'a Node, directory: &Path) -> Result<(&'a str, User), String>
     }
     node.check_keys(&["name", "passwordFile", "passwordEnv", "mechanisms"])?;
     let name = node.require("name")?.name()?;
-    if name.starts_with("User:") || ["*", "ANONYMOUS"].contains(&name) {
-        return Err(node.error("give the name without User:, and use neither * nor ANONYMOUS"));
-    }
+    check_user_name(name).map_err(|why| node.error(why))?;
     let password = match (node.get("passwordFile"), node.get("passwordEnv")) {
         (Some(_), Some(_)) => return Err(node.error("use only one of passwordFile and passwordEnv")),
         (Some(path), None) => {
@@ -368,27 +320,4 @@ fn rates(node: &Node) -> Result<BTreeMap<QuotaKind, f64>, String> {
     } else {
         Ok(rates)
     }
-}
-
-/// Whether a file can describe this ACL. Other tools can create some that it cannot, such as those of delegation tokens.
-pub(super) fn can_express(acl: &Acl) -> bool {
-    let grant = Grant {
-        principal: &principal(&acl.principal).unwrap_or_default(),
-        permission: acl.permission,
-        resources: &[(acl.resource_type, acl.name.as_str())],
-        prefixed: acl.pattern_type == PatternType::Prefixed,
-        operations: &[acl.operation],
-        producer: false,
-        consumer: false,
-        host: acl.host.parse().ok(),
-    };
-    let has_key = RESOURCE_KEYS.iter().any(|(kind, _)| *kind == acl.resource_type);
-    (has_key || acl.resource_type == ResourceType::Cluster)
-        && grant.acls("", "").is_ok_and(|acls| acls.first() == Some(&normalized(acl)))
-}
-
-/// The ACL with the usual spelling of its address.
-pub(super) fn normalized(acl: &Acl) -> Acl {
-    let host = acl.host.parse::<Hosts>().map_or_else(|_| acl.host.clone(), |hosts| hosts.to_string());
-    Acl { host, ..acl.clone() }
 }

@@ -1,52 +1,34 @@
 //! `ottla apply`: makes the topics, users, ACLs and quotas of any Kafka cluster match a file.
 
-mod change;
-mod execute;
 mod export;
 mod file;
-mod passwords;
-mod plan;
-mod protection;
-mod refusal;
 mod report;
-mod requests;
-mod state;
 #[cfg(test)]
 mod tests;
 mod yaml;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     io::{IsTerminal, Write, stdin, stdout},
     path::PathBuf,
     process::ExitCode,
     time::Duration,
 };
 
-use clap::Args;
-use ottla_client::{Client, Env, TokioEnv};
-use ottla_core::collect::CollectTree;
-
-use self::{
-    change::Change,
-    execute::{Executor, batches},
-    export::Export,
-    file::{File, can_express},
-    plan::{Kind, Options, Plan},
-    protection::Protection,
-    refusal::Refusal,
-    state::{Scope, State},
+use clap::{
+    Args,
+    builder::{PossibleValuesParser, TypedValueParser},
 };
+use ottla_admin::apply::{Change, File, Kind, Options, Plan, Protection, Refusal, Run, State, caller, can_express};
+use ottla_client::{Client, Env, TokioEnv};
+
+use self::export::Export;
 use super::{
-    Connect, Failure, Output, confirm, counted, printable, reassign, stored_passwords::Login, terminal::note,
+    Connect, Failure, Output, confirm, counted, printable, reassign, terminal::note,
 };
 
 /// With `--check`: the cluster differs from the file.
 const EXIT_DRIFT: u8 = 3;
 const RETRY_EVERY: Duration = Duration::from_secs(1);
-/// How long the broker gets to show the changes that the controller has accepted.
-const VISIBLE_WITHIN: Duration = Duration::from_secs(15);
-const POLL_EVERY: Duration = Duration::from_millis(100);
 
 #[derive(Args)]
 pub(super) struct ApplyArguments {
@@ -59,7 +41,7 @@ pub(super) struct ApplyArguments {
     #[arg(long, visible_alias = "yes")]
     execute: bool,
     /// Also deletes what the file does not list, of these kinds, comma-separated. Configs are the settings of listed topics.
-    #[arg(long, value_name = "KINDS", value_delimiter = ',')]
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = kinds())]
     delete: Vec<Kind>,
     /// Lets --delete delete everything of a kind of which the file lists nothing.
     #[arg(long, requires = "delete")]
@@ -91,14 +73,19 @@ pub(super) struct ApplyArguments {
     export: bool,
 }
 
+fn kinds() -> impl TypedValueParser<Value = Kind> {
+    PossibleValuesParser::new(Kind::ALL.map(|kind| kind.words().0))
+        .try_map(|name: String| Kind::ALL.into_iter().find(|kind| kind.words().0 == name).ok_or("no such kind"))
+}
+
 pub(super) fn main(arguments: &ApplyArguments, output: Output) -> ExitCode {
-    let caller = protection::caller(&arguments.connect.properties);
+    let caller = caller(&arguments.connect.properties);
     let result = TokioEnv::run(1, async |env| -> Result<ExitCode, Failure> {
         let Some(path) = &arguments.file else {
             let client = arguments.connect.client(&env).await?;
             return export(&client, caller.as_deref(), output).await.map(|()| ExitCode::SUCCESS);
         };
-        let previous = arguments.previous.as_deref().map(File::read).transpose()?.unwrap_or_default();
+        let previous = arguments.previous.as_deref().map(file::read).transpose()?.unwrap_or_default();
         let options = Options {
             previous: &previous,
             is_rollback: arguments.rollback,
@@ -108,7 +95,10 @@ pub(super) fn main(arguments: &ApplyArguments, output: Output) -> ExitCode {
             deletable_topics: arguments.deletable_topics.as_deref(),
             caller: caller.as_deref(),
         };
-        Run { arguments, file: File::read(path)?, options, output }.apply(&env).await
+        let wanted = file::read(path)?;
+        let properties = &arguments.connect.properties;
+        let run = Run { file: &wanted, options, properties, throttle: arguments.throttle };
+        Command { arguments, run, output }.apply(&env).await
     });
     result.unwrap_or_else(|why| {
         super::report(output, &why.to_string());
@@ -118,22 +108,12 @@ pub(super) fn main(arguments: &ApplyArguments, output: Output) -> ExitCode {
 
 /// Finds the mistakes of a file that need no cluster.
 pub(super) fn check_file(path: &std::path::Path) -> Result<(), Failure> {
-    File::read(path)?;
+    file::read(path)?;
     Ok(())
 }
 
 async fn export(client: &Client, caller: Option<&str>, output: Output) -> Result<(), Failure> {
-    let scope = Scope {
-        topics: BTreeSet::new(),
-        all_topics: true,
-        links: true,
-        users: true,
-        acls: true,
-        needs_authorizer: false,
-        quotas: true,
-        caller,
-    };
-    let state = State::read(client, &scope).await.map_err(|refusal| refusal.why)?;
+    let state = State::read_all(client, caller).await.map_err(|refusal| refusal.why)?;
     if state.may_hide_topics {
         note("note: ACLs may hide topics from you: those are not exported");
     }
@@ -159,14 +139,13 @@ async fn export(client: &Client, caller: Option<&str>, output: Output) -> Result
     }
 }
 
-struct Run<'a> {
+struct Command<'a> {
     arguments: &'a ApplyArguments,
-    file: File,
-    options: Options<'a>,
+    run: Run<'a>,
     output: Output,
 }
 
-impl Run<'_> {
+impl Command<'_> {
     async fn apply(&self, env: &TokioEnv) -> Result<ExitCode, Failure> {
         let (client, plan) = self.await_plan(env).await?;
         let (arguments, is_text) = (self.arguments, self.output == Output::Text);
@@ -214,66 +193,13 @@ impl Run<'_> {
     }
 
     async fn validated_plan(&self, env: &TokioEnv) -> Result<(Client, Plan), Refusal> {
-        let connect = &self.arguments.connect;
-        let client = connect.client(env).await.map_err(Refusal::temporary)?;
-        let state = State::read(&client, &self.scope()).await?;
-        let stale = passwords::stale(&client, &connect.properties, &self.file, &state).await;
-        let stale = stale.map_err(|e| Refusal::of("cannot compare the passwords", &e))?;
-        let mut plan = plan::plan(&self.file, &state, &stale, &self.options)?;
-        self.review_widening(&client, &mut plan).await?;
-        self.executor(&client).validate(&plan.changes).await?;
+        let client = self.arguments.connect.client(env).await.map_err(Refusal::temporary)?;
+        let plan = self.run.plan(&client).await?;
         Ok((client, plan))
     }
 
-    /// Only `--delete acls` may remove an ACL that leaves more access than before.
-    async fn review_widening(&self, client: &Client, plan: &mut Plan) -> Result<(), Refusal> {
-        let (mut deleted, mut added) = (Vec::new(), Vec::new());
-        for change in &plan.changes {
-            match change {
-                Change::DeleteAcl(acl) => deleted.push(acl.clone()),
-                Change::AddAcl(acl) => added.push(acl.clone()),
-                _ => {}
-            }
-        }
-        if deleted.is_empty() {
-            return Ok(());
-        }
-        match super::acl::widening(client, &deleted, &added).await.map_err(Refusal::temporary)? {
-            Some(risk) if !self.options.delete.contains(&Kind::Acls) => {
-                return Err(Refusal::permanent(format_args!("{risk}: keep it, or add --delete acls")));
-            }
-            risk => plan.notes.extend(risk),
-        }
-        Ok(())
-    }
-
-    fn scope(&self) -> Scope<'_> {
-        let (file, deletes) = (&self.file, |kind: Kind| self.options.delete.contains(&kind));
-        Scope {
-            topics: file.topics.keys().map(String::as_str).collect_tree(),
-            all_topics: deletes(Kind::Topics),
-            links: deletes(Kind::Topics) || deletes(Kind::Configs),
-            users: deletes(Kind::Users) || !file.users.is_empty() || !self.options.previous.users.is_empty(),
-            acls: deletes(Kind::Acls) || !file.acls.is_empty() || !self.options.previous.acls.is_empty(),
-            needs_authorizer: !file.acls.is_empty(),
-            quotas: deletes(Kind::Quotas) || !file.quotas.is_empty(),
-            caller: self.options.caller,
-        }
-    }
-
-    fn executor<'a>(&'a self, client: &'a Client) -> Executor<'a> {
-        let own_mechanism = Login::of(&self.arguments.connect.properties).map(|login| login.scram);
-        Executor { client, file: &self.file, throttle: self.arguments.throttle, own_mechanism }
-    }
-
     async fn execute(&self, client: &Client, plan: &Plan) -> Result<(), Failure> {
-        let (executor, mut outcomes) = (self.executor(client), Vec::new());
-        for batch in batches(&plan.changes) {
-            outcomes.extend(executor.execute(batch).await);
-            if outcomes.iter().any(Result::is_err) {
-                break;
-            }
-        }
+        let outcomes = self.run.execute(client, plan, |text: &str| note(text)).await;
         report::print_outcomes(plan, Some(&outcomes), self.output);
         let (done, changes) = (outcomes.iter().flatten().count(), counted(plan.changes.len(), "change"));
         if let Some((change, Err(e))) =
@@ -284,7 +210,9 @@ impl Run<'_> {
             )
             .into());
         }
-        self.await_visible(client).await;
+        if let Err(refusal) = self.run.await_visible(client).await {
+            note(format_args!("note: all changes were accepted, but {}", printable(&refusal.why)));
+        }
         if self.output == Output::Text {
             report::line(format_args!("made {changes}"));
         }
@@ -293,26 +221,5 @@ impl Run<'_> {
             note(format_args!("note: `ottla reassign wait` returns when the replicas are copied{also}"));
         }
         Ok(())
-    }
-
-    /// Brokers learn of a change a moment after the controller has accepted it, and the next command should see it.
-    async fn await_visible(&self, client: &Client) {
-        let env = client.env();
-        let deadline = env.now() + VISIBLE_WITHIN;
-        loop {
-            let state = State::read(client, &self.scope()).await;
-            let why = match state
-                .and_then(|state| plan::plan(&self.file, &state, &BTreeMap::new(), &self.options))
-            {
-                Ok(plan) if plan.changes.is_empty() => return,
-                Ok(plan) => Refusal::temporary(format_args!("another run would {}", plan.changes[0])),
-                Err(refusal) => refusal,
-            };
-            if !why.is_temporary || deadline <= env.now() {
-                note(format_args!("note: all changes were accepted, but {}", printable(&why.why)));
-                return;
-            }
-            env.sleep(POLL_EVERY).await;
-        }
     }
 }

@@ -7,10 +7,13 @@ use std::{
     io::{Write, stdout},
 };
 
+use ottla_admin::{
+    apply::{Change, Plan},
+    topics::requests::Outcome,
+};
 use serde_json::{Value, json};
 
-use super::{plan::Plan, requests::Outcome};
-use crate::cli::{Output, printable, terminal::note};
+use crate::cli::{Output, acl::to_json, printable, terminal::note};
 
 pub(super) fn line(text: impl Display) {
     let _ = writeln!(stdout(), "{}", printable(&text.to_string()));
@@ -33,7 +36,11 @@ pub(super) fn print_outcomes(plan: &Plan, outcomes: Option<&[Outcome]>, output: 
     if output == Output::Json {
         let mut all = Vec::new();
         for (change, (status, error)) in changes {
-            let mut value = change.to_json();
+            let (action, kind, name) = change.subject();
+            let mut value = json!({ "action": action, "kind": kind, "name": name, "details": change.details() });
+            if let Change::AddAcl(acl) | Change::DeleteAcl(acl) = change {
+                value["acl"] = to_json(acl);
+            }
             value["status"] = json!(status);
             value["error"] = json!(error);
             all.push(value);

@@ -5,6 +5,7 @@ use std::{
     path::Path,
 };
 
+use ottla_admin::apply::{Change, Edits, File, Kind, Options, Plan, Protection, State, Topic, User, plan};
 use ottla_client::{
     acl::{Acl, Operation, PatternType, Permission, ResourceType},
     quota::{Entity, QuotaKind, Selector},
@@ -17,23 +18,15 @@ use proptest::{
     test_runner::{Config, RngAlgorithm, TestRng, TestRunner},
 };
 
-use super::{
-    change::{Change, Edits},
-    execute::batches,
-    export::Export,
-    file::{self, File},
-    plan::{Kind, Options, Plan, plan},
-    protection::Protection,
-    state::{MIN_ISR, State, Topic},
-};
+use super::{export::Export, file};
 
-const KINDS: [Kind; 5] = [Kind::Topics, Kind::Configs, Kind::Users, Kind::Acls, Kind::Quotas];
+const KINDS: [Kind; 5] = Kind::ALL;
 const TOPICS: [&str; 6] = ["no", "0123", "null", "_schemas", "app-store-changelog", "connect-offsets"];
 /// The first is the caller.
 const USERS: [&str; 3] = ["admin", "a: \"b\" #c", "1e3"];
 
 fn parse(text: &str) -> Result<File, String> {
-    File::parse(text, Path::new(""))
+    file::parse(text, Path::new(""))
 }
 
 fn planned(file: &File, state: &State, delete: &[Kind], allow_empty: bool) -> Result<Plan, String> {
@@ -101,7 +94,7 @@ fn a_large_export_is_read_back() {
     assert!(text.len() > 4 << 20);
     let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
     std::fs::write(&path, text).unwrap();
-    assert!(File::read(&path).unwrap().acls == state.acls);
+    assert!(file::read(&path).unwrap().acls == state.acls);
 }
 
 #[test]
@@ -120,7 +113,7 @@ fn harmful_plans_are_refused() {
         |text: &str| planned(&parse(text).unwrap(), &state, &KINDS, false).err().unwrap_or_default();
     assert!(refusal("").contains("--allow-empty"));
     assert!(refusal("topics: [{name: a, partitions: 1}]").contains("cannot lose any"));
-    assert!(refusal("topics: [{name: a, replicationFactor: 1}]").contains(MIN_ISR));
+    assert!(refusal("topics: [{name: a, replicationFactor: 1}]").contains("min.insync.replicas"));
     assert_eq!(refusal("topics: [{name: a, replicationFactor: 1, config: {min.insync.replicas: 1}}]"), "");
 }
 
@@ -134,22 +127,6 @@ fn more_in_sync_replicas_are_demanded_only_once_they_exist() {
         changes[..],
         [Change::Replicate { .. }, Change::Configure { awaits_replicas: true, .. }]
     ));
-}
-
-#[test]
-fn batches_are_bounded_by_topics_and_by_partitions() {
-    let sizes = |count: usize, partitions: i32| {
-        let change = Change::CreateTopic {
-            name: "a".into(),
-            partitions: Some(partitions),
-            replicas: None,
-            config: BTreeMap::new(),
-        };
-        batches(&vec![change; count]).iter().map(|batch| batch.len()).collect::<Vec<_>>()
-    };
-    assert_eq!(sizes(250, 1), [100, 100, 50]);
-    assert_eq!(sizes(5, 1_000), [2, 2, 1]);
-    assert_eq!(sizes(2, 5_000), [1, 1]);
 }
 
 #[test]
@@ -210,7 +187,7 @@ fn file_of(state: &State) -> File {
     assert_eq!((&file.acls, &file.quotas), (&json.acls, &json.quotas));
     assert!(planned(&file, state, &KINDS, false).unwrap().changes.is_empty(), "an export has no drift");
     for (name, found) in &state.users {
-        let user = file::User {
+        let user = User {
             line: 0,
             password: Some("secret".into()),
             mechanisms: found.keys().copied().collect(),
@@ -245,7 +222,7 @@ fn carry_out(state: &mut State, change: &Change) {
             replicas.resize(*to as usize, first);
         }
         Change::Replicate { name, to, .. } => state.topics.get_mut(name).unwrap().replicas.fill(*to),
-        Change::DeleteTopic { name } => assert!(state.topics.remove(name).is_some()),
+        Change::DeleteTopic { name, .. } => assert!(state.topics.remove(name).is_some()),
         Change::SetPassword { name, credentials, .. } => {
             let credentials = credentials.iter().map(|(scram, count)| (*scram, *count as i32));
             state.users.entry(name.clone()).or_default().extend(credentials);
@@ -373,6 +350,6 @@ fn a_guess_only_spares_a_topic_from_deletion() {
     let state = State { topics: topics.into(), ..State::default() };
     assert!(file_of(&state).topics.keys().eq(names));
     let Plan { changes, notes } = planned(&File::default(), &state, &[Kind::Topics], true).unwrap();
-    assert!(matches!(&changes[..], [Change::DeleteTopic { name }] if name == "eastern"));
+    assert!(matches!(&changes[..], [Change::DeleteTopic { name, .. }] if name == "eastern"));
     assert!(notes[0].contains("east.orders") && notes[0].contains("product-changelog"));
 }

@@ -14,6 +14,7 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use ottla_admin::apply::SERVICES_USER;
 use ottla_client::{Env, TokioEnv};
 use ottla_core::{collect::CollectTree, secret::Secret};
 use ottla_security::{
@@ -35,8 +36,6 @@ pub(super) const DIR: &str = "ottla-secure";
 pub(super) const ADMIN_FILE: &str = "admin.properties";
 /// The client properties of [`SERVICES_USER`].
 pub(super) const SERVICES_FILE: &str = "services.properties";
-/// The login of a single node's registry, and of `ottla cluster --secure`. Elsewhere a registry has its node's certificate.
-pub(super) const SERVICES_USER: &str = "ottla-services";
 const LINK_SECRET: &str = "ottla.link.secret";
 
 #[derive(Args)]

@@ -3,19 +3,22 @@
 use std::{collections::BTreeMap, fmt};
 
 use ottla_client::{
+    Uuid,
     acl::{Acl, Permission},
     quota::{Entity, QuotaKind},
     security::Scram,
 };
-use serde_json::{Value, json};
+use ottla_core::collect::CollectTree;
 
-use crate::cli::{acl::to_json, counted};
+use crate::{settings::Values, words::counted};
 
 /// The old and the new value of each key. `None` stands for no value.
-pub(super) type Edits<K, V> = BTreeMap<K, (Option<V>, Option<V>)>;
+pub type Edits<K, V> = BTreeMap<K, (Option<V>, Option<V>)>;
 
+/// One step of a plan.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Change {
+#[allow(missing_docs)]
+pub enum Change {
     CreateTopic {
         name: String,
         partitions: Option<i32>,
@@ -38,8 +41,10 @@ pub(super) enum Change {
         from: usize,
         to: usize,
     },
+    /// A later topic of the same name has another id, and stays.
     DeleteTopic {
         name: String,
+        id: Uuid,
     },
     /// Each credential has its iteration count. The password stays in the file's description of the user.
     SetPassword {
@@ -64,7 +69,8 @@ pub(super) enum Change {
 
 /// Why a password is set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reason {
+#[allow(missing_docs)]
+pub enum Reason {
     NewUser,
     NewMechanism,
     Differs,
@@ -129,24 +135,24 @@ impl Change {
             | Change::Configure { name, .. }
             | Change::AddPartitions { name, .. }
             | Change::Replicate { name, .. }
-            | Change::DeleteTopic { name } => Some(name),
+            | Change::DeleteTopic { name, .. } => Some(name),
             _ => None,
         }
     }
 
     /// Whether the cluster is known to differ from the file here.
-    pub(super) fn is_drift(&self) -> bool {
+    pub fn is_drift(&self) -> bool {
         !matches!(self, Change::SetPassword { reason: Reason::CannotCompare, .. })
     }
 
     /// The action, the kind of thing, and its name.
-    fn subject(&self) -> (&'static str, &'static str, String) {
+    pub fn subject(&self) -> (&'static str, &'static str, String) {
         match self {
             Change::CreateTopic { name, .. } => ("create", "topic", name.clone()),
             Change::Configure { name, .. }
             | Change::AddPartitions { name, .. }
             | Change::Replicate { name, .. } => ("alter", "topic", name.clone()),
-            Change::DeleteTopic { name } => ("delete", "topic", name.clone()),
+            Change::DeleteTopic { name, .. } => ("delete", "topic", name.clone()),
             Change::SetPassword { name, reason: Reason::NewUser, .. } => ("create", "user", name.clone()),
             Change::DeleteUser { name, is_whole: true, .. } => ("delete", "user", name.clone()),
             Change::SetPassword { name, .. } | Change::DeleteUser { name, .. } => {
@@ -162,7 +168,8 @@ impl Change {
         }
     }
 
-    fn details(&self) -> Vec<String> {
+    /// The parts of the change, in words.
+    pub fn details(&self) -> Vec<String> {
         match self {
             Change::CreateTopic { partitions, replicas, config, .. } => {
                 let partitions = partitions.map(|count| counted(count, "partition"));
@@ -194,15 +201,10 @@ impl Change {
             | Change::DeleteAcl(_) => Vec::new(),
         }
     }
+}
 
-    pub(super) fn to_json(&self) -> Value {
-        let (action, kind, name) = self.subject();
-        let mut value = json!({ "action": action, "kind": kind, "name": name, "details": self.details() });
-        if let Change::AddAcl(acl) | Change::DeleteAcl(acl) = self {
-            value["acl"] = to_json(acl);
-        }
-        value
-    }
+pub(super) fn new_values(edits: &Edits<String, String>) -> Values {
+    edits.iter().map(|(key, (_, new))| (key.clone(), new.clone())).collect_tree()
 }
 
 fn edited<V: ToString>(key: &str, (old, new): &(Option<V>, Option<V>), absent: &str) -> String {

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_admin::configuration::origin;
 use ottla_client::{
-    Client, ClientError, Env, ErrorCode,
+    Client, ClientError, Env, ErrorCode, Uuid,
     acl::{Acl, AclFilter, EVERYONE, Operation, Permission, ResourceType},
     check,
     quota::{Entity, QuotaKind},
@@ -13,32 +12,37 @@ use ottla_client::{
 use ottla_core::{collect::CollectTree, config::canonical_topic_value};
 
 use super::refusal::Refusal;
+use crate::configuration::origin;
 
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
 const TOPICS_PER_REQUEST: usize = 200;
 
-/// The parts that were not asked for are empty.
+/// What a cluster has. The parts that were not asked for are empty.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct State {
-    pub(super) topics: BTreeMap<String, Topic>,
+#[allow(missing_docs)]
+pub struct State {
+    pub topics: BTreeMap<String, Topic>,
     /// The iteration count of each credential.
-    pub(super) users: BTreeMap<String, BTreeMap<Scram, i32>>,
-    pub(super) acls: BTreeSet<Acl>,
-    pub(super) quotas: BTreeMap<Entity, BTreeMap<QuotaKind, f64>>,
-    pub(super) may_hide_topics: bool,
+    pub users: BTreeMap<String, BTreeMap<Scram, i32>>,
+    pub acls: BTreeSet<Acl>,
+    pub quotas: BTreeMap<Entity, BTreeMap<QuotaKind, f64>>,
+    pub may_hide_topics: bool,
 }
 
+/// A topic as it is.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Topic {
+#[allow(missing_docs)]
+pub struct Topic {
+    pub id: Uuid,
     /// The number of replicas that each partition has once its reassignment is complete.
-    pub(super) replicas: Vec<usize>,
-    pub(super) is_reassigning: bool,
+    pub replicas: Vec<usize>,
+    pub is_reassigning: bool,
     /// The topic's own settings.
-    pub(super) overrides: BTreeMap<String, String>,
+    pub overrides: BTreeMap<String, String>,
     /// The value in force, which may be the broker's.
-    pub(super) min_isr: usize,
+    pub min_isr: usize,
     /// The brokers call it internal, or it follows a link.
-    pub(super) is_managed: bool,
+    pub is_managed: bool,
 }
 
 /// What to read. A caller needs no rights for the rest.
@@ -56,7 +60,25 @@ pub(super) struct Scope<'a> {
 }
 
 impl State {
-    pub(super) async fn read(client: &Client, scope: &Scope<'_>) -> Result<State, Refusal> {
+    /// Reads everything that a file can describe.
+    ///
+    /// # Errors
+    /// The cluster does not respond, or `caller` may not see a part.
+    pub async fn read_all<E: Env>(client: &Client<E>, caller: Option<&str>) -> Result<State, Refusal> {
+        let scope = Scope {
+            topics: BTreeSet::new(),
+            all_topics: true,
+            links: true,
+            users: true,
+            acls: true,
+            needs_authorizer: false,
+            quotas: true,
+            caller,
+        };
+        State::read(client, &scope).await
+    }
+
+    pub(super) async fn read<E: Env>(client: &Client<E>, scope: &Scope<'_>) -> Result<State, Refusal> {
         let mut state = State::default();
         if scope.all_topics || !scope.topics.is_empty() {
             state.read_topics(client).await.map_err(|e| Refusal::of("cannot list the topics", &e))?;
@@ -89,7 +111,7 @@ impl State {
         Ok(state)
     }
 
-    async fn read_topics(&mut self, client: &Client) -> Result<(), ClientError> {
+    async fn read_topics<E: Env>(&mut self, client: &Client<E>) -> Result<(), ClientError> {
         let moving: BTreeMap<_, _> = match client.reassignments().await {
             Ok(moving) => moving.into_iter().collect_tree(),
             // Such a caller cannot change a replication factor either, and is told if the file asks for that.
@@ -101,7 +123,7 @@ impl State {
         for found in client.describe_topics(None).await?.topics {
             check(found.error_code, None)?;
             let name = found.name.as_deref().unwrap_or_default().to_owned();
-            let mut topic = Topic { is_managed: found.is_internal, ..Topic::default() };
+            let mut topic = Topic { id: found.topic_id, is_managed: found.is_internal, ..Topic::default() };
             for partition in &found.partitions {
                 let ongoing = moving.get(&(name.clone(), partition.partition_index));
                 let stays =
@@ -114,7 +136,7 @@ impl State {
         Ok(())
     }
 
-    async fn read_settings(&mut self, client: &Client, scope: &Scope<'_>) -> Result<(), Refusal> {
+    async fn read_settings<E: Env>(&mut self, client: &Client<E>, scope: &Scope<'_>) -> Result<(), Refusal> {
         let is_wanted = |(name, topic): &(&String, &mut Topic)| {
             scope.topics.contains(name.as_str()) || (scope.all_topics && !topic.is_managed)
         };
@@ -142,7 +164,7 @@ impl State {
         Ok(())
     }
 
-    async fn read_links(&mut self, client: &Client) -> Result<(), ClientError> {
+    async fn read_links<E: Env>(&mut self, client: &Client<E>) -> Result<(), ClientError> {
         let links = match client.links().await {
             Ok(links) => links,
             // Only Ottla has links.
@@ -161,13 +183,13 @@ impl State {
 }
 
 /// `ottla reassign` sets and removes these settings.
-pub(super) fn is_throttle(setting: &str) -> bool {
+pub fn is_throttle(setting: &str) -> bool {
     setting.ends_with(".replication.throttled.replicas")
 }
 
 /// A list of topics silently omits those that the caller may not describe. A question about an arbitrary name shows whether
 /// the caller may describe every topic that no ACL denies.
-async fn may_hide_topics(client: &Client, caller: Option<&str>) -> Result<bool, ClientError> {
+async fn may_hide_topics<E: Env>(client: &Client<E>, caller: Option<&str>) -> Result<bool, ClientError> {
     let arbitrary = format!("{:016x}", client.env().random_u64());
     let found = client.describe_topics(Some(&[arbitrary.as_str()])).await?.topics;
     if found.iter().any(|topic| topic.error_code == ErrorCode::TopicAuthorizationFailed.code()) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use ottla_client::{
-    Client, ClientError, ErrorCode, Security,
+    Client, ClientError, Env, ErrorCode, Security,
     connection::Connection,
     security::{Scram, Secret},
 };
@@ -16,8 +16,8 @@ use super::{change::Reason, file::File, state::State};
 const LOGINS_AT_ONCE: usize = 8;
 
 /// The existing users whose password differs from the file's, or cannot be compared with it.
-pub(super) async fn stale(
-    client: &Client,
+pub(super) async fn stale<E: Env>(
+    client: &Client<E>,
     properties: &BTreeMap<String, String>,
     file: &File,
     state: &State,
@@ -46,18 +46,18 @@ pub(super) async fn stale(
 }
 
 /// Logs in as other users, on the listener and with the TLS settings of the command.
-struct Logins<'a> {
-    client: &'a Client,
+struct Logins<'a, E: Env> {
+    client: &'a Client<E>,
     addresses: Vec<String>,
     /// Empty if the listener has no SASL.
     templates: BTreeMap<Scram, Security>,
 }
 
-impl<'a> Logins<'a> {
+impl<'a, E: Env> Logins<'a, E> {
     async fn new(
-        client: &'a Client,
+        client: &'a Client<E>,
         properties: &BTreeMap<String, String>,
-    ) -> Result<Logins<'a>, ClientError> {
+    ) -> Result<Logins<'a, E>, ClientError> {
         let brokers = client.describe_topics(Some(&[])).await?.brokers;
         let addresses = brokers.iter().map(|broker| join_address(&broker.host, broker.port as u16)).collect();
         let mut templates = BTreeMap::new();

@@ -6,11 +6,13 @@ use ottla_client::{ClientError, ErrorCode};
 
 const SHOWN_MAX: usize = 20;
 
+/// Why nothing can be changed.
 #[derive(Debug)]
-pub(super) struct Refusal {
-    pub(super) why: String,
+#[allow(missing_docs)]
+pub struct Refusal {
+    pub why: String,
     /// A cluster that is still starting could be the cause, so `--wait` tries again.
-    pub(super) is_temporary: bool,
+    pub is_temporary: bool,
 }
 
 impl Refusal {
@@ -18,7 +20,8 @@ impl Refusal {
         Refusal { why: why.to_string(), is_temporary: false }
     }
 
-    pub(super) fn temporary(why: impl Display) -> Refusal {
+    /// A refusal that may pass.
+    pub fn temporary(why: impl Display) -> Refusal {
         Refusal { why: why.to_string(), is_temporary: true }
     }
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_admin::reassign::throttle;
+use futures_util::future::join_all;
 use ottla_client::{
     Client, ClientError, Env, ErrorCode, Str,
     acl::{Acl, AclFilter, Operation},
@@ -17,73 +17,61 @@ use ottla_client::{
 };
 
 use super::{
-    change::{Change, Phase},
+    change::{Change, Phase, new_values},
     file::File,
     refusal::Refusal,
-    requests::{self, Outcome, Outcomes},
 };
-use crate::cli::{
-    LEADER_WITHIN,
-    reassign::{Move, plan_replication},
-    terminal::note,
+use crate::{
+    reassign,
+    topics::requests::{NewTopic, Outcome, add_partitions, configure, create, delete},
 };
+
+/// An error here concerns all changes of a batch.
+type Outcomes = Result<Vec<Outcome>, ClientError>;
 
 const BATCH_MAX: usize = 100;
-/// Kafka's controller refuses a request that makes more than 10,000 records.
-const BATCH_MAX_PARTITIONS: usize = 2_000;
+const LEADER_WITHIN: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(200);
 
-/// Splits a plan into the changes of single requests.
+/// Splits a plan into changes that are made together.
 pub(super) fn batches(changes: &[Change]) -> Vec<&[Change]> {
-    let (mut count, mut partitions) = (0, 0);
-    let size = |change: &Change| match change {
-        Change::CreateTopic { partitions, .. } => partitions.unwrap_or(1) as usize,
-        Change::AddPartitions { to, .. } => *to as usize,
-        _ => 0,
-    };
-    let are_together = |last: &Change, next: &Change| {
-        (count, partitions) = (count + 1, partitions + size(last));
-        let fits = last.phase() == next.phase()
-            && count < BATCH_MAX
-            && partitions + size(next) <= BATCH_MAX_PARTITIONS;
-        if !fits {
-            (count, partitions) = (0, 0);
-        }
-        fits
-    };
-    changes.chunk_by(are_together).collect()
+    changes.chunk_by(|a, b| a.phase() == b.phase()).flat_map(|phase| phase.chunks(BATCH_MAX)).collect()
 }
 
-pub(super) struct Executor<'a> {
-    pub(super) client: &'a Client,
+pub(super) struct Executor<'a, E: Env> {
+    pub(super) client: &'a Client<E>,
     pub(super) file: &'a File,
     pub(super) throttle: Option<u64>,
     /// The mechanism with which the command logs in.
     pub(super) own_mechanism: Option<Scram>,
 }
 
-impl Executor<'_> {
+impl<E: Env> Executor<'_, E> {
     /// Asks the cluster whether it would accept each change. Where an API cannot validate, the caller's rights are checked.
     pub(super) async fn validate(&self, changes: &[Change]) -> Result<(), Refusal> {
         let (client, mut refusals) = (self.client, Vec::new());
         for batch in batches(changes) {
             let outcomes = match &batch[0] {
-                Change::CreateTopic { .. } => requests::create_topics(client, batch, true).await,
-                Change::Configure { .. } => requests::configure(client, batch, true).await,
-                Change::AddPartitions { .. } => requests::add_partitions(client, batch, true).await,
-                Change::AlterQuota { .. } => requests::alter_quotas(client, batch, true).await,
+                Change::CreateTopic { .. } | Change::Configure { .. } | Change::AddPartitions { .. } => {
+                    Ok(change_topics(client, batch, true).await)
+                }
+                Change::AlterQuota { .. } => Ok(alter_quotas(client, batch, true).await),
                 Change::DeleteTopic { .. } => self.may_delete(batch).await,
                 _ => self.may_alter_cluster().await.map(|outcome| vec![outcome; batch.len()]),
             };
             let outcomes = outcomes.map_err(|e| Refusal::of("cannot validate the plan", &e))?;
             for (change, outcome) in batch.iter().zip(outcomes) {
+                if let Err(e @ (ClientError::Timeout | ClientError::Connect(_))) = &outcome {
+                    return Err(Refusal::of("cannot validate the plan", e));
+                }
                 refusals.extend(outcome.err().map(|e| self.refusal(change, &e)));
             }
         }
         Refusal::check(&refusals)?;
         for (count, topics) in by_replicas(changes) {
-            let planned = plan_replication(client, &topics, count, true).await;
-            planned.map_err(|why| Refusal::temporary(format_args!("{}: {why}", topics[0])))?;
+            if let Err(why) = reassign::replicate(client, &topics, count, None).await {
+                return Err(Refusal::temporary(format_args!("{}: {why}", topics[0])));
+            }
         }
         Ok(())
     }
@@ -117,24 +105,21 @@ impl Executor<'_> {
             ..Default::default()
         };
         let response: MetadataResponse = self.client.call(ApiKey::Metadata, &request).await?;
-        let results = response.topics.iter().map(|topic| {
-            let outcome = permitted(
-                topic.topic_authorized_operations,
-                Operation::Delete,
-                ErrorCode::TopicAuthorizationFailed,
-            );
-            (topic.name.as_deref().unwrap_or_default(), outcome)
-        });
-        Ok(requests::by_topic(changes, &results.collect::<Vec<_>>()))
+        let outcome = |change: &Change| -> Outcome {
+            let found = response.topics.iter().find(|topic| topic.name.as_deref() == change.topic());
+            let operations = found.ok_or(ClientError::Decode)?.topic_authorized_operations;
+            permitted(operations, Operation::Delete, ErrorCode::TopicAuthorizationFailed)
+        };
+        Ok(changes.iter().map(outcome).collect())
     }
 
     /// Carries out one of [`batches`], and returns the outcomes of its changes. After a failure, those that were not tried
     /// have none.
-    pub(super) async fn execute(&self, batch: &[Change]) -> Vec<Outcome> {
-        self.send(batch).await.unwrap_or_else(|e| vec![Err(e); batch.len()])
+    pub(super) async fn execute(&self, batch: &[Change], progress: &impl Fn(&str)) -> Vec<Outcome> {
+        self.send(batch, progress).await.unwrap_or_else(|e| vec![Err(e); batch.len()])
     }
 
-    async fn send(&self, batch: &[Change]) -> Outcomes {
+    async fn send(&self, batch: &[Change], progress: &impl Fn(&str)) -> Outcomes {
         let client = self.client;
         let acls = batch.iter().filter_map(|change| match change {
             Change::AddAcl(acl) | Change::DeleteAcl(acl) => Some(acl.clone()),
@@ -142,17 +127,17 @@ impl Executor<'_> {
         });
         let acls: Vec<Acl> = acls.collect();
         match &batch[0] {
-            Change::CreateTopic { .. } => requests::create_topics(client, batch, false).await,
-            Change::Configure { .. } => {
+            Change::CreateTopic { .. }
+            | Change::Configure { .. }
+            | Change::AddPartitions { .. }
+            | Change::DeleteTopic { .. } => {
                 if batch[0].phase() == Phase::ConfigureAfterCopy {
-                    self.await_replicas(batch).await?;
+                    self.await_replicas(batch, progress).await?;
                 }
-                requests::configure(client, batch, false).await
+                Ok(change_topics(client, batch, false).await)
             }
-            Change::AddPartitions { .. } => requests::add_partitions(client, batch, false).await,
             Change::Replicate { .. } => self.replicate(batch).await,
-            Change::DeleteTopic { .. } => requests::delete_topics(client, batch).await,
-            Change::AlterQuota { .. } => requests::alter_quotas(client, batch, false).await,
+            Change::AlterQuota { .. } => Ok(alter_quotas(client, batch, false).await),
             Change::AddAcl(_) | Change::DeleteAcl(_) => {
                 let is_new = matches!(batch[0], Change::AddAcl(_));
                 if self.change_acls(&acls, is_new).await.is_ok() {
@@ -215,11 +200,15 @@ impl Executor<'_> {
     async fn replicate(&self, batch: &[Change]) -> Outcomes {
         let (client, mut results) = (self.client, Vec::new());
         for (count, topics) in by_replicas(batch) {
-            let moves = client.retry_for(LEADER_WITHIN, || self.moves(&topics, count)).await?;
-            if self.throttle.is_some() {
-                throttle::set(client, &topics, self.throttle).await?;
+            client.retry_for(LEADER_WITHIN, || self.check_partitions(&topics)).await?;
+            let planned = reassign::replicate(client, &topics, count, self.throttle).await;
+            let (moves, _) = planned.map_err(|why| ClientError::Misuse(why.message))?;
+            let applied = moves.plan.apply().await;
+            let outcomes = moves.outcomes.take();
+            if outcomes.is_empty() {
+                applied.map_err(|why| ClientError::Misuse(why.message))?;
             }
-            results.extend(client.reassign(&moves).await?);
+            results.extend(outcomes);
         }
         let outcome = |change: &Change| -> Outcome {
             let mut own = results.iter().filter(|((topic, _), _)| change.topic() == Some(topic.as_str()));
@@ -229,7 +218,7 @@ impl Executor<'_> {
     }
 
     /// Fails with a retriable error while the broker does not know the partitions that were just added.
-    async fn moves(&self, topics: &[String], count: usize) -> Result<Vec<Move>, ClientError> {
+    async fn check_partitions(&self, topics: &[String]) -> Outcome {
         let names: Vec<&str> = topics.iter().map(String::as_str).collect();
         for found in self.client.describe_topics(Some(&names)).await?.topics {
             let name = found.name.as_deref().unwrap_or_default();
@@ -239,12 +228,10 @@ impl Executor<'_> {
                 return Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, why));
             }
         }
-        plan_replication(self.client, topics, count, true)
-            .await
-            .map_err(|why| ClientError::Misuse(why.to_string()))
+        Ok(())
     }
 
-    async fn await_replicas(&self, batch: &[Change]) -> Outcome {
+    async fn await_replicas(&self, batch: &[Change], progress: &impl Fn(&str)) -> Outcome {
         let (client, mut is_noted) = (self.client, false);
         loop {
             let moving = client.retry_for(LEADER_WITHIN, || client.reassignments()).await?;
@@ -255,13 +242,50 @@ impl Executor<'_> {
                 return Ok(());
             }
             if !std::mem::replace(&mut is_noted, true) {
-                note(
+                progress(
                     "waiting for the new replicas before min.insync.replicas is raised: see `ottla reassign list`",
                 );
             }
             client.env().sleep(POLL_EVERY).await;
         }
     }
+}
+
+/// `changes` are of one phase. Deletions cannot be validated, and are left out with `validate_only`.
+async fn change_topics<E: Env>(client: &Client<E>, changes: &[Change], validate_only: bool) -> Vec<Outcome> {
+    let mut created = Vec::new();
+    let mut configured = Vec::new();
+    let mut grown = Vec::new();
+    let mut deleted = Vec::new();
+    for change in changes {
+        match change {
+            Change::CreateTopic { name, partitions, replicas, config } => created.push(NewTopic {
+                name: name.clone(),
+                partitions: partitions.unwrap_or(-1),
+                replicas: replicas.unwrap_or(-1),
+                settings: config.clone().into_iter().collect(),
+            }),
+            Change::Configure { name, edits, .. } => configured.push((name.clone(), new_values(edits))),
+            Change::AddPartitions { name, to, .. } => grown.push((name.clone(), *to)),
+            Change::DeleteTopic { name, id } if !validate_only => deleted.push((name.clone(), *id)),
+            _ => {}
+        }
+    }
+    let mut outcomes = create(client, &created, validate_only).await;
+    outcomes.extend(configure(client, &configured, validate_only).await);
+    outcomes.extend(add_partitions(client, &grown, validate_only).await);
+    outcomes.extend(delete(client, &deleted).await);
+    outcomes
+}
+
+async fn alter_quotas<E: Env>(client: &Client<E>, changes: &[Change], validate_only: bool) -> Vec<Outcome> {
+    let mut calls = Vec::new();
+    for change in changes {
+        let Change::AlterQuota { entity, edits } = change else { continue };
+        let rates = Vec::from_iter(edits.iter().map(|(kind, (_, new))| (*kind, *new)));
+        calls.push(async move { client.send_quotas(entity, &rates, validate_only).await });
+    }
+    join_all(calls).await
 }
 
 /// The topics that get each replication factor.
@@ -280,5 +304,18 @@ fn permitted(operations: i32, needed: Operation, code: ErrorCode) -> Outcome {
     match operations < 0 || operations & (1 << needed as i32) != 0 {
         true => Ok(()),
         false => Err(ClientError::Broker(code, format!("you need the right to {needed}"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{BTreeMap, Change, batches};
+
+    #[test]
+    fn a_batch_is_bounded_and_has_one_phase() {
+        let creation = Change::CreateTopic { name: "a".into(), partitions: None, replicas: None, config: BTreeMap::new() };
+        let mut changes = vec![creation; 250];
+        changes.push(Change::AddPartitions { name: "b".into(), from: 1, to: 2 });
+        assert_eq!(Vec::from_iter(batches(&changes).iter().map(|batch| batch.len())), [100, 100, 50, 1]);
     }
 }

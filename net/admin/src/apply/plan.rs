@@ -2,24 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use clap::ValueEnum;
 use ottla_client::{acl::Permission, security::Scram};
 use ottla_core::collect::{CollectTree, FromItems};
 use ottla_security::sasl::ITERATIONS;
 
-use super::file::normalized;
 use super::{
     change::{Change, Edits, Reason},
-    file::{self, File},
+    file::{File, WantedTopic, normalized},
     protection::Protection,
     refusal::Refusal,
     state::{self, MIN_ISR, State, is_throttle},
 };
-use crate::cli::counted;
+use crate::words::counted;
 
 /// What `--delete` can name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-pub(super) enum Kind {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs)]
+pub enum Kind {
     Topics,
     Configs,
     Users,
@@ -28,8 +27,11 @@ pub(super) enum Kind {
 }
 
 impl Kind {
+    /// Every kind.
+    pub const ALL: [Kind; 5] = [Kind::Topics, Kind::Configs, Kind::Users, Kind::Acls, Kind::Quotas];
+
     /// Its name on the command line, and the noun for one of its kind.
-    fn words(self) -> (&'static str, &'static str) {
+    pub fn words(self) -> (&'static str, &'static str) {
         match self {
             Kind::Topics => ("topics", "topic"),
             Kind::Configs => ("configs", "topic setting"),
@@ -40,26 +42,33 @@ impl Kind {
     }
 }
 
-pub(super) struct Options<'a> {
-    pub(super) delete: &'a [Kind],
-    pub(super) allow_empty: bool,
-    pub(super) generated_users: &'a [String],
-    pub(super) deletable_topics: Option<&'a [String]>,
-    pub(super) caller: Option<&'a str>,
+/// The flags of `ottla apply` that decide what changes.
+#[allow(missing_docs)]
+pub struct Options<'a> {
+    pub delete: &'a [Kind],
+    pub allow_empty: bool,
+    pub generated_users: &'a [String],
+    pub deletable_topics: Option<&'a [String]>,
+    pub caller: Option<&'a str>,
     /// The file whose users and grants are revoked if they are no longer wanted.
-    pub(super) previous: &'a File,
-    pub(super) is_rollback: bool,
+    pub previous: &'a File,
+    pub is_rollback: bool,
 }
 
+/// What makes a cluster match a file.
 #[derive(Debug, Default)]
-pub(super) struct Plan {
+#[allow(missing_docs)]
+pub struct Plan {
     /// In the order of their phases.
-    pub(super) changes: Vec<Change>,
-    pub(super) notes: Vec<String>,
+    pub changes: Vec<Change>,
+    pub notes: Vec<String>,
 }
 
-/// `stale` has the existing users whose password differs from the file's, or may.
-pub(super) fn plan(
+/// Compares. `stale` has the existing users whose password differs from the file's, or may.
+///
+/// # Errors
+/// The file cannot be reached from this state, or a deletion looks like an accident.
+pub fn plan(
     file: &File,
     state: &State,
     stale: &BTreeMap<String, Reason>,
@@ -126,7 +135,7 @@ impl Planner<'_> {
                     .notes
                     .push(format!("not in the file, but kept because --deletable-topics lacks it: {name}"));
             } else if self.deletes(Kind::Topics) {
-                self.plan.changes.push(Change::DeleteTopic { name: name.into() });
+                self.plan.changes.push(Change::DeleteTopic { name: name.into(), id: state.topics[name].id });
             }
         }
         if self.options.delete.contains(&Kind::Topics) && !unlisted.spared.is_empty() {
@@ -142,22 +151,13 @@ impl Planner<'_> {
         }
     }
 
-    fn existing_topic(&mut self, name: &str, wanted: &file::Topic, found: &state::Topic) {
+    fn existing_topic(&mut self, name: &str, wanted: &WantedTopic, found: &state::Topic) {
         let from = found.replicas.len();
-        let is_compacted =
-            found.overrides.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
         match wanted.partitions {
             Some(to) if (to as usize) < from => self.refuse(
                 wanted.line,
                 format!(
                     "{name} has {from} partitions, and a topic cannot lose any: write partitions: {from}"
-                ),
-            ),
-            Some(to) if from < to as usize && is_compacted => self.refuse(
-                wanted.line,
-                format!(
-                    "{name} is compacted, and with more partitions its old values would never be replaced or deleted: if that is \
-                     intended, run `ottla topic alter {name} --partitions {to} --yes`"
                 ),
             ),
             Some(to) if from < to as usize => {

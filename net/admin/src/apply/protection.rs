@@ -12,8 +12,9 @@ use super::{
     file::{File, can_express},
     state::{State, Topic},
 };
-use crate::cli::secure::SERVICES_USER;
 
+/// The login of a single node's registry, and of `ottla cluster --secure`. Elsewhere a registry has its node's certificate.
+pub const SERVICES_USER: &str = "ottla-services";
 /// Of Kafka Streams and of mirrors.
 const INTERNAL_SUFFIXES: [&str; 6] = [
     "-changelog",
@@ -51,14 +52,17 @@ fn mirror_source(name: &str) -> Option<&str> {
     name.strip_prefix("mm2-offsets.").or(name.strip_suffix(".checkpoints"))
 }
 
-pub(super) struct Protection<'a> {
-    pub(super) file: &'a File,
+/// What a file neither exports nor deletes.
+#[allow(missing_docs)]
+pub struct Protection<'a> {
+    pub file: &'a File,
     /// The user who runs the command, if that is known.
-    pub(super) caller: Option<&'a str>,
+    pub caller: Option<&'a str>,
 }
 
 impl Protection<'_> {
-    pub(super) fn covers_topic(&self, name: &str, topic: &Topic) -> bool {
+    /// Whether it protects a topic.
+    pub fn covers_topic(&self, name: &str, topic: &Topic) -> bool {
         topic.is_managed || self.file.ignored_topics.matches(name)
     }
 
@@ -82,23 +86,26 @@ impl Protection<'_> {
         found
     }
 
-    pub(super) fn covers_user(&self, name: &str) -> bool {
+    /// Whether it protects a user.
+    pub fn covers_user(&self, name: &str) -> bool {
         self.caller == Some(name) || name == SERVICES_USER || self.file.ignored_users.matches(name)
     }
 
-    pub(super) fn covers_acl(&self, acl: &Acl) -> bool {
+    /// Whether it protects an ACL.
+    pub fn covers_acl(&self, acl: &Acl) -> bool {
         !can_express(acl)
             || acl.principal.starts_with("Group:") && self.file.ignored_users.matches(&acl.principal)
             || acl.principal.strip_prefix("User:").is_some_and(|name| self.covers_user(name))
     }
 
-    pub(super) fn covers_quota(&self, entity: &Entity) -> bool {
+    /// Whether it protects the quotas of an entity.
+    pub fn covers_quota(&self, entity: &Entity) -> bool {
         matches!(&entity.user, Selector::Named(name) if self.covers_user(name))
     }
 }
 
 /// The user of these client properties. With a certificate or a token, only the broker knows it.
-pub(super) fn caller(properties: &BTreeMap<String, String>) -> Option<String> {
+pub fn caller(properties: &BTreeMap<String, String>) -> Option<String> {
     let get = |key: &str| properties.get(key).map_or("", |value| value.trim());
     if !get("security.protocol").to_uppercase().starts_with("SASL") {
         let has_certificate = properties.keys().any(|key| key.starts_with("ssl.key"));

@@ -1,0 +1,175 @@
+//! Plans with a cluster, makes the changes, and waits until they are visible.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use ottla_client::{Client, Env};
+use ottla_core::collect::CollectTree;
+
+use super::{
+    change::{Change, new_values},
+    execute::{Executor, batches},
+    file::File,
+    passwords,
+    plan::{Kind, Options, Plan, plan},
+    refusal::Refusal,
+    state::{Scope, State},
+};
+use crate::{
+    access::acls::widening,
+    topics::{
+        requests::Outcome,
+        risks::{self, Alteration},
+    },
+};
+
+/// How long the broker gets to show the changes that the controller has accepted.
+const VISIBLE_WITHIN: Duration = Duration::from_secs(15);
+const POLL_EVERY: Duration = Duration::from_millis(100);
+
+/// A file with what is needed to apply it.
+#[allow(missing_docs)]
+pub struct Run<'a> {
+    pub file: &'a File,
+    pub options: Options<'a>,
+    /// The client's properties, with whose TLS settings passwords are tried.
+    pub properties: &'a BTreeMap<String, String>,
+    /// Bytes per second and broker, for new replicas.
+    pub throttle: Option<u64>,
+}
+
+impl Run<'_> {
+    /// Reads the cluster, compares it with the file, and has it validate the changes.
+    ///
+    /// # Errors
+    /// The cluster does not respond, or a change is harmful or would be refused.
+    pub async fn plan<E: Env>(&self, client: &Client<E>) -> Result<Plan, Refusal> {
+        let state = State::read(client, &self.scope()).await?;
+        let stale = passwords::stale(client, self.properties, self.file, &state).await;
+        let stale = stale.map_err(|e| Refusal::of("cannot compare the passwords", &e))?;
+        let mut plan = plan(self.file, &state, &stale, &self.options)?;
+        self.review_topics(client, &mut plan).await?;
+        self.review_widening(client, &mut plan).await?;
+        self.executor(client).validate(&plan.changes).await?;
+        Ok(plan)
+    }
+
+    /// Returns the outcomes of the changes, which end with the first batch that has a failure. `progress` is told of a long wait.
+    pub async fn execute<E: Env>(&self, client: &Client<E>, plan: &Plan, progress: impl Fn(&str)) -> Vec<Outcome> {
+        let executor = self.executor(client);
+        let mut outcomes = Vec::new();
+        for batch in batches(&plan.changes) {
+            let made = executor.execute(batch, &progress).await;
+            let has_failed = made.iter().any(Result::is_err);
+            outcomes.extend(made);
+            if has_failed {
+                break;
+            }
+        }
+        outcomes
+    }
+
+    /// Waits until the broker shows the changes that the controller has accepted, so that the next command sees them.
+    ///
+    /// # Errors
+    /// The cluster still differs from the file, or cannot be read.
+    pub async fn await_visible<E: Env>(&self, client: &Client<E>) -> Result<(), Refusal> {
+        let env = client.env();
+        let deadline = env.now() + VISIBLE_WITHIN;
+        loop {
+            let state = State::read(client, &self.scope()).await;
+            let refusal = match state.and_then(|state| plan(self.file, &state, &BTreeMap::new(), &self.options)) {
+                Ok(left) if left.changes.is_empty() => return Ok(()),
+                Ok(left) => Refusal::temporary(format_args!("another run would {}", left.changes[0])),
+                Err(refusal) => refusal,
+            };
+            if !refusal.is_temporary || env.now() >= deadline {
+                return Err(refusal);
+            }
+            env.sleep(POLL_EVERY).await;
+        }
+    }
+
+    /// Notes the risks of the changes to topics, and refuses partitions that have one.
+    async fn review_topics<E: Env>(&self, client: &Client<E>, plan: &mut Plan) -> Result<(), Refusal> {
+        let mut found = Vec::new();
+        let mut grown = Vec::new();
+        let mut deleted = Vec::new();
+        for change in &plan.changes {
+            match change {
+                Change::Configure { name, edits, .. } => {
+                    // The plan already notes the values that may remove records.
+                    let alteration = Alteration { name: name.clone(), settings: new_values(edits), partitions: None };
+                    found.extend(risks::of_alteration(&alteration, &[]));
+                }
+                Change::AddPartitions { name, to, .. } => {
+                    grown.push(Alteration { name: name.clone(), settings: BTreeMap::new(), partitions: Some(*to) });
+                }
+                Change::DeleteTopic { name, .. } => deleted.push(name.clone()),
+                _ => {}
+            }
+        }
+        if !deleted.is_empty() {
+            let (of_deletion, note) = risks::of_deletion(client, &deleted).await;
+            found.extend(of_deletion);
+            plan.notes.extend(note);
+        }
+        plan.notes.extend(found.into_iter().map(|risk| risk.harm));
+        let current = risks::current_settings(client, &grown).await;
+        let current = current.map_err(|e| Refusal::of("cannot read the settings of topics", &e))?;
+        let mut refusals = Vec::new();
+        for alteration in &grown {
+            let name = &alteration.name;
+            for risk in risks::of_alteration(alteration, current.get(name).map(Vec::as_slice).unwrap_or_default()) {
+                refusals.push(Refusal::permanent(format_args!(
+                    "line {}: {}: if that is intended, run `ottla topic alter {name} --partitions {} --yes`",
+                    self.file.topics[name].line,
+                    risk.harm,
+                    alteration.partitions.unwrap_or_default()
+                )));
+            }
+        }
+        Refusal::check(&refusals)
+    }
+
+    /// Only `--delete acls` may remove an ACL that leaves more access than before.
+    async fn review_widening<E: Env>(&self, client: &Client<E>, plan: &mut Plan) -> Result<(), Refusal> {
+        let (mut deleted, mut added) = (Vec::new(), Vec::new());
+        for change in &plan.changes {
+            match change {
+                Change::DeleteAcl(acl) => deleted.push(acl.clone()),
+                Change::AddAcl(acl) => added.push(acl.clone()),
+                _ => {}
+            }
+        }
+        if deleted.is_empty() {
+            return Ok(());
+        }
+        let risk = widening(client, &deleted, &added).await.map_err(Refusal::temporary)?;
+        match risk.map(|risk| risk.harm) {
+            Some(risk) if !self.options.delete.contains(&Kind::Acls) => {
+                return Err(Refusal::permanent(format_args!("{risk}: keep it, or add --delete acls")));
+            }
+            risk => plan.notes.extend(risk),
+        }
+        Ok(())
+    }
+
+    fn scope(&self) -> Scope<'_> {
+        let (file, deletes) = (self.file, |kind: Kind| self.options.delete.contains(&kind));
+        Scope {
+            topics: file.topics.keys().map(String::as_str).collect_tree(),
+            all_topics: deletes(Kind::Topics),
+            links: deletes(Kind::Topics) || deletes(Kind::Configs),
+            users: deletes(Kind::Users) || !file.users.is_empty() || !self.options.previous.users.is_empty(),
+            acls: deletes(Kind::Acls) || !file.acls.is_empty() || !self.options.previous.acls.is_empty(),
+            needs_authorizer: !file.acls.is_empty(),
+            quotas: deletes(Kind::Quotas) || !file.quotas.is_empty(),
+            caller: self.options.caller,
+        }
+    }
+
+    fn executor<'a, E: Env>(&'a self, client: &'a Client<E>) -> Executor<'a, E> {
+        let own_mechanism = self.options.caller.and_then(|caller| client.security().scram_of(caller));
+        Executor { client, file: self.file, throttle: self.throttle, own_mechanism }
+    }
+}
