@@ -125,7 +125,9 @@ impl<K, V> SharedMap<K, V> {
         let mut node: &Node<K, V> = &self.root;
         loop {
             match node {
-                Node::Branch(children) => node = Arc::as_ref(&children[floor_in(children.as_slice(), key)?].1),
+                Node::Branch(children) => {
+                    node = Arc::as_ref(&children[floor_in(children.as_slice(), key)?].1)
+                }
                 Node::Leaf(entries) => {
                     let (own, value) = &entries[floor_in(entries.as_slice(), key)?];
                     return Some((own, value));

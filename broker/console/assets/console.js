@@ -36,11 +36,22 @@ document.addEventListener("click", async ({ target }) => {
   }
 });
 
-// A tab in the background is no viewer, and a refresh would remove a selection.
+// A tab in the background is no viewer.
 document.addEventListener("htmx:beforeRequest", (event) => {
+  if (event.target.id === "live" && (isPaused || document.hidden)) event.preventDefault();
+});
+
+// A refresh would remove a selection. It waits unless the page's verdict has changed, and the page says so.
+document.addEventListener("htmx:beforeSwap", ({ target, detail }) => {
   const selection = getSelection();
-  const hasSelection = !selection.isCollapsed && event.target.contains(selection.anchorNode);
-  if (event.target.id === "live" && (isPaused || document.hidden || hasSelection)) event.preventDefault();
+  if (target.id !== "live" || detail.isError || selection.isCollapsed || !target.contains(selection.anchorNode)) return;
+  const verdict = (page) => page.querySelector("#live .notice h2")?.textContent;
+  if (verdict(new DOMParser().parseFromString(detail.serverResponse, "text/html")) !== verdict(document)) return;
+  detail.shouldSwap = false;
+  // The notice moves the page, which must not happen under a pressed pointer.
+  if (isPressed) return;
+  byId("stale").textContent = `Updates wait while text is selected. This page shows the state of ${freshAt.toISOString().slice(11, 19)} UTC.`;
+  byId("stale").hidden = false;
 });
 
 // A link that is replaced between the press and the release is not followed.

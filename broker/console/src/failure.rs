@@ -45,10 +45,13 @@ impl From<Error> for Failure {
             ErrorKind::Timeout => StatusCode::GATEWAY_TIMEOUT,
             ErrorKind::Unavailable => StatusCode::BAD_GATEWAY,
         };
-        let steps: Vec<String> = error.steps.iter().map(|step| format!("{} {}", step.verb, step.name)).collect();
+        let steps: Vec<String> =
+            error.steps.iter().map(|step| format!("{} {}", step.verb, step.name)).collect();
         match steps.is_empty() {
             true => Failure::new(status, error.message),
-            false => Failure::new(status, format!("{}. Done nevertheless: {}", error.message, steps.join(", "))),
+            false => {
+                Failure::new(status, format!("{}. Done nevertheless: {}", error.message, steps.join(", ")))
+            }
         }
     }
 }

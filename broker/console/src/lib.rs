@@ -17,7 +17,6 @@ mod format;
 mod guard;
 mod health;
 mod identity;
-mod lag;
 mod monitor;
 mod pages;
 mod params;

@@ -88,7 +88,7 @@ impl Params {
     pub(crate) fn confirmed(&self, id: &str) -> Params {
         let mut all = self.clone();
         all.0.extend([(CONFIRMED.into(), "yes".into()), (SUBMISSION.into(), id.into())]);
-Params([(CARRIED.to_owned(), all.encoded())].into())
+        Params([(CARRIED.to_owned(), all.encoded())].into())
     }
 
     fn encoded(&self) -> String {

@@ -118,7 +118,8 @@ impl<E: Env> Console<E> {
             }
             Users::SignIn(_, sessions) if route == "sign-out" && is_post => {
                 if let Some(session) = sessions.sign_out(request) {
-                    let visit = Visit { config: self.config.clone(), session, params: params(), address: peer.host };
+                    let visit =
+                        Visit { config: self.config.clone(), session, params: params(), address: peer.host };
                     visit.audit("signed_out", "", "", "");
                 }
                 let cookie = sign_in::cookie(request, self.config.has_tls, None);

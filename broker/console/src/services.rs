@@ -190,7 +190,8 @@ impl Service {
         let notes = plan.notes.clone();
         let mut guarded = Plan::new(plan.resource.clone(), async move {
             if let Err(Failure { status, message }) = service.authorize(&client, Operation::Alter).await {
-                let kind = if status == StatusCode::FORBIDDEN { ErrorKind::Denied } else { ErrorKind::Unavailable };
+                let kind =
+                    if status == StatusCode::FORBIDDEN { ErrorKind::Denied } else { ErrorKind::Unavailable };
                 return Err(Error::new(kind, message));
             }
             plan.apply().await
@@ -233,7 +234,11 @@ impl<E: Env> Services<E> {
     }
 
     /// The Connect worker, if the visitor may use it for this operation.
-    pub(crate) async fn worker(&self, client: &Client<E>, operation: Operation) -> Result<RestClient<E>, Failure> {
+    pub(crate) async fn worker(
+        &self,
+        client: &Client<E>,
+        operation: Operation,
+    ) -> Result<RestClient<E>, Failure> {
         self.connect.authorize(client, operation).await?;
         let mut worker = self.connect.anonymous(client.env())?;
         worker.headers.extend(self.connect.authorization.clone().map(|value| (header::AUTHORIZATION, value)));
@@ -256,7 +261,8 @@ impl<E: Env> Services<E> {
 
 /// The text of a schema, indented if it is JSON.
 pub(crate) fn indented(definition: &Definition) -> String {
-    let json = definition.schema.parse::<Json>().ok().filter(|_| definition.schema_type != SchemaType::Protobuf);
+    let json =
+        definition.schema.parse::<Json>().ok().filter(|_| definition.schema_type != SchemaType::Protobuf);
     json.map_or_else(|| definition.schema.clone(), |json| format!("{json:#}\n"))
 }
 

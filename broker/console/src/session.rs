@@ -5,6 +5,7 @@ use std::{collections::VecDeque, net::IpAddr, sync::Arc, time::Duration};
 use ottla_admin::nodes::Nodes;
 use ottla_base::{secret::Secret, types::Mono};
 use ottla_client::{Client, ClientConfig, Env};
+use ottla_http::Credentials;
 use ottla_security::tls::Reloader;
 use parking_lot::Mutex;
 
@@ -29,6 +30,10 @@ pub(crate) struct Session<E: Env> {
     pub(crate) services: Arc<Services<E>>,
     pub(crate) scans: Arc<Scans<E>>,
     pub(crate) submissions: Submissions,
+    /// The id of each form begins with this, which no other origin can read.
+    pub(crate) form_key: String,
+    /// The user and the password, once the session has replaced the one that it logs in with.
+    pub(crate) new_login: Mutex<Option<(String, Secret)>>,
     /// The results of recent changes, for the pages that follow them.
     notices: Mutex<VecDeque<(u64, Notice)>>,
     identity: Identity,
@@ -65,6 +70,8 @@ impl<E: Env> Session<E> {
             services,
             scans: Arc::default(),
             submissions: Submissions::default(),
+            form_key: format!("{:016x}{:016x}", env.random_u64(), env.random_u64()),
+            new_login: Mutex::default(),
             notices: Mutex::default(),
             identity,
             stores: Mutex::new(stores),
@@ -91,19 +98,27 @@ impl<E: Env> Session<E> {
         let mut responding = self.monitor.addresses();
         responding.retain(|address| !config.client.bootstrap.contains(address));
         config.client.bootstrap.extend(responding);
-        let identity = Identity {
+        let mut identity = Identity {
             user: self.user.clone(),
             principal: self.principal.clone(),
             address,
             ..self.identity.clone()
         };
-        let session = Session::new(self.nodes.client.env(), &config, identity)?;
+        if let Some((user, password)) = self.new_login.lock().clone() {
+            identity.security = identity.security.with_password(&user, password.clone());
+            identity.credentials = Some(Credentials::Basic(user, password));
+        }
+        let mut session = Session::new(self.nodes.client.env(), &config, identity)?;
+        session.form_key.clone_from(&self.form_key);
         session.notices.lock().clone_from(&self.notices.lock());
         Ok(session)
     }
 
-    /// The session that replaces this one if a key or trust store has changed.
+    /// The session that replaces this one if its password, or a key or trust store, has changed.
     pub(crate) fn with_new_stores(&self, config: &ConsoleConfig) -> Option<Arc<Session<E>>> {
+        if self.new_login.lock().is_some() {
+            return self.reopened(config).ok().map(Arc::new);
+        }
         let (env, mut stores) = (self.nodes.client.env(), self.stores.lock());
         if env.now() < stores.1 {
             return None;

@@ -360,7 +360,8 @@ impl<E: Env> Controller<E> {
                 found.push(topic.filter(|topic| seen.insert(topic.id)).cloned());
             }
             let topics: Vec<&TopicImage> = found.iter().flatten().collect();
-            let mut records: Vec<Record> = topics.iter().copied().flat_map(controller::delete_topic).collect();
+            let mut records: Vec<Record> =
+                topics.iter().copied().flat_map(controller::delete_topic).collect();
             records.extend(controller::store::record_deletions(image, &topics, self.env.wall()));
             (records, found)
         };

@@ -35,7 +35,9 @@ impl<E: Env> Controller<E> {
     pub(crate) async fn elect(&self, wanted: &[PartitionRequest<'_, Election>]) -> Outcomes {
         check_count(wanted.len())?;
         let decide = |image: &Image| {
-            decide_in_order(image, wanted, |image, w| elect(image, truncated(w.topic), w.index, w.change).map(Some))
+            decide_in_order(image, wanted, |image, w| {
+                elect(image, truncated(w.topic), w.index, w.change).map(Some)
+            })
         };
         self.quorum.command(|image, _, _| decide(image)).await
     }

@@ -180,7 +180,9 @@ impl<E: Env> TopicApis<'_, E> {
         let new: Vec<(NewTopic, Uuid)> =
             wanted.iter().map(|t| (new_topic(t), Uuid::from_random(|| self.env.random_u64()))).collect();
         let created = self.channel.local.create_topics(&new, request.validate_only).await;
-        for ((new, _), _) in new.iter().zip(&created).filter(|(_, outcome)| outcome.is_ok()) {
+        for ((new, _), _) in
+            new.iter().zip(&created).filter(|(_, outcome)| outcome.is_ok() && !request.validate_only)
+        {
             warn_of_settings(&new.name, new.configs.iter().map(|(name, _)| name.as_str()));
         }
         for (topic, outcome) in wanted.iter().zip(created) {

@@ -53,8 +53,8 @@ use ottla_net::{
     wire::Str,
 };
 
-use crate::handlers::response_size::ResponseSize;
 use super::{caller::Caller, codes::of_coordinator, message, offsets::find_here};
+use crate::handlers::response_size::ResponseSize;
 use crate::{
     broker::Broker,
     common::{

@@ -30,9 +30,7 @@ pub(crate) mod refusals;
 mod sparse;
 mod table;
 
-use std::{
-    sync::{Arc, atomic::Ordering::Relaxed},
-};
+use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use ottla_core::{acl::Policy, share::state::ShareStates, types::Mono};
 use ottla_core::{

@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use ottla_base::acl::{
-    Acl, AclFilter, EVERYONE, Hosts, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
+    Acl, AclFilter, EVERYONE, Hosts, Operation, PatternFilter, PatternType, Permission, ResourceType,
+    WILDCARD,
 };
 
 use crate::shared_map::SharedMap;

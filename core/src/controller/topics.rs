@@ -393,9 +393,7 @@ mod tests {
         let mut image = Image::default();
         let broker = records::RegisterBroker { node: 1, incarnation: vec![0; 16], ..Default::default() };
         image.replay(&Record::RegisterBroker(broker));
-        for record in
-            create_topic(&image, &topic("a.b", 3, 1), DEFAULTS, Uuid([7; 16])).unwrap()
-        {
+        for record in create_topic(&image, &topic("a.b", 3, 1), DEFAULTS, Uuid([7; 16])).unwrap() {
             image.replay(&record);
         }
         image
@@ -421,9 +419,7 @@ mod tests {
     #[test]
     fn a_topic_that_cannot_be_is_refused_with_kafkas_code() {
         let code = |new: NewTopic| {
-            create_topic(&image(), &new, DEFAULTS, Uuid([1; 16]))
-                .map(|r| r.len())
-                .map_err(|r| r.code.code())
+            create_topic(&image(), &new, DEFAULTS, Uuid([1; 16])).map(|r| r.len()).map_err(|r| r.code.code())
         };
         assert_eq!(code(topic("a", -1, -1)), Ok(3));
         assert_eq!(code(topic("a/b", 1, 1)), Err(17));

@@ -68,7 +68,11 @@ impl<E: Env> Broker<E> {
     ///
     /// # Errors
     /// The broker has no such replica or directory, or the directory takes no replicas.
-    pub fn move_replicas(&self, texts: &[String], rate: Option<u64>) -> Result<PartitionPlan<Vec<DirMove>>, Error> {
+    pub fn move_replicas(
+        &self,
+        texts: &[String],
+        rate: Option<u64>,
+    ) -> Result<PartitionPlan<Vec<DirMove>>, Error> {
         let mut moves = Vec::new();
         for text in texts {
             moves.extend(self.parse_move(text)?);
@@ -265,7 +269,10 @@ impl<E: Env> Broker<E> {
         let began = env.now();
         loop {
             let dirs = self.describe().await?;
-            if !dirs.iter().any(|dir| dir.path == path && dir.state != "absent" && dir.is_cordoned != is_cordoned) {
+            if !dirs
+                .iter()
+                .any(|dir| dir.path == path && dir.state != "absent" && dir.is_cordoned != is_cordoned)
+            {
                 return Ok(());
             }
             if env.now().since(began) > BROKER_WITHIN {
@@ -283,14 +290,22 @@ impl<E: Env> Broker<E> {
         }
     }
 
-    async fn start(&self, moves: Vec<DirMove>, rate: Option<u64>, outcomes: &Outcomes) -> Result<Vec<DirMove>, Error> {
+    async fn start(
+        &self,
+        moves: Vec<DirMove>,
+        rate: Option<u64>,
+        outcomes: &Outcomes,
+    ) -> Result<Vec<DirMove>, Error> {
         if moves.is_empty() {
             return Ok(moves);
         }
         self.throttle(rate).await?;
         let nodes: &Nodes<E> = &self.nodes;
         let results = log_dirs::move_replicas(nodes, &self.address, &moves).await?;
-        if results.iter().any(|(_, result)| matches!(result, Err(ClientError::Broker(ErrorCode::UnsupportedVersion, _)))) {
+        if results
+            .iter()
+            .any(|(_, result)| matches!(result, Err(ClientError::Broker(ErrorCode::UnsupportedVersion, _))))
+        {
             let why = "the cluster's upgrade is not finalized: run `ottla cluster finalize` first";
             return Err(Error::new(ErrorKind::Unsupported, why));
         }

@@ -44,11 +44,15 @@ pub fn elect<E: Env>(
             Election::Empty => start_empty(&client, places).await?,
         };
         let steps = recorder.record(results, "elected")?;
-        Ok(Report { summary: format!("Elected another leader for {}", counted(steps.len(), "partition")), steps })
+        Ok(Report {
+            summary: format!("Elected another leader for {}", counted(steps.len(), "partition")),
+            steps,
+        })
     });
     let (harm, action) = match election {
         Election::Preferred => {
-            let effect = "each partition's first replica becomes its leader, if it is in sync. No record is lost";
+            let effect =
+                "each partition's first replica becomes its leader, if it is in sync. No record is lost";
             return Ok(PartitionPlan { plan: plan.causes(effect), outcomes });
         }
         Election::Unclean => (
@@ -82,7 +86,10 @@ async fn elect_unclean<E: Env>(
 
 /// The object store counts as an out-of-sync replica of a tiered partition whose disks are all missing. Returns those of
 /// `places` that continue from it.
-async fn continue_from_store<E: Env>(client: &Client<E>, places: &[Place]) -> Result<Vec<Place>, ClientError> {
+async fn continue_from_store<E: Env>(
+    client: &Client<E>,
+    places: &[Place],
+) -> Result<Vec<Place>, ClientError> {
     let mut topics: Vec<&str> = places.iter().map(|place| place.0.as_str()).collect();
     topics.sort_unstable();
     topics.dedup();
@@ -101,7 +108,10 @@ async fn continue_from_store<E: Env>(client: &Client<E>, places: &[Place]) -> Re
     }
 }
 
-async fn start_empty<E: Env>(client: &Client<E>, places: Option<&[Place]>) -> Result<Vec<Outcome>, ClientError> {
+async fn start_empty<E: Env>(
+    client: &Client<E>,
+    places: Option<&[Place]>,
+) -> Result<Vec<Outcome>, ClientError> {
     let started = health::abandon(client, places).await?;
     let why = "it does not exist, or is not known to be lost: all its brokers must be running, each without its \
                log directory. Cancel any reassignment of it first";

@@ -46,10 +46,11 @@ impl fmt::Display for Subject<'_> {
 /// The risk of removing a setting whose default keeps less. `entry` has its synonyms, with the one in force first.
 pub(crate) fn risk(subject: Subject<'_>, entry: &Entry) -> Option<Risk> {
     let key: &str = &entry.name;
-    let (broker_key, _) = retention_defaults::SETTINGS.into_iter().find(|(broker_key, topic_key)| match subject {
-        Subject::Topic(_) => *topic_key == Some(key),
-        Subject::Brokers(_) => *broker_key == key,
-    })?;
+    let (broker_key, _) =
+        retention_defaults::SETTINGS.into_iter().find(|(broker_key, topic_key)| match subject {
+            Subject::Topic(_) => *topic_key == Some(key),
+            Subject::Brokers(_) => *broker_key == key,
+        })?;
     let at = entry.synonyms.iter().position(|one| one.source == subject.source())?;
     let old = entry.synonyms[at].value.as_deref()?;
     let mut defaults = BrokerConfig::default();
@@ -61,14 +62,18 @@ pub(crate) fn risk(subject: Subject<'_>, entry: &Entry) -> Option<Risk> {
     }
     let new = retention_defaults::lowered(broker_key, old, &defaults)?;
     let whose = if let Subject::Topic(name) = subject { format!(" of {name}") } else { String::new() };
-    Some(Risk::new(format!("{key} would change from {old} to the default {new}, which removes data{whose}"), ACTION))
+    Some(Risk::new(
+        format!("{key} would change from {old} to the default {new}, which removes data{whose}"),
+        ACTION,
+    ))
 }
 
 /// The risk of removing a broker's setting that cannot be described.
 pub(crate) fn unknown_risk(key: &str, error: &ClientError) -> Option<Risk> {
     let decides_retention = retention_defaults::SETTINGS.iter().any(|(broker_key, _)| *broker_key == key);
-    decides_retention
-        .then(|| Risk::new(format!("the default of {key} is not known, and may remove data: {error}"), ACTION))
+    decides_retention.then(|| {
+        Risk::new(format!("the default of {key} is not known, and may remove data: {error}"), ACTION)
+    })
 }
 
 /// Describes what may be removed once `node` is unregistered, and its settings no longer count.

@@ -27,7 +27,10 @@ const PAUSE: Duration = Duration::from_millis(5);
 const BACKOFF_MODE: &str = "share.release.backoff.mode";
 
 /// Returns the kind of a group, or `None` if it does not exist. Fails if it has members.
-pub(crate) async fn kind_if_empty<E: Env>(client: &Client<E>, group: &str) -> Result<Option<&'static str>, Error> {
+pub(crate) async fn kind_if_empty<E: Env>(
+    client: &Client<E>,
+    group: &str,
+) -> Result<Option<&'static str>, Error> {
     match client.retry_for(LOADED_WITHIN, || client.describe_group(group)).await {
         Ok(found) if found.members.is_empty() => Ok(Some(found.kind)),
         Ok(found) => Err(Error::invalid(format!(
@@ -138,9 +141,9 @@ pub async fn configure<E: Env>(
 
 /// Whether these changes tune a backoff that stays off.
 async fn lacks_backoff<E: Env>(client: &Client<E>, group: &str, values: &Values) -> bool {
-    let tunes = values
-        .iter()
-        .any(|(name, value)| value.is_some() && name.starts_with("share.release.backoff.") && name != BACKOFF_MODE);
+    let tunes = values.iter().any(|(name, value)| {
+        value.is_some() && name.starts_with("share.release.backoff.") && name != BACKOFF_MODE
+    });
     match values.get(BACKOFF_MODE) {
         _ if !tunes => false,
         Some(mode) => mode.as_deref().is_none_or(|mode| mode == "off"),
@@ -156,7 +159,11 @@ pub(crate) async fn await_known<E: Env>(client: &Client<E>, group: &str, values:
         let Ok(cluster) = client.describe_topics(Some(&[])).await else { return };
         let mut waits = Vec::new();
         for broker in &cluster.brokers {
-            waits.push(await_broker(client_at(client, &join_address(&broker.host, broker.port)), group, values));
+            waits.push(await_broker(
+                client_at(client, &join_address(&broker.host, broker.port)),
+                group,
+                values,
+            ));
         }
         join_all(waits).await;
     };

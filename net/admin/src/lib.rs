@@ -4,17 +4,18 @@
 #![forbid(unsafe_code)]
 
 pub mod access;
+pub mod apply;
 pub mod configuration;
 pub mod connectors;
+pub mod dead_letters;
 pub mod dir_moves;
 pub mod elections;
-pub mod dead_letters;
 pub mod fallback;
 pub mod groups;
 pub mod health;
-pub mod links;
 pub mod lag;
 pub mod leaders;
+pub mod links;
 pub mod log_dirs;
 pub mod membership;
 pub mod mirror_status;

@@ -60,10 +60,16 @@ fn resource(name: &str) -> String {
 ///
 /// # Errors
 /// It names another topic.
-pub fn choose<'a>(link: &str, only: &[String], all: impl Iterator<Item = &'a str>) -> Result<Vec<String>, Error> {
+pub fn choose<'a>(
+    link: &str,
+    only: &[String],
+    all: impl Iterator<Item = &'a str>,
+) -> Result<Vec<String>, Error> {
     let all: BTreeSet<&str> = all.collect_tree();
     if let Some(unknown) = only.iter().find(|topic| !all.contains(topic.as_str())) {
-        return Err(Error::missing(format!("the link {link} has no topic {unknown}: see `ottla link status {link}`")));
+        return Err(Error::missing(format!(
+            "the link {link} has no topic {unknown}: see `ottla link status {link}`"
+        )));
     }
     Ok(all.into_iter().map(str::to_owned).filter(|topic| only.is_empty() || only.contains(topic)).collect())
 }
@@ -77,8 +83,9 @@ fn following(status: &LinkStatus) -> Vec<String> {
 
 /// What the topics lack, as far as the link knows.
 fn losses(status: &LinkStatus, topics: &[String]) -> Vec<String> {
-    let partitions =
-        || status.partitions.values().filter(|partition| topics.iter().any(|topic| **topic == *partition.topic));
+    let partitions = || {
+        status.partitions.values().filter(|partition| topics.iter().any(|topic| **topic == *partition.topic))
+    };
     let mut notes = Vec::new();
     let missing: i64 = partitions().map(lag).sum();
     if missing > 0 {
@@ -90,7 +97,10 @@ fn losses(status: &LinkStatus, topics: &[String]) -> Vec<String> {
         notes.push(format!("{unsure} had not been following, and may lack the source's last records"));
     }
     if let Some(partition) = partitions().find(|partition| State::of(partition) == State::Verifying) {
-        notes.push(format!("{}-{} may have keys that the source has deleted", partition.topic, partition.index));
+        notes.push(format!(
+            "{}-{} may have keys that the source has deleted",
+            partition.topic, partition.index
+        ));
     }
     if let Some(age) = status.details.offsets_age {
         notes.push(match (status.details.may_be_older, age.as_secs_f64()) {
@@ -180,7 +190,8 @@ pub async fn promote<E: Env>(
                 link.promote(&topics, timeout, waiting).await?
             };
             if groups == 0 {
-                let why = "no offsets were copied: the source has no groups that the link selects and may describe";
+                let why =
+                    "no offsets were copied: the source has no groups that the link selects and may describe";
                 notes.push(why.to_owned());
             }
         }
@@ -260,7 +271,9 @@ pub async fn resync<E: Env>(
     for partition in status.partitions.values() {
         let state = State::of(partition);
         let topic = partition.topic.to_string();
-        if !topics.contains(&topic) || !matches!(state, State::Diverged | State::Overtaken | State::Incomplete) {
+        if !topics.contains(&topic)
+            || !matches!(state, State::Diverged | State::Overtaken | State::Incomplete)
+        {
             continue;
         }
         let name = format!("{topic}-{}", partition.index);
@@ -274,9 +287,14 @@ pub async fn resync<E: Env>(
                 "{name} deletes all its records, and copies the source's again. Those from offset {offset} on may exist only here"
             ),
             State::Overtaken => {
-                format!("{name} skips from offset {offset} to the source's start, and deletes its earlier records")
+                format!(
+                    "{name} skips from offset {offset} to the source's start, and deletes its earlier records"
+                )
             }
-            _ => format!("{name} deletes {} from offset {offset} on", counted(partition.end_offset - offset, "record")),
+            _ => format!(
+                "{name} deletes {} from offset {offset} on",
+                counted(partition.end_offset - offset, "record")
+            ),
         };
         preview.push(Resync { topic, index: partition.index, offset, effect });
         decisions.push((partition.clone(), offset));
@@ -290,7 +308,9 @@ pub async fn resync<E: Env>(
         let follows = |status: &LinkStatus| {
             decisions.iter().all(|(was, _)| {
                 let now = status.partitions.get(&(was.topic.clone(), was.index));
-                now.is_some_and(|now| was.leader_epoch < now.leader_epoch && State::of(now) == State::Following)
+                now.is_some_and(|now| {
+                    was.leader_epoch < now.leader_epoch && State::of(now) == State::Following
+                })
             })
         };
         link.wait_for(follows).await.map_err(Error::from)

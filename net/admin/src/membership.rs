@@ -50,7 +50,11 @@ pub async fn add_voter<E: Env>(
 ///
 /// # Errors
 /// The node is not a voter.
-pub async fn remove_voter<E: Env>(client: &Client<E>, node: i32, directory: Option<Uuid>) -> Result<Plan, Error> {
+pub async fn remove_voter<E: Env>(
+    client: &Client<E>,
+    node: i32,
+    directory: Option<Uuid>,
+) -> Result<Plan, Error> {
     let directory = match directory {
         Some(given) => given,
         None => directory_of(client, node, true).await?,
@@ -99,7 +103,9 @@ async fn directory_of<E: Env>(client: &Client<E>, node: i32, is_voter: bool) -> 
                 client.env().sleep(POLL_EVERY).await;
                 continue;
             }
-            [] => "is not fetching metadata: start it with controller.quorum.bootstrap.servers, and see ottla quorum",
+            [] => {
+                "is not fetching metadata: start it with controller.quorum.bootstrap.servers, and see ottla quorum"
+            }
             _ => "has recently fetched with several directory ids: specify --directory",
         };
         return Err(Error::invalid(format!("node {node} {why}")));

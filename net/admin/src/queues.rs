@@ -15,10 +15,7 @@ use ottla_client::{
     share::admin::{QueueStatus, ShareOffset},
 };
 use ottla_core::share::config::{RETAINED_TOPICS, retained_topics};
-use ottla_core::{
-    collect::FromItems,
-    share::config::STATE_TOPIC,
-};
+use ottla_core::{collect::FromItems, share::config::STATE_TOPIC};
 
 use crate::words::counted;
 
@@ -267,36 +264,14 @@ pub(crate) async fn reset_risk<E: Env>(
         .or(passed.map(|p| format!("the reset drops unfinished jobs of {}", p.name()))))
 }
 
-/// Says which queue would lose jobs, or repeat them, if this topic were deleted.
-///
-/// # Errors
-/// A coordinator does not respond.
-pub async fn topic_deletion_risk<E: Env>(
-    client: &Client<E>,
-    topic: &str,
-) -> Result<Option<String>, ClientError> {
-    if topic.starts_with(crate::redrive::PROGRESS_TOPIC) {
-        return Ok(Some("the next redrives would send all dead letters back again".into()));
-    }
-    for group in client.list_groups().await?.into_iter().filter(is_share).map(|group| group.group_id) {
-        if retained(client, &group).await?.iter().any(|own| own == topic)
-            && Queue::ask(client, &group)
-                .await?
-                .partitions
-                .iter()
-                .any(|p| p.place.0 == topic && p.offset.lag != Some(0))
-        {
-            return Ok(Some(format!("the share group {group} has unfinished jobs there")));
-        }
-    }
-    Ok(None)
-}
-
 /// Says which jobs the deletion of a share group would drop although they were to be kept.
 ///
 /// # Errors
 /// The coordinator does not respond.
-pub(crate) async fn deletion_risk<E: Env>(client: &Client<E>, group: &str) -> Result<Option<String>, ClientError> {
+pub(crate) async fn deletion_risk<E: Env>(
+    client: &Client<E>,
+    group: &str,
+) -> Result<Option<String>, ClientError> {
     let queue = Queue::ask(client, group).await?;
     let is_unknown = queue.partitions.iter().any(|p| p.status.as_ref().is_err_and(|e| !is_unsupported(e)));
     Ok(match (queue.total(|status| status.archiving), queue.lag()) {

@@ -19,7 +19,8 @@ use crate::{
 
 /// How long the new offsets are watched for a consumer that overwrites them.
 const WATCH_FOR: Duration = Duration::from_secs(1);
-const STOP_COMMITTER: &str = "Stop whatever commits for the group without being a member, such as a consumer that calls `assign()`";
+const STOP_COMMITTER: &str =
+    "Stop whatever commits for the group without being a member, such as a consumer that calls `assign()`";
 
 /// Where a group is to continue.
 pub enum Target {
@@ -72,7 +73,8 @@ struct Position {
 }
 
 async fn position<E: Env>(client: &Client<E>, group: &str, wants_share: bool) -> Result<Position, Error> {
-    let mut position = Position { is_share: wants_share, offsets: Offsets::new(), unfinished: BTreeMap::new() };
+    let mut position =
+        Position { is_share: wants_share, offsets: Offsets::new(), unfinished: BTreeMap::new() };
     match kind_if_empty(client, group).await? {
         Some(SHARE) => {
             position.is_share = true;
@@ -82,7 +84,9 @@ async fn position<E: Env>(client: &Client<E>, group: &str, wants_share: bool) ->
                 position.unfinished.extend(partition.offset.lag.map(|lag| (partition.place.clone(), lag)));
             }
         }
-        Some(kind) if wants_share => return Err(Error::invalid(format!("--share: {group} is a {kind} group"))),
+        Some(kind) if wants_share => {
+            return Err(Error::invalid(format!("--share: {group} is a {kind} group")));
+        }
         None if wants_share => {}
         _ => position.offsets = client.retry_for(LOADED_WITHIN, || client.committed(group)).await?,
     }
@@ -90,13 +94,19 @@ async fn position<E: Env>(client: &Client<E>, group: &str, wants_share: bool) ->
 }
 
 /// The id and the partition count of each topic.
-async fn layout<E: Env>(client: &Client<E>, topics: &[String]) -> Result<BTreeMap<String, (Uuid, i32)>, Error> {
+async fn layout<E: Env>(
+    client: &Client<E>,
+    topics: &[String],
+) -> Result<BTreeMap<String, (Uuid, i32)>, Error> {
     let names: Vec<&str> = topics.iter().map(String::as_str).collect();
     let mut found = BTreeMap::new();
     for topic in client.describe_topics(Some(&names[..])).await?.topics {
         let name = topic.name.as_deref().unwrap_or_default();
         match check(topic.error_code, topic.name.as_ref()) {
-            Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition | ErrorCode::InvalidTopicException, _)) => {
+            Err(ClientError::Broker(
+                ErrorCode::UnknownTopicOrPartition | ErrorCode::InvalidTopicException,
+                _,
+            )) => {
                 return Err(Error::missing(format!("there is no topic {name}: see `ottla topic list`")));
             }
             checked => checked?,
@@ -123,7 +133,11 @@ impl Request {
         Ok(topics)
     }
 
-    fn places(&self, committed: &Offsets, layout: &BTreeMap<String, (Uuid, i32)>) -> Result<Vec<Place>, Error> {
+    fn places(
+        &self,
+        committed: &Offsets,
+        layout: &BTreeMap<String, (Uuid, i32)>,
+    ) -> Result<Vec<Place>, Error> {
         let mut places: Vec<Place> = match &self.target {
             Target::Listed(offsets) => offsets.keys().cloned().collect(),
             // A partition without an offset has none to shift.
@@ -131,8 +145,11 @@ impl Request {
             _ => {
                 let mut places = Vec::new();
                 for (topic, (_, count)) in layout {
-                    let indexes: Vec<i32> =
-                        if self.partitions.is_empty() { (0..*count).collect() } else { self.partitions.clone() };
+                    let indexes: Vec<i32> = if self.partitions.is_empty() {
+                        (0..*count).collect()
+                    } else {
+                        self.partitions.clone()
+                    };
                     places.extend(indexes.into_iter().map(|index| (topic.clone(), index)));
                 }
                 places
@@ -143,7 +160,10 @@ impl Request {
         for (topic, index) in &places {
             let count = layout.get(topic).map_or(0, |found| found.1);
             if !(0..count).contains(index) {
-                return Err(Error::invalid(format!("{topic} has no partition {index}: use 0 to {}", count - 1)));
+                return Err(Error::invalid(format!(
+                    "{topic} has no partition {index}: use 0 to {}",
+                    count - 1
+                )));
             }
         }
         Ok(places)
@@ -190,7 +210,8 @@ fn consequence(before: &Position, resets: &[Reset]) -> String {
         let unfinished = if before.is_share { before.unfinished.get(place).copied() } else { Some(ahead) };
         let finished = unfinished.map_or(ahead, |count| (ahead - count).max(0));
         is_exact &= finished == 0 || (unfinished.is_some() && (passed == 0 || to == end));
-        repeated = repeated.saturating_add(from.saturating_sub(*to).max(0)).saturating_add(finished.min(end - to));
+        repeated =
+            repeated.saturating_add(from.saturating_sub(*to).max(0)).saturating_add(finished.min(end - to));
         skipped = skipped.saturating_add(unfinished.map_or(passed, |count| passed.min(count)));
     }
     let bound = if is_exact { "" } else { "up to " };
@@ -245,7 +266,12 @@ pub async fn plan<E: Env>(client: &Client<E>, request: Request) -> Result<(Plan,
     Ok((plan.causes(consequence).with_risks(risk).with_notes(note), resets))
 }
 
-async fn commit<E: Env>(client: &Client<E>, group: &str, before: &Position, offsets: &Offsets) -> Result<(), Error> {
+async fn commit<E: Env>(
+    client: &Client<E>,
+    group: &str,
+    before: &Position,
+    offsets: &Offsets,
+) -> Result<(), Error> {
     if before.is_share {
         return Ok(client.retry_for(LOADED_WITHIN, || client.alter_share_offsets(group, offsets)).await?);
     }
@@ -257,11 +283,14 @@ async fn commit<E: Env>(client: &Client<E>, group: &str, before: &Position, offs
     client.env().sleep(WATCH_FOR).await;
     // The reset is made, so a failed look is no failure. A member that has joined since has started at the new offsets.
     let Ok(after) = position(client, group, false).await else { return Ok(()) };
-    let overwritten = offsets.iter().find(|(place, offset)| after.offsets.get(*place).is_some_and(|now| now != *offset));
+    let overwritten =
+        offsets.iter().find(|(place, offset)| after.offsets.get(*place).is_some_and(|now| now != *offset));
     match overwritten {
         Some(((topic, index), _)) => Err(Error::new(
             ErrorKind::Stale,
-            format!("the new offset of {topic}-{index} was overwritten at once. {STOP_COMMITTER}, and reset again"),
+            format!(
+                "the new offset of {topic}-{index} was overwritten at once. {STOP_COMMITTER}, and reset again"
+            ),
         )),
         None => Ok(()),
     }

@@ -1,7 +1,9 @@
 //! Registers schemas, configures subjects and deletes them.
 
 use ottla_client::Env;
-use ottla_serde::{Definition, Error as RegistryError, Method, Reference, Registered, RegistryClient, escaped};
+use ottla_serde::{
+    Definition, Error as RegistryError, Method, Reference, Registered, RegistryClient, escaped,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -103,7 +105,9 @@ pub fn register<E: Env>(
                 Err(Error::invalid(refusal(&subject, &messages)))
             }
             // Older registries respond with the id alone.
-            Ok(Registered { version: 0, .. }) => Ok(registry.call::<Registered>(Method::POST, &look_up, body).await?),
+            Ok(Registered { version: 0, .. }) => {
+                Ok(registry.call::<Registered>(Method::POST, &look_up, body).await?)
+            }
             stored => Ok(stored?),
         }
     }))
@@ -143,11 +147,15 @@ pub async fn configure<E: Env>(
         let compatibility = match &level {
             Some(level) if LEVELS.contains(&level.as_str()) => json!(level),
             Some(level) => {
-                return Err(Error::invalid(format!("{level} is no compatibility level: use {}", LEVELS.join(", "))));
+                return Err(Error::invalid(format!(
+                    "{level} is no compatibility level: use {}",
+                    LEVELS.join(", ")
+                )));
             }
             // A configuration without a level would fall back to the default instead of keeping the inherited one.
             None => {
-                let inherited: Value = registry.call(Method::GET, &settings_path("config", subject), None).await?;
+                let inherited: Value =
+                    registry.call(Method::GET, &settings_path("config", subject), None).await?;
                 inherited["compatibilityLevel"].clone()
             }
         };

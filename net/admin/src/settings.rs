@@ -45,8 +45,9 @@ impl Edits {
         let effect = |name: &str| match scope {
             Scope::Topic => config::topic_setting(name).map(|_| !config::TOPIC_NOT_HONOURED.contains(&name)),
             Scope::Group => config::group_setting(name).map(|_| true),
-            Scope::Broker => (config::broker_setting(name).is_some() || config::Override::parse(name).is_some())
-                .then(|| config::has_effect(name)),
+            Scope::Broker => (config::broker_setting(name).is_some()
+                || config::Override::parse(name).is_some())
+            .then(|| config::has_effect(name)),
         };
         let mut edits = Edits::default();
         for text in set {
@@ -114,14 +115,17 @@ impl Edits {
                 Some(value) => format!("`{name}` becomes “{value}”"),
                 None => format!("`{name}` loses this value, and the inherited one applies"),
             });
-            decides_deletion |=
-                ["retention", "cleanup.policy", "compaction.lag", "unclean"].iter().any(|word| name.contains(word));
+            decides_deletion |= ["retention", "cleanup.policy", "compaction.lag", "unclean"]
+                .iter()
+                .any(|word| name.contains(word));
             if name.ends_with("cleanup.policy") && value.as_deref().is_some_and(has_delete_policy) {
                 plan.notes.push("retention removes old records, even the last one of a key".to_owned());
             }
         }
         if decides_deletion {
-            sentences.push("Records that the new value does not protect can be deleted at once, and for good".into());
+            sentences.push(
+                "Records that the new value does not protect can be deleted at once, and for good".into(),
+            );
             plan.is_irreversible = true;
         }
         sentences.extend(further);
@@ -155,7 +159,11 @@ pub(crate) fn resource(resource_type: i8, name: &str, values: &Values) -> AlterC
 ///
 /// # Errors
 /// The cluster would refuse the change, or does not respond.
-pub async fn alter_brokers<E: Env>(client: &Client<E>, node: Option<i32>, edits: &Edits) -> Result<Plan, Error> {
+pub async fn alter_brokers<E: Env>(
+    client: &Client<E>,
+    node: Option<i32>,
+    edits: &Edits,
+) -> Result<Plan, Error> {
     validate(client, node, &edits.values).await?;
     let subject = Subject::Brokers(node);
     let mut risks = Vec::new();
@@ -172,7 +180,8 @@ pub async fn alter_brokers<E: Env>(client: &Client<E>, node: Option<i32>, edits:
             Err(error) => risks.extend(fallback::unknown_risk(&name, &error)),
         }
     }
-    let report = Report::new(format!("{} for {subject}", edits.summary())).with("altered", subject.to_string());
+    let report =
+        Report::new(format!("{} for {subject}", edits.summary())).with("altered", subject.to_string());
     let client = client.clone();
     let own = edits.clone();
     let plan = Plan::new("Cluster:kafka-cluster", async move {
@@ -189,8 +198,10 @@ pub async fn alter_brokers<E: Env>(client: &Client<E>, node: Option<i32>, edits:
 
 async fn validate<E: Env>(client: &Client<E>, node: Option<i32>, values: &Values) -> Result<(), ClientError> {
     let name = node.map_or(String::new(), |node| node.to_string());
-    let request =
-        IncrementalAlterConfigsRequest { resources: vec![resource(BROKER, &name, values)], validate_only: true };
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![resource(BROKER, &name, values)],
+        validate_only: true,
+    };
     // Only the broker itself can check the files of its key stores and trust stores.
     let mut own_address = None;
     if values.keys().any(|name| name.contains(".ssl.")) {

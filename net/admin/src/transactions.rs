@@ -123,7 +123,11 @@ fn ended(id: &str) -> Error {
 ///
 /// # Errors
 /// There is no such id, the shown transaction has ended, or the outcome is decided.
-pub async fn abort<E: Env>(client: &Client<E>, id: &str, shown: Option<Identity>) -> Result<Option<Plan>, Error> {
+pub async fn abort<E: Env>(
+    client: &Client<E>,
+    id: &str,
+    shown: Option<Identity>,
+) -> Result<Option<Plan>, Error> {
     let state = describe(client, id).await?;
     let open = Identity::of(&state);
     if shown.is_some() && shown != open {
@@ -153,7 +157,12 @@ pub async fn abort<E: Env>(client: &Client<E>, id: &str, shown: Option<Identity>
 ///
 /// # Errors
 /// No transaction hangs there, or a coordinator is unavailable.
-pub async fn abort_hanging<E: Env>(client: &Client<E>, topic: &str, partition: i32, from: i64) -> Result<Plan, Error> {
+pub async fn abort_hanging<E: Env>(
+    client: &Client<E>,
+    topic: &str,
+    partition: i32,
+    from: i64,
+) -> Result<Plan, Error> {
     let name = format!("{topic}-{partition}");
     let missing = |what: String| Error::missing(format!("{what}: see `ottla txn find-hanging`"));
     let place = [(Str::from(topic), partition)];

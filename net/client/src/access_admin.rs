@@ -274,8 +274,7 @@ impl<E: Env> Client<E> {
                 remove: rate.is_none(),
             })
             .collect();
-        let request =
-            AlterClientQuotasRequest { entries: vec![EntryData { entity, ops }], validate_only };
+        let request = AlterClientQuotasRequest { entries: vec![EntryData { entity, ops }], validate_only };
         let response: AlterClientQuotasResponse = self.call(ApiKey::AlterClientQuotas, &request).await?;
         response.entries.iter().try_for_each(|entry| check(entry.error_code, entry.error_message.as_ref()))
     }

@@ -191,7 +191,8 @@ impl<E: Env> Client<E> {
                 by_id.insert(state.transactional_id.clone(), state);
             }
             for id in batch {
-                let state = by_id.remove(id).ok_or_else(|| incomplete("a coordinator has moved: try again"))?;
+                let state =
+                    by_id.remove(id).ok_or_else(|| incomplete("a coordinator has moved: try again"))?;
                 if state.error_code != ErrorCode::TransactionalIdNotFound.code() {
                     check(state.error_code, Some(id))?;
                     described.push(state);
@@ -276,7 +277,10 @@ impl<E: Env> Client<E> {
         for state in self.describe_transactions(&ids).await? {
             for topic in &state.topics {
                 for index in &topic.partitions {
-                    known.insert((state.producer_id, topic.topic.clone(), *index), state.producer_epoch.into());
+                    known.insert(
+                        (state.producer_id, topic.topic.clone(), *index),
+                        state.producer_epoch.into(),
+                    );
                 }
             }
         }

@@ -76,6 +76,24 @@ impl Serializer {
         Ok(Serializer { columns: self.codec.columns(&message)?.into(), message, ..self })
     }
 
+    /// Encodes a key, which is JSON or else plain text. If the schema is a record with one field, as in Debezium's topics, the
+    /// key may also be that field's value.
+    #[doc(hidden)]
+    pub fn serialize_key(&self, text: &str) -> Result<Bytes> {
+        let plain = Json::from(text);
+        let json = crate::parse_json(text.as_bytes());
+        let whole = match &json {
+            Ok(json) => self.serialize_exact(json).or_else(|e| self.serialize_exact(&plain).or(Err(e))),
+            Err(_) => self.serialize_exact(&plain),
+        };
+        match self.only_field() {
+            Some(field) if whole.is_err() && !matches!(json, Ok(Json::Object(_))) => {
+                self.serialize_exact_row(Object::from([(field.into(), plain)]))
+            }
+            _ => whole,
+        }
+    }
+
     /// The id that the records carry.
     pub fn id(&self) -> i32 {
         self.id

@@ -112,7 +112,9 @@ fn acl_command(words: &'static str, acl: &Acl) -> Result<Command, Failure> {
             return Err(Failure::invalid(format!("ACLs of the type {other} need Kafka's `kafka-acls.sh`")));
         }
     };
-    Ok(command.flag_if(acl.pattern_type == PatternType::Prefixed, "--prefixed").option("--operation", acl.operation))
+    Ok(command
+        .flag_if(acl.pattern_type == PatternType::Prefixed, "--prefixed")
+        .option("--operation", acl.operation))
 }
 
 pub(super) fn create_acl_dialog(_: &Params) -> Dialog {
@@ -170,7 +172,8 @@ pub(super) async fn create_acl<E: Env>(visit: &Visit<E>) -> Result<Proposal, Fai
         host,
     };
     let client = visit.session.new_client();
-    let plan = acls::create(&client, &grant, "“The name is a prefix”", "create an ACL for each topic").await?;
+    let plan =
+        acls::create(&client, &grant, "“The name is a prefix”", "create an ACL for each topic").await?;
     Ok(Proposal::new(plan.map(|created| acl_report("Created", &created)), command))
 }
 

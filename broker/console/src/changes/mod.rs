@@ -81,8 +81,9 @@ macro_rules! changes {
 
 changes! {
     "create-topic" => Topics, topics::create_dialog, topics::create;
-    "configure-topic" => Topics, topics::configure_dialog, topics::configure;
+    "configure-topic" => Topics, settings::topic_dialog, settings::of_topic;
     "add-partitions" => Topics, topics::add_partitions_dialog, topics::add_partitions;
+    "trim-topic" => Topics, topics::trim_dialog, topics::trim;
     "delete-topic" => Topics, topics::delete_dialog, topics::delete;
     "produce" => Topics, produce::produce_dialog, produce::produce;
     "reset-offsets" => Groups, groups::reset_dialog, groups::reset;
@@ -135,11 +136,15 @@ impl<E: Env> Change<E> {
         if visit.config.is_read_only {
             return Ok(refused(page, Failure::new(StatusCode::FORBIDDEN, "the console is read-only")).into());
         }
+        let given = match self.section {
+            Section::Schemas if !is_post => schemas::initial_values(visit).await?,
+            _ => visit.params.clone(),
+        };
         // Whichever form or confirmation this request shows has this id.
-        let id = visit.env().random_u64().to_string();
+        let id = format!("{}{}", visit.session.form_key, visit.env().random_u64());
         let form = (!fields.is_empty()).then(|| {
             fields.push(Field::hidden(SUBMISSION));
-            let values = visit.params.with(&[(SUBMISSION, &id)]);
+            let values = given.with(&[(SUBMISSION, &id)]);
             Form::new(first_verb.unwrap_or(verb), fields, &values).cancel(&back)
         });
         if !is_post && form.is_some() {
@@ -154,7 +159,8 @@ impl<E: Env> Change<E> {
             }
             Submission::Shown(proposal) => apply(visit, *proposal, back, submission).await,
             Submission::New => {
-                let proposal = match within(visit.env(), PLAN_WITHIN, "the cluster", (self.plan)(visit)).await {
+                let proposal = match within(visit.env(), PLAN_WITHIN, "the cluster", (self.plan)(visit)).await
+                {
                     Ok(proposal) => Proposal { command: addressed(visit, proposal.command), ..proposal },
                     Err(failure) => return Ok(refused(page, failure).with_all(form).into()),
                 };
@@ -175,7 +181,13 @@ impl<E: Env> Change<E> {
 }
 
 /// Shows a proposal, and keeps it for the confirmation with this id.
-fn confirmation<E: Env>(visit: &Visit<E>, page: Page, mut proposal: Proposal, id: &str, button: Form) -> Page {
+fn confirmation<E: Env>(
+    visit: &Visit<E>,
+    page: Page,
+    mut proposal: Proposal,
+    id: &str,
+    button: Form,
+) -> Page {
     let plan = &proposal.plan;
     let is_destructive = plan.is_irreversible || !plan.risks.is_empty();
     let tone = if is_destructive { Tone::Bad } else { Tone::Warning };
@@ -207,12 +219,17 @@ async fn apply<E: Env>(
             failure.message += ". The change may still take effect";
         }
         let error = result.as_ref().err().map_or("", |failure| &failure.message);
-        own.audit("change", &resource, &command.for_audit(), error);
+        let is_denied = result.as_ref().is_err_and(|failure| failure.status == StatusCode::FORBIDDEN);
+        own.audit(if is_denied { "denied" } else { "change" }, &resource, &command.for_audit(), error);
         own.env().sleep(SPREADS_WITHIN).await;
         let result = result.map(|done| {
             let notice = Notice::new(Tone::Good, done.summary).lines(notes).command(command.line());
             let next = next.unwrap_or(back);
-            format!("{next}{}done={}", if next.contains('?') { '&' } else { '?' }, own.session.remember(notice))
+            format!(
+                "{next}{}done={}",
+                if next.contains('?') { '&' } else { '?' },
+                own.session.remember(notice)
+            )
         });
         *submission = Submission::Finished(result.clone());
         let _ = report.send(result);

@@ -57,7 +57,9 @@ async fn encoded_key<E: Env>(visit: &Visit<E>) -> Result<Option<Bytes>, Failure>
             Ok(key) => Ok(Some(key)),
             Err(why) => Err(Failure::invalid(format!("the key does not fit the topic's key schema: {why}"))),
         },
-        Err(failure) if [StatusCode::NOT_FOUND, StatusCode::NOT_IMPLEMENTED].contains(&failure.status) => Ok(None),
+        Err(failure) if [StatusCode::NOT_FOUND, StatusCode::NOT_IMPLEMENTED].contains(&failure.status) => {
+            Ok(None)
+        }
         Err(Failure { status, message }) => Err(Failure::new(
             status,
             format!("the topic's key schema is not known: {message}. If it has none, choose “As text”"),
@@ -69,7 +71,9 @@ pub(super) async fn produce<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failur
     let params = &visit.params;
     let name = params.get("topic");
     if is_internal(name) {
-        return Err(Failure::invalid(format!("{name} is an internal topic, which only the brokers write to")));
+        return Err(Failure::invalid(format!(
+            "{name} is an internal topic, which only the brokers write to"
+        )));
     }
     let text = params.get("value");
     let headers = params.pairs("headers", "Headers")?;

@@ -48,7 +48,11 @@ pub(super) async fn initial_values<E: Env>(visit: &Visit<E>) -> Result<Params, F
     let kind = latest.schema_type.to_string();
     let text = indented(&latest);
     let references = written(&latest.references).join("\n");
-    Ok(visit.params.with(&[("type", kind.as_str()), ("schema", text.as_str()), ("references", references.as_str())]))
+    Ok(visit.params.with(&[
+        ("type", kind.as_str()),
+        ("schema", text.as_str()),
+        ("references", references.as_str()),
+    ]))
 }
 
 pub(super) fn register_dialog(_: &Params) -> Dialog {
@@ -70,7 +74,8 @@ pub(super) async fn register<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failu
         visit.params.get("type").parse().map_err(|_| Failure::invalid("choose the schema's type"))?;
     let mut definition = Definition::new(kind, &text);
     for line in visit.params.get("references").lines().map(str::trim).filter(|line| !line.is_empty()) {
-        let reference = schemas::reference(line).map_err(|why| Failure::invalid(format!("“{line}”: {why}")))?;
+        let reference =
+            schemas::reference(line).map_err(|why| Failure::invalid(format!("“{line}”: {why}")))?;
         definition.references.push(reference);
     }
     let command = Command::new("schema register")
@@ -97,7 +102,8 @@ pub(super) fn compatibility_dialog(params: &Params) -> Dialog {
 pub(super) async fn set_compatibility<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failure> {
     let subject = visit.params.required("subject", "subject")?;
     let level = visit.params.required("level", "Level")?;
-    let command = Command::new("schema config").name(&subject).option("--compatibility", level.to_lowercase());
+    let command =
+        Command::new("schema config").name(&subject).option("--compatibility", level.to_lowercase());
     let settings = Settings { compatibility: Some(level), ..Settings::default() };
     let plan = schemas::configure(registry(visit).await?, Some(subject.as_str()), settings).await?;
     Ok(proposal(visit, plan, command))

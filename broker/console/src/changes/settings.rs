@@ -16,7 +16,10 @@ use crate::{
 };
 
 fn fields() -> [Field; 2] {
-    [Field::text("value", "Value"), Field::check("reset", "Remove this value, so that the inherited one applies")]
+    [
+        Field::text("value", "Value"),
+        Field::check("reset", "Remove this value, so that the inherited one applies"),
+    ]
 }
 
 /// The change that the form asks for, and the command with its option.
@@ -33,7 +36,9 @@ fn read(params: &Params, scope: Scope, command: Command) -> Result<(Edits, Comma
 pub(super) fn topic_dialog(params: &Params) -> Dialog {
     let topic = params.get("topic");
     let title = format!("Change {} of {topic}", params.get("setting"));
-    Dialog::new(title, "Change setting", url("topic-configuration", &[("topic", topic)])).reviewed().fields(fields())
+    Dialog::new(title, "Change setting", url("topic-configuration", &[("topic", topic)]))
+        .reviewed()
+        .fields(fields())
 }
 
 pub(super) async fn of_topic<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failure> {
@@ -46,9 +51,13 @@ pub(super) async fn of_topic<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failu
 pub(super) fn configure_dialog(params: &Params) -> Dialog {
     let broker = params.get("broker");
     let scopes = [("", format!("Broker {broker}")), ("all", "All brokers".into())];
-    Dialog::new(format!("Change {}", params.get("setting")), "Change setting", url("broker", &[("broker", broker)]))
-        .reviewed()
-        .fields(fields().into_iter().chain([Field::choice("scope", "Applies to", scopes)]))
+    Dialog::new(
+        format!("Change {}", params.get("setting")),
+        "Change setting",
+        url("broker", &[("broker", broker)]),
+    )
+    .reviewed()
+    .fields(fields().into_iter().chain([Field::choice("scope", "Applies to", scopes)]))
 }
 
 pub(super) async fn configure<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failure> {

@@ -33,8 +33,11 @@ pub(super) async fn create<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failure
     let names = [params.required("topic", "Name")?];
     let partitions: Option<i32> = params.optional_number("partitions", "Partitions")?;
     let replicas: Option<i16> = params.optional_number("replicas", "Replication factor")?;
-    let configs: Vec<String> =
-        params.pairs("settings", "Configuration")?.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let configs: Vec<String> = params
+        .pairs("settings", "Configuration")?
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
     let creation = Creation {
         partitions: partitions.unwrap_or(-1),
         replicas: replicas.unwrap_or(-1),
@@ -66,7 +69,8 @@ pub(super) async fn add_partitions<E: Env>(visit: &Visit<E>) -> Result<Proposal,
 
 pub(super) fn trim_dialog(params: &Params) -> Dialog {
     let topic = params.get("topic");
-    let before = Field::text("before", "First offset to keep").required().hint("All records before it are deleted.");
+    let before =
+        Field::text("before", "First offset to keep").required().hint("All records before it are deleted.");
     Dialog::new(format!("Trim {topic}-{}", params.get("partition")), "Delete records", topic_url(topic))
         .reviewed()
         .fields([before])
@@ -77,7 +81,8 @@ pub(super) async fn trim<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failure> 
     let partition: i32 = visit.params.number("partition", "partition")?;
     let before: i64 = visit.params.number("before", "First offset to keep")?;
     let plan = topics::trim(&visit.session.new_client(), name, partition, before, Review::Shown).await?;
-    let command = Command::new("topic trim").name(name).option("--partition", partition).option("--before", before);
+    let command =
+        Command::new("topic trim").name(name).option("--partition", partition).option("--before", before);
     Ok(Proposal::new(plan, command))
 }
 

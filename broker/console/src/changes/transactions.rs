@@ -31,7 +31,9 @@ pub(super) async fn abort_hanging<E: Env>(visit: &Visit<E>) -> Result<Proposal, 
     let partition: i32 = visit.params.number("partition", "partition")?;
     let offset: i64 = visit.params.number("offset", "offset")?;
     let plan = transactions::abort_hanging(&visit.session.new_client(), topic, partition, offset).await?;
-    let command =
-        Command::new("txn abort").option("--topic", topic).option("--partition", partition).option("--from", offset);
+    let command = Command::new("txn abort")
+        .option("--topic", topic)
+        .option("--partition", partition)
+        .option("--from", offset);
     Ok(Proposal::new(plan, command))
 }

@@ -127,7 +127,8 @@ impl<E: Env> Monitor<E> {
             env.sleep((SAMPLE_EVERY + PAUSE_PER_ITEM * items as u32).min(PAUSE_MAX)).await;
             let mut state = self.state.lock();
             if state.viewed_at.is_some_and(|at| at + VIEWED_FOR <= env.now()) {
-                (state.viewed_at, state.latest, state.last_good, state.surroundings) = (None, None, None, None);
+                (state.viewed_at, state.latest, state.last_good, state.surroundings) =
+                    (None, None, None, None);
                 return;
             }
         }
@@ -139,7 +140,8 @@ impl<E: Env> Monitor<E> {
         while sampled.changed().await.is_ok() {
             if let Some(snapshot) = self.latest() {
                 let check = surroundings::problems(&self.nodes, &self.services, &snapshot.survey);
-                let problems = until(self.nodes.client.env().sleep(SURROUNDINGS_WITHIN), Box::pin(check)).await;
+                let problems =
+                    until(self.nodes.client.env().sleep(SURROUNDINGS_WITHIN), Box::pin(check)).await;
                 let late = "the check of transactions, queues, links, mirrors and connectors has timed out";
                 self.state.lock().surroundings = Some(problems.unwrap_or_else(|| vec![late.to_owned()]));
                 drop(snapshot);

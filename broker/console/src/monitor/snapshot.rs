@@ -120,7 +120,8 @@ impl Snapshot {
         let leaders = Leaders { nodes, brokers: &brokers, topics: &survey.metadata.topics };
         let at_ms = client.env().wall().0;
         let ((starts, last_stable, ends), sizes, mut groups) =
-            join3(leaders.stable_bounds(), Sizes::of(nodes, &brokers, None), sample_groups(nodes, &brokers)).await;
+            join3(leaders.stable_bounds(), Sizes::of(nodes, &brokers, None), sample_groups(nodes, &brokers))
+                .await;
         subtract_from_ends(&mut groups, &ends);
         let places = survey.metadata.topics.iter().flat_map(|topic| {
             topic
@@ -152,8 +153,9 @@ impl Snapshot {
         let topics: BTreeSet<&String> = committed.keys().map(|place| &place.0).collect_tree();
         for topic in topics {
             let all = (topic.clone(), 0)..=(topic.clone(), i32::MAX);
-            let is_unknown =
-                |(place, end): (&Place, &i64)| !committed.contains_key(place) && self.starts.get(place) != Some(end);
+            let is_unknown = |(place, end): (&Place, &i64)| {
+                !committed.contains_key(place) && self.starts.get(place) != Some(end)
+            };
             if self.unavailable.range(all.clone()).next().is_some() || self.ends.range(all).any(is_unknown) {
                 return None;
             }

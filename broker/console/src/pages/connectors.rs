@@ -173,6 +173,9 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
             if is_secret(name, &value) { "Hidden".into() } else { Cell::Code(value) },
         ]
     });
+    if let Some(trace) = trace(&status).filter(|trace| trace.lines().count() > 1) {
+        blocks.push(Code::new("The whole error", trace).into());
+    }
     let own = [("connector", name)];
     let actions = [
         visit.action("Restart", "restart-connector", &own),
@@ -184,11 +187,6 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
         .under("Connectors", "connectors")
         .actions(actions)
         .live(blocks)
-        .with_all(
-            trace(&status)
-                .filter(|trace| 1 < trace.lines().count())
-                .map(|trace| Code::new("The whole error", trace)),
-        )
         .with(Table::new("Configuration", &["Setting", "Value"], settings)))
 }
 

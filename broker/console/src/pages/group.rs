@@ -43,7 +43,8 @@ fn summary(group: &GroupDescription, lag: &GroupLag, history: &GroupHistory, now
         let link = Cell::link(id.unwrap_or("Find it"), url("transactions", &[("q", id.unwrap_or_default())]));
         facts = facts.with("Open transaction", link);
     }
-    let chart = Chart::of_counts("Lag over time", &[("Records after the commits".into(), &history.lag)], now_ms);
+    let chart =
+        Chart::of_counts("Lag over time", &[("Records after the commits".into(), &history.lag)], now_ms);
     vec![Notice::new(tone, cause.title).lines(cause.reasons).into(), facts.into(), chart.into()]
 }
 

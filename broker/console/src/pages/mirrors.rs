@@ -23,9 +23,8 @@ fn links(all: &[LinkStatus]) -> Table {
             None if link.partitions.is_empty() && !link.promoted.is_empty() => {
                 Cell::badge(Tone::Plain, "Promoted")
             }
-            None if link.partitions.is_empty() => {
-                Cell::badge(Tone::Warning, "No topics").explained("It has found no topic of the source to follow")
-            }
+            None if link.partitions.is_empty() => Cell::badge(Tone::Warning, "No topics")
+                .explained("It has found no topic of the source to follow"),
             None if link.partitions.values().any(|partition| State::of(partition) == State::Starting) => {
                 Cell::badge(Tone::Plain, "Starting")
             }

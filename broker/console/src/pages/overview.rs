@@ -5,7 +5,11 @@ use std::{cmp::Reverse, time::Duration};
 use ottla_base::types::is_internal;
 use ottla_client::Env;
 
-use super::{brokers, groups::{lag_cell, state_badge}, topics};
+use super::{
+    brokers,
+    groups::{lag_cell, state_badge},
+    topics,
+};
 use crate::{
     failure::Failure,
     format::{UNKNOWN, clock, count},
@@ -38,8 +42,8 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
         },
         Some(Ok(snapshot)) => {
             let is_old = visit.env().wall().0 - snapshot.at_ms > CURRENT_FOR_MS;
-            let verdict =
-                health::verdict(&snapshot.survey, monitor.surroundings()).lines(is_old.then(|| as_of(&snapshot)));
+            let verdict = health::verdict(&snapshot.survey, monitor.surroundings())
+                .lines(is_old.then(|| as_of(&snapshot)));
             monitor.with_history(|history| blocks(verdict, &snapshot, history, true))
         }
     };
@@ -89,7 +93,12 @@ fn charts(snapshot: &Snapshot, history: &History) -> Html {
         history.stored.iter().map(|(node, points)| (format!("Broker {node}"), points)).collect();
     Group(vec![
         Chart::of_counts("Records per second", &traffic, snapshot.at_ms).into(),
-        Chart::of_counts("Consumer lag", &[("Records after the commits".into(), &history.lag)], snapshot.at_ms).into(),
+        Chart::of_counts(
+            "Consumer lag",
+            &[("Records after the commits".into(), &history.lag)],
+            snapshot.at_ms,
+        )
+        .into(),
         Chart::of_bytes("Disk use", &stored, snapshot.at_ms).into(),
     ])
     .into()
@@ -108,8 +117,11 @@ fn busiest(snapshot: &Snapshot, history: &History) -> Table {
 }
 
 fn lagging(snapshot: &Snapshot) -> Table {
-    let mut groups: Vec<_> =
-        snapshot.groups.iter().filter_map(|(name, group)| Some((snapshot.lag_at_least(name)?, name, group))).collect();
+    let mut groups: Vec<_> = snapshot
+        .groups
+        .iter()
+        .filter_map(|(name, group)| Some((snapshot.lag_at_least(name)?, name, group)))
+        .collect();
     groups.sort_by_key(|(lag, ..)| Reverse(*lag));
     let rows = groups.into_iter().take(TOP_ROWS).map(|(lag, name, group)| {
         vec![

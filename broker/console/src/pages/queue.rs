@@ -87,7 +87,9 @@ pub(super) async fn blocks<E: Env>(
     });
     let dead = total(&queue, |t| t.dead_lettered);
     let letters = match dead_letters::topic_of(visit.client(), name).await {
-        Ok(Some(topic)) => Cell::link(dead.map_or(topic.clone(), count), url("records", &[("topic", topic.as_str())])),
+        Ok(Some(topic)) => {
+            Cell::link(dead.map_or(topic.clone(), count), url("records", &[("topic", topic.as_str())]))
+        }
         _ => Cell::count(dead),
     };
     let facts = Facts::default()

@@ -71,7 +71,8 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Reply, Failure> {
     } else {
         String::new()
     };
-    page = page.with(Table::new(counted(record.header_count, "header"), &["Name", "Value"], rows).about(about));
+    page =
+        page.with(Table::new(counted(record.header_count, "header"), &["Name", "Value"], rows).about(about));
     // A value that is too long for the table, such as a stack trace, follows in full.
     for (name, value) in &record.headers {
         if Shown::plain(value.as_ref(), false).is_cut {

@@ -13,7 +13,9 @@ use ottla_admin::{
     sizes::Sizes,
 };
 use ottla_base::collect::CollectTree;
-use ottla_client::{Env, consumer::Position, group_admin::Offsets, messages::generated::metadata::MetadataResponse};
+use ottla_client::{
+    Env, consumer::Position, group_admin::Offsets, messages::generated::metadata::MetadataResponse,
+};
 use ottla_http::{StatusCode, text};
 use ottla_serde::Part;
 
@@ -181,7 +183,8 @@ async fn select<E: Env>(
         "time" => Position::Timestamp(reader.since_ms),
         _ => Position::Offset(offset.max(0)),
     };
-    let bounds = Bounds { from: Start::At(from), until: Position::Latest, is_committed: !params.has("uncommitted") };
+    let bounds =
+        Bounds { from: Start::At(from), until: Position::Latest, is_committed: !params.has("uncommitted") };
     Ok((ranges, Latecomers::new(bounds, started, waiting)))
 }
 
@@ -260,7 +263,10 @@ async fn read<E: Env>(visit: &Visit<E>, metadata: &MetadataResponse) -> Result<V
         if is_tail {
             latecomers.follow(started_ms);
             let ends = write_cursor(ranges.iter().map(|(index, range)| (*index, range.end)));
-            links.push(Action::link("All since the start", params.link(&[("from", "oldest"), ("cursor", &ends)])));
+            links.push(Action::link(
+                "All since the start",
+                params.link(&[("from", "oldest"), ("cursor", &ends)]),
+            ));
         }
         let partition = params.optional_number::<i32>("partition", "Partition")?;
         let scan = Scan::new(reader, decoder, filter, ranges, is_tail, latecomers, partition);
@@ -311,7 +317,8 @@ pub(super) async fn next_slice<E: Env>(visit: &Visit<E>) -> Result<Reply, Failur
         return Ok(Reply::Other(text(StatusCode::NO_CONTENT, "")));
     }
     let received: u64 = visit.params.get("received").parse().unwrap_or(0);
-    let (found, progress) = running.clone().next(received, visit.params.has("resume")).await.ok_or_else(expired)?;
+    let (found, progress) =
+        running.clone().next(received, visit.params.has("resume")).await.ok_or_else(expired)?;
     let mut scan = running.scan.lock().await;
     let topic = scan.topic().to_owned();
     let rows = rows(&mut scan.decoder, &topic, found).await;

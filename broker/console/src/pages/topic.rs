@@ -94,7 +94,11 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
             Cell::count(records(partition)),
             Cell::bytes(sizes.of_partition(&place(partition))),
             Cell::actions([
-                visit.action("Reassign", "reassign", &[("partition", &index), ("topic", name), ("brokers", &now)]),
+                visit.action(
+                    "Reassign",
+                    "reassign",
+                    &[("partition", &index), ("topic", name), ("brokers", &now)],
+                ),
                 visit.action("Trim", "trim-topic", &[("partition", &index), ("topic", name)]),
             ]),
         ]

@@ -3,7 +3,10 @@
 use std::cmp::Reverse;
 
 use ottla_admin::reassign::Ongoing;
-use ottla_client::{Env, messages::generated::metadata::response::{MetadataResponsePartition, MetadataResponseTopic}};
+use ottla_client::{
+    Env,
+    messages::generated::metadata::response::{MetadataResponsePartition, MetadataResponseTopic},
+};
 
 use super::figures;
 use crate::{
@@ -15,7 +18,11 @@ use crate::{
 };
 
 /// The number of replicas of a partition, without those that a reassignment is adding.
-fn replicas_of(topic: &MetadataResponseTopic, partition: &MetadataResponsePartition, ongoing: Option<&Ongoing>) -> usize {
+fn replicas_of(
+    topic: &MetadataResponseTopic,
+    partition: &MetadataResponsePartition,
+    ongoing: Option<&Ongoing>,
+) -> usize {
     ongoing.map_or(partition.replica_nodes.len(), |ongoing| ongoing.replicas_before(name(topic), partition))
 }
 
@@ -25,16 +32,18 @@ pub(super) fn replicas(topic: &MetadataResponseTopic, ongoing: Option<&Ongoing>)
 }
 
 /// `silent` are the brokers that do not respond.
-pub(super) fn state(topic: &MetadataResponseTopic, silent: &[i32], ongoing: Option<&Ongoing>) -> (Tone, &'static str) {
+pub(super) fn state(
+    topic: &MetadataResponseTopic,
+    silent: &[i32],
+    ongoing: Option<&Ongoing>,
+) -> (Tone, &'static str) {
     if topic.partitions.iter().any(|p| p.leader_id < 0) {
         (Tone::Bad, "No leader")
     } else if topic.partitions.iter().any(|p| silent.contains(&p.leader_id)) {
         (Tone::Bad, "Leader does not respond")
-    } else if topic
-        .partitions
-        .iter()
-        .any(|p| p.isr_nodes.iter().filter(|node| !silent.contains(node)).count() < replicas_of(topic, p, ongoing))
-    {
+    } else if topic.partitions.iter().any(|p| {
+        p.isr_nodes.iter().filter(|node| !silent.contains(node)).count() < replicas_of(topic, p, ongoing)
+    }) {
         (Tone::Warning, "Under-replicated")
     } else {
         (Tone::Good, "In sync")
@@ -119,7 +128,11 @@ mod tests {
             isr_nodes: vec![1],
             ..Default::default()
         };
-        let topic = MetadataResponseTopic { name: Some("t".into()), partitions: vec![partition], ..Default::default() };
+        let topic = MetadataResponseTopic {
+            name: Some("t".into()),
+            partitions: vec![partition],
+            ..Default::default()
+        };
         let moving = OngoingPartitionReassignment {
             partition_index: 0,
             replicas: vec![2, 1],

@@ -169,7 +169,8 @@ impl<E: Env> Decoder<E> {
         header: Option<&[u8]>,
     ) -> Result<Vec<u8>, Undecoded> {
         if !self.known.contains(&id) {
-            let unknown = self.unknown.get(&id).map(|why| Undecoded { why: why.clone(), is_temporary: false });
+            let unknown =
+                self.unknown.get(&id).map(|why| Undecoded { why: why.clone(), is_temporary: false });
             if let Some(undecoded) = unknown.or_else(|| self.outage.clone()) {
                 return Err(undecoded);
             }

@@ -14,7 +14,8 @@ pub(super) fn indented(text: &str) -> Option<String> {
     let mut out = String::with_capacity(2 * text.len());
     let mut depth = 0;
     while let Some(first) = rest.chars().next() {
-        let (token, after) = rest.split_at(if first == '"' { string_length(rest)? } else { first.len_utf8() });
+        let (token, after) =
+            rest.split_at(if first == '"' { string_length(rest)? } else { first.len_utf8() });
         rest = after.trim_start();
         match first {
             '{' | '[' if rest.starts_with(['}', ']']) => {

@@ -141,7 +141,8 @@ impl<E: Env> Scan<E> {
             }
         }
         let waiting = self.latecomers.waiting().clone();
-        let impatient = client.reconfigured(ClientConfig { request_timeout: NODE_WITHIN, ..client.config().clone() });
+        let impatient =
+            client.reconfigured(ClientConfig { request_timeout: NODE_WITHIN, ..client.config().clone() });
         for (place, range) in self.latecomers.look(&impatient, led).await {
             self.reader.problems.remove(&place.1);
             if let Some(total) = &mut self.total {
@@ -200,7 +201,8 @@ impl<E: Env> Scan<E> {
     /// Returns the offset at which to go on, if that is not the end of the batch.
     async fn look_at(&mut self, batch: &Batch, found: &mut VecDeque<Excerpt>, deadline: Mono) -> Option<i64> {
         let (partition, is_tail) = (batch.partition, self.total.is_none());
-        if is_tail && self.filter.is_empty() && TAIL_BEHIND_MAX < batch.high_watermark - batch.first_offset() {
+        if is_tail && self.filter.is_empty() && TAIL_BEHIND_MAX < batch.high_watermark - batch.first_offset()
+        {
             let next = batch.high_watermark - TAIL_ROWS_MAX as i64;
             self.skipped += (next - batch.first_offset()) as u64;
             return Some(next);
@@ -292,7 +294,16 @@ impl<E: Env> Scan<E> {
                 .map(|why| format!("Some records seem to name a schema, and were compared as bytes: {why}")),
         );
         let share = self.total.map(|total| 1.0 - length(&self.reader.ranges) as f64 / total.max(1) as f64);
-        Progress { id, is_tail: self.total.is_none(), received: self.rows, is_running, has_more, share, summary, problems }
+        Progress {
+            id,
+            is_tail: self.total.is_none(),
+            received: self.rows,
+            is_running,
+            has_more,
+            share,
+            summary,
+            problems,
+        }
     }
 }
 
@@ -315,7 +326,11 @@ impl<E: Env> Running<E> {
 
     /// Returns the next slice, or the last one again if the page has not `received` all rows so far. With `resumes`, it goes on
     /// after a stop or a pause.
-    pub(crate) async fn next(self: Arc<Self>, received: u64, resumes: bool) -> Option<(Vec<Excerpt>, Progress)> {
+    pub(crate) async fn next(
+        self: Arc<Self>,
+        received: u64,
+        resumes: bool,
+    ) -> Option<(Vec<Excerpt>, Progress)> {
         let env = self.env.clone();
         let (sender, slice) = oneshot::channel();
         // A request that is dropped must not take the records with it that have been fetched.
@@ -361,7 +376,12 @@ impl<E: Env> Scans<E> {
         let (id, mut all) = (env.random_u64(), self.0.lock());
         let progress = scan.progress(id, false);
         all.truncate(SCANS_MAX - 1);
-        all.push_front(Arc::new(Running { id, env: env.clone(), scan: scan.into(), is_stopped: false.into() }));
+        all.push_front(Arc::new(Running {
+            id,
+            env: env.clone(),
+            scan: scan.into(),
+            is_stopped: false.into(),
+        }));
         env.spawn("console-scan", expire(env.clone(), Arc::downgrade(self), id));
         progress
     }

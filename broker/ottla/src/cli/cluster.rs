@@ -13,13 +13,9 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
-use ottla_admin::fallback::{self, Subject};
 use ottla_admin::{shape::Shape, status::Status};
 use ottla_client::Client;
-use ottla_core::{
-    config,
-    env::{Env, until},
-};
+use ottla_core::env::{Env, until};
 use ottla_net::env::TokioEnv;
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
@@ -32,7 +28,6 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::{
     CLUSTER_DIR, Connect, Failure, Output, console, private_file, profiles, registry, secure,
     status::{self, StatusArguments},
-    topic::{changes, note_settings, settings},
 };
 
 #[derive(Args)]
@@ -221,31 +216,8 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
             Ok(writeln!(stdout(), "{text}")?)
         }
         Some(ClusterCommand::Alter { connect, node, configs, deleted, log_levels, yes }) => {
-            let configs = settings(&configs)?;
-            if configs.is_empty() && deleted.is_empty() && log_levels.is_empty() {
-                return Err("nothing to change: specify --config, --delete-config or --log-level".into());
-            }
-            let known = |name: &str| {
-                config::broker_setting(name).or_else(|| Some(config::Override::parse(name)?.setting))
-            };
-            note_settings(&configs, &deleted, known, config::has_effect)?;
             let client = connect.client(&env).await?;
-            let changes = changes(&configs, &deleted)?;
-            if !yes && let Some(risk) = fallback::risk(&client, Subject::Brokers(node), &deleted).await? {
-                super::consent(false, &risk, "let the default remove records")?;
-            }
-            if !changes.is_empty() {
-                client.alter_broker_configs(node, &changes).await?;
-            }
-            if !log_levels.is_empty() {
-                super::configuration::set_log_levels(&client, node, &log_levels).await?;
-            }
-            let who = node.map_or("all brokers".to_owned(), |node| format!("broker {node}"));
-            match output {
-                Output::Text => writeln!(stdout(), "altered {who}")?,
-                Output::Json => writeln!(stdout(), "{}", json!({ "altered": node }))?,
-            }
-            Ok(())
+            super::settings::alter(&client, node, &configs, &deleted, &log_levels, yes, output).await
         }
         Some(ClusterCommand::Scale(arguments)) => super::scale::main(&env, &arguments, output).await,
         Some(ClusterCommand::CanStop(arguments)) => super::can_stop::main(&env, &arguments, output).await,

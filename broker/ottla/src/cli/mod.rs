@@ -15,7 +15,6 @@ mod consent;
 mod console;
 mod doctor;
 mod elect;
-mod finalize;
 mod generate;
 mod group;
 mod kubernetes;
@@ -37,6 +36,7 @@ mod schema;
 mod secure;
 mod serve;
 mod service;
+mod settings;
 mod status;
 mod store;
 mod stored_passwords;
@@ -67,7 +67,7 @@ use ottla_admin::{
 use ottla_cli_common::{
     CLUSTER_DIR, Connect, Failure, Output, complete, locate, private_file, profiles,
     terminal::{self, printable},
-    topics::{LEADER_WITHIN, check_partition, missing},
+    topics::{LEADER_WITHIN, missing},
 };
 use ottla_cli_records::{BenchArguments, ConsumeArguments, ProduceArguments};
 use ottla_net::env::TokioEnv;

@@ -101,8 +101,12 @@ fn quota(text: &str) -> Result<(QuotaKind, f64), String> {
 pub(super) async fn main(env: TokioEnv, arguments: QuotaArguments, output: Output) -> Result<(), Failure> {
     let client = arguments.connect.client(&env).await?;
     let plan = match arguments.command {
-        QuotaCommand::Set { clients, quotas: rates } => quotas::set(&client, &clients.entity(), &rates).await?,
-        QuotaCommand::Delete { clients, quotas: kinds } => quotas::delete(&client, &clients.entity(), &kinds).await?,
+        QuotaCommand::Set { clients, quotas: rates } => {
+            quotas::set(&client, &clients.entity(), &rates).await?
+        }
+        QuotaCommand::Delete { clients, quotas: kinds } => {
+            quotas::delete(&client, &clients.entity(), &kinds).await?
+        }
         QuotaCommand::List => {
             let all = client.list_quotas().await?;
             let rows = all

@@ -59,7 +59,11 @@ pub(super) async fn main(env: TokioEnv, arguments: TxnArguments, output: Output)
         TxnCommand::Describe { id } => describe(&client, &id, output).await,
         TxnCommand::Abort { id: Some(id), .. } => {
             let Some(plan) = transactions::abort(&client, &id, None).await? else {
-                return say(output, &format!("{id} had nothing open"), json!({ "aborted": id, "was_open": false }));
+                return say(
+                    output,
+                    &format!("{id} had nothing open"),
+                    json!({ "aborted": id, "was_open": false }),
+                );
             };
             consent::apply(plan, false, output).await?;
             say(output, &format!("aborted what {id} had open"), json!({ "aborted": id, "was_open": true }))

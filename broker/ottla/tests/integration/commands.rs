@@ -159,7 +159,9 @@ fn a_reader_that_takes_nothing_holds_up_no_stop() {
     let mut first = String::new();
     let mut out = BufReader::new(again.0.stdout.take().expect("it is piped"));
     out.read_line(&mut first).expect("it is text");
-    assert!(first.starts_with("0-xxx"), "records that nobody took were committed: {first}");
+    // The first member may have committed the one line that was taken.
+    let is_next = first.starts_with("0-xxx") || first.starts_with("1-xxx");
+    assert!(is_next, "records that nobody took were committed: {first}");
     drop(out);
     ends_quietly(again, "the second member");
     node.stop();
@@ -350,7 +352,8 @@ fn a_topic_of_the_clusters_own_is_not_deleted_unasked() {
     let said = complaint(&mut tool(at, &["topic", "delete", "__consumer_offsets"]));
     assert!(said.contains("offsets of every group") && said.contains("--yes"), "{said}");
     assert!(ottla(at, &["topic", "list"], "").contains("__consumer_offsets"));
-    let alter = |option, value| complaint(&mut tool(at, &["topic", "alter", "__consumer_offsets", option, value]));
+    let alter =
+        |option, value| complaint(&mut tool(at, &["topic", "alter", "__consumer_offsets", option, value]));
     let said = alter("--config", "cleanup.policy=compact,delete");
     assert!(said.contains("offsets of every group") && said.contains("--yes"), "{said}");
     let said = alter("--delete-config", "cleanup.policy");

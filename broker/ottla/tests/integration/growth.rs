@@ -67,7 +67,8 @@ fn many_groups_all_have_a_lag_and_many_topics_are_deleted_together() {
     }
     let served = get(operators, "localhost", "/metrics").1;
     assert!(served.contains("ottla_group_offsets_untold 500"));
-    let lags = served.lines().filter(|line| line.starts_with("ottla_group_lag_seconds{") && !line.ends_with(" 0"));
+    let lags =
+        served.lines().filter(|line| line.starts_with("ottla_group_lag_seconds{") && !line.ends_with(" 0"));
     let behind: BTreeSet<&str> = lags.filter_map(|line| line.split('"').nth(1)).collect();
     assert_eq!(behind.len(), 205);
 

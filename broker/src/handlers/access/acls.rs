@@ -64,7 +64,9 @@ fn select(image: &Image, filters: &[DeleteAclsFilter]) -> Result<Vec<Result<Vec<
         if scanned > SCANNED_MAX {
             return refuse(
                 ErrorCode::PolicyViolation,
-                format!("The filters search more than {SCANNED_MAX} ACLs: name their resources, or send fewer."),
+                format!(
+                    "The filters search more than {SCANNED_MAX} ACLs: name their resources, or send fewer."
+                ),
             );
         }
         count += matching.as_ref().map_or(0, Vec::len);

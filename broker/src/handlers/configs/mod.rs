@@ -83,7 +83,12 @@ impl Keys<'_> {
 }
 
 /// A topic's settings, in the order of their names. The cluster's `min.insync.replicas` counts where the topic has none.
-pub(super) fn topic_configs(settings: &Settings, image: &Image, topic: &TopicImage, keys: &Keys<'_>) -> Vec<Entry> {
+pub(super) fn topic_configs(
+    settings: &Settings,
+    image: &Image,
+    topic: &TopicImage,
+    keys: &Keys<'_>,
+) -> Vec<Entry> {
     let overrides = &topic.configs;
     let replicas = topic.partitions.iter().map(|p| p.replicas.len() - p.adding.len()).min();
     let min_in_sync = image.default_min_in_sync(replicas.unwrap_or(1));
@@ -415,7 +420,11 @@ impl<E: Env> ConfigApis<'_, E> {
     }
 
     /// The settings of a resource. It may have others besides `keys`, if they are cheap to compute.
-    fn entries(&self, resource: &DescribeConfigsResource, keys: &Keys<'_>) -> Result<Vec<Entry>, (ErrorCode, String)> {
+    fn entries(
+        &self,
+        resource: &DescribeConfigsResource,
+        keys: &Keys<'_>,
+    ) -> Result<Vec<Entry>, (ErrorCode, String)> {
         let name = &resource.resource_name;
         let entries = match resource.resource_type {
             TOPIC => {

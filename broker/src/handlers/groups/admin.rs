@@ -22,9 +22,9 @@ use ottla_net::{
     wire::Str,
 };
 
-use crate::handlers::response_size::ResponseSize;
 use super::{GroupApis, unanswered};
 use crate::handlers::message;
+use crate::handlers::response_size::ResponseSize;
 
 /// The first version that has an error for a group that is not there.
 const NOT_FOUND_SINCE: i16 = 6;

@@ -34,9 +34,9 @@ use ottla_net::{
     wire::Str,
 };
 
-use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 use super::{Client, GroupApis, kept, unanswered};
 use crate::handlers::message;
+use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 
 /// The first version whose clients draw their members' ids (KIP-1082).
 const OWN_MEMBER_IDS: i16 = 1;

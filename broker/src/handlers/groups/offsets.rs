@@ -44,8 +44,8 @@ use ottla_net::{
     wire::Str,
 };
 
-use crate::handlers::response_size::ResponseSize;
 use super::{GroupApis, kept, unanswered};
+use crate::handlers::response_size::ResponseSize;
 use crate::{common::settings::OFFSETS_TOPIC, handlers::transactions::offsets_partition};
 
 /// The first version that names topics by their ids.
@@ -347,8 +347,11 @@ impl<E: Env> GroupApis<'_, E> {
             }
             let answered = self.offset_fetch_group(group, stable_at, version).await;
             for topic in &answered.topics {
-                let metadata: usize = topic.partitions.iter().map(|p| p.metadata.as_ref().map_or(0, |m| m.len())).sum();
-                size.add(size_of_val(topic) + topic.name.len() + size_of_val(&topic.partitions[..]) + metadata);
+                let metadata: usize =
+                    topic.partitions.iter().map(|p| p.metadata.as_ref().map_or(0, |m| m.len())).sum();
+                size.add(
+                    size_of_val(topic) + topic.name.len() + size_of_val(&topic.partitions[..]) + metadata,
+                );
             }
             response.groups.push(answered);
         }

@@ -26,13 +26,13 @@ use ottla_net::{
     wire::Str,
 };
 
-use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 use super::{
     GroupApis,
     streams::{by_subtopology, refused},
     unanswered,
 };
 use crate::handlers::message;
+use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 
 impl<E: Env> GroupApis<'_, E> {
     pub(in crate::handlers) async fn streams_group_describe(

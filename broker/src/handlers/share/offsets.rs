@@ -46,8 +46,8 @@ use ottla_net::{
     wire::Str,
 };
 
-use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 use super::groups::{ShareGroupApis, reason, refused};
+use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 use crate::{
     coordinators::{
         share_groups::positions::Position,

@@ -146,7 +146,8 @@ impl<E: Env> GroupMetrics<E> {
                 let sum = sums.entry(topic).or_insert((0, Some(0)));
                 *sum =
                     (sum.0.saturating_add(*offset), sum.1.zip(lag).map(|(sum, lag)| sum.saturating_add(lag)));
-                let age_ms = behind.map(|behind| behind.written_ms.map_or(0, |at| (self.env.wall().0 - at).max(0)));
+                let age_ms =
+                    behind.map(|behind| behind.written_ms.map_or(0, |at| (self.env.wall().0 - at).max(0)));
                 if OFFSETS_MAX < seen {
                     if let Some(age_ms) = age_ms {
                         let oldest = oldest_ms.entry(topic).or_insert(0);

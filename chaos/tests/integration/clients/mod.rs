@@ -7,6 +7,7 @@ mod erased;
 mod frozen;
 mod library;
 mod mishaps;
+mod moves;
 mod nodes;
 mod operations;
 mod pods;

@@ -30,7 +30,8 @@ fn plans_of_moves_and_elections_say_what_happens() {
         client.env().sleep(SESSION * 3).await;
         let client = Client::new(client.env().clone(), ClientConfig::new(&format!("b{holder}:9092")));
 
-        for (brokers, why) in [("9, 1", "there is no broker 9"), ("1, 1", "broker 1 is named more than once")] {
+        for (brokers, why) in [("9, 1", "there is no broker 9"), ("1, 1", "broker 1 is named more than once")]
+        {
             let refusal = plan_move(&client, brokers, None).await.err().expect("the brokers are refused");
             assert!(refusal.message.contains(why), "{refusal}");
         }

@@ -27,8 +27,13 @@ fn offsets(by_partition: &[i64]) -> Offsets {
 }
 
 async fn plan(client: &Client<SimEnv>, target: Target) -> Plan {
-    let request =
-        Request { group: "g".to_owned(), topics: Vec::new(), partitions: Vec::new(), target, wants_share: false };
+    let request = Request {
+        group: "g".to_owned(),
+        topics: Vec::new(),
+        partitions: Vec::new(),
+        target,
+        wants_share: false,
+    };
     reset::plan(client, request).await.expect("a plan").0
 }
 

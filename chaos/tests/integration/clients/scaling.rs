@@ -85,6 +85,37 @@ fn brokers_get_their_share_are_drained_and_come_back() {
 }
 
 #[test]
+fn the_broker_that_keeps_most_stays_registered() {
+    simulate(1, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        start_broker(&world, 4);
+        scale_to(&client, &[1, 2, 3, 4], false).await.expect("it grows");
+        let keep = async |node: i32, ms: &str| {
+            client
+                .alter_broker_configs(Some(node), &[("log.retention.ms", Some(ms))])
+                .await
+                .expect("it is set");
+        };
+        keep(4, "-1").await;
+        for node in 1..=3 {
+            keep(node, "3600000").await;
+        }
+        scale_to(&client, &[1, 2, 3], true).await.expect("it is drained");
+        world.crash("b4", Crash::Process).await;
+        client.env().sleep(2 * SESSION).await;
+        let why = scale_to(&client, &[1, 2, 3], false).await.expect_err("the others keep less");
+        assert!(why.contains("broker 4 stays registered") && why.contains("remove data"), "{why}");
+        assert_eq!(client.describe_cluster().await.expect("a broker responds").brokers.len(), 4);
+
+        for node in 1..=3 {
+            keep(node, "-1").await;
+        }
+        let scaled = scale_to(&client, &[1, 2, 3], false).await.expect("nothing would be removed");
+        assert_eq!(scaled.unregistered, [4].into());
+    });
+}
+
+#[test]
 fn a_resumed_run_applies_its_own_throttle() {
     simulate(1, 0, |world| async move {
         let client = cluster(&world, 2).await;

@@ -46,7 +46,9 @@ pub async fn create<E: Env>(
 ) -> Result<Plan<Vec<Acl>>, Error> {
     let acls = grant.acls(for_prefix, for_several)?;
     let first = AclFilter::from(acls.first().cloned().ok_or_else(|| Error::invalid("name a resource"))?);
-    if let Err(error @ ClientError::Broker(ErrorCode::SecurityDisabled, _)) = client.describe_acls(&first).await {
+    if let Err(error @ ClientError::Broker(ErrorCode::SecurityDisabled, _)) =
+        client.describe_acls(&first).await
+    {
         return Err(error.into());
     }
     let is_denial = grant.permission == Permission::Deny;
@@ -64,8 +66,9 @@ pub async fn create<E: Env>(
         }
         Ok(acls)
     });
-    plan.consequence = is_denial
-        .then(|| format!("{rules}. This overrides every ACL that allows it, and running clients fail at once"));
+    plan.consequence = is_denial.then(|| {
+        format!("{rules}. This overrides every ACL that allows it, and running clients fail at once")
+    });
     Ok(plan.with_notes(lacks_group.then(|| "a consumer in a group also needs --group NAME".to_owned())))
 }
 
@@ -92,7 +95,9 @@ pub async fn delete<E: Env>(
 ) -> Result<(Plan<Vec<Acl>>, Vec<Acl>), Error> {
     let found = find(client, filters).await?;
     if found.is_empty() {
-        return Err(Error::missing("no ACL has these fields: see `ottla acl list`, and add --prefixed for a prefix"));
+        return Err(Error::missing(
+            "no ACL has these fields: see `ottla acl list`, and add --prefixed for a prefix",
+        ));
     }
     let risk = widening(client, &found, &[]).await?;
     let has_risk = risk.is_some();
@@ -110,7 +115,11 @@ pub async fn delete<E: Env>(
                 Err(error) => return Err(Error::from(error).after(steps("deleted", &deleted))),
             }
         }
-        if deleted.is_empty() { Err(Error::stale("somebody else has made this deletion")) } else { Ok(deleted) }
+        if deleted.is_empty() {
+            Err(Error::stale("somebody else has made this deletion"))
+        } else {
+            Ok(deleted)
+        }
     });
     let consequence = format!("this ends at once, also for running clients: {}", described(&found));
     Ok((plan.destroys(consequence).with_risks(risk), found))
@@ -120,7 +129,11 @@ pub async fn delete<E: Env>(
 ///
 /// # Errors
 /// The ACLs cannot be read.
-pub async fn widening<E: Env>(client: &Client<E>, deleted: &[Acl], added: &[Acl]) -> Result<Option<Risk>, Error> {
+pub async fn widening<E: Env>(
+    client: &Client<E>,
+    deleted: &[Acl],
+    added: &[Acl],
+) -> Result<Option<Risk>, Error> {
     if let Some(denial) = deleted.iter().find(|acl| acl.permission == Permission::Deny) {
         return Ok(Some(Risk::new(format!("deleting '{denial}' may allow what it denies"), "delete it")));
     }

@@ -50,7 +50,9 @@ impl Grant<'_> {
         let mut acls = Vec::new();
         for &(kind, name) in self.resources {
             if name.ends_with('*') && (self.prefixed || name != WILDCARD) {
-                return Err(Error::invalid(format!("'{name}' would match only that very text: use '*' alone for all, or a name without * and {for_prefix}")));
+                return Err(Error::invalid(format!(
+                    "'{name}' would match only that very text: use '*' alone for all, or a name without * and {for_prefix}"
+                )));
             }
             if kind == ResourceType::Topic
                 && name != WILDCARD

@@ -52,7 +52,11 @@ fn altering<E: Env>(
 ///
 /// # Errors
 /// The entity would match no client, or the cluster refuses a rate.
-pub async fn set<E: Env>(client: &Client<E>, entity: &Entity, rates: &[(QuotaKind, f64)]) -> Result<Plan, Error> {
+pub async fn set<E: Env>(
+    client: &Client<E>,
+    entity: &Entity,
+    rates: &[(QuotaKind, f64)],
+) -> Result<Plan, Error> {
     let entity = normalized(entity)?;
     let mut changes = Vec::new();
     let mut effects = Vec::new();
@@ -61,7 +65,8 @@ pub async fn set<E: Env>(client: &Client<E>, entity: &Entity, rates: &[(QuotaKin
         effects.push(format!("`{}` of {entity} becomes {rate}", kind.key()));
     }
     client.send_quotas(&entity, &changes, true).await?;
-    Ok(altering(client, entity, changes, "Set").causes(format!("{}, also for running clients", effects.join(", "))))
+    Ok(altering(client, entity, changes, "Set")
+        .causes(format!("{}, also for running clients", effects.join(", "))))
 }
 
 /// Plans to delete these quotas of an entity, or without any, all that it has.
@@ -78,7 +83,8 @@ pub async fn delete<E: Env>(client: &Client<E>, entity: &Entity, kinds: &[QuotaK
         return Err(Error::missing(format!("{entity} has no such quota: see `ottla quota list`")));
     }
     let keys: Vec<String> = present.keys().map(|kind| format!("`{}`", kind.key())).collect();
-    let consequence = format!("{entity} loses {}, and a default quota applies if there is one", keys.join(", "));
+    let consequence =
+        format!("{entity} loses {}, and a default quota applies if there is one", keys.join(", "));
     let changes = present.into_keys().map(|kind| (kind, None)).collect();
     Ok(altering(client, entity, changes, "Deleted").causes(consequence))
 }

@@ -108,8 +108,9 @@ pub async fn delete<E: Env>(client: &Client<E>, name: &str) -> Result<Plan, Erro
     let before = existing(client, name).await?;
     let own = AclFilter { principal: Some(format!("User:{name}")), ..AclFilter::default() };
     let count = client.describe_acls(&own).await.map_or(0, |acls| acls.len());
-    let inherited = (count > 0)
-        .then(|| format!("a new user of this name would inherit {}: see `ottla acl delete`", counted(count, "ACL")));
+    let inherited = (count > 0).then(|| {
+        format!("a new user of this name would inherit {}: see `ottla acl delete`", counted(count, "ACL"))
+    });
     let plan = altering(client, name, before, None, "deleted", format!("Deleted the user {name}"));
     Ok(plan.destroys("the user can no longer log in. Its ACLs and quotas remain").with_notes(inherited))
 }

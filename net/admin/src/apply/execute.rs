@@ -313,7 +313,12 @@ mod tests {
 
     #[test]
     fn a_batch_is_bounded_and_has_one_phase() {
-        let creation = Change::CreateTopic { name: "a".into(), partitions: None, replicas: None, config: BTreeMap::new() };
+        let creation = Change::CreateTopic {
+            name: "a".into(),
+            partitions: None,
+            replicas: None,
+            config: BTreeMap::new(),
+        };
         let mut changes = vec![creation; 250];
         changes.push(Change::AddPartitions { name: "b".into(), from: 1, to: 2 });
         assert_eq!(Vec::from_iter(batches(&changes).iter().map(|batch| batch.len())), [100, 100, 50, 1]);

@@ -54,7 +54,12 @@ impl Run<'_> {
     }
 
     /// Returns the outcomes of the changes, which end with the first batch that has a failure. `progress` is told of a long wait.
-    pub async fn execute<E: Env>(&self, client: &Client<E>, plan: &Plan, progress: impl Fn(&str)) -> Vec<Outcome> {
+    pub async fn execute<E: Env>(
+        &self,
+        client: &Client<E>,
+        plan: &Plan,
+        progress: impl Fn(&str),
+    ) -> Vec<Outcome> {
         let executor = self.executor(client);
         let mut outcomes = Vec::new();
         for batch in batches(&plan.changes) {
@@ -77,11 +82,12 @@ impl Run<'_> {
         let deadline = env.now() + VISIBLE_WITHIN;
         loop {
             let state = State::read(client, &self.scope()).await;
-            let refusal = match state.and_then(|state| plan(self.file, &state, &BTreeMap::new(), &self.options)) {
-                Ok(left) if left.changes.is_empty() => return Ok(()),
-                Ok(left) => Refusal::temporary(format_args!("another run would {}", left.changes[0])),
-                Err(refusal) => refusal,
-            };
+            let refusal =
+                match state.and_then(|state| plan(self.file, &state, &BTreeMap::new(), &self.options)) {
+                    Ok(left) if left.changes.is_empty() => return Ok(()),
+                    Ok(left) => Refusal::temporary(format_args!("another run would {}", left.changes[0])),
+                    Err(refusal) => refusal,
+                };
             if !refusal.is_temporary || env.now() >= deadline {
                 return Err(refusal);
             }
@@ -98,11 +104,16 @@ impl Run<'_> {
             match change {
                 Change::Configure { name, edits, .. } => {
                     // The plan already notes the values that may remove records.
-                    let alteration = Alteration { name: name.clone(), settings: new_values(edits), partitions: None };
+                    let alteration =
+                        Alteration { name: name.clone(), settings: new_values(edits), partitions: None };
                     found.extend(risks::of_alteration(&alteration, &[]));
                 }
                 Change::AddPartitions { name, to, .. } => {
-                    grown.push(Alteration { name: name.clone(), settings: BTreeMap::new(), partitions: Some(*to) });
+                    grown.push(Alteration {
+                        name: name.clone(),
+                        settings: BTreeMap::new(),
+                        partitions: Some(*to),
+                    });
                 }
                 Change::DeleteTopic { name, .. } => deleted.push(name.clone()),
                 _ => {}
@@ -119,7 +130,9 @@ impl Run<'_> {
         let mut refusals = Vec::new();
         for alteration in &grown {
             let name = &alteration.name;
-            for risk in risks::of_alteration(alteration, current.get(name).map(Vec::as_slice).unwrap_or_default()) {
+            for risk in
+                risks::of_alteration(alteration, current.get(name).map(Vec::as_slice).unwrap_or_default())
+            {
                 refusals.push(Refusal::permanent(format_args!(
                     "line {}: {}: if that is intended, run `ottla topic alter {name} --partitions {} --yes`",
                     self.file.topics[name].line,

@@ -119,7 +119,9 @@ impl Action {
             Action::Pause => (Method::PUT, "/pause".into(), None),
             Action::Resume => (Method::PUT, "/resume".into(), None),
             Action::Stop => (Method::PUT, "/stop".into(), None),
-            Action::Restart { task: Some(task), .. } => (Method::POST, format!("/tasks/{task}/restart"), None),
+            Action::Restart { task: Some(task), .. } => {
+                (Method::POST, format!("/tasks/{task}/restart"), None)
+            }
             Action::Restart { only_failed, .. } => {
                 (Method::POST, format!("/restart?includeTasks=true&onlyFailed={only_failed}"), None)
             }
@@ -254,7 +256,9 @@ pub async fn control<E: Env>(worker: &RestClient<E>, name: &str, action: Action)
         let (method, rest, body) = action.request();
         worker.call(method, &path(&name, &rest), body.as_ref()).await?;
         Ok(match idle {
-            Some(state) => Report::new(format!("The connector {name} stays {state}: resume it to run its tasks")),
+            Some(state) => {
+                Report::new(format!("The connector {name} stays {state}: resume it to run its tasks"))
+            }
             None => report(action.verb(), &name),
         })
     });

@@ -42,7 +42,14 @@ impl<E: Env> RestClient<E> {
     /// A client without credentials or retries.
     pub fn new(env: E, endpoint: Endpoint) -> RestClient<E> {
         let headers = HeaderMap::new();
-        RestClient { env, endpoint, headers, start_timeout: Duration::ZERO, unreachable_hint: "", login_hint: "" }
+        RestClient {
+            env,
+            endpoint,
+            headers,
+            start_timeout: Duration::ZERO,
+            unreachable_hint: "",
+            login_hint: "",
+        }
     }
 
     /// Sends a request, and returns the response whatever its status.

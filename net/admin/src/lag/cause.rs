@@ -57,8 +57,16 @@ impl GroupLag {
                 found.reasons.push(format!("{before} {names} {after}"));
             }
         };
-        warn(self.find(|p| p.committed < p.position()), "records of", "were deleted before the group read them");
-        warn(self.find(|p| p.end.is_some() && p.committed > p.end), "the offset of", "is beyond the partition's end");
+        warn(
+            self.find(|p| p.committed < p.position()),
+            "records of",
+            "were deleted before the group read them",
+        );
+        warn(
+            self.find(|p| p.end.is_some() && p.committed > p.end),
+            "the offset of",
+            "is beyond the partition's end",
+        );
         found
     }
 
@@ -92,14 +100,18 @@ impl GroupLag {
                 let why = format!("the group has no members, commits nothing, and is {behind}");
                 return Some(cause("no-consumer", Level::Warning, "No consumer is running", why));
             }
-            let mut found = cause("no-members", Level::Unknown, "The group has no members", format!("it is {behind}"));
+            let mut found =
+                cause("no-members", Level::Unknown, "The group has no members", format!("it is {behind}"));
             found.reasons.extend(has_moved.then(|| {
                 "its offsets have just moved: by a reset, or by a consumer that has left or assigns its own partitions".to_owned()
             }));
             return Some(found);
         }
         if self.state != "Stable" {
-            let why = format!("it is {}. If this lasts, a member keeps joining and leaving, or a topic is missing", self.state);
+            let why = format!(
+                "it is {}. If this lasts, a member keeps joining and leaving, or a topic is missing",
+                self.state
+            );
             return Some(cause("rebalancing", Level::Warning, "The group is rebalancing", why));
         }
         let (_, names) = self.find(|p| p.is_behind() && p.member_id.is_none())?;
@@ -133,11 +145,15 @@ impl GroupLag {
         let (first, names) = self.find(matches)?;
         let known = self.transaction.as_ref().filter(|open| open.place == first.place);
         let which = match known.and_then(|open| Some((open.id.as_ref()?, open.open_ms?))) {
-            Some((id, open_ms)) => format!(". It belongs to {id}, and has been open for {}", duration(open_ms)),
+            Some((id, open_ms)) => {
+                format!(". It belongs to {id}, and has been open for {}", duration(open_ms))
+            }
             None => ": see `ottla txn list`".to_owned(),
         };
         let offset = first.last_stable?;
-        Some(format!("consumers with `read_committed` wait in {names} for the transaction at offset {offset}{which}"))
+        Some(format!(
+            "consumers with `read_committed` wait in {names} for the transaction at offset {offset}{which}"
+        ))
     }
 
     fn blocked(&self) -> Option<Cause> {
@@ -165,11 +181,19 @@ impl GroupLag {
 
     fn caught_up(&self) -> Cause {
         if let Some(why) = self.waiting(Progress::is_at_transaction) {
-            return cause("at-transaction", Level::Unknown, "The group has read up to an open transaction", why);
+            return cause(
+                "at-transaction",
+                Level::Unknown,
+                "The group has read up to an open transaction",
+                why,
+            );
         }
-        let is_unread = |p: &Progress| p.ahead == Ahead::Unknown && p.position().is_some_and(|at| Some(at) < p.end);
+        let is_unread =
+            |p: &Progress| p.ahead == Ahead::Unknown && p.position().is_some_and(|at| Some(at) < p.end);
         if let Some((_, names)) = self.find(is_unread) {
-            let why = format!("the last offset of {names} could not be read. It is a record or a transaction's marker");
+            let why = format!(
+                "the last offset of {names} could not be read. It is a record or a transaction's marker"
+            );
             return cause("one-behind", Level::Unknown, "The group is at most one offset behind", why);
         }
         let why = match self.at_least() {
@@ -185,21 +209,34 @@ impl GroupLag {
             return cause("behind", Level::Unknown, "The group has records to read", why);
         };
         let lag = self.at_least() as f64;
-        let rates = format!("it reads {} records a second, and producers write {}", short(read), short(written));
+        let rates =
+            format!("it reads {} records a second, and producers write {}", short(read), short(written));
         let overdue = self.find(Progress::is_overdue);
         let mut found = if lag <= CLOSE_SECONDS * written.min(read) {
             match overdue {
                 None => cause("keeps-up", Level::Good, "The group keeps up", rates),
-                Some(_) => cause("partition-waits", Level::Warning, "The group keeps up only in some partitions", rates),
+                Some(_) => cause(
+                    "partition-waits",
+                    Level::Warning,
+                    "The group keeps up only in some partitions",
+                    rates,
+                ),
             }
         } else if written * 1.05 < read {
             let left = duration((lag / (read - written) * 1e3) as i64);
-            cause("catching-up", Level::Warning, "The group is catching up", format!("{rates}. At this pace it needs {left}"))
+            cause(
+                "catching-up",
+                Level::Warning,
+                "The group is catching up",
+                format!("{rates}. At this pace it needs {left}"),
+            )
         } else {
             let why = format!("{rates}. {}", self.remedy());
             cause("too-slow", Level::Warning, "The consumers are too slow to catch up", why)
         };
-        found.reasons.extend(overdue.map(|(_, names)| format!("records wait in {names}, while other partitions are read")));
+        found.reasons.extend(
+            overdue.map(|(_, names)| format!("records wait in {names}, while other partitions are read")),
+        );
         found
     }
 
@@ -207,7 +244,9 @@ impl GroupLag {
         let most = 0.8 * self.at_least() as f64;
         let largest = self.partitions.iter().find(|p| p.lag().unwrap_or(0) as f64 > most);
         match largest.filter(|_| self.partitions.len() > 2) {
-            Some(one) => format!("Most of the lag is in {}: one key may be frequent, or its consumer slow", one.name()),
+            Some(one) => {
+                format!("Most of the lag is in {}: one key may be frequent, or its consumer slow", one.name())
+            }
             None if self.members < self.partitions.len() => {
                 format!("Add consumers, up to {}", count(self.partitions.len()))
             }

@@ -45,7 +45,8 @@ impl GroupLag {
         watch: &Watch,
     ) -> GroupLag {
         let (starts, stable, ends) = leaders.stable_bounds().await;
-        let mut lag = GroupLag { state: group.state.clone(), members: group.members.len(), ..GroupLag::default() };
+        let mut lag =
+            GroupLag { state: group.state.clone(), members: group.members.len(), ..GroupLag::default() };
         for (place, member) in members(leaders, group, committed) {
             let last_stable = stable.get(&place).copied();
             lag.partitions.push(Progress {
@@ -64,7 +65,8 @@ impl GroupLag {
         let client = &leaders.nodes.client;
         until(client.env().sleep(REFINE_WITHIN), Box::pin(read_ahead(client, &mut lag.partitions))).await;
         if let Some((place, offset)) = lag.transaction_start() {
-            let found = until(client.env().sleep(REFINE_WITHIN), Box::pin(identify(leaders, &place, offset))).await;
+            let found =
+                until(client.env().sleep(REFINE_WITHIN), Box::pin(identify(leaders, &place, offset))).await;
             let (id, open_ms) = found.flatten().unzip();
             lag.transaction = Some(OpenTransaction { id, place, open_ms });
         }
@@ -73,7 +75,8 @@ impl GroupLag {
 
     /// Where an open transaction begins at which the group has stopped. One that has lasted is preferred.
     fn transaction_start(&self) -> Option<(Place, i64)> {
-        let waiting = self.partitions.iter().filter(|p| p.is_at_transaction()).min_by_key(|p| !p.is_blocked())?;
+        let waiting =
+            self.partitions.iter().filter(|p| p.is_at_transaction()).min_by_key(|p| !p.is_blocked())?;
         Some((waiting.place.clone(), waiting.last_stable?))
     }
 }
@@ -155,8 +158,11 @@ async fn identify<E: Env>(leaders: &Leaders<'_, E>, place: &Place, offset: i64) 
     let client = &leaders.nodes.client;
     let producers = client.describe_producers(&place.0, place.1).await.ok()?;
     let producer = producers.iter().find(|producer| producer.current_txn_start_offset == offset)?.producer_id;
-    let request =
-        ListTransactionsRequest { producer_id_filters: vec![producer], duration_filter: -1, ..Default::default() };
+    let request = ListTransactionsRequest {
+        producer_id_filters: vec![producer],
+        duration_filter: -1,
+        ..Default::default()
+    };
     for address in leaders.brokers.values() {
         let response: Result<ListTransactionsResponse, ClientError> =
             leaders.nodes.call(address, ApiKey::ListTransactions, &request).await;
@@ -164,7 +170,8 @@ async fn identify<E: Env>(leaders: &Leaders<'_, E>, place: &Place, offset: i64) 
         let Some(listed) = all.into_iter().find(|listed| listed.producer_id == producer) else { continue };
         let state = client.describe_transaction(&listed.transactional_id).await.ok()?;
         let open_ms = client.env().wall().0.saturating_sub(state.transaction_start_time_ms).max(0);
-        return (state.transaction_state == "Ongoing").then(|| (listed.transactional_id.to_string(), open_ms));
+        return (state.transaction_state == "Ongoing")
+            .then(|| (listed.transactional_id.to_string(), open_ms));
     }
     None
 }

@@ -127,7 +127,9 @@ impl Progress {
     }
 
     fn is_behind(&self) -> bool {
-        self.last_stable.zip(self.end).is_some_and(|(last_stable, end)| self.has_record_before(Ends { last_stable, end }))
+        self.last_stable
+            .zip(self.end)
+            .is_some_and(|(last_stable, end)| self.has_record_before(Ends { last_stable, end }))
     }
 
     /// Whether a record has waited for [`STALLED_AFTER_MS`] without a commit.

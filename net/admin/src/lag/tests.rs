@@ -143,7 +143,11 @@ fn an_open_transaction_is_not_blamed_on_the_consumer() {
             let entries = log(&[(Record, 10), (Marker, 1), (Aborted, aborted), (Marker, 1), (Open, 50)]);
             let mut model = Model::new(commits, vec![entries]);
             model.run(30, 100);
-            assert_says(&model.look().cause(None), "open-transaction", &format!("at offset {}", 12 + aborted));
+            assert_says(
+                &model.look().cause(None),
+                "open-transaction",
+                &format!("at offset {}", 12 + aborted),
+            );
         }
     }
 }
@@ -167,7 +171,12 @@ fn a_slow_consumer_of_one_partition_at_a_time_does_not_hang() {
         model.logs.iter_mut().for_each(|entries| entries.extend([Record; 400]));
         for _ in 0..100 {
             model.run(1, 10);
-            assert_eq!(model.look().cause(Some((0.0, 10.0))).id, "catching-up", "{commits:?} at {} s", model.seconds);
+            assert_eq!(
+                model.look().cause(Some((0.0, 10.0))).id,
+                "catching-up",
+                "{commits:?} at {} s",
+                model.seconds
+            );
         }
         model.run(30, 0);
         assert_says(&model.look().cause(None), "no-progress", "billing has committed nothing in t-2");
@@ -177,7 +186,8 @@ fn a_slow_consumer_of_one_partition_at_a_time_does_not_hang() {
 #[test]
 fn what_arrives_after_a_quiet_time_is_not_overdue() {
     for commits in STYLES {
-        let mut model = Model::new(commits, vec![log(&[(Record, 3), (Marker, 1), (Aborted, 40), (Marker, 1)])]);
+        let mut model =
+            Model::new(commits, vec![log(&[(Record, 3), (Marker, 1), (Aborted, 40), (Marker, 1)])]);
         model.run(60, 10);
         assert_eq!(model.cause(), "up-to-date");
         model.logs[0].extend([Open; 5]);
@@ -250,8 +260,16 @@ fn the_other_causes_are_named() {
     assert_says(&cause(slow, |lag| lag.partitions[1].member_id = None), "unassigned", "t-1");
     assert_says(&cause(slow, |lag| lag.state = "Reconciling".into()), "rebalancing", "Reconciling");
     assert_says(&cause(slow, |_| {}), "too-slow", "Add consumers, up to 3");
-    assert_says(&cause(slow, |lag| lag.partitions[1].end = Some(90_000)), "too-slow", "Most of the lag is in t-1");
-    assert_says(&cause(slow, |lag| lag.partitions[1].start = Some(5)), "too-slow", "records of t-1 were deleted");
+    assert_says(
+        &cause(slow, |lag| lag.partitions[1].end = Some(90_000)),
+        "too-slow",
+        "Most of the lag is in t-1",
+    );
+    assert_says(
+        &cause(slow, |lag| lag.partitions[1].start = Some(5)),
+        "too-slow",
+        "records of t-1 were deleted",
+    );
     assert_says(&cause((10.0, 110.0), |_| {}), "catching-up", "it needs 30 s");
     assert_says(&cause((900.0, 900.0), |_| {}), "keeps-up", "900");
 }

@@ -29,7 +29,14 @@ pub struct Watch {
 
 impl Watch {
     /// Adds a sample: the group's state and committed offsets, and the last stable offsets and ends of partitions.
-    pub fn record(&mut self, now_ms: i64, state: &str, committed: &Offsets, stable: &Offsets, ends: &Offsets) {
+    pub fn record(
+        &mut self,
+        now_ms: i64,
+        state: &str,
+        committed: &Offsets,
+        stable: &Offsets,
+        ends: &Offsets,
+    ) {
         // New members need time for their first commit.
         if state != self.state && state != EMPTY {
             *self = Watch::default();

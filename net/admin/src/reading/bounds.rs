@@ -42,7 +42,11 @@ impl Bounds {
     }
 
     /// Looks up the offsets. Partitions for which that fails are left out, and the first error is returned beside the others.
-    pub async fn resolve<E: Env>(self, client: &Client<E>, places: &[Place]) -> (Ranges, Option<ClientError>) {
+    pub async fn resolve<E: Env>(
+        self,
+        client: &Client<E>,
+        places: &[Place],
+    ) -> (Ranges, Option<ClientError>) {
         let mut lookup = Lookup { client, failure: None };
         let mut all = Ranges::new();
         for place in places {
@@ -108,7 +112,8 @@ struct Lookup<'a, E: Env> {
 impl<E: Env> Lookup<'_, E> {
     /// Moves to the offset that the leader reports for a timestamp, or to the end if it has none.
     async fn offset(&mut self, ranges: Ranges, timestamp: i64, is_committed: bool) -> Ranges {
-        let places: Vec<(Str, i32)> = ranges.keys().map(|place| (Str::from(place.0.as_str()), place.1)).collect();
+        let places: Vec<(Str, i32)> =
+            ranges.keys().map(|place| (Str::from(place.0.as_str()), place.1)).collect();
         let found = self.client.find_offsets(&places, timestamp, is_committed).await;
         let mut moved = Ranges::new();
         for ((place, range), offset) in ranges.into_iter().zip(found) {
@@ -188,7 +193,11 @@ impl<E: Env> Lookup<'_, E> {
 type Offsets = BTreeMap<Place, VecDeque<i64>>;
 
 /// Returns the offsets of the wanted records in each range.
-async fn read<E: Env>(mut consumer: Consumer<E>, mut ranges: Ranges, wanted: Wanted) -> Result<Offsets, ClientError> {
+async fn read<E: Env>(
+    mut consumer: Consumer<E>,
+    mut ranges: Ranges,
+    wanted: Wanted,
+) -> Result<Offsets, ClientError> {
     ranges.retain(|_, range| range.start < range.end);
     for (place, range) in &ranges {
         consumer.assign(&place.0, place.1, Position::Offset(range.start)).await?;

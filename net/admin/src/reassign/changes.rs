@@ -59,7 +59,9 @@ pub async fn move_partitions<E: Env>(
                 return Err(no_broker(*id));
             };
             if broker.is_fenced {
-                waiting.insert(format!("broker {id} is not active: a new replica on it waits until it is started"));
+                waiting.insert(format!(
+                    "broker {id} is not active: a new replica on it waits until it is started"
+                ));
             }
         }
     }
@@ -72,7 +74,11 @@ pub async fn move_partitions<E: Env>(
 ///
 /// # Errors
 /// A partition does not exist.
-pub async fn assign<E: Env>(client: &Client<E>, moves: &[Move], rate: Option<u64>) -> Result<PartitionPlan, Error> {
+pub async fn assign<E: Env>(
+    client: &Client<E>,
+    moves: &[Move],
+    rate: Option<u64>,
+) -> Result<PartitionPlan, Error> {
     let current = targets(client, &topics_of(moves)).await?;
     begin(client, changes_of(moves, &current)?, rate, None).await
 }
@@ -119,7 +125,11 @@ pub async fn replicate<E: Env>(
 ///
 /// # Errors
 /// There is no such broker, or too few others are active or have the space.
-pub async fn drain<E: Env>(client: &Client<E>, broker: i32, rate: Option<u64>) -> Result<PartitionPlan, Error> {
+pub async fn drain<E: Env>(
+    client: &Client<E>,
+    broker: i32,
+    rate: Option<u64>,
+) -> Result<PartitionPlan, Error> {
     let mut layout = survey(client).await?;
     // A broker that was unregistered too early may still have replicas.
     if !layout.racks.contains_key(&broker) && !layout.partitions.iter().any(|p| p.before.contains(&broker)) {
@@ -175,7 +185,8 @@ pub async fn cancel<E: Env>(client: &Client<E>, partitions: &[String]) -> Result
         match removed {
             Ok(()) => Ok(report("Cancelled the reassignment of", steps)),
             Err(error) => {
-                let message = format!("the throttle may remain, which `ottla reassign wait` removes: {error}");
+                let message =
+                    format!("the throttle may remain, which `ottla reassign wait` removes: {error}");
                 Err(Error::from(error).worded(message).after(steps))
             }
         }
@@ -220,7 +231,9 @@ async fn begin<E: Env>(
         (None, _) => "",
     };
     let what = match &changes[..] {
-        [one] => format!("{} moves from brokers {} to {}", name_of(&one.place), ids(&one.before), ids(&one.after)),
+        [one] => {
+            format!("{} moves from brokers {} to {}", name_of(&one.place), ids(&one.before), ids(&one.after))
+        }
         all => format!("{} move", counted(all.len(), "partition")),
     };
     let consequence = format!("{what}. New replicas are copied{pace}, and then the others are deleted");
@@ -258,7 +271,10 @@ async fn begin<E: Env>(
 }
 
 /// A risk for each topic in which a partition is left fewer replicas than its `min.insync.replicas`.
-async fn shrinking_risks<E: Env>(client: &Client<E>, changes: &[Partition]) -> Result<Vec<Risk>, ClientError> {
+async fn shrinking_risks<E: Env>(
+    client: &Client<E>,
+    changes: &[Partition],
+) -> Result<Vec<Risk>, ClientError> {
     let mut fewest = BTreeMap::<&str, usize>::new();
     for change in changes.iter().filter(|p| p.after.len() < p.before.len()) {
         let least = fewest.entry(change.place.0.as_str()).or_insert(usize::MAX);

@@ -16,8 +16,9 @@ use ottla_core::collect::CollectTree;
 #[doc(inline)]
 pub use ottla_core::controller::planner::{Partition, Plan};
 
+pub(crate) use self::changes::submit;
 pub use self::changes::{assign, balance, cancel, drain, move_partitions, replicate};
-pub(crate) use self::{changes::submit, ongoing::Ongoing};
+pub use self::ongoing::Ongoing;
 
 use crate::sizes::Sizes;
 
@@ -25,7 +26,10 @@ use crate::sizes::Sizes;
 pub type Move = (Place, Option<Vec<i32>>);
 
 /// The replicas that each partition of these topics has after the reassignments that are under way.
-async fn targets<E: Env>(client: &Client<E>, topics: &[String]) -> Result<BTreeMap<Place, Vec<i32>>, ClientError> {
+async fn targets<E: Env>(
+    client: &Client<E>,
+    topics: &[String],
+) -> Result<BTreeMap<Place, Vec<i32>>, ClientError> {
     let moving = client.reassignments().await?;
     let names: Vec<&str> = topics.iter().map(String::as_str).collect();
     targets_after(client, Some(&names), &moving).await

@@ -138,7 +138,8 @@ pub async fn alter<E: Env>(
         if let Some(count) = partitions {
             done = match steps("altered", names, requests::add_partitions(&client, &counts, false).await) {
                 Err(error) if !settings.is_empty() => {
-                    let message = format!("the settings were changed, but partitions were not added: {error}");
+                    let message =
+                        format!("the settings were changed, but partitions were not added: {error}");
                     return Err(error.worded(message));
                 }
                 result => result?,

@@ -95,7 +95,11 @@ pub(super) fn explained(name: &str, error: ClientError) -> Error {
 }
 
 /// A step for each topic that has succeeded. If any has failed, they are part of the first one's error.
-pub(super) fn steps(verb: &'static str, names: &[String], outcomes: Vec<Outcome>) -> Result<Vec<Step>, Error> {
+pub(super) fn steps(
+    verb: &'static str,
+    names: &[String],
+    outcomes: Vec<Outcome>,
+) -> Result<Vec<Step>, Error> {
     let mut steps = Vec::new();
     let mut failure = None;
     for (name, outcome) in names.iter().zip(outcomes) {

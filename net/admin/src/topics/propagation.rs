@@ -19,7 +19,11 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// Returns once each broker reports a number of `partitions` for each topic. A missing topic has none.
-pub(super) async fn await_brokers<E: Env>(client: &Client<E>, names: &[String], partitions: RangeInclusive<usize>) {
+pub(super) async fn await_brokers<E: Env>(
+    client: &Client<E>,
+    names: &[String],
+    partitions: RangeInclusive<usize>,
+) {
     let await_all = async {
         let Ok(cluster) = client.describe_topics(Some(&[])).await else { return };
         let mut calls = Vec::new();
@@ -43,7 +47,8 @@ async fn await_one<E: Env>(
     let hidden = ErrorCode::TopicAuthorizationFailed.code();
     loop {
         let response: MetadataResponse = connection.call(ApiKey::Metadata, &request).await?;
-        if response.topics.iter().all(|t| t.error_code == hidden || partitions.contains(&t.partitions.len())) {
+        if response.topics.iter().all(|t| t.error_code == hidden || partitions.contains(&t.partitions.len()))
+        {
             return Ok(());
         }
         client.env().sleep(PAUSE).await;
@@ -52,7 +57,8 @@ async fn await_one<E: Env>(
 
 /// A request for the metadata of topics, which creates none.
 pub(super) fn about(names: &[String]) -> MetadataRequest {
-    let asked = |name: &String| MetadataRequestTopic { name: Some(Str::from(name.as_str())), ..Default::default() };
+    let asked =
+        |name: &String| MetadataRequestTopic { name: Some(Str::from(name.as_str())), ..Default::default() };
     let topics = Some(names.iter().map(asked).collect());
     MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() }
 }

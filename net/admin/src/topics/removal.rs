@@ -44,14 +44,14 @@ pub enum Review {
 /// A topic does not exist, or the cluster does not respond.
 pub async fn delete<E: Env>(client: &Client<E>, names: &[String], review: Review) -> Result<Plan, Error> {
     let found = Found::ask(client, names).await?;
-    let counting = async {
-        if review == Review::Shown { count_records(client, &found).await } else { None }
-    };
+    let counting = async { if review == Review::Shown { count_records(client, &found).await } else { None } };
     let (records, (all_risks, note)) = join(counting, risks::of_deletion(client, &found.names)).await;
     let partitions = counted(places(&found).len(), "partition");
     let consequence = match records {
         Some(0) => format!("this deletes {partitions} with no records"),
-        Some(count) => format!("this deletes {partitions} with up to {}, and any that arrive", counted(count, "record")),
+        Some(count) => {
+            format!("this deletes {partitions} with up to {}, and any that arrive", counted(count, "record"))
+        }
         None => format!("this deletes {partitions} with all their records"),
     };
     let client = client.clone();
@@ -61,9 +61,13 @@ pub async fn delete<E: Env>(client: &Client<E>, names: &[String], review: Review
         if records == Some(0) {
             match count_records(&client, &current).await {
                 Some(0) => {}
-                Some(count) => return Err(Error::stale(format!("{topics} has received {}", counted(count, "record")))),
+                Some(count) => {
+                    return Err(Error::stale(format!("{topics} has received {}", counted(count, "record"))));
+                }
                 None => {
-                    let why = format!("nothing was changed, because it is not known whether {topics} is still empty");
+                    let why = format!(
+                        "nothing was changed, because it is not known whether {topics} is still empty"
+                    );
                     return Err(Error::new(ErrorKind::Unavailable, why));
                 }
             }
@@ -117,7 +121,8 @@ pub async fn trim<E: Env>(
     review: Review,
 ) -> Result<Plan, Error> {
     let name = name.to_owned();
-    let refused = |code: ErrorCode| trim_error(&name, partition, before, ClientError::Broker(code, String::new()));
+    let refused =
+        |code: ErrorCode| trim_error(&name, partition, before, ClientError::Broker(code, String::new()));
     // Kafka takes -1 for the end.
     if before < 0 {
         return Err(Error::invalid("the offset of the first record to keep cannot be negative"));
@@ -131,20 +136,28 @@ pub async fn trim<E: Env>(
     let mut records = "all records".to_owned();
     if review == Review::Shown {
         let policies = of_topics(client, &found.metadata, POLICY).await?;
-        if policies.get(&name).is_some_and(|policy| policy.contains("compact") && !has_delete_policy(policy)) {
+        if policies.get(&name).is_some_and(|policy| policy.contains("compact") && !has_delete_policy(policy))
+        {
             let is_own = is_internal(&name);
-            return Err(refused(if is_own { ErrorCode::InvalidTopicException } else { ErrorCode::PolicyViolation }));
+            return Err(refused(if is_own {
+                ErrorCode::InvalidTopicException
+            } else {
+                ErrorCode::PolicyViolation
+            }));
         }
         let (start, end) = bounds(client, std::slice::from_ref(&place)).await?;
         if before > end {
             return Err(refused(ErrorCode::OffsetOutOfRange));
         }
         if before <= start {
-            return Err(Error::invalid(format!("{name}-{partition} begins at offset {start}, so nothing lies before {before}")));
+            return Err(Error::invalid(format!(
+                "{name}-{partition} begins at offset {start}, so nothing lies before {before}"
+            )));
         }
         records = format!("up to {}", counted(before - start, "record"));
     }
-    let consequence = format!("this deletes {records} of {name}-{partition}, which then begins at offset {before}");
+    let consequence =
+        format!("this deletes {records} of {name}-{partition}, which then begins at offset {before}");
     let risk = risks::of_state(&name, "delete records from it");
     let client = client.clone();
     let plan = Plan::new(resource(&found.names), async move {
@@ -172,7 +185,9 @@ fn trim_error(name: &str, partition: i32, before: i64, error: ClientError) -> Er
             format!("there is no partition {name}-{partition}: see `ottla topic list`")
         }
         ClientError::Broker(ErrorCode::OffsetOutOfRange, _) => {
-            format!("offset {before} is past the end of {name}-{partition}: see `ottla topic describe {name}`")
+            format!(
+                "offset {before} is past the end of {name}-{partition}: see `ottla topic describe {name}`"
+            )
         }
         ClientError::Broker(ErrorCode::PolicyViolation, _) => format!(
             "{name} has cleanup.policy=compact: set cleanup.policy=compact,delete and retention.ms=-1 to delete records"

@@ -153,7 +153,8 @@ pub async fn add_partitions<E: Env>(
     }
     let mut all: Vec<Batch<CreatePartitionsRequest>> = Vec::new();
     for batch in batches(topics, |topic| topic.1) {
-        let mut request = CreatePartitionsRequest { topics: Vec::new(), timeout_ms: TIMEOUT_MS, validate_only };
+        let mut request =
+            CreatePartitionsRequest { topics: Vec::new(), timeout_ms: TIMEOUT_MS, validate_only };
         for (name, count) in batch {
             let name = Str::from(name.as_str());
             request.topics.push(CreatePartitionsTopic { name, count: *count, assignments: None });
@@ -171,7 +172,9 @@ pub async fn delete<E: Env>(client: &Client<E>, topics: &[(String, Uuid)]) -> Ve
             DeleteTopicsRequest { topics: Vec::new(), topic_names: Vec::new(), timeout_ms: TIMEOUT_MS };
         for (name, id) in batch {
             let name = Str::from(name.as_str());
-            request.topics.push(DeleteTopicState { name: (*id == Uuid::ZERO).then(|| name.clone()), topic_id: *id });
+            request
+                .topics
+                .push(DeleteTopicState { name: (*id == Uuid::ZERO).then(|| name.clone()), topic_id: *id });
             request.topic_names.push(name);
         }
         let response: DeleteTopicsResponse = match client.call(ApiKey::DeleteTopics, &request).await {
@@ -187,7 +190,9 @@ pub async fn delete<E: Env>(client: &Client<E>, topics: &[(String, Uuid)]) -> Ve
                 .responses
                 .iter()
                 .find(|t| t.name.as_deref() == Some(name.as_str()) || *id != Uuid::ZERO && t.topic_id == *id);
-            outcomes.push(found.map_or(Err(ClientError::Decode), |t| check(t.error_code, t.error_message.as_ref())));
+            outcomes.push(
+                found.map_or(Err(ClientError::Decode), |t| check(t.error_code, t.error_message.as_ref())),
+            );
         }
     }
     outcomes

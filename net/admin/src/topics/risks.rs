@@ -41,12 +41,17 @@ pub struct Alteration {
 pub fn stored_state(name: &str) -> Option<&'static str> {
     let words: Vec<&str> = name.split(['-', '.', '_']).collect();
     let is_of_connect = words.contains(&"connect")
-        && matches!(words.last(), Some(&("config" | "configs" | "offset" | "offsets" | "status" | "statuses")));
+        && matches!(
+            words.last(),
+            Some(&("config" | "configs" | "offset" | "offsets" | "status" | "statuses"))
+        );
     let is_of_mirror = name.ends_with(".internal") && name.starts_with("mm2-offset")
         || name.ends_with(".checkpoints.internal");
     match name {
         _ if is_internal(name) => Some("client state, such as the offsets of every group"),
-        _ if name.starts_with("_schemas") => Some("the schemas of a registry, which are needed to decode records"),
+        _ if name.starts_with("_schemas") => {
+            Some("the schemas of a registry, which are needed to decode records")
+        }
         _ if is_of_connect => Some("the configuration, offsets or states of connectors"),
         _ if is_of_mirror => Some("the offsets of a mirror"),
         _ if name.starts_with(PROGRESS_TOPIC) => {
@@ -66,11 +71,18 @@ pub async fn of_deletion<E: Env>(client: &Client<E>, names: &[String]) -> (Vec<R
     let mut risks: Vec<Risk> = names.iter().filter_map(|name| of_state(name, "delete it")).collect();
     let asked = until(client.env().sleep(QUEUES_WITHIN), of_queues(client, names, &mut risks)).await;
     let failure = asked.unwrap_or(Err(ClientError::Timeout)).err();
-    (risks, failure.map(|error| format!("it is not known whether a queue has unfinished jobs there: {error}")))
+    (
+        risks,
+        failure.map(|error| format!("it is not known whether a queue has unfinished jobs there: {error}")),
+    )
 }
 
 /// Adds a risk for each topic in which a share group has jobs that are to be kept.
-async fn of_queues<E: Env>(client: &Client<E>, names: &[String], risks: &mut Vec<Risk>) -> Result<(), ClientError> {
+async fn of_queues<E: Env>(
+    client: &Client<E>,
+    names: &[String],
+    risks: &mut Vec<Risk>,
+) -> Result<(), ClientError> {
     for listed in client.list_groups().await? {
         if !is_share(&listed) {
             continue;
@@ -84,7 +96,10 @@ async fn of_queues<E: Env>(client: &Client<E>, names: &[String], risks: &mut Vec
         let queue = Queue::ask(client, group).await?;
         for topic in topics {
             if queue.partitions.iter().any(|p| p.place.0 == topic && p.offset.lag != Some(0)) {
-                risks.push(Risk::new(format!("the share group {group} has unfinished jobs in {topic}"), "delete it"));
+                risks.push(Risk::new(
+                    format!("the share group {group} has unfinished jobs in {topic}"),
+                    "delete it",
+                ));
             }
         }
     }
@@ -115,8 +130,11 @@ pub async fn current_settings<E: Env>(
     }
     let mut found = BTreeMap::new();
     for resources in wanted.chunks(200) {
-        let request =
-            DescribeConfigsRequest { resources: resources.to_vec(), include_synonyms: true, ..Default::default() };
+        let request = DescribeConfigsRequest {
+            resources: resources.to_vec(),
+            include_synonyms: true,
+            ..Default::default()
+        };
         let response: DescribeConfigsResponse = client.call(ApiKey::DescribeConfigs, &request).await?;
         for result in response.results {
             found.insert(result.resource_name.to_string(), result.configs);
@@ -137,7 +155,8 @@ pub fn of_alteration(alteration: &Alteration, current: &[Entry]) -> Vec<Risk> {
         if settings.get(key) == Some(&None) {
             risks.extend(fallback::risk(Subject::Topic(name), entry));
         }
-        let is_compacted = key == POLICY && entry.value.as_deref().is_some_and(|policy| policy.contains("compact"));
+        let is_compacted =
+            key == POLICY && entry.value.as_deref().is_some_and(|policy| policy.contains("compact"));
         if is_compacted && partitions.is_some() {
             let harm = format!(
                 "{name} is compacted, and with more partitions its keys map to other ones, so their old values are never \

@@ -479,7 +479,9 @@ impl<E: Env> Consumer<E> {
                         break;
                     };
                     let bytes = records.slice(start..start + size);
-                    if let Err(e) = read_batch(&name, key.1, &view, &bytes, self.config.check_crcs, at, &mut read) {
+                    if let Err(e) =
+                        read_batch(&name, key.1, &view, &bytes, self.config.check_crcs, at, &mut read)
+                    {
                         // Another broker may have a good copy of it.
                         self.client.forget(&key.0);
                         failed = Some(e);

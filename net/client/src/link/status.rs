@@ -273,7 +273,9 @@ mod tests {
         };
         let following = partition(State::Following, 15);
         assert_eq!(LinkStatus::lag_of([&following, &following]), Some(10));
-        for other in [partition(State::Starting, -1), partition(State::Stalled, -1), partition(State::Stalled, 10)] {
+        for other in
+            [partition(State::Starting, -1), partition(State::Stalled, -1), partition(State::Stalled, 10)]
+        {
             assert_eq!(LinkStatus::lag_of([&following, &other]), None);
         }
         assert_eq!(LinkStatus::lag_ms_of([&following, &partition(State::Stalled, -1)]), None);

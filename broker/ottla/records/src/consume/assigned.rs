@@ -33,7 +33,11 @@ struct Assignment {
 }
 
 /// Looks up the ranges of partitions that have a leader, which may be new and not ready yet.
-async fn resolve(client: &Client<TokioEnv>, bounds: Bounds, mut places: Vec<Place>) -> Result<Ranges, ClientError> {
+async fn resolve(
+    client: &Client<TokioEnv>,
+    bounds: Bounds,
+    mut places: Vec<Place>,
+) -> Result<Ranges, ClientError> {
     let deadline = client.env().now() + LEADER_WITHIN;
     let mut ranges = Ranges::new();
     loop {
@@ -87,8 +91,12 @@ impl Assignment {
     }
 
     fn describe_leaderless(&self) -> String {
-        let names: Vec<String> =
-            self.latecomers.waiting().iter().map(|(topic, partition)| format!("{topic}-{partition}")).collect();
+        let names: Vec<String> = self
+            .latecomers
+            .waiting()
+            .iter()
+            .map(|(topic, partition)| format!("{topic}-{partition}"))
+            .collect();
         format!(
             "no broker leads {}: start the brokers with its replicas (see `ottla cluster status`)",
             names.join(", ")

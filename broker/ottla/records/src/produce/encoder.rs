@@ -12,7 +12,9 @@ use ottla_cli_common::{
 use ottla_client::TokioEnv;
 use ottla_input::{Format, Record};
 use ottla_schema::json::{Json, Object};
-use ottla_serde::{Error, Part, Registered, RegistryClient, RowSerializer, Serializer, parse_json, wire::SchemaId};
+use ottla_serde::{
+    Error, Part, Registered, RegistryClient, RowSerializer, Serializer, parse_json, wire::SchemaId,
+};
 
 #[derive(Args)]
 pub(super) struct EncoderArguments {
@@ -20,7 +22,7 @@ pub(super) struct EncoderArguments {
     #[arg(long)]
     pub(super) schema: bool,
     /// Encodes each key by the latest schema of the subject TOPIC-key.
-    #[arg(long, conflicts_with = "key")]
+    #[arg(long)]
     key_schema: bool,
     /// Another subject for the values.
     #[arg(long, requires = "schema")]
@@ -91,6 +93,14 @@ impl Encoder {
     pub(super) fn begin_input(&mut self, format: Format) {
         self.format = format;
         self.rows = RefCell::new(None);
+    }
+
+    /// Encodes the key of `--key`. It replaces the records' own keys, so those are not encoded.
+    pub(super) fn encode_fixed_key(&mut self, key: &mut Bytes) -> Result<(), Failure> {
+        if let Some(serializer) = self.key.take() {
+            *key = encode_key(&serializer, &key[..]).map_err(|why| format!("--key: {why}"))?;
+        }
+        Ok(())
     }
 
     /// The encoded key and value. `None` stands for one that stays as it is, as null does.
@@ -194,20 +204,6 @@ async fn warn_of_other_context(registry: &RegistryClient, topic: &str, written: 
     }
 }
 
-/// A key is JSON, or else plain text. If the schema is a record with one field, as in Debezium's topics, the key may also be
-/// that field's value.
 fn encode_key(serializer: &Serializer, text: &[u8]) -> Result<Bytes, Failure> {
-    let (plain, json) = (Json::from(str::from_utf8(text)?), parse_json(text));
-    let whole = match &json {
-        Ok(json) => {
-            serializer.serialize_exact(json).or_else(|e| serializer.serialize_exact(&plain).or(Err(e)))
-        }
-        Err(_) => serializer.serialize_exact(&plain),
-    };
-    Ok(match serializer.only_field() {
-        Some(field) if whole.is_err() && !matches!(json, Ok(Json::Object(_))) => {
-            serializer.serialize_exact_row(Object::from([(field.into(), plain)]))
-        }
-        _ => whole,
-    }?)
+    Ok(serializer.serialize_key(str::from_utf8(text)?)?)
 }

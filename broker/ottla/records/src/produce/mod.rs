@@ -33,12 +33,19 @@ const CREATED_WITHIN: Duration = Duration::from_secs(5);
 /// A partition has one batch in flight, and each waits for a sync, so large batches load faster.
 const BATCH_BYTES: usize = 256 * 1024;
 
-pub(super) async fn main(env: TokioEnv, arguments: ProduceArguments, output: Output) -> Result<(), Failure> {
+pub(super) async fn main(
+    env: TokioEnv,
+    mut arguments: ProduceArguments,
+    output: Output,
+) -> Result<(), Failure> {
     let (acks, codec, topic) = (acks(&arguments.acks)?, codec(&arguments.compression)?, &arguments.topic);
     if arguments.transaction && acks != -1 {
         return Err("--transaction needs --acks all".into());
     }
-    let encoder = encoder::Encoder::fetch(&env, &arguments.connect, topic, &arguments.encoder).await?;
+    let mut encoder = encoder::Encoder::fetch(&env, &arguments.connect, topic, &arguments.encoder).await?;
+    if let (Some(encoder), Some(key)) = (&mut encoder, &mut arguments.key) {
+        encoder.encode_fixed_key(key)?;
+    }
     let feed = Feed::start(&arguments.files, arguments.input_options()?, arguments.skip, encoder)?;
     let client = arguments.connect.client(&env).await?;
     name_unreachable(&client);

@@ -95,7 +95,12 @@ struct Selection {
 }
 
 impl NewAcls {
-    async fn create(&self, client: &Client, permission: Permission, output: Output) -> Result<Vec<Acl>, Failure> {
+    async fn create(
+        &self,
+        client: &Client,
+        permission: Permission,
+        output: Output,
+    ) -> Result<Vec<Acl>, Failure> {
         let grant = Grant {
             principal: &self.principal,
             permission,
@@ -140,8 +145,12 @@ pub(super) async fn main(env: TokioEnv, arguments: AclArguments, output: Output)
     let (verb, acls) = match &arguments.command {
         AclCommand::Allow(new) => (Some("added"), new.create(&client, Permission::Allow, output).await?),
         AclCommand::Deny(new) => (Some("added"), new.create(&client, Permission::Deny, output).await?),
-        AclCommand::List(selection) => (None, acls::find(&client, &selection.filters(PatternFilter::Match)).await?),
-        AclCommand::Delete { selection, yes } => (Some("deleted"), delete(&client, selection, *yes, output).await?),
+        AclCommand::List(selection) => {
+            (None, acls::find(&client, &selection.filters(PatternFilter::Match)).await?)
+        }
+        AclCommand::Delete { selection, yes } => {
+            (Some("deleted"), delete(&client, selection, *yes, output).await?)
+        }
         AclCommand::Explain(question) => return explain::main(&client, question, output).await,
     };
     match (output, verb) {
@@ -167,7 +176,12 @@ pub(super) async fn main(env: TokioEnv, arguments: AclArguments, output: Output)
     Ok(())
 }
 
-async fn delete(client: &Client, selection: &Selection, yes: bool, output: Output) -> Result<Vec<Acl>, Failure> {
+async fn delete(
+    client: &Client,
+    selection: &Selection,
+    yes: bool,
+    output: Output,
+) -> Result<Vec<Acl>, Failure> {
     if selection.principal.is_none() && selection.resources.given().is_empty() {
         return Err("name the principal or the resource whose ACLs are to be deleted".into());
     }

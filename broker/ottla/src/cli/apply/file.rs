@@ -81,8 +81,7 @@ pub(super) fn parse(text: &str, directory: &Path) -> Result<File, String> {
         file.acls.extend(acls(node)?);
         check_acl_count(node, file.acls.len())?;
         if node.flag("consumer")? && node.list_at("groups")?.is_empty() {
-            file.notes
-                .push(node.error("a consumer in a group also needs Read on that group, under groups"));
+            file.notes.push(node.error("a consumer in a group also needs Read on that group, under groups"));
         }
     }
     for node in root.list_at("quotas")? {

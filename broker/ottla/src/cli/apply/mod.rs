@@ -18,13 +18,13 @@ use clap::{
     Args,
     builder::{PossibleValuesParser, TypedValueParser},
 };
-use ottla_admin::apply::{Change, File, Kind, Options, Plan, Protection, Refusal, Run, State, caller, can_express};
+use ottla_admin::apply::{
+    Change, File, Kind, Options, Plan, Protection, Refusal, Run, State, caller, can_express,
+};
 use ottla_client::{Client, Env, TokioEnv};
 
 use self::export::Export;
-use super::{
-    Connect, Failure, Output, confirm, counted, printable, reassign, terminal::note,
-};
+use super::{Connect, Failure, Output, confirm, counted, printable, reassign, terminal::note};
 
 /// With `--check`: the cluster differs from the file.
 const EXIT_DRIFT: u8 = 3;
@@ -74,8 +74,9 @@ pub(super) struct ApplyArguments {
 }
 
 fn kinds() -> impl TypedValueParser<Value = Kind> {
-    PossibleValuesParser::new(Kind::ALL.map(|kind| kind.words().0))
-        .try_map(|name: String| Kind::ALL.into_iter().find(|kind| kind.words().0 == name).ok_or("no such kind"))
+    PossibleValuesParser::new(Kind::ALL.map(|kind| kind.words().0)).try_map(|name: String| {
+        Kind::ALL.into_iter().find(|kind| kind.words().0 == name).ok_or("no such kind")
+    })
 }
 
 pub(super) fn main(arguments: &ApplyArguments, output: Output) -> ExitCode {

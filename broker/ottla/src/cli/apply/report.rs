@@ -37,7 +37,8 @@ pub(super) fn print_outcomes(plan: &Plan, outcomes: Option<&[Outcome]>, output: 
         let mut all = Vec::new();
         for (change, (status, error)) in changes {
             let (action, kind, name) = change.subject();
-            let mut value = json!({ "action": action, "kind": kind, "name": name, "details": change.details() });
+            let mut value =
+                json!({ "action": action, "kind": kind, "name": name, "details": change.details() });
             if let Change::AddAcl(acl) | Change::DeleteAcl(acl) = change {
                 value["acl"] = to_json(acl);
             }

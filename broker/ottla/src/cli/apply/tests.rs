@@ -187,11 +187,8 @@ fn file_of(state: &State) -> File {
     assert_eq!((&file.acls, &file.quotas), (&json.acls, &json.quotas));
     assert!(planned(&file, state, &KINDS, false).unwrap().changes.is_empty(), "an export has no drift");
     for (name, found) in &state.users {
-        let user = User {
-            line: 0,
-            password: Some("secret".into()),
-            mechanisms: found.keys().copied().collect(),
-        };
+        let user =
+            User { line: 0, password: Some("secret".into()), mechanisms: found.keys().copied().collect() };
         assert!(file.users.insert(name.clone(), user).is_some());
     }
     file

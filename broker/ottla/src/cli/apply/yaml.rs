@@ -76,7 +76,8 @@ impl<'a> Reader<'a> {
                 let is_alias = e.info().contains("anchor");
                 let advice = if is_alias { ". Put a name that starts with * or & in quotes" } else { "" };
                 let line = e.marker().line();
-                let column = e.marker().col().saturating_sub(if line == 1 { self.marker.len() } else { 0 }) + 1;
+                let column =
+                    e.marker().col().saturating_sub(if line == 1 { self.marker.len() } else { 0 }) + 1;
                 Err(format!("line {line}, column {column}: invalid YAML: {}{advice}", e.info()))
             }
             None => Err("the file ends too early".into()),
@@ -111,7 +112,9 @@ impl<'a> Reader<'a> {
             _ => return Err(error("expected a value")),
         };
         if self.values > VALUES_MAX {
-            return Err(error(&format!("a file can have at most {VALUES_MAX} keys and values, with its aliases expanded")));
+            return Err(error(&format!(
+                "a file can have at most {VALUES_MAX} keys and values, with its aliases expanded"
+            )));
         }
         if anchor != 0 {
             self.anchors.insert(anchor, (value.clone(), self.values - before));

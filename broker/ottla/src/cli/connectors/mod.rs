@@ -129,7 +129,9 @@ async fn manage(api: &Api, command: Command, output: Output) -> Result<(), Failu
         Command::Restart { name, task, failed } => {
             change::act(api, &name, Action::Restart { task, only_failed: failed }, output).await
         }
-        Command::Offsets { name, reset: true, .. } => change::act(api, &name, Action::ResetOffsets, output).await,
+        Command::Offsets { name, reset: true, .. } => {
+            change::act(api, &name, Action::ResetOffsets, output).await
+        }
         Command::Offsets { name, from: Some(file), .. } => {
             change::set_offsets(api, &name, &file, output).await
         }

@@ -115,7 +115,10 @@ const PANELS: [Panel; 16] = [
     (
         "Consumer lag in records",
         "short",
-        &[("sum by (consumergroup, topic) (kafka_consumergroup_lag_sum{JOB})", "{{consumergroup}}: {{topic}}")],
+        &[(
+            "sum by (consumergroup, topic) (kafka_consumergroup_lag_sum{JOB})",
+            "{{consumergroup}}: {{topic}}",
+        )],
     ),
     (
         "Disk usage",

@@ -123,7 +123,8 @@ pub(super) async fn main(env: TokioEnv, arguments: GroupArguments, output: Outpu
         GroupCommand::List => show::list(&client, output).await,
         GroupCommand::Describe { name } => show::describe(&client, &name, output).await,
         GroupCommand::Alter { name, configs, deleted } => {
-            consent::carry_out(groups::configure(&client, &name, &configs, &deleted).await?, false, output).await
+            consent::carry_out(groups::configure(&client, &name, &configs, &deleted).await?, false, output)
+                .await
         }
         GroupCommand::Config { name } => settings::show(&client, &name, output).await,
         GroupCommand::Redrive(arguments) => redrive::main(&client, &arguments, output).await,
@@ -132,7 +133,8 @@ pub(super) async fn main(env: TokioEnv, arguments: GroupArguments, output: Outpu
         }
         GroupCommand::ResetOffsets { name, topic, partition, target, share, yes, execute } => {
             let target = target.read(client.env().wall().0)?;
-            let request = Request { group: name, topics: topic, partitions: partition, target, wants_share: share };
+            let request =
+                Request { group: name, topics: topic, partitions: partition, target, wants_share: share };
             let (mut plan, rows) = reset::plan(&client, request).await?;
             // They follow the table.
             let notes = std::mem::take(&mut plan.notes);
@@ -157,7 +159,9 @@ impl Target {
                 ottla_input::time::parse_argument(text, now_ms).map_err(|why| format!("--to-time: {why}"))?,
             ),
             (_, Some(offset), _) => reset::Target::Offset(offset),
-            (.., Some(file)) => reset::Target::Listed(offsets_file::read(file).map_err(|e| format!("{file}: {e}"))?),
+            (.., Some(file)) => {
+                reset::Target::Listed(offsets_file::read(file).map_err(|e| format!("{file}: {e}"))?)
+            }
             _ => reset::Target::Shift(self.shift_by.unwrap_or(0)),
         })
     }

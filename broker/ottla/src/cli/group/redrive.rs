@@ -89,14 +89,8 @@ async fn dead_letter_topic(
     if let Some(topic) = from {
         return Ok(topic.clone());
     }
-    let setting = client.group_configs(name).await?.into_iter().find(|entry| entry.name == TOPIC_SETTING);
-    if let Some(topic) = setting.and_then(|entry| entry.value).filter(|topic| !topic.is_empty()) {
-        return Ok(topic.to_string());
-    }
-    let default = ottla_core::share::config::default_dead_letter_topic("dlq.", name);
-    let topics = client.describe_topics(None).await?.topics;
-    if topics.iter().any(|topic| topic.name.as_deref() == Some(&*default)) {
-        Ok(default)
+    if let Some(topic) = ottla_admin::dead_letters::topic_of(client, name).await? {
+        Ok(topic)
     } else {
         Err(format!("{name} has no dead-letter topic ({TOPIC_SETTING}): name one with --from").into())
     }

@@ -49,7 +49,11 @@ pub(super) async fn list(client: &Client<TokioEnv>, output: Output) -> Result<()
     Ok(())
 }
 
-async fn measure(client: &Client<TokioEnv>, name: &str, group: &GroupDescription) -> Result<GroupLag, Failure> {
+async fn measure(
+    client: &Client<TokioEnv>,
+    name: &str,
+    group: &GroupDescription,
+) -> Result<GroupLag, Failure> {
     let committed = client.committed(name).await?;
     let topics = topics_of(group, &committed);
     let nodes = Nodes::new(client);

@@ -55,7 +55,12 @@ pub(super) async fn promote(
     }?)
 }
 
-pub(super) async fn remove(client: &Client, name: &str, cutover: Cutover, output: Output) -> Result<(), Failure> {
+pub(super) async fn remove(
+    client: &Client,
+    name: &str,
+    cutover: Cutover,
+    output: Output,
+) -> Result<(), Failure> {
     let plan = links::remove(client, name, cutover, note_waiting()).await?;
     apply(plan, false, output).await?.notes.iter().for_each(|text| note(printable(text)));
     Ok(done(output, "removed", name)?)

@@ -95,7 +95,11 @@ pub(super) async fn main(
             let path = apply(plan, false, output).await?;
             Ok(match output {
                 Output::Json => {
-                    writeln!(stdout(), "{}", json!({ "broker": broker, "path": path, "cordoned": is_cordoned }))
+                    writeln!(
+                        stdout(),
+                        "{}",
+                        json!({ "broker": broker, "path": path, "cordoned": is_cordoned })
+                    )
                 }
                 Output::Text => {
                     writeln!(stdout(), "{path} gets {}new replicas", if is_cordoned { "no " } else { "" })

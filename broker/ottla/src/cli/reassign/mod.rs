@@ -175,7 +175,11 @@ async fn balance(
 /// What is printed if no partition has to move.
 async fn idle(client: &Client<TokioEnv>) -> Result<&'static str, Failure> {
     let is_quiet = client.reassignments().await?.is_empty();
-    Ok(if is_quiet { NOTHING } else { "no new reassignment is needed: `ottla reassign list` shows those under way" })
+    Ok(if is_quiet {
+        NOTHING
+    } else {
+        "no new reassignment is needed: `ottla reassign list` shows those under way"
+    })
 }
 
 async fn begin(

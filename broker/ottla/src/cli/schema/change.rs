@@ -54,8 +54,9 @@ pub(super) async fn configure(session: &Session, settings: Settings) -> Result<(
     let subject = subject.as_deref();
     let changes = schemas::Settings { compatibility, policy, mode, resets: reset };
     apply(schemas::configure(&session.registry, subject, changes).await?, false, session.output).await?;
-    let read =
-        async |what: &str| session.registry.call::<Value>(Method::GET, &settings_path(what, subject), None).await;
+    let read = async |what: &str| {
+        session.registry.call::<Value>(Method::GET, &settings_path(what, subject), None).await
+    };
     let mut all: serde_json::Map<_, _> = serde_json::from_value(read("config").await?)?;
     all.insert("mode".into(), read("mode").await?["mode"].clone());
     let text: String = all

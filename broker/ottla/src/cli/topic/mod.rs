@@ -145,7 +145,8 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             }
         }
         TopicCommand::Trim { name, partition, before, yes } => {
-            apply(topics::trim(&client, &name, partition, before, Review::Skipped).await?, yes, output).await?;
+            apply(topics::trim(&client, &name, partition, before, Review::Skipped).await?, yes, output)
+                .await?;
             let what = if output == Output::Text { format!("{name}-{partition}") } else { name };
             done(output, "trimmed", &what)?;
         }

@@ -7,7 +7,10 @@ use std::{
 
 use futures_util::future::join;
 use ottla_admin::configuration::origin;
-use ottla_client::{Client, ClientError, Env, ErrorCode, offsets::{EARLIEST, LATEST}};
+use ottla_client::{
+    Client, ClientError, Env, ErrorCode,
+    offsets::{EARLIEST, LATEST},
+};
 use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
 use serde_json::json;
@@ -60,7 +63,8 @@ pub(super) async fn describe(client: &Client<TokioEnv>, name: &str, output: Outp
     ottla_client::check(topic.error_code, topic.name.as_ref()).map_err(|e| missing(name, e))?;
     let places = Vec::from_iter(topic.partitions.iter().map(|p| (name.to_owned(), p.partition_index)));
     let (starts, ends) =
-        join(client.find_offsets(&places, EARLIEST, false), client.find_offsets(&places, LATEST, false)).await;
+        join(client.find_offsets(&places, EARLIEST, false), client.find_offsets(&places, LATEST, false))
+            .await;
     let mut partitions = Vec::new();
     for ((p, start), end) in topic.partitions.iter().zip(starts).zip(ends) {
         // A partition without a leader has no known offsets.

@@ -36,7 +36,11 @@ fn acls_and_quotas_apply_to_those_whom_the_form_names() {
     for forged in ["confirmed=yes", "confirmed=yes&submission=1"] {
         assert_eq!(send(site.http, &line, proxied, forged).status, 403);
     }
-    let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(site.get(url).hidden_fields()).finish();
-    assert_eq!(send(site.http, &line, "Host: localhost\r\nOrigin: http://other.example:8080\r\n", &form).status, 403);
+    let form =
+        form_urlencoded::Serializer::new(String::new()).extend_pairs(site.get(url).hidden_fields()).finish();
+    assert_eq!(
+        send(site.http, &line, "Host: localhost\r\nOrigin: http://other.example:8080\r\n", &form).status,
+        403
+    );
     assert_eq!(send(site.http, &line, proxied, &form).status, 303);
 }

@@ -20,10 +20,14 @@ use super::Site;
 /// Leaves `bills` with a record, its marker and an open transaction, and commits the offsets of three groups.
 async fn prepare(client: Client) {
     let timeout = Duration::from_secs(600);
-    let mut producer =
-        TransactionalProducer::create_with_timeout(client.clone(), "till-7", ProducerConfig::default(), timeout)
-            .await
-            .unwrap();
+    let mut producer = TransactionalProducer::create_with_timeout(
+        client.clone(),
+        "till-7",
+        ProducerConfig::default(),
+        timeout,
+    )
+    .await
+    .unwrap();
     producer.begin().unwrap();
     producer.send(ProducerRecord::new("bills", "paid")).await.unwrap();
     producer.commit().await.unwrap();
@@ -42,7 +46,10 @@ fn fail_request(worker: &TcpListener) {
     BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).for_each(drop);
     let body = r#"{"message":"out of order"}"#;
     let length = body.len();
-    _ = write!(stream, "HTTP/1.1 500 Internal Server Error\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}");
+    _ = write!(
+        stream,
+        "HTTP/1.1 500 Internal Server Error\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
+    );
 }
 
 #[test]
@@ -79,7 +86,9 @@ fn figures_and_causes_are_true_or_unknown() {
     wait_for("the link to the transaction", || {
         site.get("group?group=blocked").body.contains(r#"href="transactions?q=till-7""#).then_some(())
     });
-    wait_for("the one offset to be a record", || (describe("late")["cause"]["id"] == "no-members").then_some(()));
+    wait_for("the one offset to be a record", || {
+        (describe("late")["cause"]["id"] == "no-members").then_some(())
+    });
     let partial = describe("partial");
     assert_eq!((&partial["lag"], &partial["cause"]["id"]), (&Value::Null, &json!("no-commit")));
     let page = site.get("group?group=partial").text();

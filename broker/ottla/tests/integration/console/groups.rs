@@ -63,7 +63,9 @@ fn an_abort_spares_other_transactions(site: &Site) {
         let confirmation = site.get(&row);
         assert_eq!(confirmation.status, 200);
         producer.commit().await.unwrap();
-        wait_for("the commit", || run(site, "txn describe shop", "").contains("CompleteCommit").then_some(()));
+        wait_for("the commit", || {
+            run(site, "txn describe shop", "").contains("CompleteCommit").then_some(())
+        });
         assert_eq!(run(site, "txn abort shop", ""), "shop had nothing open\n");
 
         producer.begin().unwrap();

@@ -1,11 +1,14 @@
 //! The console over HTTP. `.ci/suites/console` drives its pages in a browser.
 
+mod access;
+mod figures;
 mod groups;
 mod guards;
+mod parity;
 mod reader;
-mod topics;
 mod services;
 mod submissions;
+mod topics;
 
 use std::{
     io::{Read, Write},

@@ -30,7 +30,8 @@ impl Scan<'_> {
 
     fn request(&self) -> Visited {
         let url = regex::Regex::new(r#"hx-post="(scan\?id=\d+)&amp;(received=\d+)""#).unwrap();
-        let found = url.captures(&self.last.body).unwrap_or_else(|| panic!("it has ended: {}", self.last.text()));
+        let found =
+            url.captures(&self.last.body).unwrap_or_else(|| panic!("it has ended: {}", self.last.text()));
         self.site.post(&format!("{}&{}", &found[1], &found[2]), &[])
     }
 
@@ -125,7 +126,8 @@ fn a_returning_leader_is_read_from_the_time_of_the_start(site: &Site) {
     TokioEnv::run(1, async |env| {
         let client = Client::new(env, ClientConfig::new(&format!("127.0.0.1:{at}")));
         let place = ("json".to_owned(), 0);
-        let bounds = Bounds { from: Start::At(Position::Latest), until: Position::Latest, is_committed: true };
+        let bounds =
+            Bounds { from: Start::At(Position::Latest), until: Position::Latest, is_committed: true };
         let mut latecomers = Latecomers::new(bounds, BTreeSet::new(), BTreeSet::from([place.clone()]));
         latecomers.follow(1_609_459_200_000);
         assert!(latecomers.look(&client, Vec::new()).await.is_empty());

@@ -14,7 +14,11 @@ fn assert_shows(page: &Visited, status: u16, text: &str) {
 fn schemas_evolve_and_encode_keys() {
     let registry = format!("http://127.0.0.1:{}", port());
     let listeners = format!("schema.registry.listeners={registry}");
-    let site = Site::start(&[&listeners, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]);
+    let site = Site::start(&[
+        &listeners,
+        "offsets.topic.num.partitions=1",
+        "transaction.state.log.num.partitions=1",
+    ]);
     wait_for("the registry", || (site.get("schemas").status == 200).then_some(()));
     let register = |subject: &str, schema: &str, references: &str| {
         let fields = [("subject", subject), ("type", "AVRO"), ("schema", schema), ("references", references)];
@@ -66,7 +70,8 @@ fn a_restart_says_that_a_connector_stays_paused() {
     let file = "offset.storage.partitions=1\nstatus.storage.partitions=1\nottla.connect.file.roots=.\n";
     std::fs::write(home.path().join("worker.properties"), file).unwrap();
     let mut command = tool(site.at, &["connect", "worker.properties", "--url", &url]);
-    let _worker = Node::of(command.current_dir(&home).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    let _worker =
+        Node::of(command.current_dir(&home).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
     wait_for("the worker", || (site.get("connectors").status == 200).then_some(()));
     let wait_until = |state: &str| {
         wait_for(state, || site.ottla(&["connect", "list", "--url", &url], "").contains(state).then_some(()))
@@ -76,7 +81,11 @@ fn a_restart_says_that_a_connector_stays_paused() {
     let created = site.change("create-connector", &[("connector", "lines"), ("settings", settings)]);
     assert_shows(&created, 200, "Created the connector lines");
     wait_until("RUNNING");
-    assert_shows(&site.change("restart-connector?connector=lines", &[]), 200, "Restarted the connector lines");
+    assert_shows(
+        &site.change("restart-connector?connector=lines", &[]),
+        200,
+        "Restarted the connector lines",
+    );
 
     assert_shows(&site.change("pause-connector?connector=lines", &[]), 200, "Paused the connector lines");
     wait_until("PAUSED");
