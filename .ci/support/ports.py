@@ -38,6 +38,7 @@ BLOCKS = {
     "streams-benchmark": 23600,
     "console-benchmark": 23700,
     "failover": 23800,
+    "console-kafka": 23900,
     "testing-benchmark": 22900,
 }
 # The first client port of the console suite's secured cluster. `ottla secure init` also uses the ports 10,000 and 20,000 higher.

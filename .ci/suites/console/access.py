@@ -9,6 +9,8 @@ from support.ports import SECURED_CLUSTER
 from support.waiting import wait
 
 from .browser import Browser
+from .layout import LONG_NAME, visit_all
+from .proxy import prefixed
 from .servers import Servers
 
 
@@ -31,12 +33,14 @@ def give_a_user_access_to_one_topic(browser: Browser, servers: Servers) -> None:
         browser.submit("Sign in", {"Password": found[1]})
         administer(browser)
         servers.shell(browser.command().replace("ottla", admin, 1))
+        fit_long_names(browser, servers, admin, f"https://127.0.0.1:{port}/")
         browser.submit("Sign out")
         browser.submit("Sign in", {"User": "analyst", "Password": "correct horse"})
         use_as_analyst(browser)
         log = (secure / "data/console.log").read_text()
         assert "ottla user create analyst" in log and "correct horse" not in log
         assert re.search(r'"principal":"User:analyst".*ottla topic delete public.*"error"', log), log
+        sign_in_behind_a_proxy(browser, f"https://127.0.0.1:{port}", found[1])
         browser.page.goto(servers.url)
     finally:
         cluster.terminate()
@@ -58,6 +62,16 @@ def administer(browser: Browser) -> None:
     browser.inspect("quotas")
 
 
+def fit_long_names(browser: Browser, servers: Servers, admin: str, url: str) -> None:
+    name = LONG_NAME
+    browser.follow("Users", "Create user")
+    browser.submit("Create user", {"Name": name, "Password": "correct horse"})
+    servers.shell(f"{admin} acl allow {name} --topic {name} --prefixed --operation DescribeConfigs --host 127.0.0.1")
+    servers.shell(f"{admin} quota set --user {name} --client-id {name} producer_byte_rate=1MB")
+    seen = visit_all(browser, "secured", f"{url}users", ("user", "password", "acl", "quota"))
+    assert {"delete-user", "delete-acl", "delete-quota"} <= seen, seen
+
+
 def use_as_analyst(browser: Browser) -> None:
     browser.shows("All is well")
     browser.follow("Topics")
@@ -71,6 +85,15 @@ def use_as_analyst(browser: Browser) -> None:
     browser.page.goto(url.replace("public", "private"))
     browser.shows("Not allowed")
     assert "salary" not in browser.page.content()
+
+
+def sign_in_behind_a_proxy(browser: Browser, console: str, password: str) -> None:
+    with prefixed(console, "/kafka", passes_host=True) as url:
+        browser.page.goto(f"{url}users")
+        browser.submit("Sign in", {"User": "admin", "Password": password})
+        browser.follow("Create user")
+        browser.submit("Create user", {"Name": "proxied", "Password": "correct horse"})
+        assert "proxied" in browser.cells(1)
 
 
 TASKS = [give_a_user_access_to_one_topic]

@@ -11,6 +11,22 @@ from urllib.parse import urlsplit
 from playwright.sync_api import ConsoleMessage, Locator, Page, Playwright, Request, expect
 
 WINDOW: Any = {"width": 1440, "height": 900}
+# A phone, a tablet and a laptop.
+WIDTHS = (390, 834, 1280)
+# Describes what does not fit. A table may scroll within its frame, as long as its buttons stay in view.
+MISFITS = """() => {
+    const width = document.documentElement.clientWidth;
+    const found = document.documentElement.scrollWidth > width ? ["the page scrolls sideways"] : [];
+    for (const control of document.querySelectorAll("button, .button, nav a, input, select, textarea")) {
+        const box = control.getBoundingClientRect();
+        const frame = control.closest(".card")?.getBoundingClientRect() ?? { left: 0, right: width };
+        if (box.width && (box.left < frame.left || box.right > Math.min(frame.right, width))) {
+            found.push(`${control.name || control.textContent} is out of view`);
+        }
+    }
+    if (document.querySelector("body:not(.alone) main")?.offsetTop > 140) found.push("the navigation is too high");
+    return found.slice(0, 3);
+}"""
 QUIET = ["--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"]
 
 
@@ -61,20 +77,28 @@ class Browser:
                 self.complaints.append(f"{name}, {scheme}: {violation['id']}: {first['html'][:200]} {first['failureSummary']}")
         if is_live:
             page.get_by_role("button", name="Pause updates").dispatch_event("click")
-        if page.evaluate("document.documentElement.scrollWidth > innerWidth"):
-            self.complaints.append(f"{name} is wider than the window")
+        self.check_layout(name)
         for scheme in schemes if self.screenshots else []:
             page.emulate_media(color_scheme=scheme)
             page.screenshot(path=f"{self.screenshots}/{name}-{scheme}.png")
+
+    def check_layout(self, name: str, takes_pictures: bool = False) -> None:
+        """Checks at each width that the page does not scroll sideways, and that every button is in view."""
+        for width in WIDTHS:
+            self.page.set_viewport_size({"width": width, "height": WINDOW["height"]})
+            self.complaints += [f"{name} at {width} px: {misfit}" for misfit in self.page.evaluate(MISFITS)]
+            if takes_pictures and self.screenshots:
+                self.page.screenshot(path=f"{self.screenshots}/{name}-{width}.png")
+        self.page.set_viewport_size(WINDOW)
 
     def follow(self, *links: str) -> None:
         for link in links:
             with self.page.expect_navigation():
                 self.page.get_by_role("link", name=link, exact=True).first.click()
 
-    def submit(self, button: str, fields: dict[str, str] | None = None) -> None:
-        """Fills in a form by its labels, and sends it. A check box is set by any value."""
-        for label, value in (fields or {}).items():
+    def fill(self, fields: dict[str, str]) -> None:
+        """Fills in a form by its labels. A check box is set by any value."""
+        for label, value in fields.items():
             field = self.page.get_by_label(label, exact=True)
             if field.evaluate("field => field.tagName") == "SELECT":
                 field.select_option(label=value)
@@ -82,8 +106,20 @@ class Browser:
                 field.check()
             else:
                 field.fill(value)
+
+    def submit(self, button: str, fields: dict[str, str] | None = None) -> None:
+        self.fill(fields or {})
         with self.page.expect_navigation():
             self.page.get_by_role("button", name=button, exact=True).click()
+
+    def submit_twice(self, button: str, fields: dict[str, str] | None = None) -> None:
+        """A double click that is slow enough for both clicks to send the form. The browser shows the second response."""
+        self.fill(fields or {})
+        # The second click aborts the first navigation, which `expect_navigation` would report as an error.
+        with self.page.expect_event("load"):
+            # Playwright's own second click would wait for the page that the first one opens.
+            twice = "button => { button.click(); setTimeout(() => button.click(), 120); }"
+            self.page.get_by_role("button", name=button, exact=True).evaluate(twice)
 
     def shows(self, text: str | re.Pattern[str], seconds: float = 30) -> None:
         expect(self.page.get_by_role("main")).to_contain_text(text, timeout=seconds * 1000, use_inner_text=True)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 
 from confluent_kafka import Consumer
+from playwright.sync_api import expect
 from support.waiting import wait
 
 from .browser import Browser
@@ -56,9 +58,30 @@ def move_a_group_back_an_hour(browser: Browser, servers: Servers) -> None:
     assert browser.cells(5)[0] == "55 minutes old"
 
 
+def click_twice_and_act_once(browser: Browser, servers: Servers) -> None:
+    browser.follow("Topics", "Create topic")
+    browser.submit_twice("Create topic", {"Name": "clicks", "Partitions": "1"})
+    expect(browser.page.locator("[role=status] .notice.good")).to_contain_text("clicks")
+    browser.follow("Produce a record")
+    browser.submit_twice("Produce", {"Value": "once"})
+    browser.shows("It is in partition 0 at offset 0")
+    assert servers.shell("ottla consume clicks").split() == ["once"]
+
+    servers.shell("seq 99 | ottla produce clicks && ottla group reset-offsets clicker --topic clicks --to-latest --execute")
+    browser.follow("Groups", "clicker", "Reset offsets")
+    browser.submit("Review", {"Move the group to": "A number of records from here", "Time, offset or number": "-10"})
+    browser.submit_twice("Reset offsets")
+    expect(browser.page.locator("[role=status] .notice.good")).to_be_visible()
+    assert servers.offsets("clicker") == [90]
+
+    browser.follow("Topics", "clicks", "Delete topic")
+    browser.submit_twice("Delete topic")
+    expect(browser.page.locator("[role=status] .notice.good")).to_contain_text("clicks")
+
+
 def delete_a_group_with_an_odd_name(browser: Browser, servers: Servers) -> None:
     name = f"../{MARKUP}&x=1#\x1b"
-    servers.ottla("group", "reset-offsets", name, "--topic", "orders", "--to-earliest", "--execute")
+    servers.shell(f"ottla group reset-offsets {shlex.quote(name)} --topic orders --to-earliest --execute")
     browser.follow("Groups", name.replace("\x1b", "\\u{1b}"), "Delete group")
     assert "script" in servers.shell("ottla group list")
     browser.submit("Delete group")
@@ -78,4 +101,10 @@ def abort_an_open_transaction(browser: Browser, servers: Servers) -> None:
     assert "Ongoing" not in servers.shell("ottla txn describe checkout-3")
 
 
-TASKS = [explain_why_a_consumer_lags, move_a_group_back_an_hour, delete_a_group_with_an_odd_name, abort_an_open_transaction]
+TASKS = [
+    explain_why_a_consumer_lags,
+    move_a_group_back_an_hour,
+    click_twice_and_act_once,
+    delete_a_group_with_an_odd_name,
+    abort_an_open_transaction,
+]

@@ -17,7 +17,7 @@ from .servers import Servers
 
 
 def manage_a_topic_behind_a_proxy(browser: Browser, servers: Servers) -> None:
-    with prefixed(servers.http[1], "/tools/kafka") as url:
+    with prefixed(servers.url, "/tools/kafka") as url:
         browser.page.goto(url)
         browser.follow("Topics", "Create topic")
         browser.submit("Create topic", {"Name": "no spaces", "Partitions": "4", "Configuration": "retention.ms=7200000"})
@@ -43,7 +43,7 @@ def manage_a_topic_behind_a_proxy(browser: Browser, servers: Servers) -> None:
         wait("the topic is not deleted", lambda: "invoices" not in servers.shell("ottla topic list"))
         assert browser.page.url.startswith(url + "topics")
         browser.page.goto(servers.url)
-    audited = [line for line in (servers.work / "node-1.log").read_text().splitlines() if "Console" in line]
+    audited = [line for line in servers.processes.log(servers.console_log).splitlines() if "Console" in line]
     assert any("ottla topic delete invoices" in line for line in audited), audited
 
 
@@ -79,6 +79,16 @@ def click_slowly_in_a_list_that_refreshes(browser: Browser, servers: Servers) ->
     browser.follow("Topics")
     browser.page.get_by_role("link", name="payments").click(delay=3000)
     expect(browser.page.get_by_role("heading", level=1)).to_contain_text("payments", timeout=10_000)
+
+
+def select_text_on_the_overview(browser: Browser, servers: Servers) -> None:
+    """A refresh would remove the selection. A page that holds it back must say that it is not current."""
+    page = browser.page
+    page.locator("#live .notice h2").first.select_text()
+    page.evaluate("window.selected = getSelection().anchorNode")
+    page.wait_for_function("() => !selected.isConnected || !document.getElementById('stale').hidden")
+    page.evaluate("getSelection().removeAllRanges()")
+    expect(page.locator("#stale")).to_be_hidden()
 
 
 def watch_a_reassignment(browser: Browser, servers: Servers) -> None:
@@ -153,23 +163,23 @@ def notice_brokers_that_hang_or_are_killed(browser: Browser, servers: Servers) -
     browser.shows("All is well", 60)
     browser.shows(re.compile(r"Written [1-9]"))
     browser.inspect("overview")
-    servers.node(3).child.send_signal(signal.SIGSTOP)
+    servers.cluster.node(3).child.send_signal(signal.SIGSTOP)
     browser.shows(re.compile("Broker 3 (does not respond|is down)"))
     browser.follow("Topics", "flights")
     assert browser.cells(3), "the other brokers' records are shown"
-    servers.node(3).child.send_signal(signal.SIGCONT)
+    servers.cluster.node(3).child.send_signal(signal.SIGCONT)
     browser.follow("Overview")
     browser.shows("All is well", 90)
 
     began = time.monotonic()
-    servers.node(2).kill()
+    servers.cluster.node(2).kill()
     browser.shows(re.compile("Broker 2 (does not respond|is down)"))
     print(f"  the overview has reported the killed broker after {time.monotonic() - began:.1f} s")
     browser.inspect("overview-broker-down")
-    servers.node(3).kill()
+    servers.cluster.node(3).kill()
     browser.shows("Brokers 2, 3 are down, and there is no controller", 60)
     browser.inspect("overview-no-quorum")
-    servers.node(1).kill()
+    servers.cluster.node(1).kill()
     browser.shows("The console does not respond")
     browser.inspect("overview-console-down")
 
@@ -178,6 +188,7 @@ TASKS = [
     manage_a_topic_behind_a_proxy,
     find_a_topic_by_keyboard,
     click_slowly_in_a_list_that_refreshes,
+    select_text_on_the_overview,
     watch_a_reassignment,
     repair_a_failed_connector,
     see_why_a_link_and_a_mirror_stall,

@@ -7,7 +7,7 @@ import re
 from collections import Counter
 from pathlib import Path
 
-from playwright.sync_api import expect
+from playwright.sync_api import Route, expect
 
 from .browser import WINDOW, Browser
 from .servers import Servers
@@ -19,7 +19,7 @@ def find_a_flight_by_its_key(browser: Browser, servers: Servers) -> None:
     counts = Counter(row["tailnum"] for row in servers.rows)
     key, count = next((key, count) for key, count in counts.most_common() if count < 100 and key.startswith("N"))
     browser.follow("Topics")
-    browser.shows(re.compile(rf"flights\s+In sync\s+6\s+3\s+{len(servers.rows):,}"))
+    browser.shows(re.compile(rf"flights\s+In sync\s+6\s+{len(servers.cluster.nodes)}\s+{len(servers.rows):,}"))
     browser.inspect("topics")
     browser.follow("flights")
     assert len(browser.cells(3)) == 50
@@ -79,6 +79,50 @@ def continue_and_stop_a_search(browser: Browser, servers: Servers) -> None:
     browser.shows(re.compile(r"Following: [1-9]"))
     servers.shell("echo haystack | ottla produce orders")
     expect(browser.page.locator("tbody td:nth-child(5)")).to_have_text(["haystack"])
+
+
+def follow_a_tail_through_a_lost_response(browser: Browser, servers: Servers) -> None:
+    servers.shell("ottla topic create ticks -p 1")
+    browser.follow("Topics", "ticks", "Live tail")
+    browser.shows("Following: 0 records")
+    values = browser.page.locator("tbody td:nth-child(5)")
+    servers.shell("seq 1 5 | ottla produce ticks")
+    expect(values).to_have_count(5)
+    lost: list[str] = []
+
+    def lose_first_rows(route: Route) -> None:
+        """The console has sent the rows, and the browser never gets them."""
+        response = route.fetch()
+        if not lost and "<tr>" in response.text():
+            lost.append(response.text())
+            route.abort()
+        else:
+            route.fulfill(response=response)
+
+    browser.page.route(re.compile(r"/scan\?"), lose_first_rows)
+    # A request that was already under way would not be intercepted.
+    with browser.page.expect_request(re.compile(r"/scan\?")):
+        pass
+    try:
+        servers.shell("seq 6 10 | ottla produce ticks")
+        browser.shows("Reconnecting:")
+        browser.shows("Following: 10 records")
+    finally:
+        browser.page.unroute_all(behavior="wait")
+    servers.shell("seq 11 15 | ottla produce ticks")
+    expect(values).to_have_text([str(number) for number in range(15, 0, -1)])
+    expect(browser.page.locator("#stale")).to_be_hidden()
+
+
+def see_a_burst_in_a_filtered_tail(browser: Browser, servers: Servers) -> None:
+    servers.shell("ottla topic create bursts -p 1")
+    browser.follow("Topics", "bursts", "Live tail")
+    browser.submit("Show", {"Record contains": "needle"})
+    browser.shows("Following: 0 records")
+    lines = [f"needle-{number}" if number % 10 == 0 else "hay" for number in range(600)]
+    servers.shell("ottla produce bursts", "\n".join(lines))
+    browser.shows("600 records since the start, 60 matches")
+    expect(browser.page.locator("tbody td:nth-child(5)")).to_have_text([line for line in reversed(lines) if line != "hay"])
 
 
 def produce_and_see_odd_records(browser: Browser, servers: Servers) -> None:
@@ -147,6 +191,8 @@ TASKS = [
     find_a_flight_by_its_key,
     page_through_a_topic_with_gaps,
     continue_and_stop_a_search,
+    follow_a_tail_through_a_lost_response,
+    see_a_burst_in_a_filtered_tail,
     produce_and_see_odd_records,
     evolve_a_schema_and_read_its_records,
 ]

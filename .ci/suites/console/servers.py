@@ -1,4 +1,4 @@
-"""A three-node cluster with a registry, a Connect worker, flights and steady traffic."""
+"""A cluster of Ottla or Kafka with a console, a registry, a Connect worker, flights and steady traffic."""
 
 from __future__ import annotations
 
@@ -12,29 +12,55 @@ from confluent_kafka import Producer
 from support import flights
 from support.paths import OTTLA
 from support.processes import Processes
-from support.servers import OttlaWithRegistry
+from support.servers import Kafka, OttlaWithRegistry
 
 GENERATED_FLIGHTS = 60_000
 
 
-class Servers(OttlaWithRegistry):
-    def __init__(self, processes: Processes) -> None:
+class OttlaWithConsole(OttlaWithRegistry):
+    """Three nodes, of which the first serves the console at the address `console`."""
+
+    def __init__(self, processes: Processes, console: str, connect: str) -> None:
+        self.http = {1: console, 2: processes.free_address(), 3: processes.free_address()}
+        self.connect = connect
+        super().__init__(processes, "node", 3, {"group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 6})
+
+    def settings(self, n: int) -> dict[str, object]:
+        return {**super().settings(n), "ottla.http.listener": self.http[n], "ottla.console.connect.url": self.connect}
+
+
+class KafkaWithConsole(Kafka):
+    """One node of Apache Kafka, with `ottla registry` and `ottla console` beside it."""
+
+    def __init__(self, processes: Processes, console: str, connect: str) -> None:
+        super().__init__(processes, "kafka")
+        self.registry = f"http://{processes.free_address()}"
+        processes.start("registry", [OTTLA, "registry", "-b", self.bootstrap, "--listen", self.registry])
+        services = ["--registry", self.registry, "--connect-url", connect]
+        processes.start("console", [OTTLA, "console", "-b", self.bootstrap, "--listen", console, *services])
+        processes.wait_for_listeners(self.registry, console)
+
+
+class Servers:
+    def __init__(self, processes: Processes, is_kafka: bool) -> None:
+        self.processes = processes
         self.work = processes.folder
-        self.http = {n: processes.ports.take() for n in (1, 2, 3)}
-        self.url = f"http://127.0.0.1:{self.http[1]}/"
+        console = processes.free_address()
+        self.url = f"http://{console}/"
+        # The log that has the console's audit events.
+        self.console_log = "console" if is_kafka else "node-1"
         self.connect = f"http://{processes.free_address()}"
         self.rows: list[flights.Row] = []
         self.is_stopping = threading.Event()
-        super().__init__(processes, "node", 3, {"group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 6})
+        self.cluster: KafkaWithConsole | OttlaWithConsole
+        self.cluster = (KafkaWithConsole if is_kafka else OttlaWithConsole)(processes, console, self.connect)
+        self.bootstrap = self.cluster.bootstrap
         processes.cleanup.callback(self.is_stopping.set)
-
-    def settings(self, n: int) -> dict[str, object]:
-        own = {"ottla.http.listener": f"127.0.0.1:{self.http[n]}", "ottla.console.connect.url": self.connect}
-        return {**super().settings(n), **own}
 
     def shell(self, line: str, stdin: str = "") -> str:
         """Runs a command line as a user would paste it."""
-        environment = dict(self.environment(), OTTLA_CONNECT=self.connect, PATH=f"{OTTLA.parent}:{os.environ['PATH']}")
+        own = {"OTTLA_BOOTSTRAP": self.bootstrap, "OTTLA_REGISTRY": self.cluster.registry, "OTTLA_CONNECT": self.connect}
+        environment = {**os.environ, **own, "PATH": f"{OTTLA.parent}:{os.environ['PATH']}"}
         return self.processes.output("bash", "-c", line, input=stdin, env=environment, cwd=self.work)
 
     def offsets(self, group: str) -> list[int]:
