@@ -9,13 +9,15 @@ use std::{
     time::Duration,
 };
 
-use ottla_client::{Client, ClientError, Env, cluster_admin::Place};
+use ottla_client::{Client, ClientError, Env, ErrorCode, cluster_admin::Place};
 use ottla_core::collect::CollectTree;
 
 use crate::{
     configuration,
     log_dirs::{self, ALL_DIRS, CORDONED},
+    membership,
     nodes::{Nodes, address, client_at},
+    operation::Error,
     reassign::{
         Plan,
         progress::{self, Progress},
@@ -70,6 +72,18 @@ impl From<ClientError> for Unfinished {
         let unfinished = if error.is_retriable() { Unfinished::Waiting } else { Unfinished::Failed };
         unfinished(error.to_string())
     }
+}
+
+impl From<Error> for Unfinished {
+    fn from(error: Error) -> Unfinished {
+        // Without a cause, the cluster has changed since the round looked at it.
+        let is_final = cause(&error).is_some_and(|cause| !cause.is_retriable());
+        if is_final { Unfinished::Failed(error.message) } else { Unfinished::Waiting(error.message) }
+    }
+}
+
+fn cause(error: &Error) -> Option<&ClientError> {
+    std::error::Error::source(error)?.downcast_ref()
 }
 
 /// Makes exactly the given brokers hold the replicas. `report` gets what each round is waiting for.
@@ -175,13 +189,11 @@ impl<E: Env> Run<'_, E> {
             self.scaled.drained = leaving;
             return Ok(());
         }
-        for broker in leaving.iter().filter(|broker| !active.contains_key(broker)) {
-            if !self.scaled.unregistered.contains(broker) {
-                match client.unregister_broker(*broker).await {
-                    Ok(()) | Err(ClientError::Broker(ottla_client::ErrorCode::BrokerIdNotRegistered, _)) => {}
-                    Err(error) => return Err(error.into()),
-                }
-                self.scaled.unregistered.insert(*broker);
+        // One that is held back must not stop the others, since it may be their settings that differ.
+        let mut outcome = Ok(());
+        for broker in &leaving {
+            if !active.contains_key(broker) && !self.scaled.unregistered.contains(broker) {
+                outcome = outcome.and(self.unregister(*broker).await);
             }
         }
         match leaving.iter().find(|broker| active.contains_key(broker)) {
@@ -189,8 +201,27 @@ impl<E: Env> Run<'_, E> {
                 self.scaled.unregistered.remove(broker);
                 Err(Unfinished::Waiting(format!("broker {broker} is drained and still running: stop it")))
             }
-            None => Ok(()),
+            None => outcome,
         }
+    }
+
+    /// Waits while the plan has a risk: brokers may differ in their retention only until a rolling restart ends.
+    async fn unregister(&mut self, broker: i32) -> Result<(), Unfinished> {
+        let plan = membership::unregister(&self.nodes.client, broker).await?;
+        if let Some(risk) = plan.risks.first() {
+            return Err(Unfinished::Waiting(format!(
+                "broker {broker} stays registered, because {}. Give all brokers the same retention with \
+                 `ottla cluster alter`, or run `ottla cluster unregister {broker} --yes`",
+                risk.harm
+            )));
+        }
+        if let Err(error) = plan.apply().await
+            && !matches!(cause(&error), Some(ClientError::Broker(ErrorCode::BrokerIdNotRegistered, _)))
+        {
+            return Err(error.into());
+        }
+        self.scaled.unregistered.insert(broker);
+        Ok(())
     }
 
     /// Cordons the brokers that go, and uncordons those that stay: a cordon outlasts a broker's registration.
