@@ -47,6 +47,12 @@ SUITES = [
     on_release("tools", "Apache Kafka's command-line tools"),
     on_release("clusters", "A migration from Kafka and back, mirrors under kills, and the takeover from MirrorMaker", SEEDED),
     on_release("console", "The console in Chromium, with axe-core"),
+    Step(
+        "console-kafka",
+        "The console in Chromium, against Apache Kafka",
+        "OTTLA=target/release/ottla .ci/launch console --kafka",
+        needs=RELEASE,
+    ),
     on_release("streams", "The streams library beside Kafka Streams", SEEDED, BOTH),
     *[
         Step(

@@ -6,7 +6,6 @@ mod surroundings;
 
 use std::{sync::Arc, time::Duration};
 
-pub(crate) use ottla_admin::leaders as offsets;
 use ottla_admin::{nodes::Nodes, status::Minimums};
 use ottla_base::{env::until, types::Mono};
 use ottla_client::{Client, Env};

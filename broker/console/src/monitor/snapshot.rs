@@ -7,6 +7,7 @@ use std::{
 
 use futures_util::future::{join_all, join3};
 use ottla_admin::{
+    leaders::Leaders,
     nodes::{NODE_WITHIN, Nodes},
     queues::is_share,
     sizes::Sizes,
@@ -23,7 +24,6 @@ use ottla_client::{
     },
 };
 
-use super::offsets::Leaders;
 use crate::patience::ask;
 
 /// Each group takes a request in each sample. Further groups are listed without their lag.

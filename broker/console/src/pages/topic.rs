@@ -1,6 +1,7 @@
 //! A topic's partitions on their brokers, and the groups that read it.
 
 use futures_util::future::join;
+use ottla_admin::leaders::Leaders;
 use ottla_admin::sizes::Sizes;
 use ottla_client::{
     Env,
@@ -13,7 +14,7 @@ use ottla_client::{
 use super::{figures, groups::state_badge, tiers, topics};
 use crate::{
     failure::Failure,
-    monitor::{Snapshot, offsets::Leaders},
+    monitor::Snapshot,
     params::{group_url, topic_url, url},
     view::{Cell, Chip, Facts, PAGE_ROWS, Page, Section, Table},
     visit::Visit,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use ottla_client::{
-    Client, ClientError, Env, ErrorCode,
+    Client, ClientError, Env, ErrorCode, Str,
     cluster_admin::Place,
     offsets::{EARLIEST, LATEST},
 };
@@ -101,6 +101,9 @@ async fn count_records<E: Env>(client: &Client<E>, found: &Found) -> Option<i64>
 
 /// The sum of the partitions' start offsets, and that of their end offsets.
 async fn bounds<E: Env>(client: &Client<E>, places: &[Place]) -> Result<(i64, i64), ClientError> {
+    let places: Vec<(Str, i32)> =
+        places.iter().map(|(topic, index)| (topic.as_str().into(), *index)).collect();
+    let places = &places;
     let asking = async {
         let starts = client.retry_for(NODE_WITHIN, || client.list_offsets(places, EARLIEST)).await?;
         let ends = client.retry_for(NODE_WITHIN, || client.list_offsets(places, LATEST)).await?;

@@ -61,7 +61,7 @@ pub(super) async fn describe(client: &Client<TokioEnv>, name: &str, output: Outp
     let metadata = client.describe_topics(Some(&[name])).await?;
     let topic = metadata.topics.first().ok_or("the broker's response does not include the topic")?;
     ottla_client::check(topic.error_code, topic.name.as_ref()).map_err(|e| missing(name, e))?;
-    let places = Vec::from_iter(topic.partitions.iter().map(|p| (name.to_owned(), p.partition_index)));
+    let places = Vec::from_iter(topic.partitions.iter().map(|p| (name.into(), p.partition_index)));
     let (starts, ends) =
         join(client.find_offsets(&places, EARLIEST, false), client.find_offsets(&places, LATEST, false))
             .await;
