@@ -61,8 +61,8 @@ impl<E: Env> Client<E> {
             let mut topics: Vec<&str> = places.iter().map(|place| &*place.0).collect();
             topics.sort_unstable();
             topics.dedup();
-            let request = about(topics.iter().copied(), false);
-            let metadata = match self.ask_metadata(request).await {
+            let question = about(topics.iter().copied(), false);
+            let metadata = match self.ask_metadata(question).await {
                 Ok(metadata) => metadata,
                 Err(e) => return vec![Err(e); places.len()],
             };
@@ -111,7 +111,15 @@ impl<E: Env> Client<E> {
         is_committed: bool,
     ) -> Result<Vec<Result<i64, ClientError>>, ClientError> {
         let (connection, _) = self.leader(&led[0].0, led[0].1).await?;
-        list_with_isolation(&connection, led, timestamp, is_committed).await
+        let mut request = request(led, timestamp, is_committed);
+        // With the epoch, a leader that is behind the client refuses instead of reporting an old end.
+        for topic in &mut request.topics {
+            for asked in &mut topic.partitions {
+                let leadership = self.leadership(&topic.name, asked.partition_index);
+                asked.current_leader_epoch = leadership.map_or(-1, |(_, epoch)| epoch);
+            }
+        }
+        exchange(&connection, led, &request).await
     }
 
     /// Returns the offset at which a leader epoch ends in a partition's log. A reader that has read further in that epoch has
@@ -147,15 +155,12 @@ pub(crate) async fn list_at<E: Env>(
     places: &[Place],
     timestamp: i64,
 ) -> Result<Vec<Result<i64, ClientError>>, ClientError> {
-    list_with_isolation(connection, places, timestamp, false).await
+    exchange(connection, places, &request(places, timestamp, false)).await
 }
 
-async fn list_with_isolation<E: Env>(
-    connection: &Connection<E>,
-    places: &[Place],
-    timestamp: i64,
-    is_committed: bool,
-) -> Result<Vec<Result<i64, ClientError>>, ClientError> {
+/// The request to the leader of these partitions. Those of a topic must be next to each other.
+#[doc(hidden)]
+pub fn request(places: &[Place], timestamp: i64, is_committed: bool) -> ListOffsetsRequest {
     let partition =
         |place: &Place| ListOffsetsPartition { partition_index: place.1, timestamp, ..Default::default() };
     let topic = |run: &[Place]| ListOffsetsTopic {
@@ -163,9 +168,15 @@ async fn list_with_isolation<E: Env>(
         partitions: run.iter().map(partition).collect(),
     };
     let topics = places.chunk_by(|a, b| a.0 == b.0).map(topic).collect();
-    let isolation_level = i8::from(is_committed);
-    let request = ListOffsetsRequest { replica_id: -1, isolation_level, topics, ..Default::default() };
-    let response: ListOffsetsResponse = connection.call(ApiKey::ListOffsets, &request).await?;
+    ListOffsetsRequest { replica_id: -1, isolation_level: is_committed.into(), topics, ..Default::default() }
+}
+
+async fn exchange<E: Env>(
+    connection: &Connection<E>,
+    places: &[Place],
+    request: &ListOffsetsRequest,
+) -> Result<Vec<Result<i64, ClientError>>, ClientError> {
+    let response: ListOffsetsResponse = connection.call(ApiKey::ListOffsets, request).await?;
     let results: BTreeMap<Place, _> = response
         .topics
         .iter()

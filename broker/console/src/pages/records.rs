@@ -8,7 +8,7 @@ use std::{
 use askama::Template;
 use futures_util::future::join;
 use ottla_admin::{
-    leaders::{At, Leaders},
+    leaders::Leaders,
     reading::{Bounds, Latecomers, Start},
     sizes::Sizes,
 };
@@ -148,7 +148,7 @@ async fn select<E: Env>(
             visit.env().wall().0,
         );
         reader.since_ms = ms.map_err(Failure::invalid)?.max(0);
-        Some(leaders.offsets(At::Time(reader.since_ms)).await)
+        Some(leaders.offsets(reader.since_ms, false).await)
     } else {
         None
     };

@@ -11,6 +11,7 @@ use ottla_client::{
     consumer::{Consumer, ConsumerConfig, Position},
     offsets::{EARLIEST, LATEST},
 };
+use ottla_core::collect::CollectTree;
 
 /// For each partition, the first offset to read and the offset before which to stop.
 pub type Ranges = BTreeMap<Place, Range<i64>>;
@@ -48,10 +49,7 @@ impl Bounds {
         places: &[Place],
     ) -> (Ranges, Option<ClientError>) {
         let mut lookup = Lookup { client, failure: None };
-        let mut all = Ranges::new();
-        for place in places {
-            all.insert(place.clone(), 0..i64::MAX);
-        }
+        let all: Ranges = places.iter().map(|place| (place.clone(), 0..i64::MAX)).collect_tree();
         let whole = before(lookup.offset(all, LATEST, false).await);
         let ranges = match self.until {
             Position::Earliest => before(starting_at(whole, 0)),
@@ -150,10 +148,8 @@ impl<E: Env> Lookup<'_, E> {
             return starting_at(ranges, i64::MAX);
         }
         // The offsets of each partition that are yet to be read, and how many records it lacks.
-        let mut left: BTreeMap<Place, (Range<i64>, usize)> = BTreeMap::new();
-        for (place, range) in &ranges {
-            left.insert(place.clone(), (range.clone(), count));
-        }
+        let mut left: BTreeMap<Place, (Range<i64>, usize)> =
+            ranges.iter().map(|(place, range)| (place.clone(), (range.clone(), count))).collect_tree();
         let mut step = count as i64;
         loop {
             left.retain(|_, (unread, lacking)| *lacking > 0 && unread.end - unread.start >= *lacking as i64);
