@@ -200,7 +200,7 @@ impl Queue {
     }
 
     /// Says how many records wait for their dead letters in partitions whose start these offsets would move forward.
-    pub fn letters_at_risk(&self, new_starts: &Offsets) -> Option<String> {
+    fn letters_at_risk(&self, new_starts: &Offsets) -> Option<String> {
         let is_passed = |p: &&QueuePartition| p.start() < new_starts.get(&p.place).copied();
         let count: i64 =
             self.partitions.iter().filter(is_passed).filter_map(|p| p.figure(|s| s.archiving)).sum();
@@ -282,10 +282,10 @@ pub(crate) async fn deletion_risk<E: Env>(
             "this drops {} whose dead letter is not written yet",
             counted(count, "failed record")
         )),
-        (_, Some(count @ 1..)) if !retained(client, group).await?.is_empty() => {
-            Some(format!("this drops {}", counted(count, "unfinished job")))
-        }
-        _ => None,
+        (_, Some(..=0)) => None,
+        _ if retained(client, group).await?.is_empty() => None,
+        (_, Some(count)) => Some(format!("this drops {}", counted(count, "unfinished job"))),
+        (_, None) => Some("this may drop unfinished jobs, whose number is not known".to_owned()),
     })
 }
 
