@@ -27,14 +27,9 @@ pub(super) async fn describe(
     if output == Output::Json {
         let partitions: Vec<Value> =
             queue.partitions.iter().map(|p| partition_json(p, &members_of(p), now_ms)).collect();
-        let members: Vec<Value> = group
-            .members
-            .iter()
-            .map(|m| json!({ "member": m.id, "instance": m.instance, "client": m.client_id, "host": m.client_host }))
-            .collect();
         let described = json!({
             "group": name, "type": group.kind, "state": group.state, "protocol": group.protocol,
-            "members": members, "partitions": partitions, "problems": problems,
+            "members": members_json(group), "partitions": partitions, "problems": problems,
         });
         return Ok(writeln!(stdout(), "{described}")?);
     }
@@ -91,6 +86,11 @@ pub(super) async fn describe(
         writeln!(stdout(), "{}", printable(problem))?;
     }
     Ok(())
+}
+
+pub(super) fn members_json(group: &GroupDescription) -> Vec<Value> {
+    let members = group.members.iter();
+    members.map(|m| json!({ "member": m.id, "instance": m.instance, "client": m.client_id, "host": m.client_host })).collect()
 }
 
 /// A figure that is not known is null.

@@ -3,13 +3,15 @@
 use std::io::{Write as _, stdout};
 
 use clap::Args;
-use ottla_admin::redrive::{self, Options, Report};
+use ottla_admin::{
+    dead_letters,
+    redrive::{self, Options, Report},
+    safe_queue::LETTER_TOPIC,
+};
 use ottla_client::{Client, ClientError, ErrorCode};
 use serde_json::json;
 
 use crate::cli::{Failure, LEADER_WITHIN, Output, complete, counted, missing, printable, terminal::note};
-
-const TOPIC_SETTING: &str = "errors.deadletterqueue.topic.name";
 
 #[derive(Args)]
 pub(super) struct RedriveArguments {
@@ -45,7 +47,12 @@ pub(super) async fn main(
         }
         e => e.to_string(),
     })?;
-    let topic = dead_letter_topic(client, arguments).await?;
+    let topic = match &arguments.from {
+        Some(topic) => topic.clone(),
+        None => dead_letters::topic_of(client, group).await?.ok_or_else(|| {
+            format!("{group} has no dead-letter topic ({LETTER_TOPIC}): name one with --from")
+        })?,
+    };
     if arguments.to.as_ref() == Some(&topic) {
         return Err(format!("--to cannot be {topic}, which has the letters").into());
     }
@@ -79,20 +86,6 @@ pub(super) async fn main(
             counted(count, "letter")
         )
         .into()),
-    }
-}
-
-async fn dead_letter_topic(
-    client: &Client,
-    RedriveArguments { name, from, .. }: &RedriveArguments,
-) -> Result<String, Failure> {
-    if let Some(topic) = from {
-        return Ok(topic.clone());
-    }
-    if let Some(topic) = ottla_admin::dead_letters::topic_of(client, name).await? {
-        Ok(topic)
-    } else {
-        Err(format!("{name} has no dead-letter topic ({TOPIC_SETTING}): name one with --from").into())
     }
 }
 

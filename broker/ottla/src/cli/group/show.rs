@@ -5,7 +5,7 @@ use std::io::{Write as _, stdout};
 use std::time::Duration;
 
 use ottla_admin::{
-    lag::{GroupLag, Watch, topics_of},
+    lag::{GroupLag, Progress, Watch, topics_of},
     leaders::Leaders,
     nodes::Nodes,
     queues,
@@ -78,23 +78,15 @@ pub(super) async fn describe(client: &Client<TokioEnv>, name: &str, output: Outp
     }
     let measured = measure(client, name, &group).await?;
     let cause = measured.cause(None);
-    let mut rows = Vec::new();
     // Partitions that members read are listed even if nothing was committed for them yet.
-    for p in measured.partitions.iter().filter(|p| p.committed.is_some() || p.member_id.is_some()) {
-        let lag = p.committed.zip(p.end).map(|(offset, end)| end - offset);
-        rows.push((p.place.clone(), p.committed, p.end, lag, p.member_id.clone()));
-    }
+    let rows = measured.partitions.iter().filter(|p| p.committed.is_some() || p.member_id.is_some());
+    let lag = |p: &Progress| p.committed.zip(p.end).map(|(offset, end)| end - offset);
     if output == Output::Json {
         let partitions: Vec<_> = rows
-            .iter()
-            .map(|((topic, partition), offset, end, lag, owner)| json!({ "topic": topic, "partition": partition, "offset": offset, "end": end, "lag": lag, "member": owner }))
+            .map(|p| json!({ "topic": p.place.0, "partition": p.place.1, "offset": p.committed, "end": p.end, "lag": lag(p), "member": p.member_id }))
             .collect();
         let cause = json!({ "id": cause.id, "title": cause.title, "reasons": cause.reasons });
-        let members: Vec<_> = group
-            .members
-            .iter()
-            .map(|m| json!({ "member": m.id, "instance": m.instance, "client": m.client_id, "host": m.client_host }))
-            .collect();
+        let members = queue::members_json(&group);
         writeln!(
             stdout(),
             "{}",
@@ -120,16 +112,17 @@ pub(super) async fn describe(client: &Client<TokioEnv>, name: &str, output: Outp
         "END",
         "LAG"
     )?;
-    let text = |n: &Option<i64>| n.map_or("-".to_owned(), |n| n.to_string());
-    for ((topic, partition), offset, end, lag, owner) in rows {
+    let text = |n: Option<i64>| n.map_or("-".to_owned(), |n| n.to_string());
+    for p in rows {
         writeln!(
             stdout(),
-            "{:<30} {partition:>9} {:>12} {:>12} {:>10}  {}",
-            printable(&topic),
-            text(&offset),
-            text(&end),
-            text(&lag),
-            printable(&owner.unwrap_or_default())
+            "{:<30} {:>9} {:>12} {:>12} {:>10}  {}",
+            printable(&p.place.0),
+            p.place.1,
+            text(p.committed),
+            text(p.end),
+            text(lag(p)),
+            printable(p.member_id.as_deref().unwrap_or_default())
         )?;
     }
     writeln!(stdout(), "\n{}: {}", cause.title, printable(&cause.reasons.join("; ")))?;
