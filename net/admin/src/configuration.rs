@@ -55,43 +55,58 @@ fn has_ottla_default(entry: &Entry) -> bool {
         .is_some_and(|default| entry.value.as_deref() == Some(default))
 }
 
-fn resource(resource_type: i8, name: &str, key: Option<&str>) -> DescribeConfigsResource {
+fn resource(resource_type: i8, name: &str, keys: Option<&[String]>) -> DescribeConfigsResource {
     DescribeConfigsResource {
         resource_type,
         resource_name: name.into(),
-        configuration_keys: key.map(|key| vec![key.into()]),
+        configuration_keys: keys.map(|keys| keys.iter().map(|key| key.as_str().into()).collect()),
     }
 }
 
+/// The entries of these keys for each topic. One that cannot be described has none.
+pub(crate) async fn entries_of_topics<E: Env>(
+    client: &Client<E>,
+    names: &[String],
+    keys: &[String],
+    include_synonyms: bool,
+) -> Result<BTreeMap<String, Vec<Entry>>, ClientError> {
+    let mut found = BTreeMap::new();
+    if keys.is_empty() {
+        return Ok(found);
+    }
+    for names in names.chunks(200) {
+        let resources = names.iter().map(|name| resource(TOPIC, name, Some(keys))).collect();
+        let request = DescribeConfigsRequest { resources, include_synonyms, ..Default::default() };
+        let response: DescribeConfigsResponse = client.call(ApiKey::DescribeConfigs, &request).await?;
+        for result in response.results {
+            found.insert(result.resource_name.to_string(), result.configs);
+        }
+    }
+    Ok(found)
+}
+
 /// The value of one key for each topic that can be described.
-///
-/// # Errors
-/// No broker responds.
-pub async fn of_topics<E: Env>(
+pub(crate) async fn of_topics<E: Env>(
     client: &Client<E>,
     metadata: &MetadataResponse,
     key: &str,
 ) -> Result<BTreeMap<String, String>, ClientError> {
+    let names: Vec<String> =
+        metadata.topics.iter().map(|topic| topic.name.as_deref().unwrap_or_default().to_owned()).collect();
     let mut values = BTreeMap::new();
-    for topics in metadata.topics.chunks(200) {
-        let resources = topics
-            .iter()
-            .map(|topic| resource(TOPIC, topic.name.as_deref().unwrap_or_default(), Some(key)))
-            .collect();
-        let request = DescribeConfigsRequest { resources, ..Default::default() };
-        let response: DescribeConfigsResponse = client.call(ApiKey::DescribeConfigs, &request).await?;
-        let found = response
-            .results
-            .iter()
-            .filter_map(|result| Some((&result.resource_name, result.configs.first()?.value.as_ref()?)));
-        values.extend(found.map(|(topic, value)| (topic.to_string(), value.to_string())));
+    for (topic, entries) in entries_of_topics(client, &names, &[key.to_owned()], false).await? {
+        if let Some(value) = entries.first().and_then(|entry| entry.value.as_deref()) {
+            values.insert(topic, value.to_owned());
+        }
     }
     Ok(values)
 }
 
 /// A request for one key of a resource, or for all of them.
 pub fn request(resource_type: i8, name: &str, key: Option<&str>) -> DescribeConfigsRequest {
-    DescribeConfigsRequest { resources: vec![resource(resource_type, name, key)], ..Default::default() }
+    let keys = key.map(|key| vec![key.to_owned()]);
+    let resources = vec![resource(resource_type, name, keys.as_deref())];
+    DescribeConfigsRequest { resources, ..Default::default() }
 }
 
 /// The entries in the response to a [`request`].
@@ -121,10 +136,7 @@ pub(crate) async fn of_node<E: Env>(
 }
 
 /// One setting of an active broker, with its synonyms: of `node`, or else of any.
-///
-/// # Errors
-/// That broker does not respond, or refuses the request.
-pub async fn of_broker<E: Env>(
+pub(crate) async fn of_broker<E: Env>(
     client: &Client<E>,
     node: Option<i32>,
     key: &str,

@@ -10,7 +10,7 @@ pub mod connectors;
 pub mod dead_letters;
 pub mod dir_moves;
 pub mod elections;
-pub mod fallback;
+mod fallback;
 pub mod groups;
 pub mod health;
 pub mod lag;

@@ -2,18 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use ottla_client::{
-    Client, ClientError, Env, Str, check,
-    messages::{
-        ApiKey,
-        generated::incremental_alter_configs::{
-            IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-            request::{AlterConfigsResource, AlterableConfig},
-        },
-    },
-};
+use ottla_client::{Client, Env};
 pub use ottla_core::config::keys::Scope;
-use ottla_core::{config, env::net::join_address};
+use ottla_core::config;
 
 use crate::{
     configuration::{BROKER, Entry, of_broker},
@@ -79,7 +70,7 @@ impl Edits {
     }
 
     /// The changes in the form that the client takes.
-    pub fn changes(&self) -> Vec<(&str, Option<&str>)> {
+    pub(crate) fn changes(&self) -> Vec<(&str, Option<&str>)> {
         self.values.iter().map(|(name, value)| (name.as_str(), value.as_deref())).collect()
     }
 
@@ -143,18 +134,6 @@ pub(crate) fn removed(values: &Values) -> Vec<String> {
     values.iter().filter(|(_, value)| value.is_none()).map(|(name, _)| name.clone()).collect()
 }
 
-/// One resource of an `IncrementalAlterConfigs` request.
-pub(crate) fn resource(resource_type: i8, name: &str, values: &Values) -> AlterConfigsResource {
-    const SET: i8 = 0;
-    const DELETE: i8 = 1;
-    let configs = values.iter().map(|(name, value)| AlterableConfig {
-        name: Str::from(name.as_str()),
-        config_operation: if value.is_some() { SET } else { DELETE },
-        value: value.as_deref().map(Str::from),
-    });
-    AlterConfigsResource { resource_type, resource_name: Str::from(name), configs: configs.collect() }
-}
-
 /// Plans to change dynamic settings of the broker `node`, or of all brokers.
 ///
 /// # Errors
@@ -164,7 +143,9 @@ pub async fn alter_brokers<E: Env>(
     node: Option<i32>,
     edits: &Edits,
 ) -> Result<Plan, Error> {
-    validate(client, node, &edits.values).await?;
+    let id = node.map_or(String::new(), |node| node.to_string());
+    let changes = edits.changes();
+    client.send_configs(BROKER, &id, &changes, true).await?;
     let subject = Subject::Brokers(node);
     let mut risks = Vec::new();
     let mut notes = Vec::new();
@@ -174,10 +155,10 @@ pub async fn alter_brokers<E: Env>(
                 notes.extend(edits.check_removal(subject, &entry)?);
                 risks.extend(fallback::risk(subject, &entry));
             }
-            Ok(None) => {}
+            Ok(None) => risks.extend(fallback::unknown_risk(&name, "no active broker describes it")),
             Err(error) if edits.is_strict => return Err(error.into()),
             // A setting may be what keeps its broker from responding.
-            Err(error) => risks.extend(fallback::unknown_risk(&name, &error)),
+            Err(error) => risks.extend(fallback::unknown_risk(&name, error)),
         }
     }
     let report =
@@ -194,25 +175,4 @@ pub async fn alter_brokers<E: Env>(
         None => "This applies to all brokers that have no dynamic value of their own".to_owned(),
     };
     Ok(edits.described(plan, Some(reach)).with_risks(risks).with_notes(notes))
-}
-
-async fn validate<E: Env>(client: &Client<E>, node: Option<i32>, values: &Values) -> Result<(), ClientError> {
-    let name = node.map_or(String::new(), |node| node.to_string());
-    let request = IncrementalAlterConfigsRequest {
-        resources: vec![resource(BROKER, &name, values)],
-        validate_only: true,
-    };
-    // Only the broker itself can check the files of its key stores and trust stores.
-    let mut own_address = None;
-    if values.keys().any(|name| name.contains(".ssl.")) {
-        let brokers = client.describe_topics(Some(&[])).await?.brokers;
-        let own = brokers.iter().find(|broker| node == Some(broker.node_id));
-        own_address = own.map(|broker| join_address(&broker.host, broker.port));
-    }
-    let key = ApiKey::IncrementalAlterConfigs;
-    let response: IncrementalAlterConfigsResponse = match own_address {
-        Some(address) => client.connection_to(&address).await?.call(key, &request).await?,
-        None => client.call(key, &request).await?,
-    };
-    response.responses.iter().try_for_each(|result| check(result.error_code, result.error_message.as_ref()))
 }

@@ -12,7 +12,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_base::env::Env;
+use ottla_base::env::{Env, net::join_address};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -277,7 +277,7 @@ impl<E: Env> Client<E> {
         topic: &str,
         changes: &[(&str, Option<&str>)],
     ) -> Result<(), ClientError> {
-        self.alter_configs(TOPIC, topic, changes).await
+        self.send_configs(TOPIC, topic, changes, false).await
     }
 
     /// Changes a dynamic setting of one broker, or the cluster-wide default if no broker is given.
@@ -326,7 +326,7 @@ impl<E: Env> Client<E> {
         changes: &[(&str, Option<&str>)],
     ) -> Result<(), ClientError> {
         let broker = broker.map_or(String::new(), |id| id.to_string());
-        self.alter_configs(BROKER, &broker, changes).await
+        self.send_configs(BROKER, &broker, changes, false).await
     }
 
     /// Returns the settings of a group, with the broker's defaults. The group need not exist.
@@ -376,14 +376,20 @@ impl<E: Env> Client<E> {
         group: &str,
         changes: &[(&str, Option<&str>)],
     ) -> Result<(), ClientError> {
-        self.alter_configs(GROUP, group, changes).await
+        self.send_configs(GROUP, group, changes, false).await
     }
 
-    async fn alter_configs(
+    /// Changes the settings of a resource of any type, or only validates that.
+    ///
+    /// # Errors
+    /// The broker rejects one of the changes or is unreachable.
+    #[doc(hidden)]
+    pub async fn send_configs(
         &self,
         resource_type: i8,
         resource: &str,
         changes: &[(&str, Option<&str>)],
+        validate_only: bool,
     ) -> Result<(), ClientError> {
         outlined(async move {
             // Only the broker itself can check the files of its key stores and trust stores.
@@ -392,7 +398,7 @@ impl<E: Env> Client<E> {
                     true => {
                         let brokers = self.ask_metadata(about([].into_iter(), false)).await?.brokers;
                         let own = brokers.iter().find(|broker| resource.parse() == Ok(broker.node_id));
-                        own.map(|broker| format!("{}:{}", broker.host, broker.port))
+                        own.map(|broker| join_address(&broker.host, broker.port))
                     }
                     false => None,
                 };
@@ -407,7 +413,7 @@ impl<E: Env> Client<E> {
                 resource_name: Str::from(resource),
                 configs: configs.collect(),
             };
-            let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+            let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only };
             let response: IncrementalAlterConfigsResponse = match own_address {
                 Some(address) => {
                     self.connect(&address).await?.call(ApiKey::IncrementalAlterConfigs, &request).await?

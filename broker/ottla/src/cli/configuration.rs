@@ -3,17 +3,8 @@
 use std::io::{Write, stdout};
 
 use ottla_admin::configuration::{BROKER, Entry, LOGGER, entries, origin, request};
-use ottla_client::{Client, check};
-use ottla_net::{
-    env::TokioEnv,
-    messages::{
-        ApiKey,
-        generated::incremental_alter_configs::{
-            IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-            request::{AlterConfigsResource, AlterableConfig},
-        },
-    },
-};
+use ottla_client::Client;
+use ottla_net::{env::TokioEnv, messages::ApiKey};
 use serde_json::{Value, json};
 
 use super::{Failure, Output, address, client_at, printable};
@@ -79,27 +70,11 @@ pub(super) async fn set_log_levels(
     node: Option<i32>,
     levels: &[String],
 ) -> Result<(), Failure> {
+    let levels = levels.iter().map(|text| text.split_once('=').unwrap_or(("ottla", text)));
+    let levels = Vec::from_iter(levels.map(|(logger, level)| (logger, level.to_uppercase())));
+    let changes = Vec::from_iter(levels.iter().map(|(logger, level)| (*logger, Some(level.as_str()))));
     for (node, broker) in brokers(client, node).await? {
-        let configs = levels.iter().map(|text| {
-            let (logger, level) = text.split_once('=').unwrap_or(("ottla", text));
-            AlterableConfig {
-                name: logger.into(),
-                config_operation: 0,
-                value: Some(level.to_uppercase().into()),
-            }
-        });
-        let resource = AlterConfigsResource {
-            resource_type: LOGGER,
-            resource_name: node.to_string().into(),
-            configs: configs.collect(),
-        };
-        let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-        let response: IncrementalAlterConfigsResponse =
-            broker.call(ApiKey::IncrementalAlterConfigs, &request).await?;
-        response
-            .responses
-            .iter()
-            .try_for_each(|result| check(result.error_code, result.error_message.as_ref()))?;
+        broker.send_configs(LOGGER, &node.to_string(), &changes, false).await?;
     }
     Ok(())
 }

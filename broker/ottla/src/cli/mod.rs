@@ -62,12 +62,13 @@ use clap::{
 use ottla_admin::{
     nodes::{address, client_at},
     sizes,
+    topics::missing,
     words::{counted, partitions_that},
 };
 use ottla_cli_common::{
     CLUSTER_DIR, Connect, Failure, Output, complete, locate, private_file, profiles,
     terminal::{self, printable},
-    topics::{LEADER_WITHIN, missing},
+    topics::LEADER_WITHIN,
 };
 use ottla_cli_records::{BenchArguments, ConsumeArguments, ProduceArguments};
 use ottla_net::env::TokioEnv;

@@ -202,6 +202,8 @@ fn a_mistake_is_told_at_once_and_in_the_form_of_results() {
     }
     let said = complaint(&mut tool(at, &["produce", "not/a/name"]));
     assert!(said.contains("is not a valid topic name"), "nothing was sent, and the name is wrong: {said}");
+    let said = complaint(&mut tool(at, &["produce", "__consumer_offsets"]));
+    assert!(said.contains("is an internal topic"), "{said}");
     let said = complaint(&mut tool(at, &["topic", "create", "one"]));
     assert!(said.contains("already exists"), "{said}");
     assert_eq!(ottla(at, &["topic", "create", "one", "--if-not-exists"], ""), "exists one\n");

@@ -4,13 +4,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
 use ottla_client::{
-    Client, ClientError, Env, ErrorCode, Str,
+    Client, ClientError, Env, ErrorCode,
     acl::{Acl, AclFilter, Operation},
     messages::{
         ApiKey,
         generated::{
             describe_cluster::{DescribeClusterRequest, DescribeClusterResponse},
-            metadata::{MetadataRequest, MetadataResponse, request::MetadataRequestTopic},
+            metadata::{MetadataRequest, MetadataResponse},
         },
     },
     security::Scram,
@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     reassign,
-    topics::requests::{NewTopic, Outcome, add_partitions, configure, create, delete},
+    topics::requests::{NewTopic, Outcome, about, add_partitions, configure, create, delete},
 };
 
 /// An error here concerns all changes of a batch.
@@ -97,13 +97,8 @@ impl<E: Env> Executor<'_, E> {
     }
 
     async fn may_delete(&self, changes: &[Change]) -> Outcomes {
-        let asked = |name: &str| MetadataRequestTopic { name: Some(Str::from(name)), ..Default::default() };
-        let request = MetadataRequest {
-            topics: Some(changes.iter().filter_map(Change::topic).map(asked).collect()),
-            allow_auto_topic_creation: false,
-            include_topic_authorized_operations: true,
-            ..Default::default()
-        };
+        let names = Vec::from_iter(changes.iter().filter_map(Change::topic).map(str::to_owned));
+        let request = MetadataRequest { include_topic_authorized_operations: true, ..about(&names) };
         let response: MetadataResponse = self.client.call(ApiKey::Metadata, &request).await?;
         let outcome = |change: &Change| -> Outcome {
             let found = response.topics.iter().find(|topic| topic.name.as_deref() == change.topic());

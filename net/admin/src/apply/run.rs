@@ -16,10 +16,7 @@ use super::{
 };
 use crate::{
     access::acls::widening,
-    topics::{
-        requests::Outcome,
-        risks::{self, Alteration},
-    },
+    topics::{Outcome, risks},
 };
 
 /// How long the broker gets to show the changes that the controller has accepted.
@@ -102,19 +99,9 @@ impl Run<'_> {
         let mut deleted = Vec::new();
         for change in &plan.changes {
             match change {
-                Change::Configure { name, edits, .. } => {
-                    // The plan already notes the values that may remove records.
-                    let alteration =
-                        Alteration { name: name.clone(), settings: new_values(edits), partitions: None };
-                    found.extend(risks::of_alteration(&alteration, &[]));
-                }
-                Change::AddPartitions { name, to, .. } => {
-                    grown.push(Alteration {
-                        name: name.clone(),
-                        settings: BTreeMap::new(),
-                        partitions: Some(*to),
-                    });
-                }
+                // The plan already notes the values that may remove records.
+                Change::Configure { name, edits, .. } => found.extend(risks::of_policy(name, &new_values(edits))),
+                Change::AddPartitions { name, .. } => grown.push(name.clone()),
                 Change::DeleteTopic { name, .. } => deleted.push(name.clone()),
                 _ => {}
             }
@@ -125,21 +112,16 @@ impl Run<'_> {
             plan.notes.extend(note);
         }
         plan.notes.extend(found.into_iter().map(|risk| risk.harm));
-        let current = risks::current_settings(client, &grown).await;
-        let current = current.map_err(|e| Refusal::of("cannot read the settings of topics", &e))?;
+        let of_growth = risks::of_growth(client, &grown).await;
         let mut refusals = Vec::new();
-        for alteration in &grown {
-            let name = &alteration.name;
-            for risk in
-                risks::of_alteration(alteration, current.get(name).map(Vec::as_slice).unwrap_or_default())
-            {
-                refusals.push(Refusal::permanent(format_args!(
-                    "line {}: {}: if that is intended, run `ottla topic alter {name} --partitions {} --yes`",
-                    self.file.topics[name].line,
-                    risk.harm,
-                    alteration.partitions.unwrap_or_default()
-                )));
-            }
+        for (name, risk) in of_growth.map_err(|e| Refusal::of("cannot read the settings of topics", &e))? {
+            let Some(wanted) = self.file.topics.get(&name) else { continue };
+            refusals.push(Refusal::permanent(format_args!(
+                "line {}: {}: if that is intended, run `ottla topic alter {name} --partitions {} --yes`",
+                wanted.line,
+                risk.harm,
+                wanted.partitions.unwrap_or_default()
+            )));
         }
         Refusal::check(&refusals)
     }

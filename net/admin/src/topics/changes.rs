@@ -6,12 +6,13 @@ use super::{
     lookup::{Found, accepted, distinct, in_words, resource, steps},
     propagation::await_brokers,
     requests::{self, NewTopic, Outcome},
-    risks::{self, Alteration},
+    risks,
 };
 use crate::{
-    fallback::Subject,
+    configuration::entries_of_topics,
+    fallback::{self, Subject},
     operation::{Error, Plan, Report, Step},
-    settings::{Edits, Values},
+    settings::{Edits, Values, removed},
 };
 
 /// What new topics are like.
@@ -92,11 +93,9 @@ pub async fn alter<E: Env>(
     partitions: Option<i32>,
 ) -> Result<Plan, Error> {
     let found = Found::ask(client, names).await?;
-    let mut alterations = Vec::new();
     let mut settings: Vec<(String, Values)> = Vec::new();
     let mut counts: Vec<(String, i32)> = Vec::new();
     for name in &found.names {
-        alterations.push(Alteration { name: name.clone(), settings: edits.values.clone(), partitions });
         if !edits.values.is_empty() {
             settings.push((name.clone(), edits.values.clone()));
         }
@@ -105,14 +104,20 @@ pub async fn alter<E: Env>(
     accepted(&found.names, requests::configure(client, &settings, true).await)?;
     accepted(&found.names, requests::add_partitions(client, &counts, true).await)?;
 
-    let current = risks::current_settings(client, &alterations).await?;
+    let removed = removed(&edits.values);
+    let current = entries_of_topics(client, &found.names, &removed, true).await?;
     let mut all_risks = Vec::new();
     let mut notes = Vec::new();
-    for alteration in &alterations {
-        let entries = current.get(&alteration.name).map(Vec::as_slice).unwrap_or_default();
-        all_risks.extend(risks::of_alteration(alteration, entries));
-        for entry in entries {
-            notes.extend(edits.check_removal(Subject::Topic(&alteration.name), entry)?);
+    for name in &found.names {
+        all_risks.extend(risks::of_policy(name, &edits.values));
+        for entry in current.get(name).into_iter().flatten() {
+            all_risks.extend(fallback::risk(Subject::Topic(name), entry));
+            notes.extend(edits.check_removal(Subject::Topic(name), entry)?);
+        }
+    }
+    if partitions.is_some() {
+        for (_, risk) in risks::of_growth(client, &found.names).await? {
+            all_risks.push(risk);
         }
     }
     let topics = in_words(&found.names);
@@ -134,18 +139,20 @@ pub async fn alter<E: Env>(
     let mut plan = Plan::new(resource(&found.names), async move {
         found.again(&client).await?;
         let names = &found.names;
-        let mut done = steps("altered", names, requests::configure(&client, &settings, false).await)?;
-        if let Some(count) = partitions {
-            done = match steps("altered", names, requests::add_partitions(&client, &counts, false).await) {
-                Err(error) if !settings.is_empty() => {
-                    let message =
-                        format!("the settings were changed, but partitions were not added: {error}");
-                    return Err(error.worded(message));
-                }
-                result => result?,
-            };
-            await_brokers(&client, names, count as usize..=usize::MAX).await;
+        let configured = steps("altered", names, requests::configure(&client, &settings, false).await);
+        let Some(count) = partitions else { return Ok(Report { summary, steps: configured? }) };
+        if let Err(error) = configured {
+            let message = format!("no partitions were added, because a setting was not changed: {error}");
+            return Err(error.worded(message));
         }
+        let done = match steps("altered", names, requests::add_partitions(&client, &counts, false).await) {
+            Err(error) if !settings.is_empty() => {
+                let message = format!("the settings were changed, but partitions were not added: {error}");
+                return Err(error.worded(message));
+            }
+            result => result?,
+        };
+        await_brokers(&client, names, count as usize..=usize::MAX).await;
         Ok(Report { summary, steps: done })
     });
     plan.is_irreversible = partitions.is_some();

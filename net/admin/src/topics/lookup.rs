@@ -6,8 +6,9 @@ use ottla_client::{
     Client, ClientError, Env, ErrorCode, Uuid, check,
     messages::{ApiKey, generated::metadata::MetadataResponse},
 };
+use ottla_core::types::is_internal;
 
-use super::{propagation::about, requests::Outcome};
+use super::requests::{Outcome, about};
 use crate::{
     operation::{Error, Step},
     words::counted,
@@ -77,21 +78,30 @@ pub(super) fn in_words(names: &[String]) -> String {
     }
 }
 
-/// Names the topic that does not exist, or cannot.
-pub(super) fn explained(name: &str, error: ClientError) -> Error {
-    let message = match &error {
+/// Names a topic that does not exist, or cannot.
+pub fn missing(name: &str, error: ClientError) -> String {
+    match error {
         ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _) => {
             format!("there is no topic {name}: see `ottla topic list`")
         }
-        ClientError::Broker(ErrorCode::UnknownTopicId, _) => {
-            return Error::missing(format!("the topic {name} was deleted in the meantime"));
-        }
-        ClientError::Broker(ErrorCode::InvalidTopicException, why) if why.is_empty() => format!(
+        // Brokers refuse changes of their own topics with the same code.
+        ClientError::Broker(ErrorCode::InvalidTopicException, _) if !is_internal(name) => format!(
             "'{name}' is not a valid topic name: use letters, digits, '.', '_' and '-', at most 249 characters"
         ),
-        _ => return error.into(),
-    };
-    Error::from(error).worded(message)
+        ClientError::Broker(ErrorCode::CorruptMessage, _) => format!(
+            "{error}: {name} has damaged data. If another replica is in sync, the broker rebuilds this one \
+             from it: try again in a few minutes. Otherwise see the broker's log"
+        ),
+        error => error.to_string(),
+    }
+}
+
+/// The failure of a change, in the words of [`missing`].
+pub(super) fn explained(name: &str, error: ClientError) -> Error {
+    if matches!(error, ClientError::Broker(ErrorCode::UnknownTopicId, _)) {
+        return Error::missing(format!("the topic {name} was deleted in the meantime"));
+    }
+    Error::from(error.clone()).worded(missing(name, error))
 }
 
 /// A step for each topic that has succeeded. If any has failed, they are part of the first one's error.

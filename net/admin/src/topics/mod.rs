@@ -5,11 +5,13 @@ mod changes;
 mod lookup;
 mod propagation;
 mod removal;
-pub mod requests;
-pub mod risks;
+pub(crate) mod requests;
+pub(crate) mod risks;
 
 pub use self::{
     attach::attach,
     changes::{Creation, alter, create},
+    lookup::missing,
     removal::{Review, delete, trim},
+    requests::Outcome,
 };

@@ -6,13 +6,12 @@ use std::{ops::RangeInclusive, time::Duration};
 
 use futures_util::future::join_all;
 use ottla_client::{
-    Client, ClientError, Env, ErrorCode, Str,
-    messages::{
-        ApiKey,
-        generated::metadata::{MetadataRequest, MetadataResponse, request::MetadataRequestTopic},
-    },
+    Client, ClientError, Env, ErrorCode,
+    messages::{ApiKey, generated::metadata::MetadataResponse},
 };
 use ottla_core::env::{net::join_address, until};
+
+use super::requests::about;
 
 /// The change is made in any case, so a broker that is down or far behind is not waited for longer.
 const WAIT_MAX: Duration = Duration::from_secs(1);
@@ -53,12 +52,4 @@ async fn await_one<E: Env>(
         }
         client.env().sleep(PAUSE).await;
     }
-}
-
-/// A request for the metadata of topics, which creates none.
-pub(super) fn about(names: &[String]) -> MetadataRequest {
-    let asked =
-        |name: &String| MetadataRequestTopic { name: Some(Str::from(name.as_str())), ..Default::default() };
-    let topics = Some(names.iter().map(asked).collect());
-    MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() }
 }

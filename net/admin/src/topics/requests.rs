@@ -18,17 +18,18 @@ use ottla_client::{
                 request::{CreatableTopic, CreatableTopicConfig},
             },
             delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse, request::DeleteTopicState},
-            incremental_alter_configs::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse},
+            incremental_alter_configs::{
+                IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+                request::{AlterConfigsResource, AlterableConfig},
+            },
+            metadata::{MetadataRequest, request::MetadataRequestTopic},
         },
     },
 };
 use ottla_core::collect::FromItems;
 use ottla_net::wire::Message;
 
-use crate::{
-    configuration::TOPIC,
-    settings::{Values, resource},
-};
+use crate::{configuration::TOPIC, settings::Values};
 
 const TIMEOUT_MS: i32 = 30_000;
 const BATCH_MAX: usize = 100;
@@ -38,17 +39,12 @@ const BATCH_MAX_PARTITIONS: i64 = 2_000;
 /// The result for one topic.
 pub type Outcome = Result<(), ClientError>;
 
-/// A topic to create.
-#[derive(Clone, Debug)]
-pub struct NewTopic {
-    /// Its name.
-    pub name: String,
-    /// The number of partitions, or -1 for the broker's default.
-    pub partitions: i32,
-    /// The replication factor, or -1 for the broker's default.
-    pub replicas: i16,
-    /// Its own settings.
-    pub settings: Vec<(String, String)>,
+/// A topic to create. A number of -1 stands for the broker's default.
+pub(crate) struct NewTopic {
+    pub(crate) name: String,
+    pub(crate) partitions: i32,
+    pub(crate) replicas: i16,
+    pub(crate) settings: Vec<(String, String)>,
 }
 
 /// A request, with the keys by which its response names its topics.
@@ -97,8 +93,16 @@ fn result(name: &str, code: i16, message: &Option<Str>) -> (String, Outcome) {
     (name.to_owned(), check(code, message.as_ref()))
 }
 
+/// A request for the metadata of topics, which creates none.
+pub(crate) fn about(names: &[String]) -> MetadataRequest {
+    let asked =
+        |name: &String| MetadataRequestTopic { name: Some(Str::from(name.as_str())), ..Default::default() };
+    let topics = Some(names.iter().map(asked).collect());
+    MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() }
+}
+
 /// Creates topics.
-pub async fn create<E: Env>(client: &Client<E>, topics: &[NewTopic], validate_only: bool) -> Vec<Outcome> {
+pub(crate) async fn create<E: Env>(client: &Client<E>, topics: &[NewTopic], validate_only: bool) -> Vec<Outcome> {
     fn creatable(topic: &NewTopic) -> CreatableTopic {
         let configs = topic.settings.iter().map(|(name, value)| CreatableTopicConfig {
             name: Str::from(name.as_str()),
@@ -124,8 +128,20 @@ pub async fn create<E: Env>(client: &Client<E>, topics: &[NewTopic], validate_on
     send(client, ApiKey::CreateTopics, all, results).await
 }
 
+/// One resource of an `IncrementalAlterConfigs` request.
+fn resource(name: &str, values: &Values) -> AlterConfigsResource {
+    const SET: i8 = 0;
+    const DELETE: i8 = 1;
+    let configs = values.iter().map(|(name, value)| AlterableConfig {
+        name: Str::from(name.as_str()),
+        config_operation: if value.is_some() { SET } else { DELETE },
+        value: value.as_deref().map(Str::from),
+    });
+    AlterConfigsResource { resource_type: TOPIC, resource_name: Str::from(name), configs: configs.collect() }
+}
+
 /// Changes the settings of topics.
-pub async fn configure<E: Env>(
+pub(crate) async fn configure<E: Env>(
     client: &Client<E>,
     topics: &[(String, Values)],
     validate_only: bool,
@@ -135,7 +151,7 @@ pub async fn configure<E: Env>(
     }
     let mut all: Vec<Batch<IncrementalAlterConfigsRequest>> = Vec::new();
     for batch in topics.chunks(BATCH_MAX) {
-        let resources = batch.iter().map(|(name, values)| resource(TOPIC, name, values)).collect();
+        let resources = batch.iter().map(|(name, values)| resource(name, values)).collect();
         let names = batch.iter().map(|(name, _)| name.clone()).collect();
         all.push((IncrementalAlterConfigsRequest { resources, validate_only }, names));
     }
@@ -143,7 +159,7 @@ pub async fn configure<E: Env>(
 }
 
 /// Raises the partition counts of topics to these.
-pub async fn add_partitions<E: Env>(
+pub(crate) async fn add_partitions<E: Env>(
     client: &Client<E>,
     topics: &[(String, i32)],
     validate_only: bool,
@@ -165,7 +181,7 @@ pub async fn add_partitions<E: Env>(
 }
 
 /// Deletes topics by their ids, or by name if the id is [`Uuid::ZERO`] or the broker is older than Kafka 2.8.
-pub async fn delete<E: Env>(client: &Client<E>, topics: &[(String, Uuid)]) -> Vec<Outcome> {
+pub(crate) async fn delete<E: Env>(client: &Client<E>, topics: &[(String, Uuid)]) -> Vec<Outcome> {
     let mut outcomes: Vec<Outcome> = Vec::new();
     for batch in topics.chunks(BATCH_MAX) {
         let mut request =

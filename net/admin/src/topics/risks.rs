@@ -1,44 +1,24 @@
 //! The harm that changing, trimming or deleting topics can do beyond what was asked for.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use ottla_client::{
-    Client, ClientError, Env, Str,
-    messages::{
-        ApiKey,
-        generated::describe_configs::{
-            DescribeConfigsRequest, DescribeConfigsResponse, request::DescribeConfigsResource,
-        },
-    },
-};
+use ottla_client::{Client, ClientError, Env};
 use ottla_core::{env::until, types::is_internal};
 
 use crate::{
-    configuration::{Entry, TOPIC},
-    fallback::{self, Subject},
+    configuration::entries_of_topics,
     operation::Risk,
     queues::{Queue, is_share, retained},
     redrive::PROGRESS_TOPIC,
-    settings::{Values, has_delete_policy, removed},
+    settings::{Values, has_delete_policy},
 };
 
 pub(super) const POLICY: &str = "cleanup.policy";
 /// A topic must be deletable while coordinators fail, since that may free their disk.
 const QUEUES_WITHIN: Duration = Duration::from_secs(3);
 
-/// A change of one topic.
-#[derive(Clone, Debug)]
-pub struct Alteration {
-    /// The topic's name.
-    pub name: String,
-    /// The changes of its settings.
-    pub settings: Values,
-    /// Its new number of partitions.
-    pub partitions: Option<i32>,
-}
-
 /// What a topic stores, if it has the name under which the brokers or a service keep their state.
-pub fn stored_state(name: &str) -> Option<&'static str> {
+fn stored_state(name: &str) -> Option<&'static str> {
     let words: Vec<&str> = name.split(['-', '.', '_']).collect();
     let is_of_connect = words.contains(&"connect")
         && matches!(
@@ -62,12 +42,12 @@ pub fn stored_state(name: &str) -> Option<&'static str> {
 }
 
 /// The risk of an `action` that removes records, if the topic has [`stored_state`].
-pub fn of_state(name: &str, action: &str) -> Option<Risk> {
+pub(super) fn of_state(name: &str, action: &str) -> Option<Risk> {
     Some(Risk::new(format!("{name} is an internal topic that stores {}", stored_state(name)?), action))
 }
 
 /// The risks of deleting topics, and a note if it is not known whether a queue needs them.
-pub async fn of_deletion<E: Env>(client: &Client<E>, names: &[String]) -> (Vec<Risk>, Option<String>) {
+pub(crate) async fn of_deletion<E: Env>(client: &Client<E>, names: &[String]) -> (Vec<Risk>, Option<String>) {
     let mut risks: Vec<Risk> = names.iter().filter_map(|name| of_state(name, "delete it")).collect();
     let asked = until(client.env().sleep(QUEUES_WITHIN), of_queues(client, names, &mut risks)).await;
     let failure = asked.unwrap_or(Err(ClientError::Timeout)).err();
@@ -106,66 +86,28 @@ async fn of_queues<E: Env>(
     Ok(())
 }
 
-/// Describes the settings that [`of_alteration`] needs, by topic. A topic that may not be described has none.
-///
-/// # Errors
-/// No broker responds.
-pub async fn current_settings<E: Env>(
-    client: &Client<E>,
-    alterations: &[Alteration],
-) -> Result<BTreeMap<String, Vec<Entry>>, ClientError> {
-    let mut wanted = Vec::new();
-    for alteration in alterations {
-        let mut keys = removed(&alteration.settings);
-        keys.extend(alteration.partitions.map(|_| POLICY.to_owned()));
-        keys.sort();
-        keys.dedup();
-        if !keys.is_empty() {
-            wanted.push(DescribeConfigsResource {
-                resource_type: TOPIC,
-                resource_name: Str::from(alteration.name.as_str()),
-                configuration_keys: Some(keys.iter().map(|key| Str::from(key.as_str())).collect()),
-            });
-        }
-    }
-    let mut found = BTreeMap::new();
-    for resources in wanted.chunks(200) {
-        let request = DescribeConfigsRequest {
-            resources: resources.to_vec(),
-            include_synonyms: true,
-            ..Default::default()
-        };
-        let response: DescribeConfigsResponse = client.call(ApiKey::DescribeConfigs, &request).await?;
-        for result in response.results {
-            found.insert(result.resource_name.to_string(), result.configs);
-        }
-    }
-    Ok(found)
+/// The risk of settings that let retention delete [`stored_state`].
+pub(crate) fn of_policy(name: &str, settings: &Values) -> Option<Risk> {
+    let deletes = settings.get(POLICY)?.as_deref().is_none_or(has_delete_policy);
+    of_state(name, "let retention delete its old records").filter(|_| deletes)
 }
 
-/// The risks of changing a topic, given its [`current_settings`].
-pub fn of_alteration(alteration: &Alteration, current: &[Entry]) -> Vec<Risk> {
-    let Alteration { name, settings, partitions } = alteration;
+/// The topics for which more partitions are a risk, each with that risk.
+pub(crate) async fn of_growth<E: Env>(
+    client: &Client<E>,
+    names: &[String],
+) -> Result<Vec<(String, Risk)>, ClientError> {
     let mut risks = Vec::new();
-    if settings.get(POLICY).is_some_and(|new| new.as_deref().is_none_or(has_delete_policy)) {
-        risks.extend(of_state(name, "let retention delete its old records"));
-    }
-    for entry in current {
-        let key: &str = &entry.name;
-        if settings.get(key) == Some(&None) {
-            risks.extend(fallback::risk(Subject::Topic(name), entry));
-        }
-        let is_compacted =
-            key == POLICY && entry.value.as_deref().is_some_and(|policy| policy.contains("compact"));
-        if is_compacted && partitions.is_some() {
+    for (name, entries) in entries_of_topics(client, names, &[POLICY.to_owned()], false).await? {
+        if entries.iter().any(|entry| entry.value.as_deref().is_some_and(|policy| policy.contains("compact"))) {
             let harm = format!(
                 "{name} is compacted, and with more partitions its keys map to other ones, so their old values are never \
                  replaced or deleted"
             );
-            risks.push(Risk::new(harm, "add partitions anyway"));
+            risks.push((name, Risk::new(harm, "add partitions anyway")));
         }
     }
-    risks
+    Ok(risks)
 }
 
 #[cfg(test)]

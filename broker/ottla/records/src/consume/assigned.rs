@@ -6,12 +6,11 @@ use std::{
     time::Duration,
 };
 
-use ottla_admin::reading::{Bounds, Latecomers, Ranges, Start};
-use ottla_cli_common::{
-    Failure, SAID_AFTER,
-    terminal::note,
-    topics::{LEADER_WITHIN, missing},
+use ottla_admin::{
+    reading::{Bounds, Latecomers, Ranges, Start},
+    topics::missing,
 };
+use ottla_cli_common::{Failure, SAID_AFTER, terminal::note, topics::LEADER_WITHIN};
 use ottla_client::{
     Client, ClientError,
     cluster_admin::Place,

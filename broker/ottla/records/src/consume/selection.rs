@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ottla_cli_common::{
-    Failure,
-    topics::{check_partition, missing},
-};
+use ottla_admin::topics::missing;
+use ottla_cli_common::{Failure, topics::check_partition};
 use ottla_client::{Client, ClientError, cluster_admin::Place};
 use ottla_net::{env::TokioEnv, messages::generated::metadata::MetadataResponse};
 use regex::RegexSet;

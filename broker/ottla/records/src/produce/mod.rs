@@ -10,13 +10,10 @@ use std::{
     time::Duration,
 };
 
-use ottla_admin::words::counted;
-use ottla_cli_common::{
-    Failure, Output, name_unreachable,
-    topics::{check_partition, missing},
-};
+use ottla_admin::{topics::missing, words::counted};
+use ottla_cli_common::{Failure, Output, name_unreachable, topics::check_partition};
 use ottla_client::{Client, ClientError, producer::ProducerConfig};
-use ottla_core::{errors::ErrorCode, record::Codec};
+use ottla_core::{errors::ErrorCode, record::Codec, types::is_internal};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
@@ -41,6 +38,9 @@ pub(super) async fn main(
     let (acks, codec, topic) = (acks(&arguments.acks)?, codec(&arguments.compression)?, &arguments.topic);
     if arguments.transaction && acks != -1 {
         return Err("--transaction needs --acks all".into());
+    }
+    if is_internal(topic) {
+        return Err(format!("{topic} is an internal topic, which only the brokers write to").into());
     }
     let mut encoder = encoder::Encoder::fetch(&env, &arguments.connect, topic, &arguments.encoder).await?;
     if let (Some(encoder), Some(key)) = (&mut encoder, &mut arguments.key) {

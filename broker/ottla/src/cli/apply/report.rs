@@ -9,7 +9,7 @@ use std::{
 
 use ottla_admin::{
     apply::{Change, Plan},
-    topics::requests::Outcome,
+    topics::Outcome,
 };
 use serde_json::{Value, json};
 

@@ -28,28 +28,23 @@ const TIERED: &str = "remote.storage.enable";
 pub(super) async fn list(client: &Client<TokioEnv>, output: Output) -> Result<(), Failure> {
     let metadata = client.describe_topics(None).await?;
     let sizes = Sizes::ask(client).await.unwrap_or_default();
-    let rows: Vec<(String, String, usize)> = metadata
-        .topics
-        .iter()
-        .map(|t| {
-            (t.name.as_deref().unwrap_or_default().to_owned(), t.topic_id.to_string(), t.partitions.len())
-        })
-        .collect();
+    let rows = metadata.topics.iter().map(|topic| {
+        (topic.name.as_deref().unwrap_or_default(), topic.topic_id.to_string(), topic.partitions.len())
+    });
     match output {
         Output::Json => {
             let rows: Vec<_> = rows
-                .iter()
-                .map(|(name, id, partitions)| json!({ "name": name, "id": id, "partitions": partitions, "bytes": sizes.of_topic(name, *partitions) }))
+                .map(|(name, id, partitions)| json!({ "name": name, "id": id, "partitions": partitions, "bytes": sizes.of_topic(name, partitions) }))
                 .collect();
             writeln!(stdout(), "{}", json!(rows))?;
         }
         Output::Text => {
             writeln!(stdout(), "{:<40} {:>10}  {:<22}  SIZE", "TOPIC", "PARTITIONS", "ID")?;
-            for (name, id, partitions) in &rows {
+            for (name, id, partitions) in rows {
                 writeln!(
                     stdout(),
                     "{name:<40} {partitions:>10}  {id:<22}  {}",
-                    readable(sizes.of_topic(name, *partitions))
+                    readable(sizes.of_topic(name, partitions))
                 )?;
             }
         }
