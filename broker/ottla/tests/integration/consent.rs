@@ -1,5 +1,7 @@
 //! Without a terminal, a command needs `--yes` for a consequence that its name and flags do not state.
 
+use ottla_admin::access::acls;
+use ottla_client::{Client, ClientConfig, TokioEnv, acl::AclFilter};
 use ottla_harness::{broker, cluster::Cluster, ottla, refused, tool, wait_for};
 
 fn run(at: u16, line: &str) -> String {
@@ -81,6 +83,33 @@ fn only_a_deletion_that_widens_access_needs_consent() {
     run(at, &format!("apply {old} --execute"));
     let (_, said) = refused(&mut tool(at, &["apply", &new, "--previous", &old, "--execute"]));
     assert!(said.contains("opens to everyone") && said.contains("--delete acls"), "{said}");
+}
+
+#[test]
+fn a_deletion_keeps_later_acls_and_takes_no_hidden_setting_for_safe() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = [
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found=true",
+    ];
+    let (_node, at) = broker(&dir, &settings.map(str::to_owned));
+    let add = |grant: &str, word: &str| {
+        run(at, &format!("acl {grant}"));
+        wait_for("the ACL", || run(at, "acl list").contains(word).then_some(()));
+    };
+    add("allow ann --operation read --topic reviewed", "reviewed");
+    let deleted = TokioEnv::run(1, async |env| {
+        let client = Client::new(env, ClientConfig::new(&format!("127.0.0.1:{at}")));
+        let of_ann = [AclFilter { principal: Some("User:ann".into()), ..AclFilter::default() }];
+        let (plan, _) = acls::delete(&client, &of_ann).await.unwrap();
+        add("allow ann --operation read --topic later", "later");
+        plan.apply().await.unwrap()
+    });
+    assert_eq!(Vec::from_iter(deleted.iter().map(|acl| acl.name.as_str())), ["reviewed"]);
+
+    add("allow ANONYMOUS --operation all --cluster", "ANONYMOUS");
+    add("deny ANONYMOUS --operation describe-configs --cluster", "DescribeConfigs");
+    needs_yes(at, "acl delete ann --topic later", "cannot be read");
 }
 
 #[test]

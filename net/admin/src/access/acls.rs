@@ -105,7 +105,7 @@ pub async fn delete<E: Env>(
     let client = client.clone();
     let plan = Plan::new(resource(&found), async move {
         if !has_risk && widening(&client, &acls, &[]).await?.is_some() {
-            return Err(Error::stale("this deletion has come to open a resource to everyone"));
+            return Err(Error::stale("this deletion has become one that may open a resource to everyone"));
         }
         let mut deleted: Vec<Acl> = Vec::new();
         for some in acls.chunks(ACCESS_CHANGES_MAX) {
@@ -126,10 +126,7 @@ pub async fn delete<E: Env>(
 }
 
 /// How deleting `deleted` would allow more than before, if it would although others are `added`.
-///
-/// # Errors
-/// The ACLs cannot be read.
-pub async fn widening<E: Env>(
+pub(crate) async fn widening<E: Env>(
     client: &Client<E>,
     deleted: &[Acl],
     added: &[Acl],
@@ -137,15 +134,18 @@ pub async fn widening<E: Env>(
     if let Some(denial) = deleted.iter().find(|acl| acl.permission == Permission::Deny) {
         return Ok(Some(Risk::new(format!("deleting '{denial}' may allow what it denies"), "delete it")));
     }
-    // A user who may delete ACLs may lack DescribeConfigs.
-    let setting = configuration::of_broker(client, None, OPEN).await.ok().flatten();
-    if !setting.and_then(|entry| entry.value).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-        return Ok(None);
-    }
+    let effect = match configuration::of_broker(client, None, OPEN).await {
+        Ok(None) => return Ok(None),
+        Ok(Some(entry)) if !entry.is_sensitive => match entry.value {
+            Some(value) if value.eq_ignore_ascii_case("true") => "then opens to everyone",
+            _ => return Ok(None),
+        },
+        // A user who may delete ACLs may lack DescribeConfigs, and Kafka hides the value if it is set.
+        _ => "may then open to everyone, since that setting cannot be read",
+    };
     let all = client.describe_acls(&AclFilter::default()).await?;
     Ok(first_uncovered(&all, deleted, added).map(|acl| {
-        let harm = format!("'{acl}' is the last ACL of its resource, which {OPEN} then opens to everyone");
-        Risk::new(harm, "delete it")
+        Risk::new(format!("'{acl}' is the last ACL of its resource, which {OPEN} {effect}"), "delete it")
     }))
 }
 
