@@ -42,11 +42,13 @@ fn key(value: impl Hash) -> u64 {
 impl Submissions {
     /// The submission that a request makes or repeats. A form that was edited after the Back button is a new one.
     pub(crate) fn of(&self, params: &Params) -> Slot {
-        match params.get(SUBMISSION) {
-            "" => Slot::default(),
-            id if params.has(CONFIRMED) => self.find_or_insert(key(id), Submission::New),
-            _ => self.find_or_insert(key(params), Submission::New),
+        let id = params.get(SUBMISSION);
+        if id.is_empty() {
+            return Slot::default();
         }
+        // A form with a check box for its confirmation was never shown as a proposal, and can be edited too.
+        let is_shown = params.has(CONFIRMED) && self.0.lock().iter().any(|(known, _)| *known == key(id));
+        self.find_or_insert(if is_shown { key(id) } else { key(params) }, Submission::New)
     }
 
     /// Keeps a proposal for the confirmation with this id.

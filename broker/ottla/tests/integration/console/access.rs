@@ -29,6 +29,14 @@ fn acls_and_quotas_apply_to_those_whom_the_form_names() {
     let quotas = || site.ottla(&["quota", "list", "--output", "json"], "");
     wait_for("both quotas", || (quotas().matches(r#"{"user":"bob"}"#).count() == 2).then_some(()));
 
+    // A form that is edited after the Back button is no repetition, although it carries its own confirmation.
+    assert_eq!(site.change("create-user", &[("user", "bob"), ("password", "first")]).status, 200);
+    wait_for("the user", || site.ottla(&["user", "list"], "").contains("bob").then_some(()));
+    let page = site.get("set-password?user=bob");
+    let set = |password: &str| site.submit(&page, &[("password", password), ("confirmed", "on")]).url;
+    let [second, repeated, third] = ["second", "second", "third"].map(set);
+    assert!(second == repeated && second != third && third.contains("done="), "{second} {third}");
+
     // A proxy has removed the port from the Host header.
     let proxied = "Host: localhost\r\nOrigin: http://localhost:8080\r\n";
     let url = "delete-quota?user=bob&quota=producer_byte_rate";
