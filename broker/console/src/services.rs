@@ -244,19 +244,6 @@ impl<E: Env> Services<E> {
         worker.headers.extend(self.connect.authorization.clone().map(|value| (header::AUTHORIZATION, value)));
         Ok(worker)
     }
-
-    /// Calls the worker. Returns null for a response without a body.
-    pub(crate) async fn call_connect(
-        &self,
-        client: &Client<E>,
-        method: Method,
-        path: &str,
-        body: Option<Value>,
-    ) -> Result<Value, Failure> {
-        let operation = if method.is_safe() { Operation::Describe } else { Operation::Alter };
-        let worker = self.worker(client, operation).await?;
-        Ok(worker.call(method, path, body.as_ref()).await?)
-    }
 }
 
 /// The text of a schema, indented if it is JSON.

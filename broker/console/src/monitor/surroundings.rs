@@ -8,10 +8,13 @@ use ottla_admin::{
     status::Survey,
     tiers, transactions,
 };
-use ottla_client::{ClientError, Env};
-use ottla_http::{Method, StatusCode};
+use ottla_client::{ClientError, Env, acl::Operation};
+use ottla_http::StatusCode;
 
-use crate::services::{Services, has_failed};
+use crate::{
+    failure::Failure,
+    services::{Services, has_failed},
+};
 
 /// Returns what a check has found. Its failure is a problem, unless the user lacks the permission or the cluster the feature.
 fn checked<T>(problems: &mut Vec<String>, what: &str, result: Result<Vec<T>, ClientError>) -> Vec<T> {
@@ -48,7 +51,11 @@ pub(super) async fn problems<E: Env>(
     for flow in checked(&mut problems, "mirrors", flows) {
         problems.extend(flow.problems.first().map(|why| format!("mirror {}: {why}", flow.flow)));
     }
-    match services.call_connect(client, Method::GET, "/connectors?expand=status", None).await {
+    let statuses = match services.worker(client, Operation::Describe).await {
+        Ok(worker) => worker.get("/connectors?expand=status").await.map_err(Failure::from),
+        Err(failure) => Err(failure),
+    };
+    match statuses {
         Ok(all) => {
             let failed =
                 all.as_object().into_iter().flatten().filter(|(_, about)| has_failed(&about["status"]));

@@ -1,9 +1,11 @@
 //! Connectors, with the state of their tasks and the cause of a failure.
 
-use ottla_client::Env;
-use ottla_http::Method;
-use ottla_security::secrets::{looks_secret, quotable};
-use ottla_serde::escaped;
+use ottla_admin::{
+    connectors::{self, HIDDEN, Redaction, path},
+    operation::ErrorKind,
+};
+use ottla_client::{Env, acl::Operation};
+use ottla_security::secrets::looks_secret;
 use serde_json::Value;
 
 use crate::{
@@ -21,11 +23,12 @@ fn text(value: &Value) -> String {
         .map_or_else(|| if value.is_null() { String::new() } else { value.to_string() }, String::from)
 }
 
-/// Kafka's workers return secrets as they are. The console does not know the types of settings, so it hides more than a worker.
+/// A page is seen by more people than a terminal, so it hides more than [`Redaction`] does.
 fn is_secret(name: &str, value: &str) -> bool {
     let has_login =
         value.split("://").skip(1).any(|rest| rest.split('/').next().is_some_and(|host| host.contains('@')));
-    has_login
+    value == HIDDEN
+        || has_login
         || looks_secret(name, value)
         || [".key", "credential"].iter().any(|word| name.to_lowercase().contains(word))
 }
@@ -54,21 +57,6 @@ fn running(status: &Value) -> String {
     )
 }
 
-/// A status without the connector's secrets, which the traces of Kafka's workers may quote.
-fn scrubbed(mut status: Value, config: &Value) -> Value {
-    let settings =
-        config.as_object().into_iter().flatten().filter_map(|(name, value)| Some((name, value.as_str()?)));
-    let secrets = Vec::from_iter(
-        settings.filter(|(name, value)| looks_secret(name, value)).flat_map(|(_, value)| quotable(value)),
-    );
-    for unit in (0..tasks(&status).len()).map(|task| format!("/tasks/{task}")).chain(["/connector".into()]) {
-        if let Some(Value::String(trace)) = status.pointer_mut(&format!("{unit}/trace")) {
-            secrets.iter().for_each(|secret| *trace = trace.replace(secret, "[hidden]"));
-        }
-    }
-    status
-}
-
 /// The first report of a problem. A task that retries has one too.
 fn trace(status: &Value) -> Option<&str> {
     [&status["connector"]]
@@ -93,18 +81,15 @@ fn class(config: &Value) -> String {
 }
 
 pub(super) async fn list<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
-    let all = visit
-        .session
-        .services
-        .call_connect(visit.client(), Method::GET, "/connectors?expand=status&expand=info", None)
-        .await?;
+    let worker = visit.session.services.worker(visit.client(), Operation::Describe).await?;
+    let all = connectors::list(&worker).await?;
     let is_wanted = visit.name_filter();
     let mut all: Vec<_> = all.as_object().into_iter().flatten().filter(|(name, _)| is_wanted(name)).collect();
     all.sort_by_key(|(name, about)| (!has_failed(&about["status"]), *name));
     let columns = ["Connector", "State", "Type", "Class", "Tasks running"];
     let table =
         Table::paged(counted(all.len(), "connector"), &columns, (&all, &visit.params), |(name, about)| {
-            let status = &scrubbed(about["status"].clone(), &about["info"]["config"]);
+            let status = &about["status"];
             vec![
                 Cell::link(*name, url("connector", &[("connector", name)])),
                 state(status).explained(trace(status).map_or("", cause)),
@@ -120,14 +105,19 @@ pub(super) async fn list<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
 }
 
 pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
-    let (services, name) = (&visit.session.services, visit.params.get("connector"));
-    let [of_status, of_config] =
-        ["status", "config"].map(|part| format!("/connectors/{}/{part}", escaped(name)));
-    let config = services.call_connect(visit.client(), Method::GET, &of_config, None).await?;
-    // A new connector has no status yet.
-    let status = services.call_connect(visit.client(), Method::GET, &of_status, None).await;
-    let status = status.unwrap_or_else(|_| serde_json::json!({ "connector": { "state": "UNASSIGNED" } }));
-    let status = scrubbed(status, &config);
+    let name = visit.params.get("connector");
+    let worker = visit.session.services.worker(visit.client(), Operation::Describe).await?;
+    let mut config = worker.get(&path(name, "/config")).await?;
+    let mut status = match worker.get(&path(name, "/status")).await {
+        // A new connector has no status yet.
+        Err(error) if error.kind == ErrorKind::Missing => {
+            serde_json::json!({ "connector": { "state": "UNASSIGNED" } })
+        }
+        status => status?,
+    };
+    let mut redaction = Redaction::default();
+    redaction.mask(&worker, &mut config).await;
+    redaction.scrub_status(&mut status);
 
     let mut blocks: Vec<Html> = Vec::new();
     if let Some(trace) = trace(&status) {
@@ -193,13 +183,6 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
 #[cfg(test)]
 mod tests {
     use super::is_secret;
-
-    #[test]
-    fn a_trace_loses_the_password_of_a_url() {
-        let config = serde_json::json!({"url": "jdbc:mysql://db/shop?password=s3cret"});
-        let status = super::scrubbed(serde_json::json!({"tasks": [{"trace": "s3cret is wrong"}]}), &config);
-        assert_eq!(super::trace(&status), Some("[hidden] is wrong"));
-    }
 
     #[test]
     fn credentials_in_urls_and_private_keys_are_hidden() {

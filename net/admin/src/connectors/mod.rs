@@ -10,9 +10,9 @@ use ottla_core::config::parse_properties;
 use ottla_http::Method;
 use serde_json::{Map, Value, json};
 
-use self::{redaction::HIDDEN, rest::NO_WORKER};
+use self::rest::NO_WORKER;
 pub use self::{
-    redaction::Redaction,
+    redaction::{HIDDEN, Redaction, list},
     rest::{RestClient, path},
 };
 use crate::operation::{Error, ErrorKind, Plan, Report};

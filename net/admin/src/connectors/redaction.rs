@@ -10,7 +10,8 @@ use serde_json::Value as Json;
 use super::rest::{RestClient, path};
 use crate::operation::Error;
 
-pub(super) const HIDDEN: &str = "[hidden]";
+/// What is shown in place of a secret.
+pub const HIDDEN: &str = "[hidden]";
 
 /// The secrets that have been seen in settings.
 #[derive(Default)]
@@ -44,6 +45,10 @@ impl Redaction {
                 settings.as_array().into_iter().flatten().filter(|setting| setting["type"] == "PASSWORD");
             self.names.extend(passwords.filter_map(|setting| Some(setting["name"].as_str()?.to_owned())));
         }
+        self.hide(config);
+    }
+
+    fn hide(&mut self, config: &mut Json) {
         for (name, value) in config.as_object_mut().into_iter().flatten() {
             let text = value.as_str().unwrap_or_default();
             let is_reference = text.starts_with("${") && text.find('}') == Some(text.len() - 1);
@@ -69,5 +74,39 @@ impl Redaction {
             }),
             _ => {}
         }
+    }
+}
+
+/// The status and the settings of each connector, without secrets.
+///
+/// # Errors
+/// No worker responds, or it refuses.
+pub async fn list<E: Env>(api: &RestClient<E>) -> Result<Json, Error> {
+    let mut all = api.get("/connectors?expand=status&expand=info").await?;
+    let mut redaction = Redaction::default();
+    if let Some(connectors) = all.as_object_mut() {
+        for about in connectors.values_mut() {
+            if let Some(config) = about.pointer_mut("/info/config") {
+                redaction.mask(api, config).await;
+            }
+        }
+    }
+    redaction.scrub_status(&mut all);
+    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::Redaction;
+
+    #[test]
+    fn a_trace_loses_the_password_of_a_url() {
+        let mut redaction = Redaction::default();
+        redaction.hide(&mut json!({"url": "jdbc:mysql://db/shop?password=s3cret"}));
+        let mut status = json!({"tasks": [{"trace": "s3cret is wrong"}]});
+        redaction.scrub_status(&mut status);
+        assert_eq!(status["tasks"][0]["trace"], "[hidden] is wrong");
     }
 }

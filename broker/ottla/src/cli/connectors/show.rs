@@ -2,7 +2,7 @@
 
 use std::io::{Write, stdout};
 
-use ottla_admin::connectors::{Redaction, path};
+use ottla_admin::connectors::{self, Redaction, path};
 use ottla_connect_postgres::CAPTURE_STOPPED;
 use serde_json::Value as Json;
 
@@ -38,19 +38,6 @@ fn print<const N: usize>(
     Ok(if output == Output::Json { writeln!(stdout(), "{response}") } else { table::print(head, rows) }?)
 }
 
-/// The status and the settings of each connector, without secrets.
-async fn all_connectors(api: &Api) -> Result<Json, Failure> {
-    let mut all = api.get("/connectors?expand=status&expand=info").await?;
-    let mut redaction = Redaction::default();
-    for about in all.as_object_mut().into_iter().flat_map(|all| all.values_mut()) {
-        if let Some(config) = about.pointer_mut("/info/config") {
-            redaction.mask(api, config).await;
-        }
-    }
-    redaction.scrub_status(&mut all);
-    Ok(all)
-}
-
 /// Prints what the sinks know about their copies.
 fn print_copies(copies: &[(String, &Json)]) -> Result<(), Failure> {
     let row = |(sink, copy): &(String, &Json)| {
@@ -70,7 +57,7 @@ fn print_copies(copies: &[(String, &Json)]) -> Result<(), Failure> {
 }
 
 pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
-    let all = all_connectors(api).await?;
+    let all = connectors::list(api).await?;
     let row = |(name, about): (&String, &Json)| {
         let (status, class) = (&about["status"], text(&about["info"]["config"]["connector.class"]));
         let count = |state: &str| items(&status["tasks"]).filter(|task| task["state"] == state).count();
@@ -89,7 +76,7 @@ pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
 pub(super) async fn status(api: &Api, name: Option<&str>, output: Output) -> Result<(), Failure> {
     let mut response = match name {
         Some(name) => api.get(&path(name, "/status")).await?,
-        None => all_connectors(api).await?,
+        None => connectors::list(api).await?,
     };
     match name {
         Some(name) if response.to_string().contains("\"trace\"") => {
