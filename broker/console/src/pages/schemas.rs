@@ -1,6 +1,7 @@
 //! The subjects of the schema registry, their versions, and the differences between them.
 
 use futures_util::future::join_all;
+use ottla_admin::schemas::settings_path;
 use ottla_client::Env;
 use ottla_serde::{Method, Registered, SchemaType, escaped};
 use serde_json::Value;
@@ -62,10 +63,8 @@ pub(super) async fn list<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
 pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
     let ((registry, _), params) = (visit.session.services.schemas(visit.client()).await?, &visit.params);
     let subject = params.get("subject");
-    let [of_versions, of_config] = [
-        format!("/subjects/{}/versions", escaped(subject)),
-        format!("/config/{}?defaultToGlobal=true", escaped(subject)),
-    ];
+    let of_versions = format!("/subjects/{}/versions", escaped(subject));
+    let of_config = settings_path("config", Some(subject));
     let versions: Vec<i32> = registry.call(Method::GET, &of_versions, None).await?;
     let config: Value = registry.call(Method::GET, &of_config, None).await.unwrap_or_default();
     let number = params.optional_number("version", "Version")?.or(versions.last().copied()).unwrap_or(1);

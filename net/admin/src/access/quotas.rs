@@ -11,10 +11,7 @@ use super::names::new_principal;
 use crate::operation::{Error, Plan, Report};
 
 /// The entity as brokers compare it: a user without `User:`, and an address in its usual spelling.
-///
-/// # Errors
-/// It would match no client.
-pub fn normalized(entity: &Entity) -> Result<Entity, Error> {
+fn normalized(entity: &Entity) -> Result<Entity, Error> {
     let mut entity = entity.clone();
     if entity == Entity::default() {
         return Err(Error::invalid("name a user, a client id or an IP address"));

@@ -6,16 +6,8 @@ use std::{
 };
 
 use clap::Args;
-use ottla_admin::access::misfit;
-use ottla_client::{
-    Client,
-    messages::{
-        ApiKey,
-        generated::describe_configs::{
-            DescribeConfigsRequest, DescribeConfigsResponse, request::DescribeConfigsResource,
-        },
-    },
-};
+use ottla_admin::{access::misfit, configuration};
+use ottla_client::{Client, messages::ApiKey};
 use ottla_core::{
     acl::{Acl, AclFilter, Acls, CLUSTER, Decision, EVERYONE, Operation, Policy, ResourceType},
     env::net::join_address,
@@ -27,9 +19,6 @@ use super::{
     to_json,
 };
 use crate::cli::{Failure, Output, printable};
-
-/// The resource type of a broker in DescribeConfigs.
-const BROKER: i8 = 4;
 
 #[derive(Args)]
 pub(super) struct Question {
@@ -55,21 +44,11 @@ fn group_name(text: &str) -> Result<String, std::convert::Infallible> {
 async fn policy(client: &Client) -> Result<Policy, Failure> {
     let brokers = client.describe_cluster().await?.brokers;
     let broker = brokers.iter().find(|broker| !broker.is_fenced).ok_or("no broker is active")?;
-    let resource = DescribeConfigsResource {
-        resource_type: BROKER,
-        resource_name: broker.broker_id.to_string().into(),
-        configuration_keys: None,
-    };
-    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-    let response: DescribeConfigsResponse = client
-        .connection_to(&join_address(&broker.host, broker.port))
-        .await?
-        .call(ApiKey::DescribeConfigs, &request)
-        .await?;
-    let result = response.results.first().ok_or("the broker has not described itself")?;
-    ottla_client::check(result.error_code, None)
+    let request = configuration::request(configuration::BROKER, &broker.broker_id.to_string(), None);
+    let connection = client.connection_to(&join_address(&broker.host, broker.port)).await?;
+    let entries = configuration::entries(connection.call(ApiKey::DescribeConfigs, &request).await?)
         .map_err(|e| format!("reading super.users needs DescribeConfigs on the cluster: {e}"))?;
-    let setting = |name: &str| result.configs.iter().find(|config| config.name == name);
+    let setting = |name: &str| entries.iter().find(|config| config.name == name);
     if ["super.users", "allow.everyone.if.no.acl.found"]
         .into_iter()
         .filter_map(setting)

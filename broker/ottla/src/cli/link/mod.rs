@@ -182,13 +182,6 @@ impl Source {
     }
 }
 
-impl Topics {
-    /// The chosen ones among the link's topics.
-    fn among<'a>(&self, link: &str, all: impl Iterator<Item = &'a str>) -> Result<Vec<String>, Failure> {
-        Ok(links::choose(link, &self.topics, all)?)
-    }
-}
-
 async fn create(client: &Client, name: &str, source: Source, output: Output) -> Result<(), Failure> {
     let plan = links::create(client, name, source.settings()?);
     let Outcome { topics, status, .. } = apply(plan, false, output).await?;
@@ -241,7 +234,7 @@ pub(super) async fn main(env: TokioEnv, arguments: LinkArguments, output: Output
             LinkCommand::Status { name: None, partitions } => {
                 show::status(&client.links().await?, partitions, output)
             }
-            LinkCommand::Verify { name, topics } => verify::run(&link(&name), &topics, output).await,
+            LinkCommand::Verify { name, topics } => verify::run(&link(&name), &topics.topics, output).await,
             LinkCommand::Promote { name, topics, force, timeout, keep_grants } => {
                 let cutover = Cutover { is_forced: force, keeps_grants: keep_grants };
                 let timeout = Duration::from_secs(timeout.into());

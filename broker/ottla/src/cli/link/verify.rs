@@ -2,13 +2,13 @@
 
 use std::io::{Write, stdout};
 
+use ottla_admin::links;
 use ottla_client::{
     batches::Place,
     link::{KeyReport, Link, State, Verification},
 };
 use serde_json::{Value, json};
 
-use super::Topics;
 use crate::cli::{Failure, Output, counted, printable, table};
 
 /// The most notes on what was not compared that are printed. JSON has all.
@@ -85,14 +85,14 @@ impl Row {
     }
 }
 
-pub(super) async fn run(link: &Link, only: &Topics, output: Output) -> Result<(), Failure> {
+pub(super) async fn run(link: &Link, only: &[String], output: Output) -> Result<(), Failure> {
     let status = link.status().await?;
     let promoted = status
         .promoted
         .iter()
         .flat_map(|(topic, count)| (0..*count).map(|index| (topic.as_str().into(), index)));
     let mut places: Vec<Place> = status.partitions.keys().cloned().chain(promoted).collect();
-    let chosen = only.among(&status.name, places.iter().map(|place| &*place.0))?;
+    let chosen = links::choose(&status.name, only, places.iter().map(|place| &*place.0))?;
     places.retain(|place| chosen.binary_search_by(|topic| topic.as_str().cmp(&place.0)).is_ok());
     let mut rows = Vec::new();
     for place in places {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_admin::schemas::{self, Registration, refusal};
+use ottla_admin::schemas::{self, Registration, refusal, settings_path};
 use ottla_registry::Level;
 use ottla_schema::{Policy, Schema};
 use ottla_serde::{Definition, Error, Method, Registered, RegistryClient, escaped};
@@ -80,8 +80,7 @@ async fn compare(registry: &RegistryClient, subject: &str, schema: &Schema) -> R
             Err(Error::Registry(40401, _)) => return Ok(()),
             numbers => numbers?,
         };
-    let config: Value =
-        registry.call(Method::GET, &format!("/config/{name}?defaultToGlobal=true"), None).await?;
+    let config: Value = registry.call(Method::GET, &settings_path("config", Some(subject)), None).await?;
     let word = config["compatibilityLevel"].as_str().unwrap_or_default();
     let level: Level = word.parse()?;
     if level == Level::None {
