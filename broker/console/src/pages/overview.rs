@@ -70,6 +70,8 @@ fn facts(snapshot: &Snapshot, is_latest: bool) -> Facts {
     let topics = snapshot.survey.metadata.topics.iter().filter(|topic| !topics::is_internal(topic));
     let registered = status.brokers.len() + health::unlisted_brokers(&snapshot.survey).len();
     let disks = &snapshot.sizes.disks;
+    // A sum without some brokers would look as if records were gone.
+    let stored = (disks.len() >= registered.max(1)).then(|| disks.values().map(|disk| disk.stored).sum());
     let up = if is_latest { status.responding().len().to_string() } else { UNKNOWN.to_owned() };
     Facts::default()
         .with("Brokers up", format!("{up} of {registered}"))
@@ -81,10 +83,7 @@ fn facts(snapshot: &Snapshot, is_latest: bool) -> Facts {
             Cell::count((is_latest && status.unreachable.is_empty()).then_some(status.under_replicated)),
         )
         .with("Groups", Cell::count(snapshot.has_all_groups().then_some(snapshot.groups.len())))
-        .with(
-            "Stored",
-            Cell::bytes((!disks.is_empty()).then(|| disks.values().map(|disk| disk.stored).sum())),
-        )
+        .with("Stored", Cell::bytes(stored))
 }
 
 fn charts(snapshot: &Snapshot, history: &History) -> Html {
