@@ -5,6 +5,7 @@ use std::{borrow::Cow, fmt::Write as _};
 pub(crate) use ottla_admin::{
     numbers::{count, counted, duration, short},
     sizes::readable as bytes,
+    words::list,
 };
 
 /// What stands for a value that is not known.
@@ -19,11 +20,6 @@ pub(crate) fn time(ms: i64) -> String {
 pub(crate) fn clock(ms: i64) -> String {
     let seconds = ms.div_euclid(1_000).rem_euclid(86_400);
     format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
-}
-
-/// Numbers with commas between them.
-pub(crate) fn list(numbers: &[i32]) -> String {
-    numbers.iter().map(i32::to_string).collect::<Vec<_>>().join(", ")
 }
 
 /// A message of the command line as a sentence. A setting's name at its start stays as it is.

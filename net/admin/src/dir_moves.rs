@@ -317,8 +317,7 @@ impl<E: Env> Broker<E> {
 /// Says why a directory cannot be removed, if it has closed replicas or any of `open`.
 fn leftovers<'a>(dir: &'a LogDir, open: impl Iterator<Item = &'a Place>) -> Option<String> {
     let left = Vec::from_iter(dir.closed.iter().chain(open));
-    let names = Vec::from_iter(left.iter().take(NAMED_MAX).map(|(topic, index)| format!("{topic}-{index}")))
-        .join(", ");
+    let names = Vec::from_iter(left.iter().copied().take(NAMED_MAX).map(name_of)).join(", ");
     let what = match left.len() {
         0 if dir.is_offline => "is offline, and may still have replicas".to_owned(),
         0 => return None,

@@ -22,7 +22,7 @@ use ottla_core::{
     health::report::{Description, Message},
 };
 
-use crate::nodes::{Nodes, address};
+use crate::nodes::{Nodes, active_brokers};
 
 /// Most fenced brokers are down, so a survey does not wait long for one.
 const FENCED_TIMEOUT: Duration = Duration::from_millis(500);
@@ -58,19 +58,19 @@ pub(crate) async fn describe_fenced<E: Env>(
     (own.node == node).then_some(Description { metadata_offset: -1, ..own })
 }
 
+async fn describe_any<E: Env>(client: &Client<E>) -> Result<Description, ClientError> {
+    let response = client.call(ApiKey::DescribeHealth, &DescribeHealthRequest::default()).await;
+    Ok(decode(response)?.unwrap_or_default())
+}
+
 /// The controller's conditions, and the losses.
 pub(crate) async fn of_controller<E: Env>(client: &Client<E>) -> Result<Vec<Condition>, ClientError> {
-    let response = client.call(ApiKey::DescribeHealth, &DescribeHealthRequest::default()).await;
-    Ok(decode(response)?.map(|description| description.conditions).unwrap_or_default())
+    Ok(describe_any(client).await?.conditions)
 }
 
 /// Whether the balancer is on.
-///
-/// # Errors
-/// The client may not describe the cluster, or no broker responds.
-pub async fn is_balancing<E: Env>(client: &Client<E>) -> Result<bool, ClientError> {
-    let response = client.call(ApiKey::DescribeHealth, &DescribeHealthRequest::default()).await;
-    Ok(decode(response)?.is_some_and(|description| description.is_balancing))
+pub(crate) async fn is_balancing<E: Env>(client: &Client<E>) -> Result<bool, ClientError> {
+    Ok(describe_any(client).await?.is_balancing)
 }
 
 /// Takes each broker's own state from that broker, and the rest from the one with the latest metadata.
@@ -100,10 +100,8 @@ pub async fn acknowledge<E: Env>(
 }
 
 /// Starts partitions empty whose replicas are all in missing log directories: those of `places`, or all. Returns them.
-///
-/// # Errors
-/// The client may not alter the cluster, or an active broker does not respond. Other brokers may have done their part.
-pub async fn abandon<E: Env>(
+/// After an error, some brokers may have done their part.
+pub(crate) async fn abandon<E: Env>(
     client: &Client<E>,
     places: Option<&[Place]>,
 ) -> Result<Vec<Place>, ClientError> {
@@ -111,9 +109,8 @@ pub async fn abandon<E: Env>(
     let request =
         AbandonPartitionsRequest { partitions: places.map(|places| places.iter().map(lost).collect()) };
     let mut started = Vec::new();
-    for broker in client.describe_cluster().await?.brokers.iter().filter(|broker| !broker.is_fenced) {
-        let direct =
-            client.reconfigured(ClientConfig { bootstrap: vec![address(broker)], ..client.config().clone() });
+    for address in active_brokers(client).await?.into_values() {
+        let direct = client.reconfigured(ClientConfig { bootstrap: vec![address], ..client.config().clone() });
         let response: AbandonPartitionsResponse = direct.call(ApiKey::AbandonPartitions, &request).await?;
         check(response.error_code, response.error_message.as_ref())?;
         started.extend(

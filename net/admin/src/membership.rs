@@ -7,7 +7,7 @@ use ottla_core::{env::net::split_address, types::Uuid};
 
 use crate::{
     configuration, fallback,
-    nodes::{Nodes, address},
+    nodes::{Nodes, active_brokers},
     operation::{Error, Plan, Report, Risk},
     outcomes::CLUSTER,
     words::counted,
@@ -75,11 +75,7 @@ pub async fn remove_voter<E: Env>(
 
 /// Whether a node runs that asks for a vote by itself.
 async fn joins_again<E: Env>(client: &Client<E>, node: i32) -> bool {
-    let brokers = client.describe_cluster().await.map(|cluster| cluster.brokers).unwrap_or_default();
-    let Some(broker) = brokers.iter().find(|broker| broker.broker_id == node && !broker.is_fenced) else {
-        return false;
-    };
-    let address = address(broker);
+    let Some(address) = active_brokers(client).await.unwrap_or_default().remove(&node) else { return false };
     let entry = configuration::of_node(&Nodes::new(client), (node, address.as_str()), AUTO_JOIN).await;
     entry.ok().flatten().is_some_and(|entry| entry.value.as_deref() == Some("true"))
 }
@@ -117,7 +113,7 @@ async fn directory_of<E: Env>(client: &Client<E>, node: i32, is_voter: bool) -> 
 /// # Errors
 /// The broker is running.
 pub async fn unregister<E: Env>(client: &Client<E>, node: i32) -> Result<Plan, Error> {
-    if is_running(client, node).await? {
+    if active_brokers(client).await?.contains_key(&node) {
         return Err(Error::invalid(format!("node {node} is still running: shut it down permanently first")));
     }
     let held = partitions_of(client, node).await?;
@@ -129,11 +125,10 @@ pub async fn unregister<E: Env>(client: &Client<E>, node: i32) -> Result<Plan, E
             counted(held.len(), "partition")
         ));
     }
-    let lowered = fallback::risk_without(client, node).await?;
-    harms.extend(lowered);
+    harms.extend(fallback::risk_without(client, node).await?);
     let client = client.clone();
     let plan = Plan::new(CLUSTER, async move {
-        if is_running(&client, node).await? {
+        if active_brokers(&client).await?.contains_key(&node) {
             return Err(Error::stale(format!("node {node} has started")));
         }
         for name in partitions_of(&client, node).await? {
@@ -145,11 +140,6 @@ pub async fn unregister<E: Env>(client: &Client<E>, node: i32) -> Result<Plan, E
         Ok(Report::new(format!("Unregistered broker {node}")).with("unregistered", node.to_string()))
     });
     Ok(plan.with_risks(harms.into_iter().map(|harm| Risk::new(harm, "unregister it anyway"))))
-}
-
-async fn is_running<E: Env>(client: &Client<E>, node: i32) -> Result<bool, ClientError> {
-    let brokers = client.describe_cluster().await?.brokers;
-    Ok(brokers.iter().any(|broker| broker.broker_id == node && !broker.is_fenced))
 }
 
 /// The sorted names of the partitions that have a replica on a node.

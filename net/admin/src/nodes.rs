@@ -6,7 +6,7 @@ use ottla_client::{
     Client, ClientConfig, ClientError, Env,
     messages::{ApiKey, generated::describe_cluster::response::DescribeClusterBroker},
 };
-use ottla_core::env::net::join_address;
+use ottla_core::{collect::CollectTree, env::net::join_address};
 use ottla_net::wire::Message;
 use parking_lot::Mutex;
 
@@ -16,6 +16,16 @@ pub const NODE_WITHIN: Duration = Duration::from_secs(2);
 /// Where a broker listens, as a client is told it.
 pub fn address(broker: &DescribeClusterBroker) -> String {
     join_address(&broker.host, broker.port)
+}
+
+/// The address of each broker that is not fenced.
+///
+/// # Errors
+/// No broker responds.
+pub async fn active_brokers<E: Env>(client: &Client<E>) -> Result<BTreeMap<i32, String>, ClientError> {
+    let brokers = client.describe_cluster().await?.brokers;
+    let active = brokers.iter().filter(|broker| !broker.is_fenced);
+    Ok(active.map(|broker| (broker.broker_id, address(broker))).collect_tree())
 }
 
 /// A client that sends its requests to one node.

@@ -14,9 +14,8 @@ use ottla_client::{
         },
     },
 };
-use ottla_core::collect::CollectTree;
 
-use crate::nodes::{Nodes, address};
+use crate::nodes::{Nodes, active_brokers};
 
 /// A broker's log directories.
 #[derive(Clone, Copy, Debug, Default)]
@@ -43,9 +42,7 @@ impl Sizes {
     /// # Errors
     /// The brokers cannot be listed.
     pub async fn ask<E: Env>(client: &Client<E>) -> Result<Sizes, ClientError> {
-        let brokers = client.describe_cluster().await?.brokers;
-        let active = brokers.iter().filter(|broker| !broker.is_fenced);
-        let active = active.map(|broker| (broker.broker_id, address(broker))).collect_tree();
+        let active = active_brokers(client).await?;
         Ok(Sizes::of(&Nodes::new(client), &active, None).await)
     }
 
@@ -80,7 +77,7 @@ impl Sizes {
     }
 
     /// The size of a partition's replica on one broker.
-    pub fn of_replica(&self, place: &Place, broker: i32) -> Option<u64> {
+    fn of_replica(&self, place: &Place, broker: i32) -> Option<u64> {
         self.replicas.get(place)?.get(&broker).copied()
     }
 

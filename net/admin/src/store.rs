@@ -16,7 +16,7 @@ use ottla_core::collect::FromItems;
 
 use crate::{
     health,
-    nodes::{Nodes, address},
+    nodes::{Nodes, active_brokers},
 };
 
 /// These requests make several calls to the store for each partition.
@@ -62,15 +62,11 @@ pub async fn attach<E: Env>(
     let mut partitions = BTreeMap::from_items(
         (0..existing.map_or(0, |topic| topic.partitions.len() as i32)).map(|index| (index, unled(index))),
     );
-    let mut brokers = client.describe_cluster().await?.brokers;
-    brokers.retain(|broker| !broker.is_fenced);
-    brokers.truncate(if existing.is_some() { usize::MAX } else { 1 });
-    for broker in &brokers {
-        let config = ClientConfig {
-            bootstrap: vec![address(broker)],
-            request_timeout: TIMEOUT,
-            ..client.config().clone()
-        };
+    let mut addresses = Vec::from_iter(active_brokers(client).await?.into_values());
+    addresses.truncate(if existing.is_some() { usize::MAX } else { 1 });
+    for address in addresses {
+        let config =
+            ClientConfig { bootstrap: vec![address], request_timeout: TIMEOUT, ..client.config().clone() };
         let response: AttachHistoryResponse =
             client.reconfigured(config).call(ApiKey::AttachHistory, &request).await?;
         check(response.error_code, response.error_message.as_ref())?;

@@ -1,4 +1,4 @@
-//! Numbers in sentences.
+//! Numbers in sentences, as plain digits that a script can match. See [`crate::numbers`] for large figures.
 
 use std::fmt::Display;
 
@@ -11,4 +11,9 @@ pub fn counted<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> Stri
 /// The subject and verb of a sentence about partitions, as in `1 partition has` and `2 partitions have`.
 pub fn partitions_that(number: usize, [one, several]: [&str; 2]) -> String {
     format!("{} {}", counted(number, "partition"), if number == 1 { one } else { several })
+}
+
+/// Ids with commas between them, as in `2, 3, 1`.
+pub fn list(ids: &[i32]) -> String {
+    Vec::from_iter(ids.iter().map(i32::to_string)).join(", ")
 }

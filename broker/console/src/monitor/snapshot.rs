@@ -11,7 +11,7 @@ use ottla_admin::{
     nodes::{NODE_WITHIN, Nodes},
     queues::is_share,
     sizes::Sizes,
-    status::{Minimums, Survey, being_reassigned},
+    status::{Minimums, Survey},
 };
 use ottla_base::{collect::CollectTree, env::until};
 use ottla_client::{
@@ -111,12 +111,7 @@ impl Snapshot {
         ask(client, || client.refresh(&[])).await?;
         let mut survey = client.retry_for(RETRY_FOR, || Survey::take(nodes, client, minimums)).await?;
         let brokers = survey.status.responding();
-        if 0 < survey.status.under_replicated && survey.quorum.is_ok() {
-            let moving =
-                until(client.env().sleep(NODE_WITHIN), being_reassigned(client, &survey.metadata)).await;
-            let moving = moving.and_then(Result::ok).unwrap_or(0);
-            survey.status.under_replicated = survey.status.under_replicated.saturating_sub(moving);
-        }
+        survey.status.under_replicated -= survey.status.being_reassigned;
         let leaders = Leaders { nodes, brokers: &brokers, topics: &survey.metadata.topics };
         let at_ms = client.env().wall().0;
         let ((starts, last_stable, ends), sizes, mut groups) =

@@ -14,7 +14,7 @@ use crate::{
     log_dirs::{ALL_DIRS, CORDONED},
     operation::{Error, Plan, Report, Risk, Step},
     outcomes::{CLUSTER, Outcomes, PartitionPlan, name_of, place},
-    words::counted,
+    words::{counted, list},
 };
 
 const NOT_MOVING: &str = "is not being reassigned: its reassignment has finished, or was cancelled";
@@ -36,7 +36,7 @@ pub async fn move_partitions<E: Env>(
         topics.extend(place(name).ok().map(|(topic, _)| topic));
     }
     let current = targets(client, &Vec::from_iter(topics)).await?;
-    let mut moves = Vec::new();
+    let mut changes = Vec::new();
     for (name, mut brokers) in wanted {
         let of_topic = current.range((name.clone(), 0)..=(name.clone(), i32::MAX));
         let of_topic: Vec<Place> = of_topic.map(|(place, _)| place.clone()).collect();
@@ -46,11 +46,13 @@ pub async fn move_partitions<E: Env>(
             _ => of_topic,
         };
         for place in places {
-            moves.push((place, Some(brokers.clone())));
+            let Some(before) = current.get(&place).cloned() else {
+                return Err(Error::missing(format!("there is no partition {}", name_of(&place))));
+            };
+            changes.push(Partition { place, bytes: 0, before, after: brokers.clone() });
             brokers.rotate_left(1);
         }
     }
-    let changes = changes_of(&moves, &current)?;
     let registered = client.describe_cluster().await?.brokers;
     let mut waiting = BTreeSet::new();
     for change in &changes {
@@ -68,19 +70,6 @@ pub async fn move_partitions<E: Env>(
     let mut begun = begin(client, changes, rate, None).await?;
     begun.plan.notes.extend(waiting);
     Ok(begun)
-}
-
-/// Begins moves that [`balance`] or [`replicate`] has computed.
-///
-/// # Errors
-/// A partition does not exist.
-pub async fn assign<E: Env>(
-    client: &Client<E>,
-    moves: &[Move],
-    rate: Option<u64>,
-) -> Result<PartitionPlan, Error> {
-    let current = targets(client, &topics_of(moves)).await?;
-    begin(client, changes_of(moves, &current)?, rate, None).await
 }
 
 /// Spreads the replicas and leaders of `topics`, or of all, over the brokers. The new layout comes with the plan.
@@ -105,7 +94,7 @@ pub async fn balance<E: Env>(
     Ok((begin(client, changes, rate, None).await?, layout))
 }
 
-/// Changes the replication factor of `topics`. The new layout comes with the plan.
+/// Changes the replication factor of `topics`.
 ///
 /// # Errors
 /// A topic does not exist, or too few brokers are active or have the space.
@@ -114,11 +103,11 @@ pub async fn replicate<E: Env>(
     topics: &[String],
     count: usize,
     rate: Option<u64>,
-) -> Result<(PartitionPlan, Layout), Error> {
+) -> Result<PartitionPlan, Error> {
     let mut layout = survey_with(client, topics).await?;
     layout.replicate(topics, count).map_err(Error::invalid)?;
     let changes: Vec<Partition> = layout.changes().cloned().collect();
-    Ok((begin(client, changes, rate, None).await?, layout))
+    begin(client, changes, rate, None).await
 }
 
 /// Moves all replicas of a broker to the others. If the balancer is on, the broker is cordoned first.
@@ -232,7 +221,7 @@ async fn begin<E: Env>(
     };
     let what = match &changes[..] {
         [one] => {
-            format!("{} moves from brokers {} to {}", name_of(&one.place), ids(&one.before), ids(&one.after))
+            format!("{} moves from brokers {} to {}", name_of(&one.place), list(&one.before), list(&one.after))
         }
         all => format!("{} move", counted(all.len(), "partition")),
     };
@@ -309,27 +298,15 @@ async fn survey_with<E: Env>(client: &Client<E>, topics: &[String]) -> Result<La
 
 fn parse_move(text: &str) -> Result<(String, Vec<i32>), Error> {
     let invalid = |why: &str| Error::invalid(format!("{text}: {why}"));
-    let (name, list) = text
+    let (name, ids) = text
         .split_once('=')
         .ok_or_else(|| invalid("give it as topic-partition=broker,broker or topic=broker,broker"))?;
-    let brokers: Result<Vec<i32>, _> = list.split(',').map(|id| id.trim().parse::<i32>()).collect();
+    let brokers: Result<Vec<i32>, _> = ids.split(',').map(|id| id.trim().parse::<i32>()).collect();
     let brokers = brokers.map_err(|_| invalid("expected the ids of brokers, as in 2,3,1"))?;
     if let Some(at) = (0..brokers.len()).find(|at| brokers[..*at].contains(&brokers[*at])) {
         return Err(invalid(&format!("broker {} is named more than once", brokers[at])));
     }
     Ok((name.to_owned(), brokers))
-}
-
-fn changes_of(moves: &[Move], current: &BTreeMap<Place, Vec<i32>>) -> Result<Vec<Partition>, Error> {
-    let mut changes = Vec::new();
-    for (place, after) in moves {
-        let before = current
-            .get(place)
-            .ok_or_else(|| Error::missing(format!("there is no partition {}", name_of(place))))?;
-        let after = after.as_ref().unwrap_or(before).clone();
-        changes.push(Partition { place: place.clone(), bytes: 0, before: before.clone(), after });
-    }
-    Ok(changes)
 }
 
 fn resource(topics: &[String]) -> String {
@@ -339,10 +316,6 @@ fn resource(topics: &[String]) -> String {
 fn report(done: &str, steps: Vec<Step>) -> Report {
     let what = if let [one] = &steps[..] { one.name.clone() } else { counted(steps.len(), "partition") };
     Report { summary: format!("{done} {what}"), steps }
-}
-
-fn ids(brokers: &[i32]) -> String {
-    Vec::from_iter(brokers.iter().map(i32::to_string)).join(", ")
 }
 
 fn no_topic(topic: &str) -> Error {

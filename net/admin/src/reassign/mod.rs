@@ -4,7 +4,7 @@ mod changes;
 mod ongoing;
 
 pub mod progress;
-pub mod throttle;
+pub(crate) mod throttle;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,13 +17,13 @@ use ottla_core::collect::CollectTree;
 pub use ottla_core::controller::planner::{Partition, Plan};
 
 pub(crate) use self::changes::submit;
-pub use self::changes::{assign, balance, cancel, drain, move_partitions, replicate};
+pub use self::changes::{balance, cancel, drain, move_partitions, replicate};
 pub use self::ongoing::Ongoing;
 
 use crate::sizes::Sizes;
 
 /// A partition and its new replicas; `None` cancels its reassignment.
-pub type Move = (Place, Option<Vec<i32>>);
+pub(crate) type Move = (Place, Option<Vec<i32>>);
 
 /// The replicas that each partition of these topics has after the reassignments that are under way.
 async fn targets<E: Env>(
@@ -58,10 +58,7 @@ async fn targets_after<E: Env>(
 }
 
 /// A plan without changes, of the cluster as it will be after the reassignments that are under way.
-///
-/// # Errors
-/// No broker responds, or the controller does not.
-pub async fn survey<E: Env>(client: &Client<E>) -> Result<Plan, ClientError> {
+pub(crate) async fn survey<E: Env>(client: &Client<E>) -> Result<Plan, ClientError> {
     let (brokers, sizes) = (client.describe_cluster().await?.brokers, Sizes::ask(client).await?);
     let moving = client.reassignments().await?;
     let mut partitions = Vec::new();
@@ -86,12 +83,7 @@ pub async fn survey<E: Env>(client: &Client<E>) -> Result<Plan, ClientError> {
 }
 
 /// The topics of some partitions, each once.
-pub fn topics_of<T>(partitions: &[(Place, T)]) -> Vec<String> {
-    partitions
-        .iter()
-        .map(|((topic, _), _)| topic)
-        .collect_tree::<BTreeSet<_>>()
-        .into_iter()
-        .cloned()
-        .collect()
+fn topics_of<T>(partitions: &[(Place, T)]) -> Vec<String> {
+    let topics: BTreeSet<&String> = partitions.iter().map(|((topic, _), _)| topic).collect_tree();
+    topics.into_iter().cloned().collect()
 }

@@ -46,6 +46,14 @@ impl Ongoing {
         is_same.then_some(found)
     }
 
+    /// Whether a partition has replicas that are not in sync, and its reassignment adds all of them.
+    pub(crate) fn lacks_only_new(&self, topic: &str, partition: &MetadataResponsePartition) -> bool {
+        let Some(found) = self.of(topic, partition) else { return false };
+        let mut lacking = partition.replica_nodes.iter().filter(|node| !partition.isr_nodes.contains(node));
+        partition.isr_nodes.len() < partition.replica_nodes.len()
+            && lacking.all(|node| found.adding_replicas.contains(node))
+    }
+
     /// The number of replicas that a partition had before its reassignment, if it has one.
     pub fn replicas_before(&self, topic: &str, partition: &MetadataResponsePartition) -> usize {
         let adding = self.of(topic, partition).map_or(0, |found| found.adding_replicas.len());

@@ -1,36 +1,22 @@
 //! Kafka's replication throttle: a rate on each broker, and a list of replicas on each topic. In-sync replicas are exempt.
 
-use ottla_client::{
-    Client, ClientError, Env, ErrorCode, check,
-    messages::{
-        ApiKey,
-        generated::incremental_alter_configs::{
-            IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-            request::{AlterConfigsResource, AlterableConfig},
-        },
-    },
-};
+use ottla_client::{Client, ClientError, Env, ErrorCode};
+use ottla_core::collect::FromItems;
 
 use super::topics_of;
 use crate::{
-    configuration::{TOPIC, of_topics},
+    configuration::of_topics,
     nodes::{address, client_at},
+    settings::Values,
+    topics::requests,
 };
 
 const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 const LISTS: [&str; 2] = ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
 const ALL_REPLICAS: &str = "*";
-const TOPICS_PER_REQUEST: usize = 100;
 
 /// Throttles these topics to a rate in bytes per second and broker, or with `None` removes the throttle.
-///
-/// # Errors
-/// An active broker or the controller does not respond, or refuses.
-pub async fn set<E: Env>(
-    client: &Client<E>,
-    topics: &[String],
-    rate: Option<u64>,
-) -> Result<(), ClientError> {
+async fn set<E: Env>(client: &Client<E>, topics: &[String], rate: Option<u64>) -> Result<(), ClientError> {
     let text = rate.map(|rate| rate.to_string());
     for broker in &client.describe_cluster().await?.brokers {
         let changes = RATES.map(|name| (name, text.as_deref()));
@@ -43,34 +29,15 @@ pub async fn set<E: Env>(
                 .await?;
         }
     }
-    for batch in topics.chunks(TOPICS_PER_REQUEST) {
-        let request = lists_request(batch, rate.is_some());
-        let response: IncrementalAlterConfigsResponse =
-            client.call(ApiKey::IncrementalAlterConfigs, &request).await?;
-        for result in &response.responses {
-            match check(result.error_code, result.error_message.as_ref()) {
-                // The reassignment reports a topic that does not exist.
-                Ok(()) | Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => {}
-                Err(e) => return Err(e),
-            }
+    let lists = Values::from_items(LISTS.map(|name| (name.to_owned(), rate.map(|_| ALL_REPLICAS.to_owned()))));
+    let changes: Vec<(String, Values)> = topics.iter().map(|topic| (topic.clone(), lists.clone())).collect();
+    for outcome in requests::configure(client, &changes, false).await {
+        // The reassignment reports a topic that does not exist.
+        if !matches!(outcome, Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _))) {
+            outcome?;
         }
     }
     Ok(())
-}
-
-fn lists_request(topics: &[String], is_throttled: bool) -> IncrementalAlterConfigsRequest {
-    let config = |name: &'static str| AlterableConfig {
-        name: name.into(),
-        // Kafka's numbers for setting and deleting.
-        config_operation: if is_throttled { 0 } else { 1 },
-        value: is_throttled.then(|| ALL_REPLICAS.into()),
-    };
-    let resource = |topic: &String| AlterConfigsResource {
-        resource_type: TOPIC,
-        resource_name: topic.as_str().into(),
-        configs: Vec::from(LISTS.map(config)),
-    };
-    IncrementalAlterConfigsRequest { resources: topics.iter().map(resource).collect(), validate_only: false }
 }
 
 /// Given a rate, throttles these topics and those that are being reassigned.
@@ -102,10 +69,7 @@ pub(super) async fn remove_if_idle<E: Env>(client: &Client<E>) -> Result<(), Cli
 }
 
 /// Removes the throttle that [`set`] has made, if there is one.
-///
-/// # Errors
-/// As [`set`].
-pub async fn remove<E: Env>(client: &Client<E>) -> Result<(), ClientError> {
+pub(crate) async fn remove<E: Env>(client: &Client<E>) -> Result<(), ClientError> {
     let metadata = client.describe_topics(None).await?;
     let lists = of_topics(client, &metadata, LISTS[0]).await?;
     let topics: Vec<String> =

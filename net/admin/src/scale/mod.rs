@@ -16,7 +16,7 @@ use crate::{
     configuration,
     log_dirs::{self, ALL_DIRS, CORDONED},
     membership,
-    nodes::{Nodes, address, client_at},
+    nodes::{Nodes, active_brokers, client_at},
     operation::Error,
     reassign::{
         Plan,
@@ -164,10 +164,7 @@ impl<E: Env> Run<'_, E> {
         if let Some(broker) = wanted.iter().filter(is_needed).find(|broker| !plan.active.contains(broker)) {
             return Err(Unfinished::Waiting(format!("broker {broker} is not active")));
         }
-        let brokers = client.describe_cluster().await?.brokers;
-        let active = brokers.iter().filter(|broker| !broker.is_fenced);
-        let active: BTreeMap<i32, String> =
-            active.map(|broker| (broker.broker_id, address(broker))).collect_tree();
+        let active = active_brokers(client).await?;
         self.cordon(&active).await?;
 
         decide::drain(&mut plan, wanted).map_err(Unfinished::Waiting)?;

@@ -7,10 +7,7 @@ mod survey;
 use std::collections::BTreeMap;
 
 pub(crate) use self::survey::missing as missing_voters;
-pub use self::{
-    minimums::Minimums,
-    survey::{Survey, being_reassigned},
-};
+pub use self::{minimums::Minimums, survey::Survey};
 use ottla_core::collect::CollectTree;
 
 use crate::health::Condition;
@@ -56,6 +53,8 @@ pub struct Status {
     pub without_leader: Vec<String>,
     /// Partitions with a replica that is not in sync.
     pub under_replicated: usize,
+    /// Those of them that are known to lack only the replicas which a reassignment adds. That is no problem.
+    pub being_reassigned: usize,
     /// The topic of groups exists.
     pub has_offsets: bool,
     /// Partitions that their leaders cannot read or write.

@@ -248,12 +248,13 @@ impl Status {
         }
     }
 
-    /// Compares each topic's replicas with its `min.insync.replicas`.
+    /// Compares each topic's replicas with its `min.insync.replicas` and its reassignments.
     fn compare(&mut self, metadata: &MetadataResponse, minimums: &Minimums, ongoing: &Ongoing) {
         for topic in &metadata.topics {
             let name = topic.name.as_deref().unwrap_or_default();
             let least = minimums.of(name);
             self.below_min_in_sync.extend(below_min_in_sync(topic, least, ongoing));
+            self.being_reassigned += topic.partitions.iter().filter(|p| ongoing.lacks_only_new(name, p)).count();
             if !topic.is_internal && topic.partitions.iter().any(|p| ongoing.replicas_after(name, p) == 1) {
                 self.unreplicated.push(name.to_owned());
             }
@@ -347,27 +348,6 @@ pub(crate) fn missing(partition: &PartitionData) -> BTreeMap<i32, &'static str> 
         }
     };
     voters.iter().filter_map(|voter| Some((voter.replica_id, why(voter)?))).collect_tree()
-}
-
-/// Counts the partitions that lack only the replicas which a reassignment adds. That is no problem.
-///
-/// # Errors
-/// No controller responds.
-pub async fn being_reassigned<E: Env>(
-    client: &Client<E>,
-    metadata: &MetadataResponse,
-) -> Result<usize, ClientError> {
-    let moves: BTreeMap<_, _> = client.reassignments().await?.into_iter().collect_tree();
-    let mut count = 0;
-    for topic in &metadata.topics {
-        for p in topic.partitions.iter().filter(|p| p.isr_nodes.len() < p.replica_nodes.len()) {
-            let place = (topic.name.as_deref().unwrap_or_default().to_owned(), p.partition_index);
-            let is_added = |node| moves.get(&place).is_some_and(|moved| moved.adding_replicas.contains(node));
-            count +=
-                usize::from(p.replica_nodes.iter().all(|node| p.isr_nodes.contains(node) || is_added(node)));
-        }
-    }
-    Ok(count)
 }
 
 #[cfg(test)]

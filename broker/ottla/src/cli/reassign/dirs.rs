@@ -6,6 +6,7 @@ use clap::Subcommand;
 use ottla_admin::{
     dir_moves::{Broker, DirMove},
     log_dirs::LogDir,
+    nodes::active_brokers,
     outcomes::PartitionPlan,
 };
 use ottla_client::{Client, cluster_admin::Place};
@@ -93,18 +94,11 @@ pub(super) async fn main(
             let is_cordoned = matches!(command, DirsCommand::Cordon { .. });
             let plan = Broker::ask(client, *broker).await?.cordon(dir, is_cordoned)?;
             let path = apply(plan, false, output).await?;
-            Ok(match output {
-                Output::Json => {
-                    writeln!(
-                        stdout(),
-                        "{}",
-                        json!({ "broker": broker, "path": path, "cordoned": is_cordoned })
-                    )
-                }
-                Output::Text => {
-                    writeln!(stdout(), "{path} gets {}new replicas", if is_cordoned { "no " } else { "" })
-                }
-            }?)
+            let text = match output {
+                Output::Json => json!({ "broker": broker, "path": path, "cordoned": is_cordoned }).to_string(),
+                Output::Text => format!("{path} gets {}new replicas", if is_cordoned { "no " } else { "" }),
+            };
+            Ok(writeln!(stdout(), "{text}")?)
         }
         DirsCommand::Drain { broker, dir, pace } => {
             let broker = opened(client, *broker).await?;
@@ -169,9 +163,9 @@ async fn list(
     lists_replicas: bool,
     output: Output,
 ) -> Result<(), Failure> {
-    let active = client.describe_cluster().await?.brokers.into_iter().filter(|broker| !broker.is_fenced);
+    let active = active_brokers(client).await?;
     let mut all = Vec::new();
-    for id in only.map_or_else(|| active.map(|broker| broker.broker_id).collect(), |id| vec![id]) {
+    for id in only.map_or_else(|| active.into_keys().collect(), |id| vec![id]) {
         all.extend(Broker::ask(client, id).await?.dirs.into_iter().map(|dir| (id, dir)));
     }
     if output == Output::Json {
@@ -188,26 +182,12 @@ async fn list(
     if lists_replicas {
         let mut rows = Vec::new();
         for (broker, dir) in &all {
-            for (list, state) in [(&dir.replicas, "current"), (&dir.incoming, "incoming")] {
-                rows.extend(list.iter().map(|((topic, index), bytes)| {
-                    [
-                        broker.to_string(),
-                        dir.path.clone(),
-                        format!("{topic}-{index}"),
-                        state.to_owned(),
-                        readable(*bytes),
-                    ]
-                }));
-            }
-            rows.extend(dir.closed.iter().map(|(topic, index)| {
-                [
-                    broker.to_string(),
-                    dir.path.clone(),
-                    format!("{topic}-{index}"),
-                    "closed".to_owned(),
-                    readable(None),
-                ]
-            }));
+            let row = |(topic, index): &Place, state: &str, bytes: Option<u64>| {
+                [broker.to_string(), dir.path.clone(), format!("{topic}-{index}"), state.to_owned(), readable(bytes)]
+            };
+            rows.extend(dir.replicas.iter().map(|(place, bytes)| row(place, "current", Some(*bytes))));
+            rows.extend(dir.incoming.iter().map(|(place, bytes)| row(place, "incoming", Some(*bytes))));
+            rows.extend(dir.closed.iter().map(|place| row(place, "closed", None)));
             if dir.is_offline && dir.closed.is_empty() {
                 note(format_args!("{} of broker {broker} is offline: its replicas are not listed", dir.path));
             }

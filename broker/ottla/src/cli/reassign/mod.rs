@@ -8,7 +8,6 @@ use std::io::{IsTerminal, Write, stdin, stdout};
 
 use bytesize::ByteSize;
 use clap::{Args, Subcommand};
-pub(super) use ottla_admin::reassign::Move;
 use ottla_admin::{outcomes::PartitionPlan, reassign};
 use ottla_client::Client;
 use ottla_core::env::until;
@@ -122,26 +121,19 @@ pub(super) async fn main(env: TokioEnv, arguments: ReassignArguments, output: Ou
     }
 }
 
-/// Plans a new replication factor for topics. Going below `min.insync.replicas` needs a confirmation.
+/// Plans a new replication factor for topics, and gets the consent for it, so that [`begin`] asks for none.
 pub(super) async fn plan_replication(
     client: &Client<TokioEnv>,
     topics: &[String],
     count: usize,
-    is_confirmed: bool,
-) -> Result<Vec<Move>, Failure> {
-    let (change, layout) = reassign::replicate(client, topics, count, None).await?;
-    review(&change.plan, is_confirmed)?;
-    Ok(layout.moves())
-}
-
-/// Begins the moves of [`plan_replication`], which has obtained the consent.
-pub(super) async fn start(
-    client: &Client<TokioEnv>,
-    moves: &[Move],
     pace: &Pace,
-    output: Output,
-) -> Result<(), Failure> {
-    begin(client, reassign::assign(client, moves, pace.throttle).await?, true, pace, output).await
+    yes: bool,
+) -> Result<PartitionPlan, Failure> {
+    let mut change = reassign::replicate(client, topics, count, pace.throttle).await?;
+    review(&change.plan, yes)?;
+    change.plan.notes.clear();
+    change.plan.risks.clear();
+    Ok(change)
 }
 
 async fn balance(
@@ -182,7 +174,7 @@ async fn idle(client: &Client<TokioEnv>) -> Result<&'static str, Failure> {
     })
 }
 
-async fn begin(
+pub(super) async fn begin(
     client: &Client<TokioEnv>,
     change: PartitionPlan,
     yes: bool,

@@ -7,7 +7,7 @@ use ottla_admin::{
     health::{self, Condition, Severity},
     nodes::Nodes,
     queues::QueueCheck,
-    status::{NAMED_MAX, Status, being_reassigned},
+    status::{NAMED_MAX, Status},
     tiers, transactions,
 };
 use ottla_client::{Client, messages::generated::metadata::MetadataResponse};
@@ -42,11 +42,7 @@ pub(in crate::cli) async fn main(
     }
     let (mut status, unled) = Status::ask(&client).await?;
     let metadata = client.describe_topics(None).await?;
-    if unled.is_none() && 0 < status.under_replicated {
-        // A controller that fails just now leaves the graver picture.
-        status.under_replicated -=
-            being_reassigned(&client, &metadata).await.unwrap_or(0).min(status.under_replicated);
-    }
+    status.under_replicated -= status.being_reassigned;
     let nodes = Nodes::new(&client);
     let no_controller =
         |why| Condition::new("no-controller", "cluster", why, "start the missing controllers");

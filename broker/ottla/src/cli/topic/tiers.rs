@@ -3,11 +3,10 @@
 use std::io::{self, Write as _, stdout};
 
 use ottla_admin::{
-    nodes::{Nodes, address},
+    nodes::{Nodes, active_brokers},
     tiers::{self, TierStatus, Tiers, TopicTiers},
 };
 use ottla_client::{Client, Env};
-use ottla_core::collect::CollectTree;
 use serde_json::{Value, json};
 
 use crate::cli::{
@@ -32,12 +31,8 @@ impl TierReport {
         count: usize,
         is_tiered: bool,
     ) -> Option<TierReport> {
-        let (all, mut problems) = match client.describe_cluster().await {
-            Ok(cluster) => {
-                let active = cluster.brokers.iter().filter(|broker| !broker.is_fenced);
-                let active = active.map(|broker| (broker.broker_id, address(broker))).collect_tree();
-                (tiers::ask(&Nodes::new(client), &active, Some(topic)).await, Vec::new())
-            }
+        let (all, mut problems) = match active_brokers(client).await {
+            Ok(active) => (tiers::ask(&Nodes::new(client), &active, Some(topic)).await, Vec::new()),
             Err(e) => (Tiers::default(), vec![format!("the brokers cannot be listed: {e}")]),
         };
         if all.brokers.is_empty() && problems.is_empty() || !is_tiered && all.partitions.is_empty() {
