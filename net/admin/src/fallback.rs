@@ -71,13 +71,15 @@ pub(crate) fn risk(subject: Subject<'_>, entry: &Entry) -> Option<Risk> {
 /// The risk of removing a broker's setting that cannot be described.
 pub(crate) fn unknown_risk(key: &str, why: impl fmt::Display) -> Option<Risk> {
     let decides_retention = retention_defaults::SETTINGS.iter().any(|(broker_key, _)| *broker_key == key);
-    decides_retention.then(|| {
-        Risk::new(format!("the default of {key} is not known, and may remove data: {why}"), ACTION)
-    })
+    decides_retention
+        .then(|| Risk::new(format!("the default of {key} is not known, and may remove data: {why}"), ACTION))
 }
 
 /// Describes what may be removed once `node` is unregistered, and its settings no longer count.
-pub(crate) async fn risk_without<E: Env>(client: &Client<E>, node: i32) -> Result<Option<String>, ClientError> {
+pub(crate) async fn risk_without<E: Env>(
+    client: &Client<E>,
+    node: i32,
+) -> Result<Option<String>, ClientError> {
     let (conditions, own) = (health::of_controller(client).await?, format!("broker {node}"));
     let other =
         conditions.iter().find(|found| found.id == retention_defaults::DIFFERS && found.subject != own);

@@ -110,7 +110,8 @@ pub(crate) async fn abandon<E: Env>(
         AbandonPartitionsRequest { partitions: places.map(|places| places.iter().map(lost).collect()) };
     let mut started = Vec::new();
     for address in active_brokers(client).await?.into_values() {
-        let direct = client.reconfigured(ClientConfig { bootstrap: vec![address], ..client.config().clone() });
+        let direct =
+            client.reconfigured(ClientConfig { bootstrap: vec![address], ..client.config().clone() });
         let response: AbandonPartitionsResponse = direct.call(ApiKey::AbandonPartitions, &request).await?;
         check(response.error_code, response.error_message.as_ref())?;
         started.extend(

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use ottla_client::{Client, Env};
-pub use ottla_core::config::keys::Scope;
 use ottla_core::config;
+pub use ottla_core::config::keys::Scope;
 
 use crate::{
     configuration::{BROKER, Entry, of_broker},

@@ -55,6 +55,9 @@ fn unregistering_the_broker_that_keeps_most_needs_consent() {
         let (_, said) = refused(&mut tool(at, &["cluster", "unregister", "3"]));
         (!said.contains("still running")).then_some(())
     });
+    let removal = ["cluster", "alter", "--node", "3", "--delete-config", "log.retention.ms"];
+    let (_, said) = refused(&mut tool(at, &removal));
+    assert!(said.contains("is not known, and may remove data"), "{said}");
     needs_yes(at, "cluster unregister 3", "has log.retention.ms=3600000");
 }
 

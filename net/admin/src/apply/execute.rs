@@ -197,7 +197,7 @@ impl<E: Env> Executor<'_, E> {
         for (count, topics) in by_replicas(batch) {
             client.retry_for(LEADER_WITHIN, || self.check_partitions(&topics)).await?;
             let planned = reassign::replicate(client, &topics, count, self.throttle).await;
-            let (moves, _) = planned.map_err(|why| ClientError::Misuse(why.message))?;
+            let moves = planned.map_err(|why| ClientError::Misuse(why.message))?;
             let applied = moves.plan.apply().await;
             let outcomes = moves.outcomes.take();
             if outcomes.is_empty() {

@@ -100,7 +100,9 @@ impl Run<'_> {
         for change in &plan.changes {
             match change {
                 // The plan already notes the values that may remove records.
-                Change::Configure { name, edits, .. } => found.extend(risks::of_policy(name, &new_values(edits))),
+                Change::Configure { name, edits, .. } => {
+                    found.extend(risks::of_policy(name, &new_values(edits)))
+                }
                 Change::AddPartitions { name, .. } => grown.push(name.clone()),
                 Change::DeleteTopic { name, .. } => deleted.push(name.clone()),
                 _ => {}

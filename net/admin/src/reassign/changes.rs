@@ -221,7 +221,12 @@ async fn begin<E: Env>(
     };
     let what = match &changes[..] {
         [one] => {
-            format!("{} moves from brokers {} to {}", name_of(&one.place), list(&one.before), list(&one.after))
+            format!(
+                "{} moves from brokers {} to {}",
+                name_of(&one.place),
+                list(&one.before),
+                list(&one.after)
+            )
         }
         all => format!("{} move", counted(all.len(), "partition")),
     };

@@ -29,7 +29,8 @@ async fn set<E: Env>(client: &Client<E>, topics: &[String], rate: Option<u64>) -
                 .await?;
         }
     }
-    let lists = Values::from_items(LISTS.map(|name| (name.to_owned(), rate.map(|_| ALL_REPLICAS.to_owned()))));
+    let lists =
+        Values::from_items(LISTS.map(|name| (name.to_owned(), rate.map(|_| ALL_REPLICAS.to_owned()))));
     let changes: Vec<(String, Values)> = topics.iter().map(|topic| (topic.clone(), lists.clone())).collect();
     for outcome in requests::configure(client, &changes, false).await {
         // The reassignment reports a topic that does not exist.

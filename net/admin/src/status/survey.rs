@@ -254,7 +254,8 @@ impl Status {
             let name = topic.name.as_deref().unwrap_or_default();
             let least = minimums.of(name);
             self.below_min_in_sync.extend(below_min_in_sync(topic, least, ongoing));
-            self.being_reassigned += topic.partitions.iter().filter(|p| ongoing.lacks_only_new(name, p)).count();
+            self.being_reassigned +=
+                topic.partitions.iter().filter(|p| ongoing.lacks_only_new(name, p)).count();
             if !topic.is_internal && topic.partitions.iter().any(|p| ongoing.replicas_after(name, p) == 1) {
                 self.unreplicated.push(name.to_owned());
             }

@@ -102,7 +102,11 @@ pub(crate) fn about(names: &[String]) -> MetadataRequest {
 }
 
 /// Creates topics.
-pub(crate) async fn create<E: Env>(client: &Client<E>, topics: &[NewTopic], validate_only: bool) -> Vec<Outcome> {
+pub(crate) async fn create<E: Env>(
+    client: &Client<E>,
+    topics: &[NewTopic],
+    validate_only: bool,
+) -> Vec<Outcome> {
     fn creatable(topic: &NewTopic) -> CreatableTopic {
         let configs = topic.settings.iter().map(|(name, value)| CreatableTopicConfig {
             name: Str::from(name.as_str()),

@@ -99,7 +99,8 @@ pub(crate) async fn of_growth<E: Env>(
 ) -> Result<Vec<(String, Risk)>, ClientError> {
     let mut risks = Vec::new();
     for (name, entries) in entries_of_topics(client, names, &[POLICY.to_owned()], false).await? {
-        if entries.iter().any(|entry| entry.value.as_deref().is_some_and(|policy| policy.contains("compact"))) {
+        if entries.iter().any(|entry| entry.value.as_deref().is_some_and(|policy| policy.contains("compact")))
+        {
             let harm = format!(
                 "{name} is compacted, and with more partitions its keys map to other ones, so their old values are never \
                  replaced or deleted"

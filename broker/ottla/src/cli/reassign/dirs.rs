@@ -95,7 +95,9 @@ pub(super) async fn main(
             let plan = Broker::ask(client, *broker).await?.cordon(dir, is_cordoned)?;
             let path = apply(plan, false, output).await?;
             let text = match output {
-                Output::Json => json!({ "broker": broker, "path": path, "cordoned": is_cordoned }).to_string(),
+                Output::Json => {
+                    json!({ "broker": broker, "path": path, "cordoned": is_cordoned }).to_string()
+                }
                 Output::Text => format!("{path} gets {}new replicas", if is_cordoned { "no " } else { "" }),
             };
             Ok(writeln!(stdout(), "{text}")?)
@@ -183,7 +185,13 @@ async fn list(
         let mut rows = Vec::new();
         for (broker, dir) in &all {
             let row = |(topic, index): &Place, state: &str, bytes: Option<u64>| {
-                [broker.to_string(), dir.path.clone(), format!("{topic}-{index}"), state.to_owned(), readable(bytes)]
+                [
+                    broker.to_string(),
+                    dir.path.clone(),
+                    format!("{topic}-{index}"),
+                    state.to_owned(),
+                    readable(bytes),
+                ]
             };
             rows.extend(dir.replicas.iter().map(|(place, bytes)| row(place, "current", Some(*bytes))));
             rows.extend(dir.incoming.iter().map(|(place, bytes)| row(place, "incoming", Some(*bytes))));

@@ -134,14 +134,16 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             }
             // Nothing is changed before all risks have consent.
             let moves = match replication_factor {
-                Some(count) => Some(reassign::plan_replication(&client, &names, count.into(), yes).await?),
+                Some(count) => {
+                    Some(reassign::plan_replication(&client, &names, count.into(), &pace, yes).await?)
+                }
                 None => None,
             };
             if let Some(plan) = plan {
                 carry_out(plan, yes, output).await?;
             }
             if let Some(moves) = moves {
-                reassign::start(&client, &moves, &pace, output).await?;
+                reassign::begin(&client, moves, yes, &pace, output).await?;
             }
         }
         TopicCommand::Trim { name, partition, before, yes } => {
