@@ -20,6 +20,7 @@ use ottla_client::{
 use crate::{
     nodes::Nodes,
     operation::{Error, ErrorKind, Plan, Report},
+    words::counted,
 };
 
 fn led_by(node: i32, topic: &MetadataResponseTopic) -> TopicRequest {
@@ -30,7 +31,8 @@ fn led_by(node: i32, topic: &MetadataResponseTopic) -> TopicRequest {
     }
 }
 
-/// The open transactions that no coordinator will end, in the partitions that these brokers lead.
+/// The open transactions that no coordinator will end, in the partitions that these brokers lead. With them comes a
+/// sentence if partitions were not checked, apart from those that the user may not read.
 ///
 /// # Errors
 /// A broker or a coordinator does not respond.
@@ -38,8 +40,9 @@ pub async fn hanging<E: Env>(
     nodes: &Nodes<E>,
     brokers: &BTreeMap<i32, String>,
     metadata: &MetadataResponse,
-) -> Result<Vec<Hanging>, ClientError> {
+) -> Result<(Vec<Hanging>, Option<String>), ClientError> {
     let mut open = Vec::new();
+    let mut unchecked: usize = metadata.topics.iter().map(|topic| topic.partitions.len()).sum();
     for (node, address) in brokers {
         for topics in metadata.topics.chunks(200) {
             let request = DescribeProducersRequest {
@@ -49,6 +52,13 @@ pub async fn hanging<E: Env>(
                 nodes.call(address, ApiKey::DescribeProducers, &request).await?;
             for topic in &response.topics {
                 for partition in &topic.partitions {
+                    // An unknown partition has been deleted in the meantime.
+                    if let ErrorCode::None
+                    | ErrorCode::TopicAuthorizationFailed
+                    | ErrorCode::UnknownTopicOrPartition = ErrorCode::from_code(partition.error_code)
+                    {
+                        unchecked = unchecked.saturating_sub(1);
+                    }
                     if partition.active_producers.iter().any(|one| 0 <= one.current_txn_start_offset) {
                         open.push((topic.name.clone(), partition.partition_index));
                     }
@@ -57,7 +67,9 @@ pub async fn hanging<E: Env>(
         }
     }
     open.sort();
-    nodes.client.hanging_transactions_in(&open).await
+    let found = nodes.client.hanging_transactions_in(&open).await?;
+    let gap = format!("{} could not be checked for hanging transactions", counted(unchecked, "partition"));
+    Ok((found, (unchecked > 0).then_some(gap)))
 }
 
 /// What a hanging transaction does, for a report of the cluster's health.

@@ -17,12 +17,12 @@ use crate::{
 };
 
 /// Returns what a check has found. Its failure is a problem, unless the user lacks the permission or the cluster the feature.
-fn checked<T>(problems: &mut Vec<String>, what: &str, result: Result<Vec<T>, ClientError>) -> Vec<T> {
+fn checked<T: Default>(problems: &mut Vec<String>, what: &str, result: Result<T, ClientError>) -> T {
     result.map_err(Error::from).unwrap_or_else(|error| {
         if !matches!(error.kind, ErrorKind::Denied | ErrorKind::Unsupported) {
             problems.push(format!("{what} cannot be checked: {error}"));
         }
-        Vec::new()
+        T::default()
     })
 }
 
@@ -34,12 +34,13 @@ pub(super) async fn problems<E: Env>(
     let (client, mut problems) = (&nodes.client, Vec::new());
     problems.extend(survey.status.why_no_groups(nodes).await.ok().flatten());
     let hanging = transactions::hanging(nodes, &survey.status.responding(), &survey.metadata).await;
-    let hanging = checked(&mut problems, "transactions", hanging);
+    let (hanging, gap) = checked(&mut problems, "transactions", hanging);
     problems.extend(
         hanging
             .first()
             .map(|first| format!("{}: abort it under Cluster, Transactions", transactions::harm(first))),
     );
+    problems.extend(gap);
     problems.extend(tiers::problems(&tiers::ask(nodes, &survey.status.responding(), None).await));
     let queues = QueueCheck::run(client, &survey.metadata).await;
     problems.extend(queues.stuck.iter().map(|(group, why)| format!("share group {group}: {why}")));

@@ -52,7 +52,7 @@ async fn known<E: Env>(visit: &Visit<E>) -> Result<Table, Failure> {
 
 async fn hanging<E: Env>(visit: &Visit<E>) -> Result<Table, Failure> {
     let metadata = visit.ask(|| visit.client().describe_topics(None)).await?;
-    let found = transactions::hanging(visit.nodes(), &visit.responding(&metadata), &metadata).await?;
+    let (found, gap) = transactions::hanging(visit.nodes(), &visit.responding(&metadata), &metadata).await?;
     let rows = found.iter().map(|Hanging { topic, partition, from, producer, .. }| {
         let (index, offset) = (partition.to_string(), from.to_string());
         vec![
@@ -66,8 +66,13 @@ async fn hanging<E: Env>(visit: &Visit<E>) -> Result<Table, Failure> {
             )]),
         ]
     });
-    Ok(Table::new("Hanging transactions", &["Partition", "First offset", "Producer id", "Actions"], rows)
-        .about("Open in a partition, but unknown to every coordinator"))
+    let table =
+        Table::new("Hanging transactions", &["Partition", "First offset", "Producer id", "Actions"], rows);
+    let about = "Open in a partition, but unknown to every coordinator";
+    Ok(match gap {
+        Some(gap) => table.about(format!("{about}. {gap}")).or("Not known."),
+        None => table.about(about),
+    })
 }
 
 pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {

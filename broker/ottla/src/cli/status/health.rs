@@ -137,7 +137,11 @@ async fn check_subsystems(
         let (cause, remedy) = why.split_once(". ").unwrap_or((&why, ""));
         return Ok(Some(Condition::new("groups-unavailable", "cluster", cause, remedy.to_lowercase())));
     }
-    if let Some(hanging) = transactions::hanging(nodes, &status.responding(), metadata).await?.first() {
+    let (hanging, gap) = transactions::hanging(nodes, &status.responding(), metadata).await?;
+    if let Some(gap) = gap {
+        note(gap);
+    }
+    if let Some(hanging) = hanging.first() {
         return Ok(Some(Condition::new(
             "transaction-hanging",
             "cluster",
