@@ -171,10 +171,10 @@ impl Snapshot {
         self.unavailable.iter().all(|(topic, _)| topic != "__consumer_offsets")
     }
 
-    /// The distance of all sampled offsets from the ends, unless a leader or a coordinator does not respond.
+    /// The distance of all sampled offsets from the ends, unless an end or the offsets of a group are not known.
     pub(super) fn total_lag(&self) -> Option<i64> {
         self.behind(self.groups.values().flat_map(|group| group.committed.iter().flatten()))
-            .filter(|_| self.has_all_groups())
+            .filter(|_| self.has_all_groups() && self.groups.values().all(|group| group.committed.is_some()))
     }
 
     /// The number of offsets between the starts and the ends of a topic, if all are known.
