@@ -91,14 +91,32 @@ impl Sizes {
         (0..partitions as i32).map(|index| self.of_partition(&(topic.to_owned(), index))).sum()
     }
 
-    /// The bytes that new replicas of a partition still have to copy.
-    pub fn left_to_copy(&self, place: &Place, adding: &[i32]) -> u64 {
-        let whole = self.of_partition(place).unwrap_or(0);
-        adding.iter().map(|broker| whole - self.of_replica(place, *broker).unwrap_or(0)).sum()
+    /// The bytes that new replicas of a partition still have to copy, if one of the others has reported its size.
+    pub fn left_to_copy(&self, place: &Place, adding: &[i32]) -> Option<u64> {
+        let whole = self.of_partition(place)?;
+        let has_source = self.replicas.get(place)?.keys().any(|broker| !adding.contains(broker));
+        let left: u64 = adding.iter().map(|broker| whole - self.of_replica(place, *broker).unwrap_or(0)).sum();
+        has_source.then_some(left)
     }
 }
 
 /// A size for people, or `-` if it is unknown.
 pub fn readable(bytes: impl Into<Option<u64>>) -> String {
     bytes.into().map_or("-".into(), |bytes| ByteSize(bytes).to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Sizes;
+
+    #[test]
+    fn what_is_left_to_copy_is_unknown_without_the_size_of_a_source() {
+        let place = ("orders".to_owned(), 0);
+        let mut sizes = Sizes::default();
+        assert_eq!(sizes.left_to_copy(&place, &[2]), None);
+        sizes.replicas.entry(place.clone()).or_default().insert(2, 30);
+        assert_eq!(sizes.left_to_copy(&place, &[2]), None);
+        sizes.replicas.entry(place.clone()).or_default().insert(1, 100);
+        assert_eq!(sizes.left_to_copy(&place, &[2]), Some(70));
+    }
 }

@@ -32,7 +32,7 @@ pub(super) async fn show<E: Env>(visit: &Visit<E>) -> Result<Page, Failure> {
             list(&state.replicas.iter().copied().filter(|node| !others.contains(node)).collect::<Vec<_>>())
         };
         let left = sizes.left_to_copy(place, &state.adding_replicas);
-        let progress = sizes.of_partition(place).map_or("".into(), |size| {
+        let progress = sizes.of_partition(place).zip(left).map_or("".into(), |(size, left)| {
             let total = size * state.adding_replicas.len() as u64;
             Cell::Meter(
                 1.0 - left as f64 / total.max(1) as f64,

@@ -20,8 +20,13 @@ pub struct Progress {
     pub place: Place,
     /// Its replicas, and those that are added and removed.
     pub state: OngoingPartitionReassignment,
-    /// What the new replicas still have to copy.
-    pub bytes_left: u64,
+    /// What the new replicas still have to copy, if that is known.
+    pub bytes_left: Option<u64>,
+}
+
+/// The bytes that these reassignments still have to copy, if those of each are known.
+pub fn total_left(all: &[Progress]) -> Option<u64> {
+    all.iter().map(|one| one.bytes_left).sum()
 }
 
 /// Lists the reassignments that are under way.

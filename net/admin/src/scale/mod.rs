@@ -272,7 +272,7 @@ impl<E: Env> Run<'_, E> {
             return Err(Unfinished::Waiting(format!(
                 "{} being reassigned, such as {topic}-{index}, with {} left to copy",
                 partitions_that(ongoing.len(), ["is", "are"]),
-                readable(ongoing.iter().map(|one| one.bytes_left).sum::<u64>())
+                progress::total_left(&ongoing).map_or("an unknown amount".to_owned(), readable)
             )));
         }
         if self.has_copied {

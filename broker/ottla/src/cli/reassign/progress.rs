@@ -43,15 +43,18 @@ pub(super) async fn wait(client: &Client<TokioEnv>, rate: Option<u64>) -> Result
     let (env, bar, mut total) = (client.env(), progress(Some(0)), 0);
     let mut next_line = env.now() + LINE_EVERY;
     let report = |all: &[Progress]| {
-        let (left, partitions) =
-            (all.iter().map(|one| one.bytes_left).sum::<u64>(), counted(all.len(), "partition"));
+        let left = reassignments::total_left(all);
+        let partitions = counted(all.len(), "partition");
         if bar.is_hidden() && next_line <= env.now() {
             next_line = env.now() + LINE_EVERY;
-            note(format_args!("{} left to copy in {partitions}", readable(left)));
+            let amount = left.map_or("an unknown amount".to_owned(), readable);
+            note(format_args!("{amount} left to copy in {partitions}"));
         }
-        total = left.max(total);
-        bar.set_length(total);
-        bar.set_position(total - left);
+        if let Some(left) = left {
+            total = left.max(total);
+            bar.set_length(total);
+            bar.set_position(total - left);
+        }
         bar.set_message(partitions);
     };
     reassignments::wait(client, rate, report).await
