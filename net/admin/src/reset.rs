@@ -14,6 +14,7 @@ use crate::{
     groups::{LOADED_WITHIN, kind_if_empty},
     operation::{Error, ErrorKind, Plan, Report, Risk},
     queues::{self, Queue, SHARE},
+    topics::missing,
     words::{counted, partitions_that},
 };
 
@@ -103,12 +104,12 @@ async fn layout<E: Env>(
     for topic in client.describe_topics(Some(&names[..])).await?.topics {
         let name = topic.name.as_deref().unwrap_or_default();
         match check(topic.error_code, topic.name.as_ref()) {
-            Err(ClientError::Broker(
-                ErrorCode::UnknownTopicOrPartition | ErrorCode::InvalidTopicException,
-                _,
-            )) => {
-                return Err(Error::missing(format!("there is no topic {name}: see `ottla topic list`")));
-            }
+            Err(
+                error @ ClientError::Broker(
+                    ErrorCode::UnknownTopicOrPartition | ErrorCode::InvalidTopicException,
+                    _,
+                ),
+            ) => return Err(Error::missing(missing(name, error))),
             checked => checked?,
         }
         found.insert(name.to_owned(), (topic.topic_id, topic.partitions.len() as i32));

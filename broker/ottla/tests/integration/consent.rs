@@ -113,6 +113,12 @@ fn a_deletion_keeps_later_acls_and_takes_no_hidden_setting_for_safe() {
     add("allow ANONYMOUS --operation all --cluster", "ANONYMOUS");
     add("deny ANONYMOUS --operation describe-configs --cluster", "DescribeConfigs");
     needs_yes(at, "acl delete ann --topic later", "cannot be read");
+
+    run(at, "topic create hidden");
+    run(at, "acl allow ANONYMOUS --operation all --topic hidden");
+    run(at, "acl deny ANONYMOUS --operation describe-configs --topic hidden");
+    wait_for("the ACLs", || (run(at, "acl list").matches("hidden").count() >= 2).then_some(()));
+    needs_yes(at, "topic alter hidden --partitions 2", "needs DescribeConfigs");
 }
 
 #[test]

@@ -307,6 +307,11 @@ fn topics_that_are_added_at_once_beside_a_worker_are_held_and_counted() {
         ottla(at, &["produce", topic], "job\n");
         assert!(queue.fails(&format!("topic delete {topic}")).contains("unfinished jobs"));
     }
+    let files = tempfile::tempdir().unwrap();
+    let file = files.path().join("cluster.yaml");
+    std::fs::write(&file, "topics: [{name: jobs}]").unwrap();
+    let said = queue.fails(&format!("apply {} --delete topics --execute", file.display()));
+    assert!(said.contains("`ottla topic delete a --yes`"), "{said}");
     queue.run("topic trim a --before 1");
     assert!(queue.fails("health").contains("dropped records"));
 }

@@ -1,6 +1,6 @@
 //! Creates and deletes ACLs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::{
     Client, ClientError, Env, ErrorCode,
@@ -99,12 +99,13 @@ pub async fn delete<E: Env>(
             "no ACL has these fields: see `ottla acl list`, and add --prefixed for a prefix",
         ));
     }
-    let risk = widening(client, &found, &[]).await?;
-    let has_risk = risk.is_some();
+    let risks = widening(client, &found, &[]).await?;
+    let shown: BTreeSet<String> = BTreeSet::from_iter(risks.iter().map(|risk| risk.harm.clone()));
     let acls = found.clone();
     let client = client.clone();
     let plan = Plan::new(resource(&found), async move {
-        if !has_risk && widening(&client, &acls, &[]).await?.is_some() {
+        let current = widening(&client, &acls, &[]).await?;
+        if current.iter().any(|risk| !shown.contains(&risk.harm)) {
             return Err(Error::stale("this deletion has become one that may open a resource to everyone"));
         }
         let mut deleted: Vec<Acl> = Vec::new();
@@ -122,35 +123,39 @@ pub async fn delete<E: Env>(
         }
     });
     let consequence = format!("this ends at once, also for running clients: {}", described(&found));
-    Ok((plan.destroys(consequence).with_risks(risk), found))
+    Ok((plan.destroys(consequence).with_risks(risks), found))
 }
 
-/// How deleting `deleted` would allow more than before, if it would although others are `added`.
+/// Each way in which deleting `deleted` would allow more than before, although others are `added`.
 pub(crate) async fn widening<E: Env>(
     client: &Client<E>,
     deleted: &[Acl],
     added: &[Acl],
-) -> Result<Option<Risk>, Error> {
-    if let Some(denial) = deleted.iter().find(|acl| acl.permission == Permission::Deny) {
-        return Ok(Some(Risk::new(format!("deleting '{denial}' may allow what it denies"), "delete it")));
+) -> Result<Vec<Risk>, Error> {
+    let mut risks = Vec::new();
+    for denial in deleted {
+        if denial.permission == Permission::Deny {
+            risks.push(Risk::new(format!("deleting '{denial}' may allow what it denies"), "delete it"));
+        }
     }
     let effect = match configuration::of_broker(client, None, OPEN).await {
-        Ok(None) => return Ok(None),
+        Ok(None) => return Ok(risks),
         Ok(Some(entry)) if !entry.is_sensitive => match entry.value {
             Some(value) if value.eq_ignore_ascii_case("true") => "then opens to everyone",
-            _ => return Ok(None),
+            _ => return Ok(risks),
         },
         // A user who may delete ACLs may lack DescribeConfigs, and Kafka hides the value if it is set.
         _ => "may then open to everyone, since that setting cannot be read",
     };
     let all = client.describe_acls(&AclFilter::default()).await?;
-    Ok(first_uncovered(&all, deleted, added).map(|acl| {
+    risks.extend(uncovered(&all, deleted, added).into_iter().map(|acl| {
         Risk::new(format!("'{acl}' is the last ACL of its resource, which {OPEN} {effect}"), "delete it")
-    }))
+    }));
+    Ok(risks)
 }
 
-/// The first deleted ACL whose resource no ACL covers afterwards.
-fn first_uncovered<'a>(all: &[Acl], deleted: &'a [Acl], added: &[Acl]) -> Option<&'a Acl> {
+/// A deleted ACL of each resource that no ACL covers afterwards.
+fn uncovered<'a>(all: &[Acl], deleted: &'a [Acl], added: &[Acl]) -> Vec<&'a Acl> {
     let gone = BTreeSet::from_iter(deleted);
     let mut patterns = BTreeSet::new();
     let mut prefix_lengths = BTreeSet::new();
@@ -160,6 +165,7 @@ fn first_uncovered<'a>(all: &[Acl], deleted: &'a [Acl], added: &[Acl]) -> Option
             prefix_lengths.insert(acl.name.len());
         }
     }
+    let mut by_resource = BTreeMap::new();
     for acl in deleted {
         let name = acl.name.as_str();
         let prefixes = prefix_lengths.range(..=name.len()).filter_map(|length| name.get(..*length));
@@ -167,10 +173,10 @@ fn first_uncovered<'a>(all: &[Acl], deleted: &'a [Acl], added: &[Acl]) -> Option
             .map(|prefix| (PatternType::Prefixed, prefix))
             .chain([(PatternType::Literal, name), (PatternType::Literal, WILDCARD)]);
         if !covering.any(|(pattern, text)| patterns.contains(&(acl.resource_type, pattern, text))) {
-            return Some(acl);
+            by_resource.entry((acl.resource_type, acl.pattern_type, name)).or_insert(acl);
         }
     }
-    None
+    by_resource.into_values().collect()
 }
 
 #[cfg(test)]
@@ -188,8 +194,10 @@ mod tests {
         for other in [on("payroll"), on("*"), on("pay"), prefix("pay"), prefix("payrolls"), group] {
             let is_covered = other.resource_type == ResourceType::Topic && other.covers("payroll");
             let all = [deleted[0].clone(), other];
-            assert_eq!(first_uncovered(&all, &deleted, &[]).is_none(), is_covered, "{}", all[1]);
-            assert_eq!(first_uncovered(&deleted, &deleted, &all[1..]).is_none(), is_covered, "{}", all[1]);
+            assert_eq!(uncovered(&all, &deleted, &[]).is_empty(), is_covered, "{}", all[1]);
+            assert_eq!(uncovered(&deleted, &deleted, &all[1..]).is_empty(), is_covered, "{}", all[1]);
         }
+        let several = [deleted[0].clone(), on("payroll"), on("orders")];
+        assert_eq!(uncovered(&several, &several, &[]).len(), 2, "one for each resource");
     }
 }

@@ -92,7 +92,7 @@ impl Run<'_> {
         }
     }
 
-    /// Notes the risks of the changes to topics, and refuses partitions that have one.
+    /// Notes the risks of the changes to topics, and refuses partitions and deletions that have one.
     async fn review_topics<E: Env>(&self, client: &Client<E>, plan: &mut Plan) -> Result<(), Refusal> {
         let mut found = Vec::new();
         let mut grown = Vec::new();
@@ -108,14 +108,19 @@ impl Run<'_> {
                 _ => {}
             }
         }
+        let mut refusals = Vec::new();
         if !deleted.is_empty() {
             let (of_deletion, note) = risks::of_deletion(client, &deleted).await;
-            found.extend(of_deletion);
+            for (name, risk) in of_deletion {
+                refusals.push(Refusal::permanent(format_args!(
+                    "{}: if it is to be deleted, run `ottla topic delete {name} --yes`",
+                    risk.harm
+                )));
+            }
             plan.notes.extend(note);
         }
         plan.notes.extend(found.into_iter().map(|risk| risk.harm));
         let of_growth = risks::of_growth(client, &grown).await;
-        let mut refusals = Vec::new();
         for (name, risk) in of_growth.map_err(|e| Refusal::of("cannot read the settings of topics", &e))? {
             let Some(wanted) = self.file.topics.get(&name) else { continue };
             refusals.push(Refusal::permanent(format_args!(
@@ -141,14 +146,15 @@ impl Run<'_> {
         if deleted.is_empty() {
             return Ok(());
         }
-        let risk = widening(client, &deleted, &added).await.map_err(Refusal::temporary)?;
-        match risk.map(|risk| risk.harm) {
-            Some(risk) if !self.options.delete.contains(&Kind::Acls) => {
-                return Err(Refusal::permanent(format_args!("{risk}: keep it, or add --delete acls")));
+        let mut refusals = Vec::new();
+        for risk in widening(client, &deleted, &added).await.map_err(Refusal::temporary)? {
+            if self.options.delete.contains(&Kind::Acls) {
+                plan.notes.push(risk.harm);
+            } else {
+                refusals.push(Refusal::permanent(format_args!("{}: keep it, or add --delete acls", risk.harm)));
             }
-            risk => plan.notes.extend(risk),
         }
-        Ok(())
+        Refusal::check(&refusals)
     }
 
     fn scope(&self) -> Scope<'_> {

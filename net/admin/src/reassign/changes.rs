@@ -14,6 +14,7 @@ use crate::{
     log_dirs::{ALL_DIRS, CORDONED},
     operation::{Error, Plan, Report, Risk, Step},
     outcomes::{CLUSTER, Outcomes, PartitionPlan, name_of, place},
+    topics::missing,
     words::{counted, list},
 };
 
@@ -264,7 +265,7 @@ async fn begin<E: Env>(
     Ok(PartitionPlan { plan: plan.with_risks(risks).with_notes(notes), outcomes })
 }
 
-/// A risk for each topic in which a partition is left fewer replicas than its `min.insync.replicas`.
+/// A risk for each topic in which a partition is left fewer replicas than its `min.insync.replicas`, or may be.
 async fn shrinking_risks<E: Env>(
     client: &Client<E>,
     changes: &[Partition],
@@ -280,13 +281,19 @@ async fn shrinking_risks<E: Env>(
     }
     let names: Vec<&str> = fewest.keys().copied().collect();
     let metadata = client.describe_topics(Some(&names)).await?;
-    for (topic, least) in configuration::of_topics(client, &metadata, "min.insync.replicas").await? {
-        if fewest[topic.as_str()] < least.parse::<usize>().unwrap_or(0) {
-            let harm = format!(
+    let minimums = configuration::of_topics(client, &metadata, "min.insync.replicas").await?;
+    for (topic, count) in fewest {
+        let harm = match minimums.get(topic).and_then(|least| least.parse::<usize>().ok()) {
+            Some(least) if count >= least => continue,
+            Some(least) => format!(
                 "{topic} would have fewer replicas than its min.insync.replicas of {least}: lower that first"
-            );
-            risks.push(Risk::new(harm, "go on anyway"));
-        }
+            ),
+            None => format!(
+                "{topic} may be left fewer replicas than its min.insync.replicas, which cannot be read: this needs \
+                 DescribeConfigs"
+            ),
+        };
+        risks.push(Risk::new(harm, "go on anyway"));
     }
     Ok(risks)
 }
@@ -324,7 +331,7 @@ fn report(done: &str, steps: Vec<Step>) -> Report {
 }
 
 fn no_topic(topic: &str) -> Error {
-    Error::missing(format!("there is no topic {topic}: see `ottla topic list`"))
+    Error::missing(missing(topic, ClientError::Broker(ErrorCode::UnknownTopicOrPartition, String::new())))
 }
 
 fn no_broker(broker: i32) -> Error {

@@ -77,7 +77,7 @@ pub async fn delete<E: Env>(client: &Client<E>, names: &[String], review: Review
         await_brokers(&client, &found.names, 0..=0).await;
         Ok(Report { summary: format!("Deleted {topics}"), steps })
     });
-    Ok(plan.destroys(consequence).with_risks(all_risks).with_notes(note))
+    Ok(plan.destroys(consequence).with_risks(all_risks.into_iter().map(|(_, risk)| risk)).with_notes(note))
 }
 
 fn places(found: &Found) -> Vec<Place> {

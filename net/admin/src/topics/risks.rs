@@ -46,9 +46,13 @@ pub(super) fn of_state(name: &str, action: &str) -> Option<Risk> {
     Some(Risk::new(format!("{name} is an internal topic that stores {}", stored_state(name)?), action))
 }
 
-/// The risks of deleting topics, and a note if it is not known whether a queue needs them.
-pub(crate) async fn of_deletion<E: Env>(client: &Client<E>, names: &[String]) -> (Vec<Risk>, Option<String>) {
-    let mut risks: Vec<Risk> = names.iter().filter_map(|name| of_state(name, "delete it")).collect();
+/// The risks of deleting topics, each with its topic, and a note if it is not known whether a queue needs them.
+pub(crate) async fn of_deletion<E: Env>(
+    client: &Client<E>,
+    names: &[String],
+) -> (Vec<(String, Risk)>, Option<String>) {
+    let mut risks: Vec<(String, Risk)> =
+        names.iter().filter_map(|name| Some((name.clone(), of_state(name, "delete it")?))).collect();
     let asked = until(client.env().sleep(QUEUES_WITHIN), of_queues(client, names, &mut risks)).await;
     let failure = asked.unwrap_or(Err(ClientError::Timeout)).err();
     (
@@ -61,7 +65,7 @@ pub(crate) async fn of_deletion<E: Env>(client: &Client<E>, names: &[String]) ->
 async fn of_queues<E: Env>(
     client: &Client<E>,
     names: &[String],
-    risks: &mut Vec<Risk>,
+    risks: &mut Vec<(String, Risk)>,
 ) -> Result<(), ClientError> {
     for listed in client.list_groups().await? {
         if !is_share(&listed) {
@@ -76,10 +80,8 @@ async fn of_queues<E: Env>(
         let queue = Queue::ask(client, group).await?;
         for topic in topics {
             if queue.partitions.iter().any(|p| p.place.0 == topic && p.offset.lag != Some(0)) {
-                risks.push(Risk::new(
-                    format!("the share group {group} has unfinished jobs in {topic}"),
-                    "delete it",
-                ));
+                let harm = format!("the share group {group} has unfinished jobs in {topic}");
+                risks.push((topic, Risk::new(harm, "delete it")));
             }
         }
     }
@@ -99,14 +101,16 @@ pub(crate) async fn of_growth<E: Env>(
 ) -> Result<Vec<(String, Risk)>, ClientError> {
     let mut risks = Vec::new();
     for (name, entries) in entries_of_topics(client, names, &[POLICY.to_owned()], false).await? {
-        if entries.iter().any(|entry| entry.value.as_deref().is_some_and(|policy| policy.contains("compact")))
-        {
-            let harm = format!(
-                "{name} is compacted, and with more partitions its keys map to other ones, so their old values are never \
-                 replaced or deleted"
-            );
-            risks.push((name, Risk::new(harm, "add partitions anyway")));
-        }
+        let state = match entries.first().and_then(|entry| entry.value.as_deref()) {
+            Some(policy) if policy.contains("compact") => "is compacted",
+            Some(_) => continue,
+            None => "may be compacted (its cleanup.policy cannot be read, which needs DescribeConfigs)",
+        };
+        let harm = format!(
+            "{name} {state}, and with more partitions its keys map to other ones, so their old values are never \
+             replaced or deleted"
+        );
+        risks.push((name, Risk::new(harm, "add partitions anyway")));
     }
     Ok(risks)
 }
