@@ -1,20 +1,27 @@
 //! Finds the topic that has a share group's dead letters.
 
-use ottla_client::{Client, ClientError, Env};
+use ottla_client::{Client, ClientError, Env, ErrorCode};
 use ottla_core::share::config::default_dead_letter_topic;
 
-use crate::safe_queue::LETTER_TOPIC;
+use crate::{configuration, safe_queue::LETTER_TOPIC};
+
+const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 
 /// The topic that the group's settings name, or else the broker's default for it, if that exists.
 ///
 /// # Errors
-/// The group's settings cannot be read.
+/// The group's settings cannot be read, or a broker does not respond.
 pub async fn topic_of<E: Env>(client: &Client<E>, group: &str) -> Result<Option<String>, ClientError> {
     let setting = client.group_configs(group).await?.into_iter().find(|entry| entry.name == LETTER_TOPIC);
     if let Some(topic) = setting.and_then(|entry| entry.value).filter(|topic| !topic.is_empty()) {
         return Ok(Some(topic.to_string()));
     }
-    let default = default_dead_letter_topic("dlq.", group);
+    let prefix = match configuration::of_broker(client, None, PREFIX).await {
+        // A user who may not read the setting can still find the topic under the default prefix.
+        Err(ClientError::Broker(ErrorCode::ClusterAuthorizationFailed, _)) => None,
+        entry => entry?.and_then(|entry| entry.value),
+    };
+    let default = default_dead_letter_topic(prefix.as_deref().unwrap_or_default(), group);
     let names = [default.as_str()];
     let metadata = client.describe_topics(Some(&names)).await?;
     Ok(metadata.topics.iter().any(|topic| !topic.partitions.is_empty()).then_some(default))
