@@ -6,7 +6,7 @@ use std::{
 };
 
 use ottla_client::{
-    Client, ClientError, Env, ErrorCode, group_admin::Offsets, offsets::EARLIEST, table::NewTopic,
+    Client, ClientError, Env, ErrorCode, Str, group_admin::Offsets, offsets::EARLIEST, table::NewTopic,
 };
 use ottla_client::{
     check,
@@ -283,12 +283,11 @@ impl SafeQueue<'_> {
         if known.keys().any(|(topic, _)| topic == self.topic) {
             return Ok(());
         }
+        let count = client.partitions(self.topic).await?;
+        let places: Vec<(Str, i32)> = (0..count).map(|index| (Str::from(self.topic), index)).collect();
         let mut starts = Offsets::new();
-        for partition in 0..client.partitions(self.topic).await? {
-            starts.insert(
-                (self.topic.to_owned(), partition),
-                client.list_offset(self.topic, partition, EARLIEST).await?,
-            );
+        for ((_, index), start) in client.list_offsets(&places, EARLIEST).await? {
+            starts.insert((self.topic.to_owned(), index), start);
         }
         client.alter_share_offsets(self.group, &starts).await
     }

@@ -48,6 +48,7 @@ use crate::{
     api::UpTo,
     assignor::{self, Partitions},
     check,
+    offsets::LATEST,
     outlined::outlined,
 };
 
@@ -355,8 +356,10 @@ impl<E: Env> Client<E> {
     /// to wait out a restart.
     pub async fn lag(&self, group: &str) -> Result<Offsets, ClientError> {
         let mut lag = self.committed(group).await?;
-        for ((topic, partition), offset) in &mut lag {
-            *offset = self.list_offset(topic, *partition, -1).await? - *offset;
+        let places: Vec<(Str, i32)> = lag.keys().map(|place| (Str::from(place.0.as_str()), place.1)).collect();
+        let ends = self.find_offsets(&places, LATEST, false).await;
+        for (offset, end) in lag.values_mut().zip(ends) {
+            *offset = end? - *offset;
         }
         Ok(lag)
     }
