@@ -110,6 +110,7 @@ impl<E: Env> Session<E> {
         }
         let mut session = Session::new(self.nodes.client.env(), &config, identity)?;
         session.form_key.clone_from(&self.form_key);
+        session.submissions = self.submissions.carried_over();
         session.notices.lock().clone_from(&self.notices.lock());
         Ok(session)
     }

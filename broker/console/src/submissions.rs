@@ -56,6 +56,17 @@ impl Submissions {
         self.find_or_insert(key(id), Submission::Shown(Box::new(proposal)));
     }
 
+    /// Those that have finished or are being applied, for the session that replaces this one. A plan that was only shown holds the
+    /// old session's client, so it has to be confirmed again.
+    pub(crate) fn carried_over(&self) -> Submissions {
+        let mut slots = self.0.lock().clone();
+        slots.retain(|(_, slot)| match slot.try_lock() {
+            Ok(submission) => matches!(*submission, Submission::Finished(_)),
+            Err(_) => true,
+        });
+        Submissions(Mutex::new(slots))
+    }
+
     fn find_or_insert(&self, key: u64, submission: Submission) -> Slot {
         let mut slots = self.0.lock();
         if let Some((_, slot)) = slots.iter().find(|(known, _)| *known == key) {
@@ -65,5 +76,21 @@ impl Submissions {
         slots.truncate(REMEMBERED_MAX - 1);
         slots.push_front((key, slot.clone()));
         slot
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Submission, Submissions};
+
+    #[test]
+    fn finished_and_running_submissions_are_carried_over() {
+        let old = Submissions::default();
+        old.find_or_insert(1, Submission::Finished(Ok("/topics".to_owned())));
+        old.find_or_insert(2, Submission::New);
+        let running = old.find_or_insert(3, Submission::New);
+        let _guard = running.try_lock().unwrap();
+        let keys: Vec<u64> = old.carried_over().0.into_inner().iter().map(|(key, _)| *key).collect();
+        assert_eq!(keys, [3, 1]);
     }
 }
