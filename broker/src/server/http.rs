@@ -184,6 +184,8 @@ impl<E: Env> Broker<E> {
         let mut server = Server::new(&host);
         server.tls = self.security.http.as_ref().and_then(|shared| shared.tls.clone());
         server.names = self.settings.latest().config.list("ottla.console.hosts");
+        // Only the console has routes that change anything.
+        server.checks_origin = false;
         (server.keep_alive, server.body_max_bytes) = (Some(REQUEST_MAX), BODY_MAX_BYTES);
         let endpoints = Arc::new(Endpoints {
             readiness: Readiness::new(self.clone()),

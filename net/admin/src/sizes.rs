@@ -95,7 +95,8 @@ impl Sizes {
     pub fn left_to_copy(&self, place: &Place, adding: &[i32]) -> Option<u64> {
         let whole = self.of_partition(place)?;
         let has_source = self.replicas.get(place)?.keys().any(|broker| !adding.contains(broker));
-        let left: u64 = adding.iter().map(|broker| whole - self.of_replica(place, *broker).unwrap_or(0)).sum();
+        let left: u64 =
+            adding.iter().map(|broker| whole - self.of_replica(place, *broker).unwrap_or(0)).sum();
         has_source.then_some(left)
     }
 }

@@ -356,7 +356,8 @@ impl<E: Env> Client<E> {
     /// to wait out a restart.
     pub async fn lag(&self, group: &str) -> Result<Offsets, ClientError> {
         let mut lag = self.committed(group).await?;
-        let places: Vec<(Str, i32)> = lag.keys().map(|place| (Str::from(place.0.as_str()), place.1)).collect();
+        let places: Vec<(Str, i32)> =
+            lag.keys().map(|place| (Str::from(place.0.as_str()), place.1)).collect();
         let ends = self.find_offsets(&places, LATEST, false).await;
         for (offset, end) in lag.values_mut().zip(ends) {
             *offset = end? - *offset;

@@ -11,13 +11,18 @@ pub(crate) fn check(
     loopback_host: Option<&str>,
     others: &[String],
 ) -> Result<(), (StatusCode, &'static str)> {
-    let named = head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let named = named_host(head);
     // DNS rebinding: a page whose name now resolves to this address must not read anything here.
     let is_listed = || others.iter().any(|other| !other.is_empty() && is_ours(named, other));
     if loopback_host.is_some_and(|configured| !is_ours(named, configured) && !is_listed()) {
         return Err((StatusCode::MISDIRECTED_REQUEST, "this host is not served here"));
     }
-    // A browser adds stored credentials to a form that any page submits.
+    Ok(())
+}
+
+/// Refuses changes from other pages: a browser adds stored credentials to a form that any page submits.
+pub(crate) fn check_origin(head: &Parts) -> Result<(), (StatusCode, &'static str)> {
+    let named = named_host(head);
     let is_foreign = |origin: &header::HeaderValue| {
         origin.to_str().ok().and_then(|origin| origin.split_once("://")).is_none_or(|(_, host)| host != named)
     };
@@ -27,6 +32,10 @@ pub(crate) fn check(
         return Err((StatusCode::FORBIDDEN, "changes from pages of another origin are refused"));
     }
     Ok(())
+}
+
+fn named_host(head: &Parts) -> &str {
+    head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default()
 }
 
 fn is_ours(named: &str, configured: &str) -> bool {

@@ -61,6 +61,8 @@ pub struct Server {
     pub host: String,
     /// Further names that a listener on a loopback address serves, such as that of a proxy in front of it.
     pub names: Vec<String>,
+    /// Whether to refuse changes from pages of another origin. The console does that itself, because it knows its own forms.
+    pub checks_origin: bool,
     /// Serves HTTPS.
     pub tls: Option<Arc<Tls>>,
     /// The largest body of a request.
@@ -91,6 +93,7 @@ impl Server {
         Server {
             host: host.into(),
             names: Vec::new(),
+            checks_origin: true,
             tls: None,
             body_max_bytes: 64 << 10,
             connections_max: 1_024,
@@ -180,6 +183,7 @@ impl<E: Env, S: Service> Running<E, S> {
     ) -> Result<Response, Response> {
         let (head, mut body) = request.into_parts();
         host::check(&head, self.is_loopback.then_some(&self.config.host), &self.config.names)
+            .and_then(|()| if self.config.checks_origin { host::check_origin(&head) } else { Ok(()) })
             .map_err(|(status, why)| self.service.refusal(status, why))?;
         let user = self.service.authenticate(&head, peer).await?;
         if let Some(time) = self.config.keep_alive {

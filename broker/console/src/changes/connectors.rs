@@ -53,7 +53,9 @@ pub(super) async fn create<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failure
     let worker = visit.session.services.worker(visit.client(), Operation::Alter).await?;
     let plan = connectors::create(&worker, Connector::new(Some(name.clone()), settings)?)?;
     // The settings may have passwords, which belong neither on a command line nor in the audit log.
-    let command = Command::new("connect create").name(&name).option("--file", "connector.properties");
+    let command = Command::new("connect create").option("--file", "connector.properties");
+    // The command would take a name with an equals sign for a setting.
+    let command = command.name(&if name.contains('=') { format!("name={name}") } else { name.clone() });
     Ok(proposal(visit, plan, command).then(connector_url(&name)))
 }
 

@@ -151,7 +151,8 @@ impl Run<'_> {
             if self.options.delete.contains(&Kind::Acls) {
                 plan.notes.push(risk.harm);
             } else {
-                refusals.push(Refusal::permanent(format_args!("{}: keep it, or add --delete acls", risk.harm)));
+                refusals
+                    .push(Refusal::permanent(format_args!("{}: keep it, or add --delete acls", risk.harm)));
             }
         }
         Refusal::check(&refusals)

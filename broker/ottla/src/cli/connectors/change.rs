@@ -53,10 +53,11 @@ fn read_file(file: &Path) -> Result<Json, Failure> {
 impl Settings {
     fn read(self) -> Result<Connector, Failure> {
         let given = self.file.as_deref().map_or(Ok(json!({})), read_file)?;
-        let (name, first) = if self.name.as_ref().is_some_and(|name| name.contains('=')) {
-            (None, self.name)
-        } else {
-            (self.name, None)
+        let (name, first) = match self.name {
+            Some(first) if first.contains('=') => {
+                (first.strip_prefix("name=").map(String::from), Some(first))
+            }
+            name => (name, None),
         };
         let mut connector = Connector::new(name, given)?;
         for setting in first.iter().chain(&self.settings) {

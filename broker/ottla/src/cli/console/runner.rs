@@ -34,6 +34,7 @@ impl Runner {
         let thread = ServiceThread::start(THREAD, vec![address], |env, mut listeners, stopping| {
             let (address, listener) = listeners.pop().expect("the console has one address");
             let mut server = Server::new(&address.host);
+            server.checks_origin = false;
             Reloader::default().watch("the console", &tls).spawn(&env);
             (server.names, server.tls) = (config.hosts.clone(), tls);
             (server.keep_alive, server.body_max_bytes) = (Some(REQUEST_MAX), BODY_MAX_BYTES);
