@@ -5,6 +5,8 @@ pub(super) mod broker;
 pub(super) mod group;
 pub(super) mod topic;
 
+use std::{collections::BTreeMap, sync::LazyLock};
+
 use super::{Check, Kind, Setting};
 
 /// What a key configures.
@@ -55,6 +57,9 @@ pub struct Key {
     pub effect: Option<(Subject, &'static str)>,
 }
 
+/// The keys of a scope by name. Configuring a single topic takes dozens of look-ups.
+type Index = BTreeMap<&'static str, &'static Key>;
+
 impl Scope {
     /// All keys of this scope.
     pub fn keys(self) -> impl Iterator<Item = &'static Key> {
@@ -70,7 +75,23 @@ impl Scope {
 
     /// Finds a key by its name.
     pub fn key(self, name: &str) -> Option<&'static Key> {
-        self.keys().find(|key| key.setting.name == name)
+        static BROKER: LazyLock<Index> = LazyLock::new(|| Scope::Broker.index());
+        static TOPIC: LazyLock<Index> = LazyLock::new(|| Scope::Topic.index());
+        static GROUP: LazyLock<Index> = LazyLock::new(|| Scope::Group.index());
+        let index: &Index = match self {
+            Scope::Broker => &BROKER,
+            Scope::Topic => &TOPIC,
+            Scope::Group => &GROUP,
+        };
+        index.get(name).copied()
+    }
+
+    fn index(self) -> Index {
+        let mut index = Index::new();
+        for key in self.keys() {
+            index.entry(key.setting.name).or_insert(key);
+        }
+        index
     }
 }
 
