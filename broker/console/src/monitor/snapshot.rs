@@ -26,7 +26,7 @@ use ottla_client::{
 
 use crate::patience::ask;
 
-/// Each group takes a request in each sample. Further groups are listed without their lag.
+/// Each share group takes a request in each sample. Further groups are listed without their lag.
 const GROUPS_MAX: usize = 2_000;
 const GROUPS_AT_ONCE: usize = 100;
 /// Long enough to ask another broker after one has failed in the middle of a sample.
@@ -67,12 +67,9 @@ pub(crate) async fn list_groups<E: Env>(
     groups
 }
 
-/// A consumer group's committed offsets, or a share group's lag in each partition.
-async fn offsets_or_lag<E: Env>(client: &Client<E>, group: &ListedGroup) -> Option<Offsets> {
-    if !is_share(group) {
-        return client.committed(&group.group_id).await.ok();
-    }
-    let offsets = client.share_offsets(&group.group_id).await.ok()?;
+/// A share group's lag in each partition.
+async fn share_lag<E: Env>(client: &Client<E>, group: &str) -> Option<Offsets> {
+    let offsets = client.share_offsets(group).await.ok()?;
     offsets.into_iter().map(|(place, offset)| Some((place, offset.lag?))).collect()
 }
 
@@ -89,17 +86,36 @@ async fn sample_groups<E: Env>(
     brokers: &BTreeMap<i32, String>,
 ) -> BTreeMap<String, GroupSample> {
     let (client, listed) = (&nodes.client, list_groups(nodes, brokers).await);
-    let (deadline, mut offsets) = (client.env().now() + NODE_WITHIN, Vec::new());
-    for some in listed[..listed.len().min(GROUPS_MAX)].chunks(GROUPS_AT_ONCE) {
-        let mut calls = Vec::new();
-        for group in some {
-            calls.push(until(client.env().sleep_until(deadline), offsets_or_lag(client, group)));
-        }
-        offsets.extend(join_all(calls).await);
+    let deadline = client.env().now() + NODE_WITHIN;
+    let mut consumers: Vec<String> = Vec::new();
+    let mut shares: Vec<String> = Vec::new();
+    for group in &listed[..listed.len().min(GROUPS_MAX)] {
+        let names = if is_share(group) { &mut shares } else { &mut consumers };
+        names.push(group.group_id.to_string());
     }
-    let mut offsets = offsets.into_iter().map(Option::flatten);
+    let mut offsets: BTreeMap<String, Option<Offsets>> = BTreeMap::new();
+    let fetch = Box::pin(client.committed_of_groups(&consumers, false));
+    let fetched = until(client.env().sleep_until(deadline), fetch).await;
+    for (name, result) in fetched.unwrap_or_default() {
+        let Ok(committed) = result else { continue };
+        let committed: Offsets =
+            committed.into_iter().map(|(place, (offset, _))| (place, offset)).collect_tree();
+        offsets.insert(name, Some(committed));
+    }
+    for some in shares.chunks(GROUPS_AT_ONCE) {
+        let mut calls = Vec::new();
+        for name in some {
+            calls.push(until(client.env().sleep_until(deadline), share_lag(client, name)));
+        }
+        let lags = join_all(calls).await;
+        for (name, lag) in some.iter().zip(lags) {
+            offsets.insert(name.clone(), lag.flatten());
+        }
+    }
     let sample = |listed: ListedGroup| {
-        (listed.group_id.to_string(), GroupSample { listed, committed: offsets.next().flatten() })
+        let name = listed.group_id.to_string();
+        let committed = offsets.remove(&name).flatten();
+        (name, GroupSample { listed, committed })
     };
     listed.into_iter().map(sample).collect_tree()
 }
