@@ -14,7 +14,7 @@ use ottla_base::{
     types::Mono,
 };
 use ottla_client::{
-    Client, ClientError, Env, Str,
+    Client, ClientError, Env, ErrorCode, Str, Uuid,
     batches::{BatchReader, Event, Fetched, ReaderConfig},
 };
 
@@ -92,6 +92,10 @@ impl Opened {
 pub(crate) struct Reader<E: Env> {
     pub(super) client: Client<E>,
     pub(super) topic: Str,
+    /// The topic to which the offsets belong. If it is zero, any topic of that name is read.
+    pub(crate) topic_id: Uuid,
+    /// The deleted topics of that name that were being read.
+    pub(super) former_ids: Vec<Uuid>,
     config: ReaderConfig,
     /// Older records are left out. A broker's search by time stops at transaction markers too, which have the time of their commit.
     pub(crate) since_ms: i64,
@@ -106,6 +110,8 @@ pub(crate) struct Reader<E: Env> {
     withheld: BTreeMap<i32, Range<i64>>,
     /// Why partitions are incomplete.
     pub(super) problems: BTreeMap<i32, String>,
+    /// A sentence for each partition whose log has lost the position.
+    pub(super) gaps: BTreeMap<i32, String>,
 }
 
 impl<E: Env> Reader<E> {
@@ -118,6 +124,8 @@ impl<E: Env> Reader<E> {
         Reader {
             client: client.clone(),
             topic: topic.into(),
+            topic_id: Uuid::ZERO,
+            former_ids: Vec::new(),
             config,
             since_ms: i64::MIN,
             batches: None,
@@ -126,7 +134,28 @@ impl<E: Env> Reader<E> {
             waits_for_leaders: false,
             withheld: BTreeMap::new(),
             problems,
+            gaps: BTreeMap::new(),
         }
+    }
+
+    /// Whether a response is about the topic that is being read. A new topic of the same name ends all ranges.
+    pub(super) fn accepts(&mut self, id: Uuid) -> bool {
+        if id == self.topic_id || id == Uuid::ZERO || self.topic_id == Uuid::ZERO {
+            return true;
+        }
+        // A broker may still know a deleted topic.
+        if !self.former_ids.contains(&id) {
+            let mut former_ids = self.former_ids.clone();
+            former_ids.push(self.topic_id);
+            *self = Reader {
+                topic_id: id,
+                former_ids,
+                since_ms: self.since_ms,
+                waits_for_leaders: self.waits_for_leaders,
+                ..Reader::new(&self.client, &self.topic, self.config.read_committed)
+            };
+        }
+        false
     }
 
     /// Reads this range of a partition instead of any other. An empty range ends the reading.
@@ -163,14 +192,33 @@ impl<E: Env> Reader<E> {
             batches
         });
         let (mut found, mut has_failed) = (Vec::new(), false);
-        for ((_, partition), event) in until(env.sleep_until(deadline), batches.poll()).await? {
+        let events = until(env.sleep_until(deadline), batches.poll()).await?;
+        for ((_, partition), mut event) in events {
             let Some(range) = self.ranges.get(&partition).cloned() else { continue };
+            let id = match &event {
+                Event::Fetched(fetched) => fetched.topic_id,
+                Event::OutOfRange { topic_id, .. } => *topic_id,
+                Event::Failed(_) => Uuid::ZERO,
+            };
+            if !self.accepts(id) {
+                if self.ranges.is_empty() {
+                    return None;
+                }
+                event = Event::Failed(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, String::new()));
+            }
             match event {
                 Event::Fetched(fetched) => self.take(partition, range, &fetched, &mut found),
                 // Retention or a truncation has removed the position.
                 Event::OutOfRange { start, end, .. } => {
                     let last = if range.end == ENDLESS { ENDLESS } else { range.end.min(end) };
-                    self.assign(partition, range.start.max(start).min(end)..last);
+                    let next = range.start.max(start).min(end);
+                    let how = if next < range.start { "truncated" } else { "trimmed" };
+                    let gap = format!(
+                        "Partition {partition} was {how}, so records may be missing: reading moved from offset {} to {next}",
+                        range.start
+                    );
+                    self.gaps.insert(partition, gap);
+                    self.assign(partition, next..last);
                 }
                 Event::Failed(why) => {
                     self.fail(partition, range, &why);

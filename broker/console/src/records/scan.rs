@@ -133,6 +133,9 @@ impl<E: Env> Scan<E> {
         let Ok(metadata) = client.describe_topics(Some(&names)).await else { return };
         let mut led = Vec::new();
         for found in &metadata.topics {
+            if !self.reader.accepts(found.topic_id) {
+                return;
+            }
             for partition in &found.partitions {
                 let index = partition.partition_index;
                 if partition.leader_id >= 0 && self.partition.is_none_or(|chosen| chosen == index) {
@@ -160,6 +163,7 @@ impl<E: Env> Scan<E> {
     /// Reads for one slice of time. Returns the matches; for a tail, the newest first.
     async fn advance(&mut self, is_stopped: &AtomicBool) -> Vec<Excerpt> {
         let (env, mut found) = (self.reader.client.env().clone(), VecDeque::new());
+        let topic_id = self.reader.topic_id;
         if self.latecomers.is_due(env.now()) {
             until(env.sleep(LOOK_WITHIN), self.add_latecomers()).await;
         }
@@ -185,6 +189,10 @@ impl<E: Env> Scan<E> {
             }
             left.into_iter().for_each(|(index, range)| self.reader.assign(index, range));
             env.yield_now().await;
+        }
+        if self.reader.topic_id != topic_id {
+            self.latecomers.forget();
+            self.returned.clear();
         }
         let is_waiting = self.reader.ranges.is_empty() && !self.latecomers.waiting().is_empty();
         if is_waiting || self.outage.is_some() {
@@ -247,7 +255,10 @@ impl<E: Env> Scan<E> {
     }
 
     fn progress(&self, id: u64, is_stopped: bool) -> Progress {
-        let has_more = !self.reader.ranges.is_empty() || !self.latecomers.waiting().is_empty();
+        let is_recreated = !self.reader.former_ids.is_empty();
+        let has_more = !self.reader.ranges.is_empty()
+            || !self.latecomers.waiting().is_empty()
+            || (is_recreated && self.total.is_none());
         let is_running = has_more && !is_stopped && !self.is_at_limit();
         let matches =
             if self.matches == 1 { "1 match".into() } else { format!("{} matches", count(self.matches)) };
@@ -256,8 +267,8 @@ impl<E: Env> Scan<E> {
             Some(_) => {
                 let state = [
                     (is_running, "Searching"),
-                    (!has_more, "Finished"),
-                    (is_stopped, "Stopped"),
+                    (!has_more && !is_recreated, "Finished"),
+                    (is_stopped || is_recreated, "Stopped"),
                     (true, "Paused"),
                 ];
                 let state = state.iter().find(|(is_so, _)| *is_so).map_or("", |(_, word)| word);
@@ -280,6 +291,14 @@ impl<E: Env> Scan<E> {
             }
         };
         let mut problems = self.reader.problems();
+        if is_recreated {
+            let outcome = match self.total {
+                Some(_) => "The matches are from the deleted topic: search again",
+                None => "The tail follows the new topic from its start",
+            };
+            problems.push(format!("The topic was deleted and created again. {outcome}"));
+        }
+        problems.extend(self.reader.gaps.values().take(10).cloned());
         problems.extend(self.reader.hidden());
         problems.extend(self.outage.as_ref().map(|why| format!("Waiting for the schema registry: {why}")));
         if !self.returned.is_empty() {
@@ -293,7 +312,8 @@ impl<E: Env> Scan<E> {
             undecoded
                 .map(|why| format!("Some records seem to name a schema, and were compared as bytes: {why}")),
         );
-        let share = self.total.map(|total| 1.0 - length(&self.reader.ranges) as f64 / total.max(1) as f64);
+        let total = self.total.filter(|_| !is_recreated);
+        let share = total.map(|total| 1.0 - length(&self.reader.ranges) as f64 / total.max(1) as f64);
         Progress {
             id,
             is_tail: self.total.is_none(),

@@ -37,6 +37,13 @@ impl Latecomers {
         }
     }
 
+    /// Forgets the partitions of a deleted topic. Those of a new topic with its name count as added.
+    pub fn forget(&mut self) {
+        self.started.clear();
+        self.waiting.clear();
+        self.look_at = Mono(0);
+    }
+
     /// The partitions that have been unavailable since the start.
     pub fn waiting(&self) -> &BTreeSet<Place> {
         &self.waiting

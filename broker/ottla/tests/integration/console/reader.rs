@@ -77,6 +77,26 @@ fn a_tail_follows_new_partitions_and_bursts(site: &Site) {
     assert_eq!(rest.until("Finished"), 10);
 }
 
+fn a_recreated_or_trimmed_topic_is_noticed(site: &Site) {
+    site.ottla(&["topic", "create", "again", "-p", "1"], "");
+    let mut tail = Scan::open(site, "topic=again&from=tail");
+    site.ottla(&["produce", "again"], &"old\n".repeat(10));
+    assert_eq!(tail.until("Following: 10 records"), 10);
+    let mut search = Scan::open(site, "topic=again&text=new");
+    site.ottla(&["topic", "delete", "again", "--yes"], "");
+    site.ottla(&["topic", "create", "again", "-p", "1"], "");
+    site.ottla(&["produce", "again"], &"new\n".repeat(25));
+    assert_eq!(tail.until("Following: 35 records"), 35);
+    assert!(tail.last.text().contains("follows the new topic from its start"));
+    assert_eq!(search.until("deleted and created again"), 0);
+    assert!(search.last.text().contains("Stopped: 0 matches"));
+
+    let mut search = Scan::open(site, "topic=again&text=new");
+    site.ottla(&["topic", "trim", "again", "--partition", "0", "--before", "20", "--yes"], "");
+    assert_eq!(search.until("Finished"), 5);
+    assert!(search.last.text().contains("reading moved from offset 0 to 20"));
+}
+
 fn a_search_waits_for_the_registry(site: &Site, registry: u16, proxy: u16) {
     let url = format!("http://127.0.0.1:{registry}");
     site.ottla(&["schema", "register", "avro-value", "-", "--registry", &url], r#""string""#);
@@ -157,6 +177,7 @@ fn readers_miss_no_record() {
         "group.initial.rebalance.delay.ms=0",
     ]);
     a_tail_follows_new_partitions_and_bursts(&site);
+    a_recreated_or_trimmed_topic_is_noticed(&site);
     a_search_waits_for_the_registry(&site, registry, proxy);
     a_search_finds_what_a_page_shows(&site);
     an_open_transaction_is_named(&site);
