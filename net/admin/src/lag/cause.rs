@@ -51,22 +51,14 @@ impl GroupLag {
             .or_else(|| self.blocked())
             .or_else(|| self.without_commit())
             .unwrap_or_else(|| if is_behind { self.pace(rates) } else { self.caught_up() });
-        let mut warn = |names: Option<(&Progress, String)>, before: &str, after: &str| {
-            if let Some((_, names)) = names {
+        for loss in [self.deleted(), self.beyond_end()].into_iter().flatten() {
+            if found.level == Level::Good {
+                found = loss;
+            } else {
                 found.level = found.level.max(Level::Warning);
-                found.reasons.push(format!("{before} {names} {after}"));
+                found.reasons.extend(loss.reasons);
             }
-        };
-        warn(
-            self.find(|p| p.committed < p.position()),
-            "records of",
-            "were deleted before the group read them",
-        );
-        warn(
-            self.find(|p| p.end.is_some() && p.committed > p.end),
-            "the offset of",
-            "is beyond the partition's end",
-        );
+        }
         found
     }
 
@@ -81,8 +73,29 @@ impl GroupLag {
     }
 
     fn behind(&self) -> String {
-        let bound = if self.total().is_some() { "" } else { "at least " };
-        format!("{bound}{} behind", counted(self.at_least(), "record"))
+        let bound = match (self.has_record(), self.total()) {
+            (true, Some(_)) => "",
+            (true, None) => "at least ",
+            (false, Some(_)) => "at most ",
+            (false, None) => "possibly ",
+        };
+        format!("{bound}{} behind", counted(self.remaining(), "record"))
+    }
+
+    fn deleted(&self) -> Option<Cause> {
+        let (_, names) = self.find(|p| p.committed < p.position())?;
+        let is_certain = self.partitions.iter().any(|p| p.committed < p.position().map(|at| at - 1));
+        let doubt = if is_certain { "" } else { ", unless the one offset held a transaction's marker" };
+        let why = format!("records of {names} were deleted before the group read them{doubt}");
+        Some(cause("records-deleted", Level::Warning, "Unread records were deleted", why))
+    }
+
+    fn beyond_end(&self) -> Option<Cause> {
+        let (_, names) = self.find(|p| p.end.is_some() && p.committed > p.end)?;
+        let why = format!(
+            "the offset of {names} is beyond the partition's end, so consumers may skip records: reset the group's offsets"
+        );
+        Some(cause("beyond-end", Level::Warning, "A committed offset is beyond the end", why))
     }
 
     fn unavailable(&self) -> Option<Cause> {
@@ -168,7 +181,7 @@ impl GroupLag {
             return Some(cause("no-commit", Level::Unknown, title, "the group has committed no offsets"));
         }
         let (_, names) = self.find(|p| p.uncommitted() > 0)?;
-        let least = self.at_least();
+        let least = self.remaining();
         let most = self.partitions.iter().map(Progress::uncommitted).fold(least, i64::saturating_add);
         let why = format!(
             "the group has committed no offset in {names}, so it is between {} and {} behind. Its consumers may have started at the \
@@ -206,9 +219,11 @@ impl GroupLag {
     fn pace(&self, rates: Option<(f64, f64)>) -> Cause {
         let Some((written, read)) = rates.filter(|(_, read)| *read > 0.0) else {
             let why = format!("it is {}. Only its next commits show whether it catches up", self.behind());
-            return cause("behind", Level::Unknown, "The group has records to read", why);
+            let title =
+                if self.has_record() { "The group has records to read" } else { "The group may have records to read" };
+            return cause("behind", Level::Unknown, title, why);
         };
-        let lag = self.at_least() as f64;
+        let lag = self.remaining() as f64;
         let rates =
             format!("it reads {} records a second, and producers write {}", short(read), short(written));
         let overdue = self.find(Progress::is_overdue);

@@ -20,7 +20,7 @@ use ottla_core::{collect::CollectTree, env::until};
 use super::{Ahead, GroupLag, OpenTransaction, Progress, Watch, name_of};
 use crate::leaders::Leaders;
 
-/// A larger lag is taken to have a record, until it has lasted long enough to blame a consumer.
+/// Once any record is found, a larger lag is taken to have one, until it has lasted long enough to blame a consumer.
 const MARKERS_MAX: i64 = 16;
 /// The most partitions that are read to tell records from markers.
 const READ_MAX: usize = 500;
@@ -63,7 +63,7 @@ impl GroupLag {
         watch.annotate(&mut lag);
 
         let client = &leaders.nodes.client;
-        until(client.env().sleep(REFINE_WITHIN), Box::pin(read_ahead(client, &mut lag.partitions))).await;
+        until(client.env().sleep(REFINE_WITHIN), Box::pin(lag.refine(client))).await;
         if let Some((place, offset)) = lag.transaction_start() {
             let found =
                 until(client.env().sleep(REFINE_WITHIN), Box::pin(identify(leaders, &place, offset))).await;
@@ -71,6 +71,20 @@ impl GroupLag {
             lag.transaction = Some(OpenTransaction { id, place, open_ms });
         }
         lag
+    }
+
+    async fn refine<E: Env>(&mut self, client: &Client<E>) -> Result<(), ClientError> {
+        read_ahead(client, &mut self.partitions, false).await?;
+        while let Some(index) = self.next_to_read() {
+            read_ahead(client, &mut self.partitions[index..=index], true).await?;
+        }
+        Ok(())
+    }
+
+    /// A partition to read while no record has been found, since a lag of any size can be an aborted transaction.
+    pub(super) fn next_to_read(&self) -> Option<usize> {
+        let index = self.partitions.iter().position(|p| p.ahead == Ahead::Unknown && p.stable_gap() > Some(0));
+        index.filter(|_| !self.has_record())
     }
 
     /// Where an open transaction begins at which the group has stopped. One that has lasted is preferred.
@@ -114,8 +128,12 @@ impl Progress {
     }
 }
 
-/// Finds the next record of the partitions that need it. An overdue record ends the search, since it is the cause.
-async fn read_ahead<E: Env>(client: &Client<E>, partitions: &mut [Progress]) -> Result<(), ClientError> {
+/// Finds the next record of all partitions, or of those that need it. An overdue record ends the search, since it is the cause.
+async fn read_ahead<E: Env>(
+    client: &Client<E>,
+    partitions: &mut [Progress],
+    reads_all: bool,
+) -> Result<(), ClientError> {
     let config = ConsumerConfig {
         max_wait: Duration::from_millis(50),
         max_bytes: 1 << 20,
@@ -125,7 +143,7 @@ async fn read_ahead<E: Env>(client: &Client<E>, partitions: &mut [Progress]) -> 
     let mut consumer = Consumer::new(client.clone(), config);
     let mut unread: BTreeMap<Place, usize> = BTreeMap::new();
     for (index, partition) in partitions.iter().enumerate() {
-        if unread.len() < READ_MAX && partition.needs_reading() {
+        if unread.len() < READ_MAX && (reads_all || partition.needs_reading()) {
             let from = Position::Offset(partition.position().unwrap_or(0));
             consumer.assign(&partition.place.0, partition.place.1, from).await?;
             unread.insert(partition.place.clone(), index);

@@ -104,6 +104,16 @@ impl Progress {
         Some(self.committed?.max(self.start.unwrap_or(0)))
     }
 
+    /// The lag without the offsets that are deleted, or known to hold no record.
+    fn remaining(&self) -> Option<i64> {
+        let next = match self.ahead {
+            Ahead::Record(offset) => offset,
+            Ahead::Nothing => self.last_stable?,
+            Ahead::Unknown => self.position()?,
+        };
+        Some(self.end?.saturating_sub(next).max(0))
+    }
+
     /// The offsets of a partition without a commit. The group reads all of them or none, depending on its `auto.offset.reset`.
     fn uncommitted(&self) -> i64 {
         self.end.filter(|_| self.committed.is_none()).map_or(0, |end| (end - self.start.unwrap_or(0)).max(0))
@@ -158,5 +168,14 @@ impl GroupLag {
     /// The lag in the partitions in which it is known.
     pub fn at_least(&self) -> i64 {
         self.partitions.iter().filter_map(Progress::lag).fold(0, i64::saturating_add)
+    }
+
+    fn remaining(&self) -> i64 {
+        self.partitions.iter().filter_map(Progress::remaining).fold(0, i64::saturating_add)
+    }
+
+    /// Whether a record has been found that the group has yet to read.
+    fn has_record(&self) -> bool {
+        self.partitions.iter().any(|p| matches!(p.ahead, Ahead::Record(_)))
     }
 }

@@ -116,11 +116,18 @@ impl Model {
         }
         self.watch.annotate(&mut lag);
         for (index, partition) in lag.partitions.iter_mut().enumerate().filter(|(_, p)| p.needs_reading()) {
-            let mut rest = partition.position().unwrap() as usize..self.last_stable(index);
-            let next = rest.find(|offset| self.logs[index][*offset] == Record);
-            partition.ahead = next.map_or(Ahead::Nothing, |offset| Ahead::Record(offset as i64));
+            self.read_ahead(index, partition);
+        }
+        while let Some(index) = lag.next_to_read() {
+            self.read_ahead(index, &mut lag.partitions[index]);
         }
         lag
+    }
+
+    fn read_ahead(&self, index: usize, partition: &mut Progress) {
+        let mut rest = partition.position().unwrap() as usize..self.last_stable(index);
+        let next = rest.find(|offset| self.logs[index][*offset] == Record);
+        partition.ahead = next.map_or(Ahead::Nothing, |offset| Ahead::Record(offset as i64));
     }
 
     fn cause(&self) -> &'static str {
@@ -244,6 +251,38 @@ fn a_reset_is_no_progress_and_a_new_member_gets_time() {
     assert_eq!(model.cause(), "behind");
     model.run(2, 0);
     assert_eq!(model.cause(), "behind");
+}
+
+#[test]
+fn a_long_aborted_transaction_is_no_lag_at_the_first_look() {
+    let entries = log(&[(Record, 1), (Marker, 1), (Aborted, 500), (Marker, 1)]);
+    let mut model = Model::new(Commits::AfterRecord, vec![entries; 2]);
+    model.consume(10);
+    model.commit();
+    let mut lag = model.look();
+    assert_eq!((lag.cause(None).id, lag.total()), ("up-to-date", Some(1_004)));
+    lag.partitions[1].ahead = Ahead::Unknown;
+    assert_says(&lag.cause(None), "behind", "it is at most 502 records behind");
+    model.logs[1].extend([Record; 3]);
+    assert_says(&model.look().cause(None), "behind", "it is 3 records behind");
+}
+
+#[test]
+fn a_commit_outside_the_log_is_a_warning() {
+    for (committed, start, ahead, id, words, total) in [
+        (10, 100, Ahead::Unknown, "records-deleted", "were deleted before the group read them", 90),
+        (5_000, 0, Ahead::Unknown, "beyond-end", "beyond the partition's end", 0),
+        (10, 90, Ahead::Record(90), "behind", "it is 10 records behind", 90),
+    ] {
+        let mut lag = Model::new(Commits::Position, vec![log(&[(Record, 100)])]).look();
+        lag.partitions[0].committed = Some(committed);
+        lag.partitions[0].start = Some(start);
+        lag.partitions[0].ahead = ahead;
+        let cause = lag.cause(None);
+        assert_says(&cause, id, words);
+        assert_eq!((cause.level, lag.total()), (Level::Warning, Some(total)));
+        assert!(!cause.reasons.concat().contains("marker"), "{cause:?}");
+    }
 }
 
 #[test]
