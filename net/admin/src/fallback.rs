@@ -27,6 +27,14 @@ impl Subject<'_> {
         }
     }
 
+    /// A topic's value in force. For brokers it is their dynamic one, since the one in force depends on who is asked.
+    pub(crate) fn value(self, entry: &Entry) -> Option<&str> {
+        if matches!(self, Subject::Topic(_)) || entry.config_source == self.source() {
+            return entry.value.as_deref();
+        }
+        entry.synonyms.iter().find(|one| one.source == self.source())?.value.as_deref()
+    }
+
     /// Whether it sets a setting itself. `entry` has its synonyms.
     pub(crate) fn has_own_value(self, entry: &Entry) -> bool {
         entry.config_source == self.source() || entry.synonyms.iter().any(|one| one.source == self.source())
@@ -71,19 +79,20 @@ pub(crate) fn risk(subject: Subject<'_>, entry: &Entry) -> Option<Risk> {
 /// The risk of removing a broker's setting that cannot be described.
 pub(crate) fn unknown_risk(key: &str, why: impl fmt::Display) -> Option<Risk> {
     let decides_retention = retention_defaults::SETTINGS.iter().any(|(broker_key, _)| *broker_key == key);
-    decides_retention
-        .then(|| Risk::new(format!("the default of {key} is not known, and may remove data: {why}"), ACTION))
+    let harm = format!("the default of {key} is not known, and may remove data: {why}");
+    decides_retention.then(|| Risk::new(harm, ACTION).known_as(key))
 }
 
-/// Describes what may be removed once `node` is unregistered, and its settings no longer count.
+/// The risk that data is removed once `node` is unregistered, and its settings no longer count.
 pub(crate) async fn risk_without<E: Env>(
     client: &Client<E>,
     node: i32,
-) -> Result<Option<String>, ClientError> {
+) -> Result<Option<Risk>, ClientError> {
     let (conditions, own) = (health::of_controller(client).await?, format!("broker {node}"));
     let other =
         conditions.iter().find(|found| found.id == retention_defaults::DIFFERS && found.subject != own);
     Ok(other.map(|found| {
-        format!("{}. Without node {node}, its value may apply to all and remove data", found.cause)
+        let harm = format!("{}. Without node {node}, its value may apply to all and remove data", found.cause);
+        Risk::new(harm, "unregister it anyway").known_as(retention_defaults::DIFFERS)
     }))
 }

@@ -47,21 +47,25 @@ struct Loss {
     is_share: bool,
     /// The offsets of a consumer group.
     offsets: Offsets,
-    /// The jobs of a share group that were to be kept.
-    harm: Option<String>,
 }
 
 async fn loss<E: Env>(client: &Client<E>, group: &str) -> Result<Loss, Error> {
     match kind_if_empty(client, group).await? {
         None => Err(Error::missing(format!("there is no group {group}: see `ottla group list`"))),
-        Some(SHARE) => {
-            let harm = queues::deletion_risk(client, group)
-                .await
-                .unwrap_or_else(|why| Some(format!("the group's unfinished jobs cannot be counted: {why}")));
-            Ok(Loss { is_share: true, offsets: Offsets::new(), harm })
-        }
-        Some(_) => Ok(Loss { is_share: false, offsets: client.committed(group).await?, harm: None }),
+        Some(SHARE) => Ok(Loss { is_share: true, offsets: Offsets::new() }),
+        Some(_) => Ok(Loss { is_share: false, offsets: client.committed(group).await? }),
     }
+}
+
+/// The risk to the jobs of a share group that were to be kept.
+async fn deletion_risks<E: Env>(client: Client<E>, group: String, is_share: bool) -> Result<Vec<Risk>, Error> {
+    if !is_share {
+        return Ok(Vec::new());
+    }
+    let harm = queues::deletion_risk(&client, &group)
+        .await
+        .unwrap_or_else(|why| Some(format!("the group's unfinished jobs cannot be counted: {why}")));
+    Ok(Vec::from_iter(harm.map(|harm| Risk::new(harm, "delete the group anyway").known_as("jobs"))))
 }
 
 /// Plans to delete a group with its offsets. Retention then stops waiting for it.
@@ -78,17 +82,14 @@ pub async fn delete<E: Env>(client: &Client<E>, group: &str) -> Result<Plan, Err
             "the group's offsets are deleted. A consumer that joins it later starts where its `auto.offset.reset` says"
         }
     };
-    let risk = shown.harm.clone().map(|harm| Risk::new(harm, "delete the group anyway"));
+    let risks = deletion_risks(client.clone(), group.to_owned(), shown.is_share).await?;
+    let current_risks = deletion_risks(client.clone(), group.to_owned(), shown.is_share);
     let client = client.clone();
     let group = group.to_owned();
     let plan = Plan::new(format!("Group:{group}"), async move {
         let current = loss(&client, &group).await?;
         if current.is_share != shown.is_share || current.offsets != shown.offsets {
             return Err(Error::stale(format_args!("a consumer has used {group}")));
-        }
-        // Only a new harm counts, because the number of jobs changes for as long as a producer runs.
-        if current.harm.is_some() && shown.harm.is_none() {
-            return Err(Error::stale(format_args!("{group} may have got unfinished jobs")));
         }
         client.delete_group(&group).await?;
         let report = Report::new(format!("Deleted the group {group}")).with("deleted", group.as_str());
@@ -100,7 +101,7 @@ pub async fn delete<E: Env>(client: &Client<E>, group: &str) -> Result<Plan, Err
         }
         Ok(report)
     });
-    Ok(plan.destroys(consequence).with_risks(risk))
+    Ok(plan.destroys(consequence).with_rechecked_risks(risks, current_risks))
 }
 
 async fn release_topics<E: Env>(client: &Client<E>, group: &str) -> Result<(), ClientError> {

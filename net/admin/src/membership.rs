@@ -117,15 +117,20 @@ pub async fn unregister<E: Env>(client: &Client<E>, node: i32) -> Result<Plan, E
         return Err(Error::invalid(format!("node {node} is still running: shut it down permanently first")));
     }
     let held = partitions_of(client, node).await?;
-    let mut harms: Vec<String> = Vec::new();
+    let mut risks = Vec::new();
     if let Some(first) = held.first() {
-        harms.push(format!(
+        let harm = format!(
             "node {node} still has a replica of {}, such as {first}, which may be the only complete one: \
              `ottla reassign drain {node}` moves them",
             counted(held.len(), "partition")
-        ));
+        );
+        risks.push(Risk::new(harm, "unregister it anyway"));
     }
-    harms.extend(fallback::risk_without(client, node).await?);
+    risks.extend(fallback::risk_without(client, node).await?);
+    let current_risks = {
+        let client = client.clone();
+        async move { Ok::<Vec<Risk>, Error>(Vec::from_iter(fallback::risk_without(&client, node).await?)) }
+    };
     let client = client.clone();
     let plan = Plan::new(CLUSTER, async move {
         if active_brokers(&client).await?.contains_key(&node) {
@@ -139,7 +144,7 @@ pub async fn unregister<E: Env>(client: &Client<E>, node: i32) -> Result<Plan, E
         client.unregister_broker(node).await?;
         Ok(Report::new(format!("Unregistered broker {node}")).with("unregistered", node.to_string()))
     });
-    Ok(plan.with_risks(harms.into_iter().map(|harm| Risk::new(harm, "unregister it anyway"))))
+    Ok(plan.with_rechecked_risks(risks, current_risks))
 }
 
 /// The sorted names of the partitions that have a replica on a node.

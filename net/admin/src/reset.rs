@@ -238,10 +238,9 @@ pub async fn plan<E: Env>(client: &Client<E>, request: Request) -> Result<(Plan,
     let places = request.places(&before.offsets, &planned_layout)?;
     let resets = compute(client, &before.offsets, places, &request.target).await?;
     let offsets: Offsets = resets.iter().map(|reset| (reset.place.clone(), reset.to)).collect_tree();
-    let harm = match before.is_share && !before.offsets.is_empty() {
-        true => queues::reset_risk(client, &request.group, &offsets).await?,
-        false => None,
-    };
+    let has_jobs = before.is_share && !before.offsets.is_empty();
+    let risks = reset_risks(client.clone(), request.group.clone(), has_jobs.then(|| offsets.clone())).await?;
+    let current_risks = reset_risks(client.clone(), request.group.clone(), has_jobs.then(|| offsets.clone()));
     let note = before.is_share.then(|| {
         "a share group gets every record from its new start on, also those that it has finished".to_owned()
     });
@@ -263,8 +262,18 @@ pub async fn plan<E: Env>(client: &Client<E>, request: Request) -> Result<(Plan,
         let summary = format!("Reset the offsets of {}", counted(offsets.len(), "partition"));
         Ok(Report::new(summary).with("reset", group))
     });
-    let risk = harm.map(|harm| Risk::new(harm, "reset the group anyway"));
-    Ok((plan.causes(consequence).with_risks(risk).with_notes(note), resets))
+    Ok((plan.causes(consequence).with_rechecked_risks(risks, current_risks).with_notes(note), resets))
+}
+
+/// The risk to the jobs of a share group that gets `new_starts`. Other groups have none.
+async fn reset_risks<E: Env>(
+    client: Client<E>,
+    group: String,
+    new_starts: Option<Offsets>,
+) -> Result<Vec<Risk>, Error> {
+    let Some(new_starts) = new_starts else { return Ok(Vec::new()) };
+    let harm = queues::reset_risk(&client, &group, &new_starts).await?;
+    Ok(Vec::from_iter(harm.map(|harm| Risk::new(harm, "reset the group anyway").known_as("jobs"))))
 }
 
 async fn commit<E: Env>(

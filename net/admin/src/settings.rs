@@ -9,7 +9,7 @@ pub use ottla_core::config::keys::Scope;
 use crate::{
     configuration::{BROKER, Entry, of_broker},
     fallback::{self, Subject},
-    operation::{Error, Plan, Report},
+    operation::{Error, Plan, Report, Risk},
 };
 
 /// The new value of each setting. `None` removes a value, so that the inherited one applies.
@@ -22,7 +22,8 @@ pub struct Edits {
     pub values: Values,
     /// What may surprise the user.
     pub notes: Vec<String>,
-    /// Refuses to remove a value that is only inherited. Otherwise that gives a note, so that a script can be repeated.
+    /// A person reviews the changes. Removing a value that is only inherited is then refused. Otherwise it gives a note, so
+    /// that a script can be repeated.
     pub is_strict: bool,
 }
 
@@ -79,16 +80,6 @@ impl Edits {
         self.values.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect()
     }
 
-    /// Checks that a removal removes something, and returns a note if it does not. `entry` has its synonyms.
-    pub(crate) fn check_removal(&self, subject: Subject<'_>, entry: &Entry) -> Result<Option<String>, Error> {
-        let name: &str = &entry.name;
-        if self.values.get(name) != Some(&None) || subject.has_own_value(entry) {
-            return Ok(None);
-        }
-        let why = format!("{name} is not set for {subject}, so there is no value to remove there");
-        if self.is_strict { Err(Error::invalid(why)) } else { Ok(Some(why)) }
-    }
-
     /// What has been done, for a report.
     pub(crate) fn summary(&self) -> String {
         let names = Vec::from_iter(self.values.keys().map(String::as_str)).join(", ");
@@ -129,9 +120,65 @@ pub(crate) fn has_delete_policy(policies: &str) -> bool {
     policies.split(',').any(|policy| policy.trim() == "delete")
 }
 
-/// The names whose values are removed.
-pub(crate) fn removed(values: &Values) -> Vec<String> {
-    values.iter().filter(|(_, value)| value.is_none()).map(|(name, _)| name.clone()).collect()
+/// What the present settings mean for [`Edits`].
+#[derive(Default)]
+pub(crate) struct Assessment {
+    pub(crate) risks: Vec<Risk>,
+    pub(crate) notes: Vec<String>,
+    /// The values that are replaced, as far as they can be read, by a description of the setting.
+    replaced: Values,
+}
+
+impl Assessment {
+    /// Adds a setting that is edited, and checks that a removal removes something. `entry` has its synonyms.
+    pub(crate) fn add(&mut self, edits: &Edits, subject: Subject<'_>, entry: &Entry) -> Result<(), Error> {
+        let name: &str = &entry.name;
+        self.replaced.insert(format!("{name} of {subject}"), subject.value(entry).map(str::to_owned));
+        if edits.values.get(name) != Some(&None) {
+            return Ok(());
+        }
+        self.risks.extend(fallback::risk(subject, entry));
+        if !subject.has_own_value(entry) {
+            let why = format!("{name} is not set for {subject}, so there is no value to remove there");
+            if edits.is_strict {
+                return Err(Error::invalid(why));
+            }
+            self.notes.push(why);
+        }
+        Ok(())
+    }
+
+    /// The risks. Fails if a value differs from the one that was `shown`.
+    pub(crate) fn risks_since(self, shown: &Assessment) -> Result<Vec<Risk>, Error> {
+        for (setting, value) in &self.replaced {
+            if shown.replaced.get(setting).is_some_and(|earlier| earlier != value) {
+                return Err(Error::stale(format!("{setting} has got another value")));
+            }
+        }
+        Ok(self.risks)
+    }
+}
+
+async fn assess_brokers<E: Env>(
+    client: &Client<E>,
+    node: Option<i32>,
+    edits: &Edits,
+) -> Result<Assessment, Error> {
+    let mut assessment = Assessment::default();
+    for (name, value) in &edits.values {
+        // A setting may be what keeps its broker from responding, and a script need not wait for that.
+        if value.is_some() && !edits.is_strict {
+            continue;
+        }
+        match of_broker(client, node, name).await {
+            Ok(Some(entry)) => assessment.add(edits, Subject::Brokers(node), &entry)?,
+            _ if value.is_some() => {}
+            Ok(None) => assessment.risks.extend(fallback::unknown_risk(name, "no active broker describes it")),
+            Err(error) if edits.is_strict => return Err(error.into()),
+            Err(error) => assessment.risks.extend(fallback::unknown_risk(name, error)),
+        }
+    }
+    Ok(assessment)
 }
 
 /// Plans to change dynamic settings of the broker `node`, or of all brokers.
@@ -147,20 +194,14 @@ pub async fn alter_brokers<E: Env>(
     let changes = edits.changes();
     client.send_configs(BROKER, &id, &changes, true).await?;
     let subject = Subject::Brokers(node);
-    let mut risks = Vec::new();
-    let mut notes = Vec::new();
-    for name in removed(&edits.values) {
-        match of_broker(client, node, &name).await {
-            Ok(Some(entry)) => {
-                notes.extend(edits.check_removal(subject, &entry)?);
-                risks.extend(fallback::risk(subject, &entry));
-            }
-            Ok(None) => risks.extend(fallback::unknown_risk(&name, "no active broker describes it")),
-            Err(error) if edits.is_strict => return Err(error.into()),
-            // A setting may be what keeps its broker from responding.
-            Err(error) => risks.extend(fallback::unknown_risk(&name, error)),
-        }
-    }
+    let mut shown = assess_brokers(client, node, edits).await?;
+    let risks = std::mem::take(&mut shown.risks);
+    let notes = std::mem::take(&mut shown.notes);
+    let current_risks = {
+        let client = client.clone();
+        let edits = edits.clone();
+        async move { assess_brokers(&client, node, &edits).await?.risks_since(&shown) }
+    };
     let report =
         Report::new(format!("{} for {subject}", edits.summary())).with("altered", subject.to_string());
     let client = client.clone();
@@ -174,5 +215,5 @@ pub async fn alter_brokers<E: Env>(
         Some(node) => format!("This applies only to broker {node}"),
         None => "This applies to all brokers that have no dynamic value of their own".to_owned(),
     };
-    Ok(edits.described(plan, Some(reach)).with_risks(risks).with_notes(notes))
+    Ok(edits.described(plan, Some(reach)).with_rechecked_risks(risks, current_risks).with_notes(notes))
 }

@@ -1,12 +1,18 @@
 //! Shows a plan's notes, gets consent for its risks, and applies it.
 
-use std::io::{IsTerminal, Write, stderr, stdin};
+use std::{
+    io::{IsTerminal, Write, stderr, stdin},
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use ottla_admin::operation::{Plan, Step};
 use ottla_cli_common::{
     Failure, Output,
     terminal::{done, note},
 };
+
+/// Whether the command has waited for an answer, during which any of its plans may have become stale.
+static HAS_ASKED: AtomicBool = AtomicBool::new(false);
 
 /// Prints the plan's notes, and gets consent for each of its risks.
 pub(super) fn review<T>(plan: &Plan<T>, yes: bool) -> Result<(), Failure> {
@@ -17,6 +23,7 @@ pub(super) fn review<T>(plan: &Plan<T>, yes: bool) -> Result<(), Failure> {
 /// Reviews and applies a plan. After a partial failure, it prints the steps that were made.
 pub(super) async fn apply<T>(plan: Plan<T>, yes: bool, output: Output) -> Result<T, Failure> {
     review(&plan, yes)?;
+    let plan = if HAS_ASKED.load(Ordering::Relaxed) { plan } else { plan.without_recheck() };
     match plan.apply().await {
         Ok(result) => Ok(result),
         Err(error) => {
@@ -49,6 +56,7 @@ pub(super) fn consent(is_given: bool, consequence: &str, action: &str) -> Result
 
 /// Asks somebody at a terminal whether to go on.
 pub(super) fn confirm(what: &str, question: &str, otherwise: &str) -> Result<(), Failure> {
+    HAS_ASKED.store(true, Ordering::Relaxed);
     write!(stderr(), "{what}. {question} [y/N] ")?;
     let mut answer = String::new();
     stdin().read_line(&mut answer)?;

@@ -1,6 +1,13 @@
 //! Without a terminal, a command needs `--yes` for a consequence that its name and flags do not state.
 
-use ottla_admin::access::acls;
+use std::collections::BTreeMap;
+
+use ottla_admin::{
+    access::acls,
+    apply::{File, Options, Run, WantedTopic},
+    operation::ErrorKind,
+    reassign,
+};
 use ottla_client::{Client, ClientConfig, TokioEnv, acl::AclFilter};
 use ottla_harness::{broker, cluster::Cluster, ottla, refused, tool, wait_for};
 
@@ -43,6 +50,43 @@ fn a_default_that_keeps_less_and_more_partitions_for_keys_need_consent() {
             }
         }
     }
+}
+
+#[test]
+fn apply_spares_the_state_of_a_service_and_a_topic_that_was_not_reviewed() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, at) = broker(&dir, &[]);
+    run(at, "topic create _schemas --config cleanup.policy=compact");
+    let files = tempfile::tempdir().unwrap();
+    let path = files.path().join("cluster.yaml").display().to_string();
+    std::fs::write(&path, "topics: [{name: _schemas, config: {cleanup.policy: delete}}]").unwrap();
+    let (_, said) = refused(&mut tool(at, &["apply", &path, "--execute"]));
+    assert!(said.contains("topic alter _schemas --config cleanup.policy=delete --yes"), "{said}");
+
+    run(at, "topic create orders -p 1");
+    let wanted = WantedTopic { line: 1, partitions: Some(2), ..WantedTopic::default() };
+    let file = File { topics: BTreeMap::from([("orders".to_owned(), wanted)]), ..File::default() };
+    let previous = File::default();
+    let properties = BTreeMap::new();
+    let options = Options {
+        delete: &[],
+        allow_empty: false,
+        generated_users: &[],
+        deletable_topics: None,
+        caller: None,
+        previous: &previous,
+        is_rollback: false,
+    };
+    let applying = Run { file: &file, options, properties: &properties, throttle: None };
+    TokioEnv::run(1, async |env| {
+        let client = Client::new(env, ClientConfig::new(&format!("127.0.0.1:{at}")));
+        let shown = applying.plan(&client).await.unwrap();
+        applying.recheck(&client, &shown).await.unwrap();
+        run(at, "topic delete orders");
+        run(at, "topic create orders -p 1");
+        let refusal = applying.recheck(&client, &shown).await.unwrap_err();
+        assert!(refusal.why.contains("has changed since the plan was shown"), "{}", refusal.why);
+    });
 }
 
 #[test]
@@ -126,6 +170,18 @@ fn losing_replicas_needs_consent() {
     let mut cluster = Cluster::start(&[]);
     let at = cluster.ports[0].0;
     run(at, "topic create small large --replication-factor 3");
+    TokioEnv::run(1, async |env| {
+        let client = Client::new(env, ClientConfig::new(&format!("127.0.0.1:{at}")));
+        let moves = ["large-0=1,2".to_owned()];
+        let shown = reassign::move_partitions(&client, &moves, None).await.unwrap().plan;
+        assert!(shown.risks.is_empty());
+        run(at, "topic alter large --config min.insync.replicas=3");
+        for ports in &cluster.ports {
+            let is_set = |line: &str| line.contains("min.insync.replicas") && line.contains(" 3");
+            wait_for("the setting", || run(ports.0, "topic config large").lines().any(is_set).then_some(()));
+        }
+        assert_eq!(shown.apply().await.unwrap_err().kind, ErrorKind::Stale);
+    });
     needs_yes(at, "reassign move small-0=1 --wait", "fewer replicas than its min.insync.replicas of 2");
     let health = tool(at, &["health"]).output().unwrap().stdout;
     assert!(String::from_utf8(health).unwrap().contains("single-replica"));

@@ -100,14 +100,14 @@ pub async fn delete<E: Env>(
         ));
     }
     let risks = widening(client, &found, &[]).await?;
-    let shown: BTreeSet<String> = BTreeSet::from_iter(risks.iter().map(|risk| risk.harm.clone()));
+    let current = {
+        let client = client.clone();
+        let acls = found.clone();
+        async move { widening(&client, &acls, &[]).await }
+    };
     let acls = found.clone();
     let client = client.clone();
     let plan = Plan::new(resource(&found), async move {
-        let current = widening(&client, &acls, &[]).await?;
-        if current.iter().any(|risk| !shown.contains(&risk.harm)) {
-            return Err(Error::stale("this deletion has become one that may open a resource to everyone"));
-        }
         let mut deleted: Vec<Acl> = Vec::new();
         for some in acls.chunks(ACCESS_CHANGES_MAX) {
             let exact: Vec<AclFilter> = some.iter().cloned().map(AclFilter::from).collect();
@@ -123,7 +123,7 @@ pub async fn delete<E: Env>(
         }
     });
     let consequence = format!("this ends at once, also for running clients: {}", described(&found));
-    Ok((plan.destroys(consequence).with_risks(risks), found))
+    Ok((plan.destroys(consequence).with_rechecked_risks(risks, current), found))
 }
 
 /// Each way in which deleting `deleted` would allow more than before, although others are `added`.

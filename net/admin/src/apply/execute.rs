@@ -198,7 +198,7 @@ impl<E: Env> Executor<'_, E> {
             client.retry_for(LEADER_WITHIN, || self.check_partitions(&topics)).await?;
             let planned = reassign::replicate(client, &topics, count, self.throttle).await;
             let moves = planned.map_err(|why| ClientError::Misuse(why.message))?;
-            let applied = moves.plan.apply().await;
+            let applied = moves.plan.without_recheck().apply().await;
             let outcomes = moves.outcomes.take();
             if outcomes.is_empty() {
                 applied.map_err(|why| ClientError::Misuse(why.message))?;

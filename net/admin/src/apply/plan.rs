@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_client::{acl::Permission, security::Scram};
+use ottla_client::{Uuid, acl::Permission, security::Scram};
 use ottla_core::collect::{CollectTree, FromItems};
 use ottla_security::sasl::ITERATIONS;
 
@@ -56,12 +56,14 @@ pub struct Options<'a> {
 }
 
 /// What makes a cluster match a file.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq)]
 #[allow(missing_docs)]
 pub struct Plan {
     /// In the order of their phases.
     pub changes: Vec<Change>,
     pub notes: Vec<String>,
+    /// Of the existing topics that change.
+    pub topic_ids: Vec<Uuid>,
 }
 
 /// Compares. `stale` has the existing users whose password differs from the file's, or may.
@@ -79,7 +81,7 @@ pub fn plan(
         state,
         options,
         protection: Protection { file, caller: options.caller },
-        plan: Plan { changes: Vec::new(), notes: file.notes.clone() },
+        plan: Plan { notes: file.notes.clone(), ..Plan::default() },
         unlisted: BTreeMap::new(),
         refusals: Vec::new(),
     };
@@ -90,6 +92,8 @@ pub fn plan(
     planner.review_deletions();
     Refusal::check(&planner.refusals)?;
     planner.plan.changes.sort_by_key(Change::phase);
+    let changed = planner.plan.changes.iter().filter_map(|change| state.topics.get(change.topic()?));
+    planner.plan.topic_ids = changed.map(|topic| topic.id).collect();
     Ok(planner.plan)
 }
 

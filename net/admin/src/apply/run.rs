@@ -16,7 +16,10 @@ use super::{
 };
 use crate::{
     access::acls::widening,
-    topics::{Outcome, risks},
+    topics::{
+        Outcome,
+        risks::{self, POLICY},
+    },
 };
 
 /// How long the broker gets to show the changes that the controller has accepted.
@@ -48,6 +51,17 @@ impl Run<'_> {
         self.review_widening(client, &mut plan).await?;
         self.executor(client).validate(&plan.changes).await?;
         Ok(plan)
+    }
+
+    /// Plans again, after somebody has taken time to review the plan that was `shown`.
+    ///
+    /// # Errors
+    /// The plan would be another one by now, or cannot be made.
+    pub async fn recheck<E: Env>(&self, client: &Client<E>, shown: &Plan) -> Result<(), Refusal> {
+        if self.plan(client).await? == *shown {
+            return Ok(());
+        }
+        Err(Refusal::permanent("the cluster has changed since the plan was shown: run the command again"))
     }
 
     /// Returns the outcomes of the changes, which end with the first batch that has a failure. `progress` is told of a long wait.
@@ -92,23 +106,31 @@ impl Run<'_> {
         }
     }
 
-    /// Notes the risks of the changes to topics, and refuses partitions and deletions that have one.
+    /// Refuses the changes to topics that have a risk.
     async fn review_topics<E: Env>(&self, client: &Client<E>, plan: &mut Plan) -> Result<(), Refusal> {
-        let mut found = Vec::new();
+        let mut refusals = Vec::new();
         let mut grown = Vec::new();
         let mut deleted = Vec::new();
         for change in &plan.changes {
             match change {
                 // The plan already notes the values that may remove records.
                 Change::Configure { name, edits, .. } => {
-                    found.extend(risks::of_policy(name, &new_values(edits)))
+                    let values = new_values(edits);
+                    let Some(risk) = risks::of_policy(name, &values) else { continue };
+                    let flag = match values.get(POLICY) {
+                        Some(Some(policy)) => format!("--config {POLICY}={policy}"),
+                        _ => format!("--delete-config {POLICY}"),
+                    };
+                    refusals.push(Refusal::permanent(format_args!(
+                        "{}: to {}, run `ottla topic alter {name} {flag} --yes`",
+                        risk.harm, risk.action
+                    )));
                 }
                 Change::AddPartitions { name, .. } => grown.push(name.clone()),
                 Change::DeleteTopic { name, .. } => deleted.push(name.clone()),
                 _ => {}
             }
         }
-        let mut refusals = Vec::new();
         if !deleted.is_empty() {
             let (of_deletion, note) = risks::of_deletion(client, &deleted).await;
             for (name, risk) in of_deletion {
@@ -119,7 +141,6 @@ impl Run<'_> {
             }
             plan.notes.extend(note);
         }
-        plan.notes.extend(found.into_iter().map(|risk| risk.harm));
         let of_growth = risks::of_growth(client, &grown).await;
         for (name, risk) in of_growth.map_err(|e| Refusal::of("cannot read the settings of topics", &e))? {
             let Some(wanted) = self.file.topics.get(&name) else { continue };

@@ -5,7 +5,10 @@
 
 mod error;
 
+use std::collections::BTreeSet;
+
 use futures_util::future::BoxFuture;
+use ottla_core::collect::CollectTree;
 
 pub use self::error::{Error, ErrorKind};
 
@@ -25,22 +28,32 @@ pub struct Plan<T = Report> {
     pub risks: Vec<Risk>,
     /// What may surprise the user, but needs no consent.
     pub notes: Vec<String>,
+    /// Fails if the review would be another one by now.
+    recheck: Option<BoxFuture<'static, Result<(), Error>>>,
     change: BoxFuture<'static, Result<T, Error>>,
 }
 
 /// Harm that a change can do, and that its request does not state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Risk {
-    /// A sentence without a capital or a full stop: `orders is compacted, so its keys map to other partitions`.
+    /// A sentence without a capital or a full stop: `the topic orders is compacted, so its keys move`.
     pub harm: String,
     /// What the user consents to, as it follows "Do you want to": `add partitions anyway`.
     pub action: String,
+    /// Tells it from the other risks of its plan.
+    key: String,
 }
 
 impl Risk {
     /// See the fields for the form of the texts.
     pub fn new(harm: impl Into<String>, action: impl Into<String>) -> Risk {
-        Risk { harm: harm.into(), action: action.into() }
+        let harm: String = harm.into();
+        Risk { key: harm.clone(), harm, action: action.into() }
+    }
+
+    /// Names a risk that stays the same when the figures in its text change.
+    pub(crate) fn known_as(self, key: &str) -> Risk {
+        Risk { key: key.to_owned(), ..self }
     }
 }
 
@@ -88,6 +101,7 @@ impl<T> Plan<T> {
             is_irreversible: false,
             risks: Vec::new(),
             notes: Vec::new(),
+            recheck: None,
             change: Box::pin(change),
         }
     }
@@ -102,10 +116,37 @@ impl<T> Plan<T> {
         Plan { is_irreversible: true, ..self.causes(consequence) }
     }
 
-    /// Adds risks.
+    /// Adds risks that follow from the request alone, or from facts that the change itself checks.
     pub fn with_risks(mut self, risks: impl IntoIterator<Item = Risk>) -> Plan<T> {
         self.risks.extend(risks);
         self
+    }
+
+    /// Adds risks that depend on the cluster. `current` computes them again just before the change, and one that was not
+    /// shown makes the plan stale. A plan has only one such computation.
+    pub(crate) fn with_rechecked_risks(
+        self,
+        risks: Vec<Risk>,
+        current: impl Future<Output = Result<Vec<Risk>, Error>> + Send + 'static,
+    ) -> Plan<T> {
+        let mut plan = self.with_risks(risks);
+        let shown: BTreeSet<String> = plan.risks.iter().map(|risk| risk.key.clone()).collect_tree();
+        plan.recheck = Some(Box::pin(async move {
+            for risk in current.await? {
+                if !shown.contains(&risk.key) {
+                    let error = Error::stale("a risk has arisen");
+                    let message = format!("{error}: {}", risk.harm);
+                    return Err(error.worded(message));
+                }
+            }
+            Ok(())
+        }));
+        plan
+    }
+
+    /// The same plan for a caller that applies it at once, so that its risks need not be computed twice.
+    pub fn without_recheck(self) -> Plan<T> {
+        Plan { recheck: None, ..self }
     }
 
     /// Adds notes.
@@ -119,9 +160,9 @@ impl<T> Plan<T> {
     where
         T: 'static,
     {
-        let Plan { resource, consequence, is_irreversible, risks, notes, change } = self;
+        let Plan { resource, consequence, is_irreversible, risks, notes, recheck, change } = self;
         let change = Box::pin(async move { change.await.map(convert) });
-        Plan { resource, consequence, is_irreversible, risks, notes, change }
+        Plan { resource, consequence, is_irreversible, risks, notes, recheck, change }
     }
 
     /// Makes the change. The caller has obtained consent for the risks.
@@ -129,6 +170,9 @@ impl<T> Plan<T> {
     /// # Errors
     /// The plan no longer fits, or any part of the change has failed. [`Error::steps`] has the parts that were made.
     pub async fn apply(self) -> Result<T, Error> {
+        if let Some(recheck) = self.recheck {
+            recheck.await?;
+        }
         self.change.await
     }
 }

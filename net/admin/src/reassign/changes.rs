@@ -211,6 +211,11 @@ async fn begin<E: Env>(
     let moves: Vec<Move> = changes.iter().map(|p| (p.place.clone(), Some(p.after.clone()))).collect();
     let topics = topics_of(&moves);
     let risks = shrinking_risks(client, &changes).await?;
+    let current_risks = {
+        let client = client.clone();
+        let changes = changes.clone();
+        async move { shrinking_risks(&client, &changes).await.map_err(Error::from) }
+    };
     let pace = match (rate, &topics[..]) {
         (Some(_), _) => " with a throttle",
         (None, [topic]) => match throttle::is_set(client, topic).await? {
@@ -231,7 +236,10 @@ async fn begin<E: Env>(
         }
         all => format!("{} move", counted(all.len(), "partition")),
     };
-    let consequence = format!("{what}. New replicas are copied{pace}, and then the others are deleted");
+    let consequence = match !changes.is_empty() && changes.iter().all(|p| p.before == p.after) {
+        true => "nothing changes, because the replicas are assigned to these brokers already".to_owned(),
+        false => format!("{what}. New replicas are copied{pace}, and then the others are deleted"),
+    };
     let is_reduced = changes.iter().any(|p| p.after.len() < p.before.len());
     let mut notes = Vec::from_iter(cordoned.map(|broker| {
         format!(
@@ -262,7 +270,7 @@ async fn begin<E: Env>(
         true => plan.destroys(format!("{consequence}. Fewer replicas remain than there are now")),
         false => plan.causes(consequence),
     };
-    Ok(PartitionPlan { plan: plan.with_risks(risks).with_notes(notes), outcomes })
+    Ok(PartitionPlan { plan: plan.with_rechecked_risks(risks, current_risks).with_notes(notes), outcomes })
 }
 
 /// A risk for each topic in which a partition is left fewer replicas than its `min.insync.replicas`, or may be.
@@ -286,14 +294,14 @@ async fn shrinking_risks<E: Env>(
         let harm = match minimums.get(topic).and_then(|least| least.parse::<usize>().ok()) {
             Some(least) if count >= least => continue,
             Some(least) => format!(
-                "{topic} would have fewer replicas than its min.insync.replicas of {least}: lower that first"
+                "the topic {topic} would have fewer replicas than its min.insync.replicas of {least}: lower that first"
             ),
             None => format!(
-                "{topic} may be left fewer replicas than its min.insync.replicas, which cannot be read: this needs \
-                 DescribeConfigs"
+                "the topic {topic} may be left fewer replicas than its min.insync.replicas, which cannot be read: \
+                 this needs DescribeConfigs"
             ),
         };
-        risks.push(Risk::new(harm, "go on anyway"));
+        risks.push(Risk::new(harm, "go on anyway").known_as(topic));
     }
     Ok(risks)
 }

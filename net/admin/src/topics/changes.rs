@@ -10,9 +10,9 @@ use super::{
 };
 use crate::{
     configuration::entries_of_topics,
-    fallback::{self, Subject},
+    fallback::Subject,
     operation::{Error, Plan, Report, Step},
-    settings::{Edits, Values, removed},
+    settings::{Assessment, Edits, Values},
 };
 
 /// What new topics are like.
@@ -104,22 +104,19 @@ pub async fn alter<E: Env>(
     accepted(&found.names, requests::configure(client, &settings, true).await)?;
     accepted(&found.names, requests::add_partitions(client, &counts, true).await)?;
 
-    let removed = removed(&edits.values);
-    let current = entries_of_topics(client, &found.names, &removed, true).await?;
-    let mut all_risks = Vec::new();
-    let mut notes = Vec::new();
-    for name in &found.names {
-        all_risks.extend(risks::of_policy(name, &edits.values));
-        for entry in current.get(name).into_iter().flatten() {
-            all_risks.extend(fallback::risk(Subject::Topic(name), entry));
-            notes.extend(edits.check_removal(Subject::Topic(name), entry)?);
+    let mut shown = assess(client, &found.names, edits, partitions.is_some()).await?;
+    let all_risks = std::mem::take(&mut shown.risks);
+    let notes = std::mem::take(&mut shown.notes);
+    let current_risks = {
+        let client = client.clone();
+        let found = found.clone();
+        let edits = edits.clone();
+        async move {
+            // A topic that is gone would pass for one whose settings cannot be read.
+            found.again(&client).await?;
+            assess(&client, &found.names, &edits, partitions.is_some()).await?.risks_since(&shown)
         }
-    }
-    if partitions.is_some() {
-        for (_, risk) in risks::of_growth(client, &found.names).await? {
-            all_risks.push(risk);
-        }
-    }
+    };
     let topics = in_words(&found.names);
     let growth = partitions.map(|count| {
         let from = match found.metadata.topics.as_slice() {
@@ -156,5 +153,28 @@ pub async fn alter<E: Env>(
         Ok(Report { summary, steps: done })
     });
     plan.is_irreversible = partitions.is_some();
-    Ok(edits.described(plan, growth).with_risks(all_risks).with_notes(notes))
+    Ok(edits.described(plan, growth).with_rechecked_risks(all_risks, current_risks).with_notes(notes))
+}
+
+async fn assess<E: Env>(
+    client: &Client<E>,
+    names: &[String],
+    edits: &Edits,
+    grows: bool,
+) -> Result<Assessment, Error> {
+    let keys: Vec<String> = edits.values.keys().cloned().collect();
+    let current = entries_of_topics(client, names, &keys, true).await?;
+    let mut assessment = Assessment::default();
+    for name in names {
+        assessment.risks.extend(risks::of_policy(name, &edits.values));
+        for entry in current.get(name).into_iter().flatten() {
+            assessment.add(edits, Subject::Topic(name), entry)?;
+        }
+    }
+    if grows {
+        for (_, risk) in risks::of_growth(client, names).await? {
+            assessment.risks.push(risk);
+        }
+    }
+    Ok(assessment)
 }

@@ -15,6 +15,7 @@ use crate::{
 };
 
 /// The topics of an operation, as they were when it was planned.
+#[derive(Clone)]
 pub(super) struct Found {
     /// Without repetitions.
     pub(super) names: Vec<String>,

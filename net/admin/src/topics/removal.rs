@@ -20,7 +20,7 @@ use crate::{
     configuration::of_topics,
     nodes::NODE_WITHIN,
     numbers::counted,
-    operation::{Error, ErrorKind, Plan, Report},
+    operation::{Error, ErrorKind, Plan, Report, Risk},
     settings::has_delete_policy,
 };
 
@@ -54,6 +54,11 @@ pub async fn delete<E: Env>(client: &Client<E>, names: &[String], review: Review
         }
         None => format!("this deletes {partitions} with all their records"),
     };
+    let current_risks = {
+        let client = client.clone();
+        let names = found.names.clone();
+        async move { Ok::<Vec<Risk>, Error>(without_topics(risks::of_deletion(&client, &names).await.0)) }
+    };
     let client = client.clone();
     let plan = Plan::new(resource(&found.names), async move {
         let current = found.again(&client).await?;
@@ -77,7 +82,11 @@ pub async fn delete<E: Env>(client: &Client<E>, names: &[String], review: Review
         await_brokers(&client, &found.names, 0..=0).await;
         Ok(Report { summary: format!("Deleted {topics}"), steps })
     });
-    Ok(plan.destroys(consequence).with_risks(all_risks.into_iter().map(|(_, risk)| risk)).with_notes(note))
+    Ok(plan.destroys(consequence).with_rechecked_risks(without_topics(all_risks), current_risks).with_notes(note))
+}
+
+fn without_topics(risks: Vec<(String, Risk)>) -> Vec<Risk> {
+    risks.into_iter().map(|(_, risk)| risk).collect()
 }
 
 fn places(found: &Found) -> Vec<Place> {
@@ -173,7 +182,7 @@ pub async fn trim<E: Env>(
         if matches!(error, ClientError::Broker(ErrorCode::PolicyViolation, _)) {
             for link in client.links().await.unwrap_or_default() {
                 if link.partitions.contains_key(&(name.as_str().into(), partition)) {
-                    return Err(Error::invalid(format!("{name} follows a link: trim it at its source")));
+                    return Err(Error::invalid(format!("the topic {name} follows a link: trim it at its source")));
                 }
             }
         }
@@ -193,7 +202,7 @@ fn trim_error(name: &str, partition: i32, before: i64, error: ClientError) -> Er
             )
         }
         ClientError::Broker(ErrorCode::PolicyViolation, _) => format!(
-            "{name} has cleanup.policy=compact: set cleanup.policy=compact,delete and retention.ms=-1 to delete records"
+            "the topic {name} has cleanup.policy=compact: set cleanup.policy=compact,delete and retention.ms=-1 to delete records"
         ),
         ClientError::Broker(ErrorCode::InvalidTopicException, _) if name.starts_with("__") => {
             format!("{name} is an internal topic whose records cannot be deleted")

@@ -13,7 +13,7 @@ use crate::{
     settings::{Values, has_delete_policy},
 };
 
-pub(super) const POLICY: &str = "cleanup.policy";
+pub(crate) const POLICY: &str = "cleanup.policy";
 /// A topic must be deletable while coordinators fail, since that may free their disk.
 const QUEUES_WITHIN: Duration = Duration::from_secs(3);
 
@@ -43,7 +43,8 @@ fn stored_state(name: &str) -> Option<&'static str> {
 
 /// The risk of an `action` that removes records, if the topic has [`stored_state`].
 pub(super) fn of_state(name: &str, action: &str) -> Option<Risk> {
-    Some(Risk::new(format!("{name} is an internal topic that stores {}", stored_state(name)?), action))
+    let harm = format!("the topic {name} is an internal topic that stores {}", stored_state(name)?);
+    Some(Risk::new(harm, action))
 }
 
 /// The risks of deleting topics, each with its topic, and a note if it is not known whether a queue needs them.
@@ -107,8 +108,8 @@ pub(crate) async fn of_growth<E: Env>(
             None => "may be compacted (its cleanup.policy cannot be read, which needs DescribeConfigs)",
         };
         let harm = format!(
-            "{name} {state}, and with more partitions its keys map to other ones, so their old values are never \
-             replaced or deleted"
+            "the topic {name} {state}, and with more partitions its keys map to other ones, so their old values are \
+             never replaced or deleted"
         );
         risks.push((name, Risk::new(harm, "add partitions anyway")));
     }

@@ -169,6 +169,9 @@ impl Command<'_> {
         }
         if asks {
             confirm(&format!("The plan has {changes}"), "Carry it out?", "nothing was changed")?;
+            if let Err(Refusal { why, .. }) = self.run.recheck(&client, &plan).await {
+                return Err(format!("{why}\nnothing was changed").into());
+            }
         }
         self.execute(&client, &plan).await.map(|()| ExitCode::SUCCESS)
     }

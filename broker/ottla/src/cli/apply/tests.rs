@@ -346,7 +346,7 @@ fn a_guess_only_spares_a_topic_from_deletion() {
     let topics = names.map(|name| (name.to_owned(), Topic { replicas: vec![1], ..Topic::default() }));
     let state = State { topics: topics.into(), ..State::default() };
     assert!(file_of(&state).topics.keys().eq(names));
-    let Plan { changes, notes } = planned(&File::default(), &state, &[Kind::Topics], true).unwrap();
+    let Plan { changes, notes, .. } = planned(&File::default(), &state, &[Kind::Topics], true).unwrap();
     assert!(matches!(&changes[..], [Change::DeleteTopic { name, .. }] if name == "eastern"));
     assert!(notes[0].contains("east.orders") && notes[0].contains("product-changelog"));
 }

@@ -11,7 +11,7 @@ fn assert_says(page: &Visited, status: u16, words: &str) {
 
 #[test]
 fn a_topic_loses_only_what_was_shown_and_confirmed() {
-    let site = Site::start(&[]);
+    let site = Site::start(&["share.coordinator.state.topic.num.partitions=1"]);
     let run = |line: &str| site.ottla(&Vec::from_iter(line.split(' ')), "");
 
     run("topic create _schemas connect-offsets -p 1 -c cleanup.policy=compact --if-not-exists");
@@ -53,6 +53,42 @@ fn a_topic_loses_only_what_was_shown_and_confirmed() {
     site.ottla(&["produce", "orders"], "e\n");
     assert_says(&site.submit(&busy, &[]), 200, "Deleted the topic orders");
     assert!(!run("topic list").contains("orders"));
+
+    a_review_ends_with_a_new_risk_or_another_value(&site);
+}
+
+fn a_review_ends_with_a_new_risk_or_another_value(site: &Site) {
+    let run = |line: &str| site.ottla(&Vec::from_iter(line.split(' ')), "");
+    let set = |setting: &str, value: &str| {
+        run(&format!("topic alter jobs -c {setting}={value}"));
+        let is_set = |line: &str| [setting, value].iter().all(|word| line.split(' ').any(|one| one == *word));
+        wait_for(setting, || run("topic config jobs").lines().any(is_set).then_some(()));
+    };
+    run("topic create jobs -p 1 -c retention.ms=1000000000");
+    site.ottla(&["produce", "jobs"], "a\n");
+
+    let of_retention = "configure-topic?topic=jobs&setting=retention.ms";
+    let reviews = [("reset", "on"), ("value", "2000000000")].map(|field| site.post(of_retention, &[field]));
+    set("retention.ms", "-1");
+    for review in &reviews {
+        assert_says(&site.submit(review, &[]), 409, "retention.ms of the topic jobs has got another value");
+    }
+
+    let growth = site.post("add-partitions?topic=jobs", &[("partitions", "2")]);
+    set("cleanup.policy", "compact");
+    assert_says(&site.submit(&growth, &[]), 409, "the topic jobs is compacted");
+    assert_says(&site.post("add-partitions?topic=jobs", &[("partitions", "2")]), 200, "The topic jobs is compacted");
+    set("cleanup.policy", "delete");
+    assert_says(&site.post("reassign?topic=jobs&partition=0", &[("brokers", "1")]), 200, "Nothing changes");
+
+    let deletion = site.get("delete-topic?topic=jobs");
+    run("queue create jobs");
+    let informed = wait_for("the risk", || {
+        let page = site.get("delete-topic?topic=jobs");
+        page.text().contains("has unfinished jobs in jobs").then_some(page)
+    });
+    assert_says(&site.submit(&deletion, &[]), 409, "has unfinished jobs in jobs");
+    assert_says(&site.submit(&informed, &[]), 200, "Deleted the topic jobs");
 }
 
 #[test]
