@@ -130,8 +130,11 @@ fn null_for_empty_is_found() {
 fn a_duplicate_that_is_appended_is_found() {
     // The largest offset that was told of each partition: one that is not above it was a duplicate's.
     let mut told: BTreeMap<String, i64> = BTreeMap::new();
-    let wrong = move |api: &str, _: &Value, answer: &mut Value| {
-        let (true, Some(Value::List(topics))) = (api == "Produce", answer.get_mut("responses")) else {
+    let wrong = move |api: &str, request: &Value, answer: &mut Value| {
+        // A duplicate that may not wait races with its original's commit, so its case could not be shrunk.
+        let waits =
+            api == "Produce" && request.get("timeout_ms").and_then(Value::int).is_some_and(|ms| ms > 0);
+        let (true, Some(Value::List(topics))) = (waits, answer.get_mut("responses")) else {
             return;
         };
         for topic in topics {
