@@ -84,15 +84,13 @@ pub(crate) fn unknown_risk(key: &str, why: impl fmt::Display) -> Option<Risk> {
 }
 
 /// The risk that data is removed once `node` is unregistered, and its settings no longer count.
-pub(crate) async fn risk_without<E: Env>(
-    client: &Client<E>,
-    node: i32,
-) -> Result<Option<Risk>, ClientError> {
+pub(crate) async fn risk_without<E: Env>(client: &Client<E>, node: i32) -> Result<Option<Risk>, ClientError> {
     let (conditions, own) = (health::of_controller(client).await?, format!("broker {node}"));
     let other =
         conditions.iter().find(|found| found.id == retention_defaults::DIFFERS && found.subject != own);
     Ok(other.map(|found| {
-        let harm = format!("{}. Without node {node}, its value may apply to all and remove data", found.cause);
+        let harm =
+            format!("{}. Without node {node}, its value may apply to all and remove data", found.cause);
         Risk::new(harm, "unregister it anyway").known_as(retention_defaults::DIFFERS)
     }))
 }

@@ -58,7 +58,11 @@ async fn loss<E: Env>(client: &Client<E>, group: &str) -> Result<Loss, Error> {
 }
 
 /// The risk to the jobs of a share group that were to be kept.
-async fn deletion_risks<E: Env>(client: Client<E>, group: String, is_share: bool) -> Result<Vec<Risk>, Error> {
+async fn deletion_risks<E: Env>(
+    client: Client<E>,
+    group: String,
+    is_share: bool,
+) -> Result<Vec<Risk>, Error> {
     if !is_share {
         return Ok(Vec::new());
     }

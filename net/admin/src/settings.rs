@@ -173,7 +173,9 @@ async fn assess_brokers<E: Env>(
         match of_broker(client, node, name).await {
             Ok(Some(entry)) => assessment.add(edits, Subject::Brokers(node), &entry)?,
             _ if value.is_some() => {}
-            Ok(None) => assessment.risks.extend(fallback::unknown_risk(name, "no active broker describes it")),
+            Ok(None) => {
+                assessment.risks.extend(fallback::unknown_risk(name, "no active broker describes it"))
+            }
             Err(error) if edits.is_strict => return Err(error.into()),
             Err(error) => assessment.risks.extend(fallback::unknown_risk(name, error)),
         }

@@ -219,8 +219,11 @@ impl GroupLag {
     fn pace(&self, rates: Option<(f64, f64)>) -> Cause {
         let Some((written, read)) = rates.filter(|(_, read)| *read > 0.0) else {
             let why = format!("it is {}. Only its next commits show whether it catches up", self.behind());
-            let title =
-                if self.has_record() { "The group has records to read" } else { "The group may have records to read" };
+            let title = if self.has_record() {
+                "The group has records to read"
+            } else {
+                "The group may have records to read"
+            };
             return cause("behind", Level::Unknown, title, why);
         };
         let lag = self.remaining() as f64;

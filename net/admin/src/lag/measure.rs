@@ -83,7 +83,8 @@ impl GroupLag {
 
     /// A partition to read while no record has been found, since a lag of any size can be an aborted transaction.
     pub(super) fn next_to_read(&self) -> Option<usize> {
-        let index = self.partitions.iter().position(|p| p.ahead == Ahead::Unknown && p.stable_gap() > Some(0));
+        let index =
+            self.partitions.iter().position(|p| p.ahead == Ahead::Unknown && p.stable_gap() > Some(0));
         index.filter(|_| !self.has_record())
     }
 

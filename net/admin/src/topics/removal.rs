@@ -82,7 +82,10 @@ pub async fn delete<E: Env>(client: &Client<E>, names: &[String], review: Review
         await_brokers(&client, &found.names, 0..=0).await;
         Ok(Report { summary: format!("Deleted {topics}"), steps })
     });
-    Ok(plan.destroys(consequence).with_rechecked_risks(without_topics(all_risks), current_risks).with_notes(note))
+    Ok(plan
+        .destroys(consequence)
+        .with_rechecked_risks(without_topics(all_risks), current_risks)
+        .with_notes(note))
 }
 
 fn without_topics(risks: Vec<(String, Risk)>) -> Vec<Risk> {
@@ -182,7 +185,9 @@ pub async fn trim<E: Env>(
         if matches!(error, ClientError::Broker(ErrorCode::PolicyViolation, _)) {
             for link in client.links().await.unwrap_or_default() {
                 if link.partitions.contains_key(&(name.as_str().into(), partition)) {
-                    return Err(Error::invalid(format!("the topic {name} follows a link: trim it at its source")));
+                    return Err(Error::invalid(format!(
+                        "the topic {name} follows a link: trim it at its source"
+                    )));
                 }
             }
         }

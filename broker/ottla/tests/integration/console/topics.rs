@@ -77,7 +77,11 @@ fn a_review_ends_with_a_new_risk_or_another_value(site: &Site) {
     let growth = site.post("add-partitions?topic=jobs", &[("partitions", "2")]);
     set("cleanup.policy", "compact");
     assert_says(&site.submit(&growth, &[]), 409, "the topic jobs is compacted");
-    assert_says(&site.post("add-partitions?topic=jobs", &[("partitions", "2")]), 200, "The topic jobs is compacted");
+    assert_says(
+        &site.post("add-partitions?topic=jobs", &[("partitions", "2")]),
+        200,
+        "The topic jobs is compacted",
+    );
     set("cleanup.policy", "delete");
     assert_says(&site.post("reassign?topic=jobs&partition=0", &[("brokers", "1")]), 200, "Nothing changes");
 
