@@ -74,9 +74,8 @@ pub(crate) async fn survey<E: Env>(client: &Client<E>) -> Result<Plan, ClientErr
     plan.free = known.map(|(broker, disk)| (*broker, disk.free - disk.free / 10)).collect_tree();
     for (place, ongoing) in &moving {
         for broker in &ongoing.adding_replicas {
-            plan.free
-                .entry(*broker)
-                .and_modify(|free| *free = free.saturating_sub(sizes.left_to_copy(place, &[*broker])));
+            let arriving = sizes.left_to_copy(place, &[*broker]).unwrap_or(0);
+            plan.free.entry(*broker).and_modify(|free| *free = free.saturating_sub(arriving));
         }
     }
     Ok(plan)
