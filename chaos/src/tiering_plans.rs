@@ -14,11 +14,11 @@ fn fields(bug: &str) -> (usize, Vec<(&'static str, &'static str)>) {
         "retention-counts-both-tiers" => retention(&[("tiering.local_ms", "0")]),
         "retention-counts-each-epoch" => retention(&[RESTART]),
         "retention-counts-unlisted-objects" => retention(&[]),
-        // Each segment has one record, and some records are ten years old.
+        // Each segment has one record. One that is dated years ahead is uploaded, and later ones expire before their upload.
         "retention-ignores-tiering" => (
             1,
             vec![
-                ("retained_ms", "60000"),
+                ("retained_ms", "1500"),
                 ("clients.timestamps", "Mixed"),
                 ("clients.every_ms", "400"),
                 ("segment_ms", "100"),
