@@ -47,7 +47,8 @@ fn plans_of_moves_and_elections_say_what_happens() {
         assert!(throttled.notes.concat().contains(&format!("broker {dead} is not active")));
         throttled.apply().await.expect("the move begins");
         client.env().sleep(SESSION).await;
-        let next = plan_move(&client, &stuck, None).await.expect("both brokers are registered");
+        let next =
+            plan_move(&client, &format!("{dead},{holder}"), None).await.expect("both brokers are registered");
         assert!(next.consequence.unwrap().contains("throttle that is set already"));
 
         let names = ["one-0".to_owned()];
