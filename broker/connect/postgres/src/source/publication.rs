@@ -179,11 +179,15 @@ impl Catalog {
 
     /// `wait` is an SQL expression for the lock timeout.
     async fn alter_publication(&self, how: &str, tables: &[&Node], wait: &str) -> Result<()> {
-        let tables = Vec::from_iter(tables.iter().map(|table| format!("ONLY {}", table.quoted()))).join(", ");
+        let list = Vec::from_iter(tables.iter().map(|table| format!("ONLY {}", table.quoted()))).join(", ");
         let name = quoted(self.publication_name());
         let sql = format!(
-            "SELECT set_config('lock_timeout', {wait}, true); ALTER PUBLICATION {name} {how} TABLE {tables}"
+            "SELECT set_config('lock_timeout', {wait}, true); ALTER PUBLICATION {name} {how} TABLE {list}"
         );
-        self.session.run(&sql).await.map_err(|e| self.with_advice(e))
+        match self.session.run(&sql).await {
+            // The task and the request for a snapshot can both add a new table.
+            Err(e) if tables.len() == 1 && e.to_string().contains("[42710]") => Ok(()),
+            result => result.map_err(|e| self.with_advice(e)),
+        }
     }
 }
