@@ -35,6 +35,11 @@ impl Subject<'_> {
         entry.synonyms.iter().find(|one| one.source == self.source())?.value.as_deref()
     }
 
+    /// The value that applies without its own one. `entry` has its synonyms.
+    pub(crate) fn inherited_value(self, entry: &Entry) -> Option<&str> {
+        entry.synonyms.iter().find(|one| one.source > self.source())?.value.as_deref()
+    }
+
     /// Whether it sets a setting itself. `entry` has its synonyms.
     pub(crate) fn has_own_value(self, entry: &Entry) -> bool {
         entry.config_source == self.source() || entry.synonyms.iter().any(|one| one.source == self.source())

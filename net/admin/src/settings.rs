@@ -12,6 +12,8 @@ use crate::{
     operation::{Error, Plan, Report, Risk},
 };
 
+pub(crate) const MIN_ISR: &str = "min.insync.replicas";
+
 /// The new value of each setting. `None` removes a value, so that the inherited one applies.
 pub type Values = BTreeMap<String, Option<String>>;
 

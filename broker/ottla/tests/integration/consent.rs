@@ -166,6 +166,17 @@ fn a_deletion_keeps_later_acls_and_takes_no_hidden_setting_for_safe() {
 }
 
 #[test]
+fn a_lower_replication_factor_is_compared_with_the_new_minimum() {
+    let cluster = Cluster::start(&[]);
+    let at = cluster.ports[0].0;
+    run(at, "topic create raised -p 1 -r 3 -c min.insync.replicas=1");
+    run(at, "topic create lowered removed -p 1 -r 3 -c min.insync.replicas=3");
+    needs_yes(at, "topic alter raised -c min.insync.replicas=3 -r 2", "min.insync.replicas of 3");
+    run(at, "topic alter lowered -c min.insync.replicas=2 -r 2");
+    run(at, "topic alter removed --delete-config min.insync.replicas -r 2");
+}
+
+#[test]
 fn losing_replicas_needs_consent() {
     let mut cluster = Cluster::start(&[]);
     let at = cluster.ports[0].0;

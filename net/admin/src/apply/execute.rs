@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     reassign,
+    settings::Values,
     topics::requests::{NewTopic, Outcome, about, add_partitions, configure, create, delete},
 };
 
@@ -69,7 +70,7 @@ impl<E: Env> Executor<'_, E> {
         }
         Refusal::check(&refusals)?;
         for (count, topics) in by_replicas(changes) {
-            if let Err(why) = reassign::replicate(client, &topics, count, None).await {
+            if let Err(why) = reassign::replicate(client, &topics, count, None, &Values::new()).await {
                 return Err(Refusal::temporary(format_args!("{}: {why}", topics[0])));
             }
         }
@@ -196,7 +197,7 @@ impl<E: Env> Executor<'_, E> {
         let (client, mut results) = (self.client, Vec::new());
         for (count, topics) in by_replicas(batch) {
             client.retry_for(LEADER_WITHIN, || self.check_partitions(&topics)).await?;
-            let planned = reassign::replicate(client, &topics, count, self.throttle).await;
+            let planned = reassign::replicate(client, &topics, count, self.throttle, &Values::new()).await;
             let moves = planned.map_err(|why| ClientError::Misuse(why.message))?;
             let applied = moves.plan.without_recheck().apply().await;
             let outcomes = moves.outcomes.take();

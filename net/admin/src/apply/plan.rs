@@ -11,9 +11,9 @@ use super::{
     file::{File, WantedTopic, normalized},
     protection::Protection,
     refusal::Refusal,
-    state::{self, MIN_ISR, State, is_throttle},
+    state::{self, State, is_throttle},
 };
-use crate::words::counted;
+use crate::{settings::MIN_ISR, words::counted};
 
 /// What `--delete` can name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

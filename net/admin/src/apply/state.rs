@@ -12,9 +12,8 @@ use ottla_client::{
 use ottla_core::{collect::CollectTree, config::canonical_topic_value};
 
 use super::refusal::Refusal;
-use crate::configuration::origin;
+use crate::{configuration::origin, settings::MIN_ISR};
 
-pub(super) const MIN_ISR: &str = "min.insync.replicas";
 const TOPICS_PER_REQUEST: usize = 200;
 
 /// What a cluster has. The parts that were not asked for are empty.

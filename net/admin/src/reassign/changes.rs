@@ -10,10 +10,13 @@ use ottla_core::collect::CollectTree;
 
 use super::{Move, Partition, Plan as Layout, survey, targets, throttle, topics_of};
 use crate::{
-    configuration, health,
+    configuration::entries_of_topics,
+    fallback::Subject,
+    health,
     log_dirs::{ALL_DIRS, CORDONED},
     operation::{Error, Plan, Report, Risk, Step},
     outcomes::{CLUSTER, Outcomes, PartitionPlan, name_of, place},
+    settings::{MIN_ISR, Values},
     topics::missing,
     words::{counted, list},
 };
@@ -68,7 +71,7 @@ pub async fn move_partitions<E: Env>(
             }
         }
     }
-    let mut begun = begin(client, changes, rate, None).await?;
+    let mut begun = begin(client, changes, rate, None, &Values::new()).await?;
     begun.plan.notes.extend(waiting);
     Ok(begun)
 }
@@ -92,10 +95,10 @@ pub async fn balance<E: Env>(
     }
     layout.balance(topics);
     let changes: Vec<Partition> = layout.changes().cloned().collect();
-    Ok((begin(client, changes, rate, None).await?, layout))
+    Ok((begin(client, changes, rate, None, &Values::new()).await?, layout))
 }
 
-/// Changes the replication factor of `topics`.
+/// Changes the replication factor of `topics`. The risks take account of the `settings` that the caller changes with it.
 ///
 /// # Errors
 /// A topic does not exist, or too few brokers are active or have the space.
@@ -104,11 +107,12 @@ pub async fn replicate<E: Env>(
     topics: &[String],
     count: usize,
     rate: Option<u64>,
+    settings: &Values,
 ) -> Result<PartitionPlan, Error> {
     let mut layout = survey_with(client, topics).await?;
     layout.replicate(topics, count).map_err(Error::invalid)?;
     let changes: Vec<Partition> = layout.changes().cloned().collect();
-    begin(client, changes, rate, None).await
+    begin(client, changes, rate, None, settings).await
 }
 
 /// Moves all replicas of a broker to the others. If the balancer is on, the broker is cordoned first.
@@ -129,7 +133,7 @@ pub async fn drain<E: Env>(
     layout.drain(broker).map_err(Error::invalid)?;
     let needs_cordon = is_running && health::is_balancing(client).await?;
     let changes: Vec<Partition> = layout.changes().cloned().collect();
-    begin(client, changes, rate, needs_cordon.then_some(broker)).await
+    begin(client, changes, rate, needs_cordon.then_some(broker), &Values::new()).await
 }
 
 /// Cancels the reassignments of partitions such as `orders-0`, or all that are under way. If none is left, it removes the
@@ -207,14 +211,16 @@ async fn begin<E: Env>(
     changes: Vec<Partition>,
     rate: Option<u64>,
     cordoned: Option<i32>,
+    settings: &Values,
 ) -> Result<PartitionPlan, Error> {
     let moves: Vec<Move> = changes.iter().map(|p| (p.place.clone(), Some(p.after.clone()))).collect();
     let topics = topics_of(&moves);
-    let risks = shrinking_risks(client, &changes).await?;
+    let risks = shrinking_risks(client, &changes, settings).await?;
     let current_risks = {
         let client = client.clone();
         let changes = changes.clone();
-        async move { shrinking_risks(&client, &changes).await.map_err(Error::from) }
+        let settings = settings.clone();
+        async move { shrinking_risks(&client, &changes, &settings).await.map_err(Error::from) }
     };
     let pace = match (rate, &topics[..]) {
         (Some(_), _) => " with a throttle",
@@ -270,13 +276,20 @@ async fn begin<E: Env>(
         true => plan.destroys(format!("{consequence}. Fewer replicas remain than there are now")),
         false => plan.causes(consequence),
     };
-    Ok(PartitionPlan { plan: plan.with_rechecked_risks(risks, current_risks).with_notes(notes), outcomes })
+    // The caller's own change of the minimum must not make the plan stale.
+    let plan = if settings.contains_key(MIN_ISR) {
+        plan.with_risks(risks)
+    } else {
+        plan.with_rechecked_risks(risks, current_risks)
+    };
+    Ok(PartitionPlan { plan: plan.with_notes(notes), outcomes })
 }
 
 /// A risk for each topic in which a partition is left fewer replicas than its `min.insync.replicas`, or may be.
 async fn shrinking_risks<E: Env>(
     client: &Client<E>,
     changes: &[Partition],
+    settings: &Values,
 ) -> Result<Vec<Risk>, ClientError> {
     let mut fewest = BTreeMap::<&str, usize>::new();
     for change in changes.iter().filter(|p| p.after.len() < p.before.len()) {
@@ -284,14 +297,16 @@ async fn shrinking_risks<E: Env>(
         *least = change.after.len().min(*least);
     }
     let mut risks = Vec::new();
-    if fewest.is_empty() {
-        return Ok(risks);
-    }
-    let names: Vec<&str> = fewest.keys().copied().collect();
-    let metadata = client.describe_topics(Some(&names)).await?;
-    let minimums = configuration::of_topics(client, &metadata, "min.insync.replicas").await?;
+    let names: Vec<String> = fewest.keys().map(|name| name.to_string()).collect();
+    let entries = entries_of_topics(client, &names, &[MIN_ISR.to_owned()], true).await?;
     for (topic, count) in fewest {
-        let harm = match minimums.get(topic).and_then(|least| least.parse::<usize>().ok()) {
+        let entry = entries.get(topic).and_then(|found| found.first());
+        let minimum = match settings.get(MIN_ISR) {
+            Some(Some(value)) => Some(value.trim()),
+            Some(None) => entry.and_then(|entry| Subject::Topic(topic).inherited_value(entry)),
+            None => entry.and_then(|entry| entry.value.as_deref()),
+        };
+        let harm = match minimum.and_then(|least| least.parse::<usize>().ok()) {
             Some(least) if count >= least => continue,
             Some(least) => format!(
                 "the topic {topic} would have fewer replicas than its min.insync.replicas of {least}: lower that first"

@@ -8,7 +8,7 @@ use std::io::{IsTerminal, Write, stdin, stdout};
 
 use bytesize::ByteSize;
 use clap::{Args, Subcommand};
-use ottla_admin::{outcomes::PartitionPlan, reassign};
+use ottla_admin::{outcomes::PartitionPlan, reassign, settings::Values};
 use ottla_client::Client;
 use ottla_core::env::until;
 use ottla_net::env::TokioEnv;
@@ -126,10 +126,11 @@ pub(super) async fn plan_replication(
     client: &Client<TokioEnv>,
     topics: &[String],
     count: usize,
+    settings: &Values,
     pace: &Pace,
     yes: bool,
 ) -> Result<PartitionPlan, Failure> {
-    let mut change = reassign::replicate(client, topics, count, pace.throttle).await?;
+    let mut change = reassign::replicate(client, topics, count, pace.throttle, settings).await?;
     review(&change.plan, yes)?;
     change.plan.notes.clear();
     change.plan.risks.clear();

@@ -134,9 +134,10 @@ pub(super) async fn main(env: TokioEnv, arguments: TopicArguments, output: Outpu
             }
             // Nothing is changed before all risks have consent.
             let moves = match replication_factor {
-                Some(count) => {
-                    Some(reassign::plan_replication(&client, &names, count.into(), &pace, yes).await?)
-                }
+                Some(count) => Some(
+                    reassign::plan_replication(&client, &names, count.into(), &edits.values, &pace, yes)
+                        .await?,
+                ),
                 None => None,
             };
             if let Some(plan) = plan {
