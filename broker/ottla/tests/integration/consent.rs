@@ -90,6 +90,17 @@ fn apply_spares_the_state_of_a_service_and_a_topic_that_was_not_reviewed() {
 }
 
 #[test]
+fn the_topic_of_the_registry_is_protected_under_its_configured_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, at) = broker(&dir, &["schema.registry.topic=catalog".to_owned()]);
+    run(at, "topic create catalog prices -p 1 -c cleanup.policy=compact");
+    for command in ["topic alter -c cleanup.policy=delete", "topic trim --before 0", "topic delete"] {
+        needs_yes(at, &format!("{command} catalog"), "the schemas of a registry");
+        run(at, &format!("{command} prices"));
+    }
+}
+
+#[test]
 fn unregistering_the_broker_that_keeps_most_needs_consent() {
     let mut cluster = Cluster::start(&[("log.retention.hours", "1")]);
     let at = cluster.ports[0].0;

@@ -109,6 +109,7 @@ impl Run<'_> {
     /// Refuses the changes to topics that have a risk.
     async fn review_topics<E: Env>(&self, client: &Client<E>, plan: &mut Plan) -> Result<(), Refusal> {
         let mut refusals = Vec::new();
+        let mut policy_flags: BTreeMap<String, String> = BTreeMap::new();
         let mut grown = Vec::new();
         let mut deleted = Vec::new();
         for change in &plan.changes {
@@ -116,20 +117,26 @@ impl Run<'_> {
                 // The plan already notes the values that may remove records.
                 Change::Configure { name, edits, .. } => {
                     let values = new_values(edits);
-                    let Some(risk) = risks::of_policy(name, &values) else { continue };
+                    if !risks::enables_retention(&values) {
+                        continue;
+                    }
                     let flag = match values.get(POLICY) {
                         Some(Some(policy)) => format!("--config {POLICY}={policy}"),
                         _ => format!("--delete-config {POLICY}"),
                     };
-                    refusals.push(Refusal::permanent(format_args!(
-                        "{}: to {}, run `ottla topic alter {name} {flag} --yes`",
-                        risk.harm, risk.action
-                    )));
+                    policy_flags.insert(name.clone(), flag);
                 }
                 Change::AddPartitions { name, .. } => grown.push(name.clone()),
                 Change::DeleteTopic { name, .. } => deleted.push(name.clone()),
                 _ => {}
             }
+        }
+        let expiring: Vec<String> = policy_flags.keys().cloned().collect();
+        for (name, risk) in risks::of_retention(client, &expiring).await {
+            refusals.push(Refusal::permanent(format_args!(
+                "{}: to {}, run `ottla topic alter {name} {} --yes`",
+                risk.harm, risk.action, policy_flags[&name]
+            )));
         }
         if !deleted.is_empty() {
             let (of_deletion, note) = risks::of_deletion(client, &deleted).await;

@@ -6,7 +6,7 @@ use super::{
     lookup::{Found, accepted, distinct, in_words, resource, steps},
     propagation::await_brokers,
     requests::{self, NewTopic, Outcome},
-    risks,
+    risks::{self, without_topics},
 };
 use crate::{
     configuration::entries_of_topics,
@@ -165,16 +165,16 @@ async fn assess<E: Env>(
     let keys: Vec<String> = edits.values.keys().cloned().collect();
     let current = entries_of_topics(client, names, &keys, true).await?;
     let mut assessment = Assessment::default();
+    if risks::enables_retention(&edits.values) {
+        assessment.risks = without_topics(risks::of_retention(client, names).await);
+    }
     for name in names {
-        assessment.risks.extend(risks::of_policy(name, &edits.values));
         for entry in current.get(name).into_iter().flatten() {
             assessment.add(edits, Subject::Topic(name), entry)?;
         }
     }
     if grows {
-        for (_, risk) in risks::of_growth(client, names).await? {
-            assessment.risks.push(risk);
-        }
+        assessment.risks.extend(without_topics(risks::of_growth(client, names).await?));
     }
     Ok(assessment)
 }

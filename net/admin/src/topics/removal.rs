@@ -14,7 +14,7 @@ use super::{
     lookup::{Found, explained, in_words, resource, steps},
     propagation::await_brokers,
     requests,
-    risks::{self, POLICY},
+    risks::{self, POLICY, without_topics},
 };
 use crate::{
     configuration::of_topics,
@@ -86,10 +86,6 @@ pub async fn delete<E: Env>(client: &Client<E>, names: &[String], review: Review
         .destroys(consequence)
         .with_rechecked_risks(without_topics(all_risks), current_risks)
         .with_notes(note))
-}
-
-fn without_topics(risks: Vec<(String, Risk)>) -> Vec<Risk> {
-    risks.into_iter().map(|(_, risk)| risk).collect()
 }
 
 fn places(found: &Found) -> Vec<Place> {
@@ -173,7 +169,7 @@ pub async fn trim<E: Env>(
     }
     let consequence =
         format!("this deletes {records} of {name}-{partition}, which then begins at offset {before}");
-    let risk = risks::of_state(&name, "delete records from it");
+    let all_risks = risks::of_state(client, &found.names, "delete records from it").await;
     let client = client.clone();
     let plan = Plan::new(resource(&found.names), async move {
         found.again(&client).await?;
@@ -193,7 +189,7 @@ pub async fn trim<E: Env>(
         }
         Err(trim_error(name, partition, before, error))
     });
-    Ok(plan.destroys(consequence).with_risks(risk))
+    Ok(plan.destroys(consequence).with_risks(without_topics(all_risks)))
 }
 
 fn trim_error(name: &str, partition: i32, before: i64, error: ClientError) -> Error {

@@ -6,7 +6,8 @@ use ottla_client::{Client, ClientError, Env};
 use ottla_core::{env::until, types::is_internal};
 
 use crate::{
-    configuration::entries_of_topics,
+    configuration::{entries_of_topics, of_broker},
+    nodes::NODE_WITHIN,
     operation::Risk,
     queues::{Queue, is_share, retained},
     redrive::PROGRESS_TOPIC,
@@ -17,8 +18,8 @@ pub(crate) const POLICY: &str = "cleanup.policy";
 /// A topic must be deletable while coordinators fail, since that may free their disk.
 const QUEUES_WITHIN: Duration = Duration::from_secs(3);
 
-/// What a topic stores, if it has the name under which the brokers or a service keep their state.
-fn stored_state(name: &str) -> Option<&'static str> {
+/// What a topic stores, if it is the `registry`'s, or has the name under which the brokers or a service keep their state.
+fn stored_state(name: &str, registry: Option<&str>) -> Option<&'static str> {
     let words: Vec<&str> = name.split(['-', '.', '_']).collect();
     let is_of_connect = words.contains(&"connect")
         && matches!(
@@ -29,7 +30,7 @@ fn stored_state(name: &str) -> Option<&'static str> {
         || name.ends_with(".checkpoints.internal");
     match name {
         _ if is_internal(name) => Some("client state, such as the offsets of every group"),
-        _ if name.starts_with("_schemas") => {
+        _ if name.starts_with("_schemas") || registry == Some(name) => {
             Some("the schemas of a registry, which are needed to decode records")
         }
         _ if is_of_connect => Some("the configuration, offsets or states of connectors"),
@@ -41,10 +42,34 @@ fn stored_state(name: &str) -> Option<&'static str> {
     }
 }
 
-/// The risk of an `action` that removes records, if the topic has [`stored_state`].
-pub(super) fn of_state(name: &str, action: &str) -> Option<Risk> {
-    let harm = format!("the topic {name} is an internal topic that stores {}", stored_state(name)?);
-    Some(Risk::new(harm, action))
+/// The topic of the nodes' registry. Kafka's brokers have no such setting, and reading it needs `DescribeConfigs`.
+async fn registry_topic<E: Env>(client: &Client<E>) -> Option<String> {
+    let asked =
+        until(client.env().sleep(NODE_WITHIN), of_broker(client, None, "schema.registry.topic")).await;
+    let entry = asked?.ok().flatten()?;
+    entry.value.as_deref().map(str::to_owned)
+}
+
+/// The topics that have [`stored_state`], each with the risk of an `action` that removes records.
+pub(super) async fn of_state<E: Env>(
+    client: &Client<E>,
+    names: &[String],
+    action: &str,
+) -> Vec<(String, Risk)> {
+    let registry = if names.is_empty() { None } else { registry_topic(client).await };
+    let mut risks = Vec::new();
+    for name in names {
+        if let Some(state) = stored_state(name, registry.as_deref()) {
+            let harm = format!("the topic {name} is an internal topic that stores {state}");
+            risks.push((name.clone(), Risk::new(harm, action)));
+        }
+    }
+    risks
+}
+
+/// The risks alone.
+pub(super) fn without_topics(risks: Vec<(String, Risk)>) -> Vec<Risk> {
+    risks.into_iter().map(|(_, risk)| risk).collect()
 }
 
 /// The risks of deleting topics, each with its topic, and a note if it is not known whether a queue needs them.
@@ -52,8 +77,7 @@ pub(crate) async fn of_deletion<E: Env>(
     client: &Client<E>,
     names: &[String],
 ) -> (Vec<(String, Risk)>, Option<String>) {
-    let mut risks: Vec<(String, Risk)> =
-        names.iter().filter_map(|name| Some((name.clone(), of_state(name, "delete it")?))).collect();
+    let mut risks = of_state(client, names, "delete it").await;
     let asked = until(client.env().sleep(QUEUES_WITHIN), of_queues(client, names, &mut risks)).await;
     let failure = asked.unwrap_or(Err(ClientError::Timeout)).err();
     (
@@ -89,10 +113,14 @@ async fn of_queues<E: Env>(
     Ok(())
 }
 
-/// The risk of settings that let retention delete [`stored_state`].
-pub(crate) fn of_policy(name: &str, settings: &Values) -> Option<Risk> {
-    let deletes = settings.get(POLICY)?.as_deref().is_none_or(has_delete_policy);
-    of_state(name, "let retention delete its old records").filter(|_| deletes)
+/// Whether these changes may let retention delete a topic's records.
+pub(crate) fn enables_retention(settings: &Values) -> bool {
+    settings.get(POLICY).is_some_and(|policy| policy.as_deref().is_none_or(has_delete_policy))
+}
+
+/// The topics for which retention is a risk, each with that risk.
+pub(crate) async fn of_retention<E: Env>(client: &Client<E>, names: &[String]) -> Vec<(String, Risk)> {
+    of_state(client, names, "let retention delete its old records").await
 }
 
 /// The topics for which more partitions are a risk, each with that risk.
@@ -123,10 +151,10 @@ mod tests {
     #[test]
     fn the_topics_of_services_are_recognized_by_their_names() {
         for name in ["_schemas", "connect-offsets", "docker-connect-configs", "mm2-offsets.east.internal"] {
-            assert!(stored_state(name).is_some(), "{name}");
+            assert!(stored_state(name, None).is_some(), "{name}");
         }
         for name in ["schemas", "connection-status", "connect-events", "mm2-ottla-status.east.internal"] {
-            assert_eq!(stored_state(name), None, "{name}");
+            assert_eq!(stored_state(name, None), None, "{name}");
         }
     }
 }
