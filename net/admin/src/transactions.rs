@@ -1,6 +1,6 @@
 //! Finds hanging transactions, and aborts transactions.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use ottla_client::{
     Client, ClientError, Env, ErrorCode, Str,
@@ -77,7 +77,7 @@ pub fn harm(Hanging { topic, partition, from, .. }: &Hanging) -> String {
     format!("a hanging transaction blocks read_committed consumers of {topic}-{partition} at offset {from}")
 }
 
-/// What tells a transaction from the others of its transactional id.
+/// What tells a transaction from the others of its transactional id. Its text is `PRODUCER:EPOCH:START`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The producer's id.
@@ -96,6 +96,30 @@ impl Identity {
             epoch: state.producer_epoch,
             started_ms: state.transaction_start_time_ms,
         })
+    }
+}
+
+impl fmt::Display for Identity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}:{}", self.producer, self.epoch, self.started_ms)
+    }
+}
+
+impl FromStr for Identity {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Identity, &'static str> {
+        let parse = || -> Option<Identity> {
+            let mut parts = text.splitn(3, ':');
+            Some(Identity {
+                producer: parts.next()?.parse().ok()?,
+                epoch: parts.next()?.parse().ok()?,
+                started_ms: parts.next()?.parse().ok()?,
+            })
+        };
+        parse().ok_or(
+            "expected the producer's id, its epoch and the start in milliseconds, as in 7:0:1767225600000",
+        )
     }
 }
 

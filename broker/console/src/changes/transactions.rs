@@ -13,17 +13,19 @@ pub(super) fn abort_dialog(_: &Params) -> Dialog {
 pub(super) async fn abort<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failure> {
     let params = &visit.params;
     let id = params.get("id");
+    let client = visit.session.new_client();
     let shown = match params.optional_number("producer", "producer")? {
         Some(producer) => Some(Identity {
             producer,
             epoch: params.number("epoch", "epoch")?,
             started_ms: params.number("started", "started")?,
         }),
-        None => None,
+        None => Identity::of(&transactions::describe(&client, id).await?),
     };
-    let plan = transactions::abort(&visit.session.new_client(), id, shown).await?;
-    let plan = plan.ok_or_else(|| Failure::missing(format!("{id} has no open transaction")))?;
-    Ok(Proposal::new(plan, Command::new("txn abort").name(id)))
+    let plan = transactions::abort(&client, id, shown).await?;
+    let (plan, shown) =
+        plan.zip(shown).ok_or_else(|| Failure::missing(format!("{id} has no open transaction")))?;
+    Ok(Proposal::new(plan, Command::new("txn abort").name(id).option("--only", shown)))
 }
 
 pub(super) async fn abort_hanging<E: Env>(visit: &Visit<E>) -> Result<Proposal, Failure> {

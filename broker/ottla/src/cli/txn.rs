@@ -3,7 +3,7 @@
 use std::io::{Write as _, stdout};
 
 use clap::{Args, Subcommand};
-use ottla_admin::transactions;
+use ottla_admin::transactions::{self, Identity};
 use ottla_client::{Client, Str, transaction_admin::Hanging};
 use ottla_core::types::Timestamp;
 use ottla_net::env::TokioEnv;
@@ -34,6 +34,10 @@ enum TxnCommand {
         /// The transactional id.
         #[arg(required_unless_present = "topic")]
         id: Option<String>,
+        /// Aborts only this transaction of the id, and fails if it has ended. The form is PRODUCER:EPOCH:START, as the
+        /// console shows it.
+        #[arg(long, value_name = "TRANSACTION", conflicts_with = "topic")]
+        only: Option<Identity>,
         /// The topic of a hanging transaction.
         #[arg(long, requires = "partition", conflicts_with = "id")]
         topic: Option<String>,
@@ -57,8 +61,8 @@ pub(super) async fn main(env: TokioEnv, arguments: TxnArguments, output: Output)
     match arguments.command {
         TxnCommand::List => list(&client, output).await,
         TxnCommand::Describe { id } => describe(&client, &id, output).await,
-        TxnCommand::Abort { id: Some(id), .. } => {
-            let Some(plan) = transactions::abort(&client, &id, None).await? else {
+        TxnCommand::Abort { id: Some(id), only, .. } => {
+            let Some(plan) = transactions::abort(&client, &id, only).await? else {
                 return say(
                     output,
                     &format!("{id} had nothing open"),
@@ -68,7 +72,7 @@ pub(super) async fn main(env: TokioEnv, arguments: TxnArguments, output: Output)
             consent::apply(plan, false, output).await?;
             say(output, &format!("aborted what {id} had open"), json!({ "aborted": id, "was_open": true }))
         }
-        TxnCommand::Abort { id: None, topic, partition, from } => {
+        TxnCommand::Abort { id: None, topic, partition, from, .. } => {
             let (topic, partition, from) =
                 (topic.unwrap_or_default(), partition.unwrap_or_default(), from.unwrap_or_default());
             let plan = transactions::abort_hanging(&client, &topic, partition, from).await?;

@@ -5,7 +5,7 @@ use ottla_client::{
     producer::{ProducerConfig, ProducerRecord},
     transaction::TransactionalProducer,
 };
-use ottla_harness::wait_for;
+use ottla_harness::{tool, wait_for};
 use ottla_net::env::TokioEnv;
 
 use super::{Site, unescaped};
@@ -62,6 +62,8 @@ fn an_abort_spares_other_transactions(site: &Site) {
         let row = unescaped(&link.captures(&page.body).expect("a link to abort")[1]);
         let confirmation = site.get(&row);
         assert_eq!(confirmation.status, 200);
+        let shown = regex::Regex::new(r"txn abort shop --only [0-9:]+").unwrap();
+        let command = shown.find(&confirmation.text()).expect("a command").as_str().to_owned();
         producer.commit().await.unwrap();
         wait_for("the commit", || {
             run(site, "txn describe shop", "").contains("CompleteCommit").then_some(())
@@ -73,6 +75,9 @@ fn an_abort_spares_other_transactions(site: &Site) {
         for refused in [site.get(&row), site.submit(&confirmation, &[])] {
             assert!(refused.text().contains("that transaction of shop has ended"), "{}", refused.text());
         }
+        let refused = tool(site.at, &command.split(' ').collect::<Vec<_>>()).output().unwrap();
+        let why = String::from_utf8_lossy(&refused.stderr);
+        assert!(!refused.status.success() && why.contains("that transaction of shop has ended"), "{why}");
         producer.commit().await.expect("the producer is not fenced");
     });
 }

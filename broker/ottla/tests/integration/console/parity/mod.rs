@@ -84,7 +84,14 @@ impl Pair {
             println!("  refused: {}", page.text());
             return false;
         }
-        let line = self.by_command.redirected(&shown_command(&page), &self.by_console);
+        let mut line = self.by_command.redirected(&shown_command(&page), &self.by_console);
+        if change.route == ABORTS[0] {
+            // The other cluster's transaction has another start, which its confirmation names.
+            let only = Regex::new("--only [0-9:]+").unwrap();
+            let confirmation = self.by_command.site.post(change.route, &fields).text();
+            line =
+                only.replace(&line, only.find(&confirmation).expect("a transaction").as_str()).into_owned();
+        }
         println!("  {line}");
         self.by_command.shell(&line, change.get("password"), change.get("settings"));
         if change.route == "delete-user" {
