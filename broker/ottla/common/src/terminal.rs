@@ -7,10 +7,10 @@ use std::{
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use ottla_core::env::until;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::Output;
+use super::{Failure, Output};
 
 /// Writes a line to standard error, whose reader may be gone.
 pub fn note(text: impl Display) {
@@ -40,6 +40,25 @@ pub fn unescaped(text: &str) -> String {
     let part =
         |part: &str| part.replace("\\n", "\n").replace("\\r", "\r").replace("\\t", "\t").replace("\\0", "\0");
     text.split("\\\\").map(part).collect::<Vec<_>>().join("\\")
+}
+
+/// Prints a command's result in the chosen format.
+///
+/// # Errors
+/// Standard output cannot be written.
+pub fn print_result(output: Output, text: impl Display, json: Value) -> Result<(), Failure> {
+    match output {
+        Output::Text => Ok(writeln!(io::stdout(), "{text}")?),
+        Output::Json => print_json(json),
+    }
+}
+
+/// Prints a command's result as a line of JSON.
+///
+/// # Errors
+/// Standard output cannot be written.
+pub fn print_json(json: Value) -> Result<(), Failure> {
+    Ok(writeln!(io::stdout(), "{json}")?)
 }
 
 /// Reports that something was done to a named thing, as in `created orders`.

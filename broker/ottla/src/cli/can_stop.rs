@@ -1,9 +1,6 @@
 //! `ottla cluster can-stop`: waits until a node can stop without harm.
 
-use std::{
-    io::{Write as _, stdout},
-    time::Duration,
-};
+use std::time::Duration;
 
 use clap::Args;
 use ottla_admin::stopping::Impact;
@@ -12,7 +9,10 @@ use ottla_core::env::{Env, until};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, terminal::note};
+use super::{
+    Connect, Failure, Output,
+    terminal::{note, print_result},
+};
 
 const PAUSE: Duration = Duration::from_millis(500);
 /// The time for one request, after which another broker is tried.
@@ -71,20 +71,14 @@ pub(super) async fn main(
         env.sleep(PAUSE).await;
     };
     let can_stop = obstacles.is_empty();
-    match output {
-        Output::Json => {
-            let report = json!({ "node": node, "can_stop": can_stop, "obstacles": obstacles, "unavoidable": unavoidable });
-            writeln!(stdout(), "{report}")?;
-        }
-        Output::Text if can_stop => {
-            writeln!(stdout(), "node {node} can stop")?;
-            unavoidable.iter().try_for_each(|what| writeln!(stdout(), "but {what}"))?;
-        }
-        Output::Text => {}
+    if can_stop || output == Output::Json {
+        let limits: String = unavoidable.iter().map(|what| "\nbut ".to_owned() + what).collect();
+        let json =
+            json!({ "node": node, "can_stop": can_stop, "obstacles": obstacles, "unavoidable": unavoidable });
+        print_result(output, format!("node {node} can stop{limits}"), json)?;
     }
-    if can_stop {
-        Ok(())
-    } else {
-        Err(format!("node {node} cannot stop now: {}", obstacles.join("; ")).into())
+    if !can_stop {
+        return Err(format!("node {node} cannot stop now: {}", obstacles.join("; ")).into());
     }
+    Ok(())
 }

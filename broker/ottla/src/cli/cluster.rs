@@ -28,6 +28,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::{
     CLUSTER_DIR, Connect, Failure, Output, console, private_file, profiles, registry, secure,
     status::{self, StatusArguments},
+    terminal::{note, print_result},
 };
 
 #[derive(Args)]
@@ -197,7 +198,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
         && let Ok(other) = std::env::var("OTTLA_BOOTSTRAP")
         && !other.contains(&format!(":{}", arguments.local.port))
     {
-        super::terminal::note(format_args!(
+        note(format_args!(
             "starting a local cluster; for the one at {other} (OTTLA_BOOTSTRAP), run `ottla cluster status`"
         ));
     }
@@ -229,20 +230,13 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
         Some(ClusterCommand::Finalize { connect }) => {
             let plan = ottla_admin::upgrade::finalize(&connect.client(&env).await?);
             let (name, level) = super::consent::apply(plan, false, output).await?;
-            match output {
-                Output::Text => writeln!(stdout(), "the cluster has {name} {level}")?,
-                Output::Json => writeln!(stdout(), "{}", json!({ name: level }))?,
-            }
-            Ok(())
+            print_result(output, format!("the cluster has {name} {level}"), json!({ name: level }))
         }
         Some(ClusterCommand::Unregister { connect, node, yes }) => {
             let plan = ottla_admin::membership::unregister(&connect.client(&env).await?, node).await?;
             super::consent::apply(plan, yes, output).await?;
-            match output {
-                Output::Text => writeln!(stdout(), "node {node} is no longer a broker of this cluster")?,
-                Output::Json => writeln!(stdout(), "{}", json!({ "unregistered": node }))?,
-            }
-            Ok(())
+            let text = format!("node {node} is no longer a broker of this cluster");
+            print_result(output, text, json!({ "unregistered": node }))
         }
         None => arguments.local.run(&env).await,
     }

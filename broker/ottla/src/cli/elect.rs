@@ -11,7 +11,7 @@ use ottla_client::cluster_admin::Outcome;
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, consent::review};
+use super::{Connect, Failure, Output, consent::review, terminal::print_json};
 
 pub(super) const NOTHING: &str = "nothing to do";
 
@@ -64,23 +64,19 @@ pub(super) async fn apply_each<T>(
 }
 
 fn print_outcomes(outcomes: &[Outcome], output: Output, success: &str, idle: &str) -> Result<(), Failure> {
-    match output {
-        Output::Json => {
-            let one = |((topic, index), outcome): &Outcome| {
-                let error = outcome.as_ref().err().map(ToString::to_string);
-                json!({ "topic": topic, "partition": index, "error": error })
-            };
-            writeln!(stdout(), "{}", json!(outcomes.iter().map(one).collect::<Vec<_>>()))?;
-        }
-        Output::Text if outcomes.is_empty() => writeln!(stdout(), "{idle}")?,
-        Output::Text => {
-            for ((topic, index), outcome) in outcomes {
-                match outcome {
-                    Ok(()) => writeln!(stdout(), "{topic}-{index}: {success}")?,
-                    Err(e) => writeln!(stdout(), "{topic}-{index}: {e}")?,
-                }
-            }
-        }
+    if output == Output::Json {
+        let one = |((topic, index), outcome): &Outcome| {
+            let error = outcome.as_ref().err().map(ToString::to_string);
+            json!({ "topic": topic, "partition": index, "error": error })
+        };
+        return print_json(outcomes.iter().map(one).collect());
+    }
+    if outcomes.is_empty() {
+        writeln!(stdout(), "{idle}")?;
+    }
+    for ((topic, index), outcome) in outcomes {
+        let what = outcome.as_ref().map_or_else(ToString::to_string, |()| success.to_owned());
+        writeln!(stdout(), "{topic}-{index}: {what}")?;
     }
     Ok(())
 }

@@ -14,7 +14,12 @@ use ottla_net::env::read_config_file;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use super::{Failure, Output, printable, private_file, service::Foreground, table, terminal::note};
+use super::{
+    Failure, Output, printable, private_file,
+    service::Foreground,
+    table,
+    terminal::{note, print_json, print_result},
+};
 
 const DEFAULT_HTTP: &str = "127.0.0.1:9645";
 
@@ -75,9 +80,9 @@ fn show(flows: &[FlowStatus], output: Output) -> Result<(), Failure> {
             flow.flow.clone(),
             state(flow).into(),
             flow.partitions.to_string(),
-            flow.lag().map_or("-".into(), |lag| lag.to_string()),
-            flow.seconds_behind().map_or("-".into(), |seconds| format!("{seconds:.1}")),
-            flow.offsets_age_seconds.map_or("-".into(), |age| format!("{age:.1}")),
+            table::number(flow.lag()),
+            table::tenths(flow.seconds_behind()),
+            table::tenths(flow.offsets_age_seconds),
         ]
     };
     let to_json = |flow: &FlowStatus| {
@@ -86,17 +91,18 @@ fn show(flows: &[FlowStatus], output: Output) -> Result<(), Failure> {
         value["lag_seconds"] = json!(flow.seconds_behind());
         value
     };
-    match output {
-        Output::Text => table::print(
+    if output == Output::Json {
+        print_json(flows.iter().map(to_json).collect())?;
+    } else {
+        table::print(
             ["FLOW", "STATE", "PARTITIONS", "LAG", "SECONDS", "OFFSETS-AGE"],
             flows.iter().map(row),
-        )?,
-        Output::Json => writeln!(stdout(), "{}", serde_json::Value::from_iter(flows.iter().map(to_json)))?,
-    }
-    for flow in flows.iter().filter(|_| output == Output::Text) {
-        flow.notes
-            .iter()
-            .try_for_each(|note| writeln!(stdout(), "{}: {}", flow.flow, super::printable(note)))?;
+        )?;
+        for flow in flows {
+            flow.notes
+                .iter()
+                .try_for_each(|note| writeln!(stdout(), "{}: {}", flow.flow, printable(note)))?;
+        }
     }
     let problems: Vec<_> = flows
         .iter()
@@ -135,10 +141,8 @@ pub(super) async fn main(
     let mirror = RealMirror::new(&env, arguments.config()?, &arguments.clusters)?;
     let names: Vec<String> = mirror.own_status().into_iter().map(|status| status.flow).collect();
     if arguments.check {
-        return Ok(match output {
-            Output::Text => writeln!(stdout(), "the file is valid: {}", names.join(", ")),
-            Output::Json => writeln!(stdout(), "{}", json!({ "flows": names })),
-        }?);
+        let text = format!("the file is valid: {}", names.join(", "));
+        return print_result(output, text, json!({ "flows": names }));
     }
     if arguments.status {
         return show(&mirror.status().await, output);

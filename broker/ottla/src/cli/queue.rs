@@ -1,9 +1,6 @@
 //! `ottla queue`.
 
-use std::{
-    io::{Write as _, stdout},
-    time::Duration,
-};
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use ottla_admin::{
@@ -15,7 +12,7 @@ use ottla_core::{config::keys::Scope, share::config::MEMBER_RECORDS_MAX};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, complete, consent, printable};
+use super::{Connect, Failure, Output, complete, consent, printable, terminal::print_result};
 
 #[derive(Args)]
 pub(super) struct QueueArguments {
@@ -84,17 +81,10 @@ pub(super) async fn main(env: TokioEnv, arguments: QueueArguments, output: Outpu
     let plan = SafeQueue { group, topic, new_topic, settings }.plan(&client).await?;
     let settings = consent::apply(plan.with_notes(edits.notes), false, output).await?;
     let letters = &settings[LETTER_TOPIC];
-    match output {
-        Output::Text => writeln!(
-            stdout(),
-            "the queue is ready: topic {topic}, share group {}, dead letters in {letters}",
-            printable(group)
-        )?,
-        Output::Json => writeln!(
-            stdout(),
-            "{}",
-            json!({ "topic": topic, "group": group, "dead_letter_topic": letters, "settings": settings })
-        )?,
-    }
-    Ok(())
+    let text = format!(
+        "the queue is ready: topic {topic}, share group {}, dead letters in {letters}",
+        printable(group)
+    );
+    let json = json!({ "topic": topic, "group": group, "dead_letter_topic": letters, "settings": settings });
+    print_result(output, text, json)
 }

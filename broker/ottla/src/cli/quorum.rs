@@ -6,10 +6,13 @@ use clap::{Args, Subcommand};
 use ottla_admin::membership;
 use ottla_client::Client;
 use ottla_core::types::Uuid;
-use ottla_net::{env::TokioEnv, messages::generated::describe_quorum::response::ReplicaState};
+use ottla_net::{
+    env::TokioEnv,
+    messages::generated::describe_quorum::response::{PartitionData, ReplicaState},
+};
 use serde_json::json;
 
-use super::{Connect, Failure, Output, consent::apply};
+use super::{Connect, Failure, Output, consent::apply, terminal::print_json};
 
 #[derive(Args)]
 pub(super) struct QuorumArguments {
@@ -75,51 +78,30 @@ pub(super) async fn main(env: TokioEnv, arguments: QuorumArguments, output: Outp
     let voters = partition.current_voters.iter().map(|state| ("voter", state));
     let all: Vec<(&str, &ReplicaState)> =
         voters.chain(partition.observers.iter().map(|state| ("observer", state))).collect();
-    match output {
-        Output::Json => {
-            let node = |(role, state): &(&str, &ReplicaState)| {
-                json!({ "node": state.replica_id, "role": role, "end": state.log_end_offset,
-                        "address": address(state.replica_id),
-                        "directory": state.replica_directory_id.to_string(), "last_fetch": state.last_fetch_timestamp })
-            };
-            writeln!(
-                stdout(),
-                "{}",
-                json!({ "leader": partition.leader_id, "epoch": partition.leader_epoch,
-                        "high_watermark": partition.high_watermark,
-                        "nodes": all.iter().map(node).collect::<Vec<_>>() })
-            )?;
-        }
-        Output::Text => {
-            writeln!(
-                stdout(),
-                "leader {}, epoch {}, committed up to {}",
-                partition.leader_id,
-                partition.leader_epoch,
-                partition.high_watermark
-            )?;
-            writeln!(
-                stdout(),
-                "{:>5}  {:<9} {:<22}  {:<24} {:>12} {:>8}",
-                "NODE",
-                "ROLE",
-                "DIRECTORY",
-                "ADDRESS",
-                "END",
-                "BEHIND"
-            )?;
-            for (role, state) in all {
-                let end = state.log_end_offset;
-                let (end, behind) = if end < 0 {
-                    ("-".to_owned(), "-".to_owned())
-                } else {
-                    (end.to_string(), (partition.high_watermark - end).max(0).to_string())
-                };
-                let (node, directory) = (state.replica_id, state.replica_directory_id);
-                let at = address(node);
-                writeln!(stdout(), "{node:>5}  {role:<9} {directory:<22}  {at:<24} {end:>12} {behind:>8}")?;
-            }
-        }
+    let PartitionData { leader_id, leader_epoch, high_watermark, .. } = partition;
+    if output == Output::Json {
+        let node = |(role, state): &(&str, &ReplicaState)| {
+            json!({ "node": state.replica_id, "role": role, "end": state.log_end_offset,
+                    "address": address(state.replica_id),
+                    "directory": state.replica_directory_id.to_string(), "last_fetch": state.last_fetch_timestamp })
+        };
+        let nodes = Vec::from_iter(all.iter().map(node));
+        return print_json(
+            json!({ "leader": leader_id, "epoch": leader_epoch, "high_watermark": high_watermark, "nodes": nodes }),
+        );
+    }
+    let line = |[node, role, directory, at, end, behind]: [&str; 6]| {
+        writeln!(stdout(), "{node:>5}  {role:<9} {directory:<22}  {at:<24} {end:>12} {behind:>8}")
+    };
+    writeln!(stdout(), "leader {leader_id}, epoch {leader_epoch}, committed up to {high_watermark}")?;
+    line(["NODE", "ROLE", "DIRECTORY", "ADDRESS", "END", "BEHIND"])?;
+    for (role, state) in all {
+        let (end, behind) = match state.log_end_offset {
+            ..0 => ("-".to_owned(), "-".to_owned()),
+            end => (end.to_string(), (high_watermark - end).max(0).to_string()),
+        };
+        let directory = state.replica_directory_id.to_string();
+        line([&state.replica_id.to_string(), role, &directory, &address(state.replica_id), &end, &behind])?;
     }
     Ok(())
 }

@@ -26,6 +26,16 @@ fn print_rows(head: &[&str], rows: &mut dyn Iterator<Item = Vec<String>>) -> io:
     out.flush()
 }
 
+/// The cell of a number that may not be known.
+pub(super) fn number(number: Option<i64>) -> String {
+    number.map_or("-".into(), |number| number.to_string())
+}
+
+/// The same for seconds, with one decimal.
+pub(super) fn tenths(seconds: Option<f64>) -> String {
+    seconds.map_or("-".into(), |seconds| format!("{seconds:.1}"))
+}
+
 /// An age in its two largest units, as in `3m12s`.
 pub(super) fn age(ms: i64) -> String {
     let text = humantime::format_duration(std::time::Duration::from_secs(ms as u64 / 1000)).to_string();

@@ -6,10 +6,13 @@ use clap::{Args, Subcommand};
 use ottla_admin::transactions::{self, Identity};
 use ottla_client::{Client, Str, transaction_admin::Hanging};
 use ottla_core::types::Timestamp;
-use ottla_net::env::TokioEnv;
+use ottla_net::{env::TokioEnv, messages::generated::list_transactions::response::TransactionState};
 use serde_json::json;
 
-use super::{Connect, Failure, Output, consent, printable};
+use super::{
+    Connect, Failure, Output, consent, printable,
+    terminal::{print_json, print_result},
+};
 
 #[derive(Args)]
 pub(super) struct TxnArguments {
@@ -62,15 +65,13 @@ pub(super) async fn main(env: TokioEnv, arguments: TxnArguments, output: Output)
         TxnCommand::List => list(&client, output).await,
         TxnCommand::Describe { id } => describe(&client, &id, output).await,
         TxnCommand::Abort { id: Some(id), only, .. } => {
-            let Some(plan) = transactions::abort(&client, &id, only).await? else {
-                return say(
-                    output,
-                    &format!("{id} had nothing open"),
-                    json!({ "aborted": id, "was_open": false }),
-                );
+            let plan = transactions::abort(&client, &id, only).await?;
+            let json = json!({ "aborted": id, "was_open": plan.is_some() });
+            let Some(plan) = plan else {
+                return print_result(output, printable(&format!("{id} had nothing open")), json);
             };
             consent::apply(plan, false, output).await?;
-            say(output, &format!("aborted what {id} had open"), json!({ "aborted": id, "was_open": true }))
+            print_result(output, printable(&format!("aborted what {id} had open")), json)
         }
         TxnCommand::Abort { id: None, topic, partition, from, .. } => {
             let (topic, partition, from) =
@@ -78,40 +79,23 @@ pub(super) async fn main(env: TokioEnv, arguments: TxnArguments, output: Output)
             let plan = transactions::abort_hanging(&client, &topic, partition, from).await?;
             consent::apply(plan, false, output).await?;
             let place = json!({ "topic": topic, "partition": partition, "from": from });
-            say(
-                output,
-                &format!("aborted the transaction at {topic}-{partition} {from}"),
-                json!({ "aborted": place }),
-            )
+            let text = format!("aborted the transaction at {topic}-{partition} {from}");
+            print_result(output, printable(&text), json!({ "aborted": place }))
         }
         TxnCommand::FindHanging { topic } => find_hanging(&client, topic.as_deref(), output).await,
     }
 }
 
-fn say(output: Output, text: &str, value: serde_json::Value) -> Result<(), Failure> {
-    match output {
-        Output::Text => writeln!(stdout(), "{}", printable(text))?,
-        Output::Json => writeln!(stdout(), "{value}")?,
-    }
-    Ok(())
-}
-
 async fn list(client: &Client<TokioEnv>, output: Output) -> Result<(), Failure> {
     let all = client.list_transactions().await?;
     if output == Output::Json {
-        let row = |t: &ottla_net::messages::generated::list_transactions::response::TransactionState| json!({ "id": &*t.transactional_id, "producer": t.producer_id, "state": &*t.transaction_state });
-        writeln!(stdout(), "{}", json!(all.iter().map(row).collect::<Vec<_>>()))?;
-        return Ok(());
+        let row = |t: &TransactionState| json!({ "id": &*t.transactional_id, "producer": t.producer_id, "state": &*t.transaction_state });
+        return print_json(all.iter().map(row).collect());
     }
     writeln!(stdout(), "{:<40} {:>14} {:>16}", "TRANSACTIONAL ID", "STATE", "PRODUCER")?;
-    for t in &all {
-        writeln!(
-            stdout(),
-            "{:<40} {:>14} {:>16}",
-            printable(&t.transactional_id),
-            &*t.transaction_state,
-            t.producer_id
-        )?;
+    for TransactionState { transactional_id, transaction_state, producer_id, .. } in &all {
+        let id = printable(transactional_id);
+        writeln!(stdout(), "{id:<40} {:>14} {producer_id:>16}", &**transaction_state)?;
     }
     Ok(())
 }
@@ -126,12 +110,10 @@ async fn describe(client: &Client<TokioEnv>, id: &str, output: Output) -> Result
     let is_open = &*state.transaction_state == "Ongoing";
     let since = is_open.then(|| Timestamp(state.transaction_start_time_ms).to_string());
     if output == Output::Json {
-        let told = json!({
+        return print_json(json!({
             "id": id, "state": &*state.transaction_state, "producer": state.producer_id, "epoch": state.producer_epoch,
             "timeout_ms": state.transaction_timeout_ms, "since": since, "partitions": partitions,
-        });
-        writeln!(stdout(), "{told}")?;
-        return Ok(());
+        }));
     }
     writeln!(
         stdout(),
@@ -162,20 +144,16 @@ async fn find_hanging(client: &Client<TokioEnv>, topic: Option<&str>, output: Ou
     let found = client.hanging_transactions_in(&places).await?;
     if output == Output::Json {
         let row = |h: &Hanging| json!({ "topic": h.topic, "partition": h.partition, "from": h.from, "producer": h.producer, "epoch": h.epoch });
-        writeln!(stdout(), "{}", json!(found.iter().map(row).collect::<Vec<_>>()))?;
-        return Ok(());
+        return print_json(found.iter().map(row).collect());
     }
     if found.is_empty() {
         writeln!(stdout(), "no transaction hangs")?;
     }
-    for h in &found {
+    for Hanging { topic, partition, from, producer, .. } in &found {
         writeln!(
             stdout(),
-            "{}-{} from offset {}, producer {}: end it with `ottla txn abort --topic {0} --partition {1} --from {2}`",
-            h.topic,
-            h.partition,
-            h.from,
-            h.producer
+            "{topic}-{partition} from offset {from}, producer {producer}: end it with `ottla txn abort --topic {topic} \
+             --partition {partition} --from {from}`"
         )?;
     }
     Ok(())

@@ -16,7 +16,10 @@ use ottla_client::Env;
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, complete, consent, offsets_file, terminal::note};
+use super::{
+    Connect, Failure, Output, complete, consent, offsets_file, table,
+    terminal::{note, print_json},
+};
 
 #[derive(Args)]
 pub(super) struct GroupArguments {
@@ -167,18 +170,16 @@ impl Target {
     }
 }
 
-fn print_reset(rows: &[Reset], executed: bool, output: Output) -> std::io::Result<()> {
+fn print_reset(rows: &[Reset], executed: bool, output: Output) -> Result<(), Failure> {
     if output == Output::Json {
         let row =
             |r: &Reset| json!({ "topic": r.place.0, "partition": r.place.1, "from": r.from, "to": r.to });
         let rows: Vec<_> = rows.iter().map(row).collect();
-        writeln!(stdout(), "{}", json!({ "executed": executed, "offsets": rows }))?;
-        return Ok(());
+        return print_json(json!({ "executed": executed, "offsets": rows }));
     }
     writeln!(stdout(), "{:<30} {:>9} {:>12} {:>12}", "TOPIC", "PARTITION", "FROM", "TO")?;
     for Reset { place: (topic, partition), from, to, .. } in rows {
-        let from = from.map_or("-".to_owned(), |from| from.to_string());
-        writeln!(stdout(), "{topic:<30} {partition:>9} {from:>12} {to:>12}")?;
+        writeln!(stdout(), "{topic:<30} {partition:>9} {:>12} {to:>12}", table::number(*from))?;
     }
     if !executed {
         writeln!(stdout(), "nothing was changed: --execute commits these offsets")?;

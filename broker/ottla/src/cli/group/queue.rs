@@ -33,14 +33,7 @@ pub(super) async fn describe(
         });
         return Ok(writeln!(stdout(), "{described}")?);
     }
-    writeln!(
-        stdout(),
-        "{}  {}  {}  {}",
-        printable(name),
-        group.kind,
-        group.state,
-        counted(group.members.len(), "member")
-    )?;
+    writeln!(stdout(), "{}", heading(name, group))?;
     let number = |n: Option<i64>| n.map_or("?".to_owned(), |n| n.to_string());
     let row = |p: &QueuePartition| {
         let oldest = match p.oldest_age_ms(now_ms) {
@@ -86,6 +79,17 @@ pub(super) async fn describe(
         writeln!(stdout(), "{}", printable(problem))?;
     }
     Ok(())
+}
+
+/// The first line of any group's description.
+pub(super) fn heading(name: &str, group: &GroupDescription) -> String {
+    format!(
+        "{}  {}  {}  {}",
+        printable(name),
+        group.kind,
+        group.state,
+        counted(group.members.len(), "member")
+    )
 }
 
 pub(super) fn members_json(group: &GroupDescription) -> Vec<Value> {

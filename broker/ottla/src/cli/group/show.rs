@@ -15,11 +15,11 @@ use ottla_core::{
     collect::CollectTree,
     env::{Env, net::join_address},
 };
-use ottla_net::env::TokioEnv;
+use ottla_net::{env::TokioEnv, messages::generated::list_groups::response::ListedGroup};
 use serde_json::json;
 
 use super::queue;
-use crate::cli::{Failure, Output, counted, printable};
+use crate::cli::{Failure, Output, printable, table, terminal::print_json};
 
 /// How long a partition may take to have a leader that reports its end.
 const END_WITHIN: Duration = Duration::from_secs(1);
@@ -28,23 +28,16 @@ const RETRY_AFTER: Duration = Duration::from_millis(250);
 pub(super) async fn list(client: &Client<TokioEnv>, output: Output) -> Result<(), Failure> {
     let mut groups = client.list_groups().await?;
     groups.sort_by(|a, b| a.group_id.cmp(&b.group_id));
-    match output {
-        Output::Json => {
-            let group = |g: &ottla_net::messages::generated::list_groups::response::ListedGroup| json!({ "group": &*g.group_id, "state": &*g.group_state, "type": &*g.group_type, "protocol_type": &*g.protocol_type });
-            writeln!(stdout(), "{}", json!(groups.iter().map(group).collect::<Vec<_>>()))?;
-        }
-        Output::Text => {
-            writeln!(stdout(), "{:<40} {:>20} {:>10}  PROTOCOL TYPE", "GROUP", "STATE", "TYPE")?;
-            for g in &groups {
-                let (state, kind) = (&*g.group_state, &*g.group_type);
-                writeln!(
-                    stdout(),
-                    "{:<40} {state:>20} {kind:>10}  {}",
-                    printable(&g.group_id),
-                    printable(&g.protocol_type)
-                )?;
-            }
-        }
+    if output == Output::Json {
+        let group = |g: &ListedGroup| json!({ "group": &*g.group_id, "state": &*g.group_state, "type": &*g.group_type, "protocol_type": &*g.protocol_type });
+        return print_json(groups.iter().map(group).collect());
+    }
+    let line = |[group, state, kind, protocol]: [&str; 4]| {
+        writeln!(stdout(), "{:<40} {state:>20} {kind:>10}  {}", printable(group), printable(protocol))
+    };
+    line(["GROUP", "STATE", "TYPE", "PROTOCOL TYPE"])?;
+    for group in &groups {
+        line([&*group.group_id, &*group.group_state, &*group.group_type, &*group.protocol_type])?;
     }
     Ok(())
 }
@@ -87,43 +80,20 @@ pub(super) async fn describe(client: &Client<TokioEnv>, name: &str, output: Outp
             .collect();
         let cause = json!({ "id": cause.id, "title": cause.title, "reasons": cause.reasons });
         let members = queue::members_json(&group);
-        writeln!(
-            stdout(),
-            "{}",
-            json!({ "group": name, "type": group.kind, "state": group.state, "protocol": group.protocol, "members": members, "partitions": partitions, "lag": measured.total(), "cause": cause })
-        )?;
-        return Ok(());
+        return print_json(json!({
+            "group": name, "type": group.kind, "state": group.state, "protocol": group.protocol, "members": members,
+            "partitions": partitions, "lag": measured.total(), "cause": cause,
+        }));
     }
-    writeln!(
-        stdout(),
-        "{}  {}  {}  {}  {}",
-        printable(name),
-        group.kind,
-        group.state,
-        counted(group.members.len(), "member"),
-        printable(&group.protocol)
-    )?;
-    writeln!(
-        stdout(),
-        "{:<30} {:>9} {:>12} {:>12} {:>10}  MEMBER",
-        "TOPIC",
-        "PARTITION",
-        "OFFSET",
-        "END",
-        "LAG"
-    )?;
-    let text = |n: Option<i64>| n.map_or("-".to_owned(), |n| n.to_string());
+    writeln!(stdout(), "{}  {}", queue::heading(name, &group), printable(&group.protocol))?;
+    let line = |[topic, partition, offset, end, lag, member]: [&str; 6]| {
+        writeln!(stdout(), "{topic:<30} {partition:>9} {offset:>12} {end:>12} {lag:>10}  {member}")
+    };
+    line(["TOPIC", "PARTITION", "OFFSET", "END", "LAG", "MEMBER"])?;
     for p in rows {
-        writeln!(
-            stdout(),
-            "{:<30} {:>9} {:>12} {:>12} {:>10}  {}",
-            printable(&p.place.0),
-            p.place.1,
-            text(p.committed),
-            text(p.end),
-            text(lag(p)),
-            printable(p.member_id.as_deref().unwrap_or_default())
-        )?;
+        let [offset, end, behind] = [p.committed, p.end, lag(p)].map(table::number);
+        let member = printable(p.member_id.as_deref().unwrap_or_default());
+        line([&printable(&p.place.0), &p.place.1.to_string(), &offset, &end, &behind, &member])?;
     }
     writeln!(stdout(), "\n{}: {}", cause.title, printable(&cause.reasons.join("; ")))?;
     Ok(())

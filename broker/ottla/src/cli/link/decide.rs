@@ -1,12 +1,9 @@
 //! The commands that end a topic's following, or resume it at a loss: `promote`, `remove` and `resync`.
 
-use std::{
-    io::{Write, stdout},
-    time::Duration,
-};
+use std::time::Duration;
 
 use ottla_admin::{
-    links::{self, Cutover, Outcome},
+    links::{self, Cutover, Outcome, Resync},
     words::counted,
 };
 use ottla_client::Client;
@@ -17,7 +14,7 @@ use crate::cli::{
     Failure, Output,
     consent::apply,
     printable,
-    terminal::{done, note},
+    terminal::{done, note, print_result},
 };
 
 /// Returns a function that prints each new reason for waiting.
@@ -44,15 +41,9 @@ pub(super) async fn promote(
     let Outcome { topics, status, notes } = apply(plan, false, output).await?;
     notes.iter().for_each(|text| note(printable(text)));
     access_notes(&status).into_iter().for_each(note);
-    Ok(match output {
-        Output::Text => writeln!(
-            stdout(),
-            "promoted {}: {}",
-            counted(topics.len(), "topic"),
-            if topics.is_empty() { "none was following".into() } else { topics.join(", ") }
-        ),
-        Output::Json => writeln!(stdout(), "{}", json!({ "promoted": topics })),
-    }?)
+    let names = if topics.is_empty() { "none was following".into() } else { topics.join(", ") };
+    let text = format!("promoted {}: {names}", counted(topics.len(), "topic"));
+    print_result(output, text, json!({ "promoted": topics }))
 }
 
 pub(super) async fn remove(
@@ -75,17 +66,8 @@ pub(super) async fn resync(
 ) -> Result<(), Failure> {
     let (plan, partitions) = links::resync(client, name, only).await?;
     apply(plan, is_confirmed, output).await?.problem().inspect(|why| note(printable(why)));
-    Ok(match output {
-        Output::Text => {
-            let effects: Vec<&str> = partitions.iter().map(|one| one.effect.as_str()).collect();
-            writeln!(stdout(), "{}\nresynced {}", effects.join("\n"), counted(partitions.len(), "partition"))
-        }
-        Output::Json => {
-            let rows: Vec<_> = partitions
-                .iter()
-                .map(|one| json!({ "topic": one.topic, "partition": one.index, "offset": one.offset }))
-                .collect();
-            writeln!(stdout(), "{}", json!({ "resynced": rows }))
-        }
-    }?)
+    let effects: String = partitions.iter().map(|one| one.effect.clone() + "\n").collect();
+    let text = format!("{effects}resynced {}", counted(partitions.len(), "partition"));
+    let row = |one: &Resync| json!({ "topic": one.topic, "partition": one.index, "offset": one.offset });
+    print_result(output, text, json!({ "resynced": Vec::from_iter(partitions.iter().map(row)) }))
 }

@@ -4,11 +4,7 @@ mod decide;
 mod show;
 mod verify;
 
-use std::{
-    io::{Write, stdout},
-    path::PathBuf,
-    time::Duration,
-};
+use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand};
 use ottla_admin::{
@@ -30,7 +26,7 @@ use super::{
     Connect, Failure, Output,
     consent::apply,
     private_file,
-    terminal::{done, note},
+    terminal::{done, note, print_result},
 };
 
 #[derive(Args)]
@@ -185,39 +181,30 @@ impl Source {
 async fn create(client: &Client, name: &str, source: Source, output: Output) -> Result<(), Failure> {
     let plan = links::create(client, name, source.settings()?);
     let Outcome { topics, status, .. } = apply(plan, false, output).await?;
-    match output {
-        Output::Text => writeln!(
-            stdout(),
-            "created link {name}: following {} of {}",
-            counted(topics.len(), "topic"),
-            status.source
-        )?,
-        Output::Json => writeln!(stdout(), "{}", json!({ "created": name, "topics": topics }))?,
-    }
+    let text =
+        format!("created link {name}: following {} of {}", counted(topics.len(), "topic"), status.source);
+    print_result(output, text, json!({ "created": name, "topics": topics }))?;
     if topics.is_empty() {
         note("no topic of the source matches yet: those that do later are followed then");
     }
     show::access_notes(&status).into_iter().for_each(note);
-    note_unencrypted(&status);
-    status.problem().inspect(|why| note(super::printable(why)));
+    note_problems(&status);
     Ok(())
 }
 
-fn note_unencrypted(status: &LinkStatus) {
+fn note_problems(status: &LinkStatus) {
     if status.details.is_encrypted == Some(false) {
         note(
             "an earlier release stored the credentials unencrypted: give all nodes ottla.link.secret, and replace them",
         );
     }
+    status.problem().inspect(|why| note(super::printable(why)));
 }
 
 async fn alter(client: &Client, name: &str, source: Source, output: Output) -> Result<(), Failure> {
     let status = apply(links::alter(client, name, source.settings()?), false, output).await?;
     done(output, "altered", name)?;
-    if let Some(status) = status {
-        note_unencrypted(&status);
-        status.problem().inspect(|why| note(super::printable(why)));
-    }
+    status.iter().for_each(note_problems);
     Ok(())
 }
 

@@ -11,7 +11,10 @@ use ottla_client::{
 };
 use serde_json::{Value, json};
 
-use crate::cli::{Failure, Output, printable, table};
+use crate::cli::{
+    Failure, Output, printable,
+    table::{self, number, tenths},
+};
 
 /// The most problems of partitions that are printed. JSON has all.
 const PROBLEMS_MAX: usize = 10;
@@ -39,14 +42,6 @@ impl Summary {
 
 fn source_end(partition: &Partition) -> Option<i64> {
     Some(partition.source_end_offset).filter(|end| 0 <= *end)
-}
-
-fn cell(number: Option<i64>) -> String {
-    number.map_or("-".into(), |number| number.to_string())
-}
-
-fn tenths(seconds: Option<f64>) -> String {
-    seconds.map_or("-".into(), |seconds| format!("{seconds:.1}"))
 }
 
 /// Each topic with its partition count.
@@ -127,7 +122,7 @@ pub(super) fn status(links: &[LinkStatus], by_partition: bool, output: Output) -
         let row = |link: &LinkStatus, p: &Partition| {
             let Summary { state, records, seconds } = Summary::of(&[p]);
             let [index, end, source_end, records] =
-                [Some(p.index.into()), Some(p.end_offset), source_end(p), records].map(cell);
+                [Some(p.index.into()), Some(p.end_offset), source_end(p), records].map(number);
             [
                 link.name.clone(),
                 p.topic.to_string(),
@@ -155,7 +150,7 @@ pub(super) fn status(links: &[LinkStatus], by_partition: bool, output: Output) -
                     topic,
                     count.to_string(),
                     state.into(),
-                    cell(records),
+                    number(records),
                     tenths(seconds),
                     offsets_age(link).filter(|_| state != "promoted").map_or("-".into(), |age| {
                         format!("{}{age:.1}", if link.details.may_be_older { ">" } else { "" })

@@ -22,7 +22,7 @@ use crate::cli::{
     elect::{NOTHING, apply_each},
     sizes::readable,
     table,
-    terminal::{interruption, note},
+    terminal::{interruption, note, print_json, print_result},
 };
 
 #[derive(Subcommand)]
@@ -94,13 +94,8 @@ pub(super) async fn main(
             let is_cordoned = matches!(command, DirsCommand::Cordon { .. });
             let plan = Broker::ask(client, *broker).await?.cordon(dir, is_cordoned)?;
             let path = apply(plan, false, output).await?;
-            let text = match output {
-                Output::Json => {
-                    json!({ "broker": broker, "path": path, "cordoned": is_cordoned }).to_string()
-                }
-                Output::Text => format!("{path} gets {}new replicas", if is_cordoned { "no " } else { "" }),
-            };
-            Ok(writeln!(stdout(), "{text}")?)
+            let text = format!("{path} gets {}new replicas", if is_cordoned { "no " } else { "" });
+            print_result(output, text, json!({ "broker": broker, "path": path, "cordoned": is_cordoned }))
         }
         DirsCommand::Drain { broker, dir, pace } => {
             let broker = opened(client, *broker).await?;
@@ -179,7 +174,7 @@ async fn list(
                     "free_bytes": (!dir.is_offline).then_some(dir.free), "replicas": replicas, "incoming": incoming,
                 "state": dir.state, "closed": Vec::from_iter(dir.closed.iter().map(|(topic, index)| json!({ "topic": topic, "partition": index }))) })
         };
-        return Ok(writeln!(stdout(), "{}", all.iter().map(one).collect::<serde_json::Value>())?);
+        return print_json(all.iter().map(one).collect());
     }
     if lists_replicas {
         let mut rows = Vec::new();

@@ -9,6 +9,7 @@ use std::{
 };
 
 use clap::Args;
+use ottla_admin::words::list;
 use ottla_broker::restore::Restored;
 use ottla_broker_real as real;
 use ottla_core::{config::BrokerConfig, types::ClusterId};
@@ -19,6 +20,7 @@ use super::{
     Failure, Output, counted,
     serve::{SettingsArguments, linked_partition},
     service::raise_descriptor_limit,
+    terminal::{print_json, print_result},
 };
 
 #[derive(Args)]
@@ -86,12 +88,8 @@ pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Out
     if journal_only {
         for dir in &dirs {
             let records = real::replay_journal(&env, &config, dir).await?;
-            match output {
-                Output::Json => writeln!(stdout(), "{}", json!({ "dir": dir, "records": records }))?,
-                Output::Text => {
-                    writeln!(stdout(), "{dir}: restored {} from the journal", counted(records, "record"))?
-                }
-            }
+            let text = format!("{dir}: restored {} from the journal", counted(records, "record"));
+            print_result(output, text, json!({ "dir": dir, "records": records }))?;
         }
         return Ok(());
     }
@@ -109,29 +107,23 @@ pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Out
     }
     let restored = real::restore(&env, &config, &dirs, cluster, accept_loss).await?;
     let Restored { cluster, nodes, topics, partitions, notes } = restored;
-    match output {
-        Output::Json => {
-            let told = json!({
-                "cluster": cluster.to_string(), "nodes": nodes, "topics": topics, "partitions": partitions, "notes": notes,
-            });
-            writeln!(stdout(), "{told}")?;
-        }
-        Output::Text => {
-            for note in &notes {
-                writeln!(stdout(), "note: {note}")?;
-            }
-            let nodes: Vec<String> = nodes.iter().map(i32::to_string).collect();
-            writeln!(
-                stdout(),
-                "cluster {cluster} of nodes {}: {}, {}\nStart all of its nodes, with settings that name \
-                 each other and no node of the old cluster. New nodes must\nname one of these in \
-                 controller.quorum.bootstrap.servers: otherwise they form a separate, empty cluster.\nSome \
-                 of them need the controller role (process.roles).",
-                nodes.join(", "),
-                super::counted(topics, "topic"),
-                super::counted(partitions, "partition")
-            )?;
-        }
+    if output == Output::Json {
+        return print_json(json!({
+            "cluster": cluster.to_string(), "nodes": nodes, "topics": topics, "partitions": partitions, "notes": notes,
+        }));
     }
+    for note in &notes {
+        writeln!(stdout(), "note: {note}")?;
+    }
+    writeln!(
+        stdout(),
+        "cluster {cluster} of nodes {}: {}, {}\nStart all of its nodes, with settings that name \
+         each other and no node of the old cluster. New nodes must\nname one of these in \
+         controller.quorum.bootstrap.servers: otherwise they form a separate, empty cluster.\nSome \
+         of them need the controller role (process.roles).",
+        list(&nodes),
+        counted(topics, "topic"),
+        counted(partitions, "partition")
+    )?;
     Ok(())
 }
