@@ -126,7 +126,7 @@ pub(crate) fn has_delete_policy(policies: &str) -> bool {
 #[derive(Default)]
 pub(crate) struct Assessment {
     pub(crate) risks: Vec<Risk>,
-    pub(crate) notes: Vec<String>,
+    notes: Vec<String>,
     /// The values that are replaced, as far as they can be read, by a description of the setting.
     replaced: Values,
 }
@@ -150,14 +150,24 @@ impl Assessment {
         Ok(())
     }
 
-    /// The risks. Fails if a value differs from the one that was `shown`.
-    pub(crate) fn risks_since(self, shown: &Assessment) -> Result<Vec<Risk>, Error> {
-        for (setting, value) in &self.replaced {
-            if shown.replaced.get(setting).is_some_and(|earlier| earlier != value) {
-                return Err(Error::stale(format!("{setting} has got another value")));
+    /// Gives a plan the risks and the notes. `current` assesses again just before the change, and a replaced value that differs
+    /// by then makes the plan stale.
+    pub(crate) fn attach_to(
+        self,
+        plan: Plan,
+        current: impl Future<Output = Result<Assessment, Error>> + Send + 'static,
+    ) -> Plan {
+        let Assessment { risks, notes, replaced } = self;
+        let current_risks = async move {
+            let current = current.await?;
+            for (setting, value) in &current.replaced {
+                if replaced.get(setting).is_some_and(|earlier| earlier != value) {
+                    return Err(Error::stale(format!("{setting} has got another value")));
+                }
             }
-        }
-        Ok(self.risks)
+            Ok(current.risks)
+        };
+        plan.with_rechecked_risks(risks, current_risks).with_notes(notes)
     }
 }
 
@@ -195,29 +205,25 @@ pub async fn alter_brokers<E: Env>(
     edits: &Edits,
 ) -> Result<Plan, Error> {
     let id = node.map_or(String::new(), |node| node.to_string());
-    let changes = edits.changes();
-    client.send_configs(BROKER, &id, &changes, true).await?;
+    client.send_configs(BROKER, &id, &edits.changes(), true).await?;
     let subject = Subject::Brokers(node);
-    let mut shown = assess_brokers(client, node, edits).await?;
-    let risks = std::mem::take(&mut shown.risks);
-    let notes = std::mem::take(&mut shown.notes);
-    let current_risks = {
+    let shown = assess_brokers(client, node, edits).await?;
+    let current = {
         let client = client.clone();
         let edits = edits.clone();
-        async move { assess_brokers(&client, node, &edits).await?.risks_since(&shown) }
+        async move { assess_brokers(&client, node, &edits).await }
     };
     let report =
         Report::new(format!("{} for {subject}", edits.summary())).with("altered", subject.to_string());
     let client = client.clone();
     let own = edits.clone();
     let plan = Plan::new("Cluster:kafka-cluster", async move {
-        let changes = own.changes();
-        client.alter_broker_configs(node, &changes).await?;
+        client.alter_broker_configs(node, &own.changes()).await?;
         Ok(report)
     });
     let reach = match node {
         Some(node) => format!("This applies only to broker {node}"),
         None => "This applies to all brokers that have no dynamic value of their own".to_owned(),
     };
-    Ok(edits.described(plan, Some(reach)).with_rechecked_risks(risks, current_risks).with_notes(notes))
+    Ok(shown.attach_to(edits.described(plan, Some(reach)), current))
 }

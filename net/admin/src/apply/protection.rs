@@ -12,6 +12,7 @@ use super::{
     file::{File, can_express},
     state::{State, Topic},
 };
+use crate::topics::risks::has_connect_suffix;
 
 /// The login of a single node's registry, and of `ottla cluster --secure`. Elsewhere a registry has its node's certificate.
 pub const SERVICES_USER: &str = "ottla-services";
@@ -24,7 +25,6 @@ const INTERNAL_SUFFIXES: [&str; 6] = [
     ".internal",
     ".heartbeats",
 ];
-const CONNECT_SUFFIXES: [&str; 6] = ["config", "configs", "offset", "offsets", "status", "statuses"];
 
 #[derive(Default)]
 pub(super) struct UnlistedTopics<'a> {
@@ -37,8 +37,7 @@ pub(super) struct UnlistedTopics<'a> {
 fn looks_internal(name: &str, topic: &Topic) -> bool {
     // The names of Connect's topics can be chosen, but the topics must be compacted.
     let is_compacted = topic.overrides.get("cleanup.policy").is_some_and(|policy| policy == "compact");
-    let is_of_connect = (is_compacted || name.contains("connect"))
-        && name.rsplit(['-', '.', '_']).next().is_some_and(|last| CONNECT_SUFFIXES.contains(&last));
+    let is_of_connect = (is_compacted || name.contains("connect")) && has_connect_suffix(name);
     is_of_connect
         || name == "heartbeats"
         || name.starts_with('_')

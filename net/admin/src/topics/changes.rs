@@ -3,7 +3,7 @@
 use ottla_client::{Client, ClientError, Env, ErrorCode};
 
 use super::{
-    lookup::{Found, accepted, distinct, in_words, resource, steps},
+    lookup::{Found, accepted, distinct, gathered, in_words, resource, steps},
     propagation::await_brokers,
     requests::{self, NewTopic, Outcome},
     risks::{self, without_topics},
@@ -31,26 +31,17 @@ pub struct Creation {
 impl Creation {
     /// The steps, or the first failure with the steps of the other topics.
     fn conclude(&self, names: &[String], outcomes: Vec<Outcome>) -> Result<Vec<Step>, Error> {
-        let mut steps = Vec::new();
-        let mut failure: Option<Error> = None;
-        for (name, outcome) in names.iter().cloned().zip(outcomes) {
-            match outcome {
-                Ok(()) => steps.push(Step { verb: "created", name }),
-                Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) if self.if_not_exists => {
-                    steps.push(Step { verb: "exists", name });
-                }
-                Err(_) if failure.is_some() => {}
-                Err(ClientError::Broker(ErrorCode::InvalidReplicationFactor, why)) if self.replicas < 0 => {
-                    let help = "Use --replication-factor, or change default.replication.factor";
-                    failure = Some(Error::invalid(format!("{why} {help}")));
-                }
-                Err(error) => failure = Some(error.into()),
+        gathered(names.iter().cloned().zip(outcomes).map(|(name, outcome)| match outcome {
+            Ok(()) => Ok(Step { verb: "created", name }),
+            Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) if self.if_not_exists => {
+                Ok(Step { verb: "exists", name })
             }
-        }
-        match failure {
-            Some(error) => Err(error.after(steps)),
-            None => Ok(steps),
-        }
+            Err(ClientError::Broker(ErrorCode::InvalidReplicationFactor, why)) if self.replicas < 0 => {
+                let help = "Use --replication-factor, or change default.replication.factor";
+                Err(Error::invalid(format!("{why} {help}")))
+            }
+            Err(error) => Err(Error::from(error)),
+        }))
     }
 }
 
@@ -104,17 +95,15 @@ pub async fn alter<E: Env>(
     accepted(&found.names, requests::configure(client, &settings, true).await)?;
     accepted(&found.names, requests::add_partitions(client, &counts, true).await)?;
 
-    let mut shown = assess(client, &found.names, edits, partitions.is_some()).await?;
-    let all_risks = std::mem::take(&mut shown.risks);
-    let notes = std::mem::take(&mut shown.notes);
-    let current_risks = {
+    let shown = assess(client, &found.names, edits, partitions.is_some()).await?;
+    let current = {
         let client = client.clone();
         let found = found.clone();
         let edits = edits.clone();
         async move {
             // A topic that is gone would pass for one whose settings cannot be read.
             found.again(&client).await?;
-            assess(&client, &found.names, &edits, partitions.is_some()).await?.risks_since(&shown)
+            assess(&client, &found.names, &edits, partitions.is_some()).await
         }
     };
     let topics = in_words(&found.names);
@@ -153,7 +142,7 @@ pub async fn alter<E: Env>(
         Ok(Report { summary, steps: done })
     });
     plan.is_irreversible = partitions.is_some();
-    Ok(edits.described(plan, growth).with_rechecked_risks(all_risks, current_risks).with_notes(notes))
+    Ok(shown.attach_to(edits.described(plan, growth), current))
 }
 
 async fn assess<E: Env>(

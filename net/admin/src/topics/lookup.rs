@@ -111,12 +111,20 @@ pub(super) fn steps(
     names: &[String],
     outcomes: Vec<Outcome>,
 ) -> Result<Vec<Step>, Error> {
+    gathered(names.iter().zip(outcomes).map(|(name, outcome)| match outcome {
+        Ok(()) => Ok(Step { verb, name: name.clone() }),
+        Err(error) => Err(explained(name, error)),
+    }))
+}
+
+/// The steps, or the first failure with all the steps.
+pub(super) fn gathered(results: impl Iterator<Item = Result<Step, Error>>) -> Result<Vec<Step>, Error> {
     let mut steps = Vec::new();
-    let mut failure = None;
-    for (name, outcome) in names.iter().zip(outcomes) {
-        match outcome {
-            Ok(()) => steps.push(Step { verb, name: name.clone() }),
-            Err(error) => failure = failure.or_else(|| Some(explained(name, error))),
+    let mut failure: Option<Error> = None;
+    for result in results {
+        match result {
+            Ok(step) => steps.push(step),
+            Err(error) => failure = failure.or(Some(error)),
         }
     }
     match failure {

@@ -18,14 +18,15 @@ pub(crate) const POLICY: &str = "cleanup.policy";
 /// A topic must be deletable while coordinators fail, since that may free their disk.
 const QUEUES_WITHIN: Duration = Duration::from_secs(3);
 
+/// Whether the last word of a name is usual for one of Connect's topics.
+pub(crate) fn has_connect_suffix(name: &str) -> bool {
+    let last = name.rsplit(['-', '.', '_']).next();
+    matches!(last, Some("config" | "configs" | "offset" | "offsets" | "status" | "statuses"))
+}
+
 /// What a topic stores, if it is the `registry`'s, or has the name under which the brokers or a service keep their state.
 fn stored_state(name: &str, registry: Option<&str>) -> Option<&'static str> {
-    let words: Vec<&str> = name.split(['-', '.', '_']).collect();
-    let is_of_connect = words.contains(&"connect")
-        && matches!(
-            words.last(),
-            Some(&("config" | "configs" | "offset" | "offsets" | "status" | "statuses"))
-        );
+    let is_of_connect = name.split(['-', '.', '_']).any(|word| word == "connect") && has_connect_suffix(name);
     let is_of_mirror = name.ends_with(".internal") && name.starts_with("mm2-offset")
         || name.ends_with(".checkpoints.internal");
     match name {
