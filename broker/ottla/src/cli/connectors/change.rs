@@ -26,24 +26,8 @@ pub(super) struct Settings {
     file: Option<PathBuf>,
 }
 
-#[derive(Args)]
-pub(super) struct Snapshot {
-    /// The connector.
-    name: String,
-    /// The tables, as SCHEMA.TABLE or TABLE (default: all). Without any, it also lets the source go on after a loss of changes.
-    #[arg(value_name = "TABLE")]
-    tables: Vec<String>,
-    /// Sends a truncate event first, so that copies lose the rows that no longer exist.
-    /// Each topic must have one partition.
-    #[arg(long)]
-    truncate: bool,
-    /// Takes no snapshot, and only clears the status's warnings about what has happened to the tables.
-    #[arg(long, conflicts_with = "truncate")]
-    dismiss: bool,
-}
-
 /// Reads JSON or properties. The file may be a pipe, which can be read only once.
-fn read_file(file: &Path) -> Result<Json, Failure> {
+pub(super) fn read_file(file: &Path) -> Result<Json, Failure> {
     let text = private_file::read_with(file, |bytes| {
         if bytes.trim_ascii_start().starts_with(b"{") { decode_text(bytes) } else { decode_properties(bytes) }
     })?;
@@ -96,15 +80,6 @@ pub(super) async fn update(api: &Api, settings: Settings, output: Output) -> Res
     let name = connector.name.clone();
     apply(connectors::update(api, connector), false, output).await?;
     done(&name, "updated", output)
-}
-
-pub(super) async fn set_offsets(api: &Api, name: &str, file: &Path, output: Output) -> Result<(), Failure> {
-    act(api, name, Action::SetOffsets(read_file(file)?), output).await
-}
-
-pub(super) async fn snapshot(api: &Api, request: Snapshot, output: Output) -> Result<(), Failure> {
-    let Snapshot { name, tables, truncate, dismiss } = request;
-    act(api, &name, Action::Snapshot { tables, truncate, dismiss }, output).await
 }
 
 pub(super) async fn act(api: &Api, name: &str, action: Action, output: Output) -> Result<(), Failure> {

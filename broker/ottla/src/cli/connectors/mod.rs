@@ -85,7 +85,20 @@ enum Command {
         from: Option<PathBuf>,
     },
     /// Has a PostgreSQL source send the rows of tables again, beside their changes. It adds a table that it does not capture yet.
-    Snapshot(change::Snapshot),
+    Snapshot {
+        /// The connector.
+        name: String,
+        /// The tables, as SCHEMA.TABLE or TABLE (default: all). Without any, it also lets the source go on after a loss of changes.
+        #[arg(value_name = "TABLE")]
+        tables: Vec<String>,
+        /// Sends a truncate event first, so that copies lose the rows that no longer exist.
+        /// Each topic must have one partition.
+        #[arg(long)]
+        truncate: bool,
+        /// Takes no snapshot, and only clears the status's warnings about what has happened to the tables.
+        #[arg(long, conflicts_with = "truncate")]
+        dismiss: bool,
+    },
     /// Compares the tables of a PostgreSQL source with a sink's copies, and names the rows that differ. Exits with an error
     /// unless all are equal.
     Verify(verify::Tables),
@@ -116,35 +129,34 @@ struct Name {
 }
 
 async fn manage(api: &Api, command: Command, output: Output) -> Result<(), Failure> {
-    match command {
-        Command::Create(settings) => change::create(api, settings, output).await,
-        Command::Update(settings) => change::update(api, settings, output).await,
-        Command::List => show::list(api, output).await,
-        Command::Status { name } => show::status(api, name.as_deref(), output).await,
-        Command::Config(Name { name }) => show::config(api, &name, output).await,
-        Command::Pause(Name { name }) => change::act(api, &name, Action::Pause, output).await,
-        Command::Resume(Name { name }) => change::act(api, &name, Action::Resume, output).await,
-        Command::Stop(Name { name }) => change::act(api, &name, Action::Stop, output).await,
-        Command::Delete(Name { name }) => change::act(api, &name, Action::Delete, output).await,
-        Command::Restart { name, task, failed } => {
-            change::act(api, &name, Action::Restart { task, only_failed: failed }, output).await
+    let (name, action) = match command {
+        Command::Pause(Name { name }) => (name, Action::Pause),
+        Command::Resume(Name { name }) => (name, Action::Resume),
+        Command::Stop(Name { name }) => (name, Action::Stop),
+        Command::Delete(Name { name }) => (name, Action::Delete),
+        Command::Dismiss(Name { name }) => (name, Action::Dismiss),
+        Command::Restart { name, task, failed } => (name, Action::Restart { task, only_failed: failed }),
+        Command::Snapshot { name, tables, truncate, dismiss } => {
+            (name, Action::Snapshot { tables, truncate, dismiss })
         }
-        Command::Offsets { name, reset: true, .. } => {
-            change::act(api, &name, Action::ResetOffsets, output).await
-        }
+        Command::Offsets { name, reset: true, .. } => (name, Action::ResetOffsets),
         Command::Offsets { name, from: Some(file), .. } => {
-            change::set_offsets(api, &name, &file, output).await
+            (name, Action::SetOffsets(change::read_file(&file)?))
         }
-        Command::Offsets { name, .. } => show::offsets(api, &name, output).await,
-        Command::Snapshot(request) => change::snapshot(api, request, output).await,
-        Command::Verify(tables) => verify::run(api, &tables, verify::Mode::Verify, output).await,
+        Command::Offsets { name, .. } => return show::offsets(api, &name, output).await,
+        Command::Create(settings) => return change::create(api, settings, output).await,
+        Command::Update(settings) => return change::update(api, settings, output).await,
+        Command::List => return show::list(api, output).await,
+        Command::Status { name } => return show::status(api, name.as_deref(), output).await,
+        Command::Config(Name { name }) => return show::config(api, &name, output).await,
+        Command::Plugins { class } => return show::plugins(api, class.as_deref(), output).await,
+        Command::Verify(tables) => return verify::run(api, &tables, verify::Mode::Verify, output).await,
         Command::Repair { tables, delete } => {
-            verify::run(api, &tables, verify::Mode::Repair { deletes: delete }, output).await
+            return verify::run(api, &tables, verify::Mode::Repair { deletes: delete }, output).await;
         }
-        Command::Dismiss(Name { name }) => change::act(api, &name, Action::Dismiss, output).await,
         Command::JavaWorker(_) => unreachable!("it needs no worker"),
-        Command::Plugins { class } => show::plugins(api, class.as_deref(), output).await,
-    }
+    };
+    change::act(api, &name, action, output).await
 }
 
 pub(super) fn main(

@@ -74,26 +74,23 @@ pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
 }
 
 pub(super) async fn status(api: &Api, name: Option<&str>, output: Output) -> Result<(), Failure> {
-    let mut response = match name {
-        Some(name) => api.get(&path(name, "/status")).await?,
-        None => connectors::list(api).await?,
-    };
-    match name {
-        Some(name) if response.to_string().contains("\"trace\"") => {
-            Redaction::of(api, name).await?.scrub_status(&mut response)
+    let response = match name {
+        Some(name) => {
+            let mut status = api.get(&path(name, "/status")).await?;
+            if status.to_string().contains("\"trace\"") {
+                Redaction::of(api, name).await?.scrub_status(&mut status);
+            }
+            status
         }
-        Some(_) => {}
         None => {
-            for about in response
-                .as_object_mut()
-                .into_iter()
-                .flat_map(|all| all.values_mut())
-                .filter_map(Json::as_object_mut)
-            {
+            let mut all = connectors::list(api).await?;
+            let connectors = all.as_object_mut().into_iter().flat_map(|all| all.values_mut());
+            for about in connectors.filter_map(Json::as_object_mut) {
                 about.remove("info");
             }
+            all
         }
-    }
+    };
     let statuses: Vec<&Json> = if name.is_some() {
         vec![&response]
     } else {
@@ -157,43 +154,26 @@ async fn print_slot(api: &Api, name: &str) -> Result<(), Failure> {
 pub(super) async fn config(api: &Api, name: &str, output: Output) -> Result<(), Failure> {
     let mut config = api.get(&path(name, "/config")).await?;
     Redaction::default().mask(api, &mut config).await;
-    print(
-        output,
-        &config,
-        ["SETTING", "VALUE"],
-        members(&config).map(|(name, value)| [name.clone(), text(value)]),
-    )
+    let rows = members(&config).map(|(name, value)| [name.clone(), text(value)]);
+    print(output, &config, ["SETTING", "VALUE"], rows)
 }
 
 pub(super) async fn offsets(api: &Api, name: &str, output: Output) -> Result<(), Failure> {
     let offsets = api.get(&path(name, "/offsets")).await?;
-    print(
-        output,
-        &offsets,
-        ["PARTITION", "OFFSET"],
-        items(&offsets["offsets"]).map(|one| [text(&one["partition"]), text(&one["offset"])]),
-    )
+    let rows = items(&offsets["offsets"]).map(|one| [text(&one["partition"]), text(&one["offset"])]);
+    print(output, &offsets, ["PARTITION", "OFFSET"], rows)
 }
 
 pub(super) async fn plugins(api: &Api, class: Option<&str>, output: Output) -> Result<(), Failure> {
     let Some(class) = class else {
         let all = api.get("/connector-plugins?connectorsOnly=false").await?;
-        return print(
-            output,
-            &all,
-            ["TYPE", "CLASS"],
-            items(&all).map(|plugin| [text(&plugin["type"]), text(&plugin["class"])]),
-        );
+        let rows = items(&all).map(|plugin| [text(&plugin["type"]), text(&plugin["class"])]);
+        return print(output, &all, ["TYPE", "CLASS"], rows);
     };
     let settings = api.get(&format!("/connector-plugins/{}/config", ottla_serde::escaped(class))).await?;
     let default = |setting: &Json| {
         if setting["required"] == true { "(required)".into() } else { text(&setting["default_value"]) }
     };
-    print(
-        output,
-        &settings,
-        ["SETTING", "DEFAULT", "DESCRIPTION"],
-        items(&settings)
-            .map(|setting| [text(&setting["name"]), default(setting), text(&setting["documentation"])]),
-    )
+    let row = |setting: &Json| [text(&setting["name"]), default(setting), text(&setting["documentation"])];
+    print(output, &settings, ["SETTING", "DEFAULT", "DESCRIPTION"], items(&settings).map(row))
 }
