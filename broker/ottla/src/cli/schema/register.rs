@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use ottla_admin::schemas::{self, Registration, refusal, settings_path};
 use ottla_registry::Level;
 use ottla_schema::{Policy, Schema};
-use ottla_serde::{Definition, Error, Method, Registered, RegistryClient, escaped};
+use ottla_serde::{Definition, Error, Method, Registered, RegistryClient};
 use serde_json::{Value, json};
 
 use super::{
     Session,
     imports::{File, Files},
+    show,
     source::Source,
 };
 use crate::cli::{Failure, Output, consent::apply};
@@ -25,13 +26,20 @@ fn linked(file: &File, versions: &Versions<'_>) -> Option<Definition> {
     })
 }
 
-/// A line of text about a version, and the same as JSON.
-fn summary(subject: &str, definition: &Definition, stored: &Registered) -> (String, Value) {
-    let (kind, Registered { id, version, .. }) = (definition.schema_type, stored);
-    (
-        format!("{subject} has this {kind} schema as version {version}, id {id}"),
-        json!({ "subject": subject, "version": version, "id": id, "schemaType": kind }),
-    )
+/// Registers a file after its imports. Returns the version, with a line of text about it and the same as JSON.
+async fn register_file(
+    session: &Session,
+    file: &File,
+    versions: &Versions<'_>,
+    how: Registration,
+) -> Result<(i32, String, Value), Failure> {
+    let definition = linked(file, versions).expect("each file comes after its imports");
+    let subject = &file.subject;
+    let kind = definition.schema_type;
+    let plan = schemas::register(&session.registry, subject, definition, how)?;
+    let Registered { id, version, .. } = apply(plan, false, session.output).await?;
+    let text = format!("{subject} has this {kind} schema as version {version}, id {id}");
+    Ok((version, text, json!({ "subject": subject, "version": version, "id": id, "schemaType": kind })))
 }
 
 pub(super) async fn register(
@@ -40,7 +48,6 @@ pub(super) async fn register(
     normalizes: bool,
     is_forced: bool,
 ) -> Result<(), Failure> {
-    const IN_ORDER: &str = "each file comes after its imports";
     let (registry, files) = (&session.registry, Files::read(source)?);
     // A mistake in any file is reported before the first one is registered.
     if !files.imported.is_empty() {
@@ -51,21 +58,16 @@ pub(super) async fn register(
     let mut versions = Versions::new();
     let mut imports = Vec::new();
     for file in &files.imported {
-        let definition = linked(file, &versions).expect(IN_ORDER);
         let how = Registration { normalizes, is_forced: false, is_import: true };
-        let plan = schemas::register(registry, &file.subject, definition.clone(), how)?;
-        let stored = apply(plan, false, session.output).await?;
-        versions.insert(&file.name, stored.version);
-        match (summary(&file.subject, &definition, &stored), session.output) {
-            ((text, json), Output::Text) => session.print(&text, json)?,
-            ((_, json), Output::Json) => imports.push(json),
+        let (version, text, json) = register_file(session, file, &versions, how).await?;
+        versions.insert(&file.name, version);
+        match session.output {
+            Output::Text => session.print(&text, json)?,
+            Output::Json => imports.push(json),
         }
     }
-    let definition = linked(&files.root, &versions).expect(IN_ORDER);
     let how = Registration { normalizes, is_forced, is_import: false };
-    let plan = schemas::register(registry, &source.subject, definition.clone(), how)?;
-    let stored = apply(plan, false, session.output).await?;
-    let (text, mut json) = summary(&source.subject, &definition, &stored);
+    let (_, text, mut json) = register_file(session, &files.root, &versions, how).await?;
     if !imports.is_empty() {
         json["imports"] = imports.into();
     }
@@ -74,12 +76,10 @@ pub(super) async fn register(
 
 /// Applies a subject's level here, because a registry cannot check a schema whose imports it does not have.
 async fn compare(registry: &RegistryClient, subject: &str, schema: &Schema) -> Result<(), Failure> {
-    let name = escaped(subject).to_string();
-    let numbers: Vec<i32> =
-        match registry.call(Method::GET, &format!("/subjects/{name}/versions"), None).await {
-            Err(Error::Registry(40401, _)) => return Ok(()),
-            numbers => numbers?,
-        };
+    let numbers = match show::numbers(registry, subject).await {
+        Err(Error::Registry(40401, _)) => return Ok(()),
+        numbers => numbers?,
+    };
     let config: Value = registry.call(Method::GET, &settings_path("config", Some(subject)), None).await?;
     let word = config["compatibilityLevel"].as_str().unwrap_or_default();
     let level: Level = word.parse()?;

@@ -68,18 +68,16 @@ pub(super) async fn version(
     subject: &str,
     word: &str,
 ) -> Result<Registered, Failure> {
-    Ok(match word {
-        "latest" => registry.latest(subject).await?,
-        _ => {
-            registry
-                .version(
-                    subject,
-                    word.parse()
-                        .map_err(|_| format!("'{word}' is not a version: use a number, or latest"))?,
-                )
-                .await?
-        }
-    })
+    if word == "latest" {
+        return Ok(registry.latest(subject).await?);
+    }
+    let number = word.parse().map_err(|_| format!("'{word}' is not a version: use a number, or latest"))?;
+    Ok(registry.version(subject, number).await?)
+}
+
+/// The numbers of a subject's versions.
+pub(super) async fn numbers(registry: &RegistryClient, subject: &str) -> Result<Vec<i32>, Error> {
+    registry.call(Method::GET, &format!("/subjects/{}/versions", escaped(subject)), None).await
 }
 
 pub(super) async fn get(
@@ -105,12 +103,11 @@ async fn side(registry: &RegistryClient, subject: &str, word: &str) -> Result<(S
     let mut title = format!("{subject} version {}", found.version);
     if !is_version(word) {
         // The file is put into its stored form where possible, so that its layout makes no difference.
-        let (text, latest) =
-            (source::read_text(Path::new(word), TEXT_MAX_BYTES)?, registry.resolve(&found).await?);
-        (title, found.definition.schema) = (
-            word.into(),
-            Schema::parse(latest.kind(), &text, latest.imports()).map_or(text, |schema| schema.text().into()),
-        );
+        let text = source::read_text(Path::new(word), TEXT_MAX_BYTES)?;
+        let latest = registry.resolve(&found).await?;
+        title = word.into();
+        found.definition.schema =
+            Schema::parse(latest.kind(), &text, latest.imports()).map_or(text, |schema| schema.text().into());
     }
     let mut text = readable(&found.definition);
     text.extend(
@@ -127,24 +124,17 @@ async fn side(registry: &RegistryClient, subject: &str, word: &str) -> Result<(S
 pub(super) async fn diff(session: &Session, subject: &str, mut sides: Vec<String>) -> Result<(), Failure> {
     match &sides[..] {
         [] => {
-            let versions: Vec<i32> = session
-                .registry
-                .call(Method::GET, &format!("/subjects/{}/versions", escaped(subject)), None)
-                .await?;
-            sides.extend(
-                versions
-                    .last_chunk::<2>()
-                    .ok_or_else(|| format!("{subject} has only one version: name a file to compare it with"))?
-                    .map(|number| number.to_string()),
-            );
+            let versions = numbers(&session.registry, subject).await?;
+            let Some(last) = versions.last_chunk::<2>() else {
+                return Err(format!("{subject} has only one version: name a file to compare it with").into());
+            };
+            sides.extend(last.iter().map(i32::to_string));
         }
         [only] => sides.insert(usize::from(is_version(only)), "latest".into()),
         _ => {}
     }
-    let ((from, old), (to, new)) = (
-        side(&session.registry, subject, &sides[0]).await?,
-        side(&session.registry, subject, &sides[1]).await?,
-    );
+    let (from, old) = side(&session.registry, subject, &sides[0]).await?;
+    let (to, new) = side(&session.registry, subject, &sides[1]).await?;
     let mut options = diffy::DiffOptions::new();
     let patch = options
         .set_original_filename(from.clone())
