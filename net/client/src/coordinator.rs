@@ -7,7 +7,10 @@ use ottla_base::{env::Env, errors::ErrorCode, types::Mono};
 use ottla_net::{
     messages::{
         ApiKey,
-        generated::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
+        generated::{
+            find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
+            offset_commit::OffsetCommitResponse,
+        },
     },
     wire::{Message, Str},
 };
@@ -33,6 +36,12 @@ pub(crate) enum Kind {
 
 /// The last version of FindCoordinator that asks for one key.
 const ONE_KEY: i16 = 3;
+
+/// The first error code of a commit's partitions, or 0.
+pub(crate) fn commit_error(response: &OffsetCommitResponse) -> i16 {
+    let mut codes = response.topics.iter().flat_map(|topic| &topic.partitions).map(|p| p.error_code);
+    codes.find(|code| *code != 0).unwrap_or(0)
+}
 
 impl<E: Env> Client<E> {
     /// Returns the address of a group's coordinator.

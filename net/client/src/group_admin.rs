@@ -26,10 +26,7 @@ use ottla_net::{
                 response::{DescribedGroup, DescribedGroupMember},
             },
             list_groups::{ListGroupsRequest, ListGroupsResponse, response::ListedGroup},
-            offset_commit::{
-                OffsetCommitRequest, OffsetCommitResponse,
-                request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
-            },
+            offset_commit::{OffsetCommitRequest, OffsetCommitResponse},
             offset_delete::{
                 OffsetDeleteRequest, OffsetDeleteResponse,
                 request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic},
@@ -48,6 +45,9 @@ use crate::{
     api::UpTo,
     assignor::{self, Partitions},
     check,
+    coordinator::commit_error,
+    group::Membership,
+    member,
     offsets::LATEST,
     outlined::outlined,
 };
@@ -400,7 +400,9 @@ impl<E: Env> Client<E> {
         offsets: &OffsetsWithMetadata,
     ) -> Result<(), ClientError> {
         let request = commit_request(group, offsets);
-        check_commit(&self.ask_coordinator(group, UpTo(ApiKey::OffsetCommit, 9), &request).await?)
+        let response: OffsetCommitResponse =
+            self.ask_coordinator(group, UpTo(ApiKey::OffsetCommit, 9), &request).await?;
+        check(commit_error(&response), None)
     }
 }
 
@@ -434,29 +436,8 @@ pub(crate) fn collect_offsets<'a>(
 }
 
 pub(crate) fn commit_request(group: &str, offsets: &OffsetsWithMetadata) -> OffsetCommitRequest {
-    let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
-    for ((topic, index), (offset, metadata)) in offsets {
-        if topics.last().is_none_or(|last| *last.name != **topic) {
-            let name = Str::from(topic.as_str());
-            topics.push(OffsetCommitRequestTopic { name, ..Default::default() });
-        }
-        topics.last_mut().expect("it was just made").partitions.push(OffsetCommitRequestPartition {
-            partition_index: *index,
-            committed_offset: *offset,
-            committed_leader_epoch: -1,
-            committed_metadata: Some(metadata.clone()),
-        });
-    }
-    OffsetCommitRequest {
-        group_id: Str::from(group),
-        generation_id_or_member_epoch: -1,
-        topics,
-        ..Default::default()
-    }
-}
-
-pub(crate) fn check_commit(response: &OffsetCommitResponse) -> Result<(), ClientError> {
-    response.topics.iter().flat_map(|topic| &topic.partitions).try_for_each(|p| check(p.error_code, None))
+    let commits = offsets.iter().map(|((topic, index), position)| (topic.as_str(), *index, position.clone()));
+    member::commit_request(&Membership::alone(group), commits)
 }
 
 impl From<DescribedGroup> for GroupDescription {

@@ -25,9 +25,9 @@ use crate::{
     api::{Response, UpTo},
     check,
     connection::Connection,
+    coordinator::commit_error,
     group_admin::{
-        Offsets, OffsetsWithMetadata, check_commit, collect_offsets, commit_request, fetch_request,
-        fetched_offsets,
+        Offsets, OffsetsWithMetadata, collect_offsets, commit_request, fetch_request, fetched_offsets,
     },
 };
 
@@ -87,7 +87,10 @@ impl<E: Env> Client<E> {
             let commit = async {
                 let connection = self.connect(&address).await?;
                 let responses = self.pipeline(&connection, UpTo(ApiKey::OffsetCommit, 9), &requests).await?;
-                Ok(responses.into_iter().map(|response| check_commit(&response.decode()?)).collect())
+                Ok(responses
+                    .into_iter()
+                    .map(|response| check(commit_error(&response.decode()?), None))
+                    .collect())
             };
             results.extend(pair(groups, commit.await));
         }

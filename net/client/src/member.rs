@@ -8,7 +8,7 @@ use ottla_net::{
         ApiKey,
         generated::{
             offset_commit::{
-                OffsetCommitRequest, OffsetCommitResponse,
+                OffsetCommitRequest,
                 request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
             },
             offset_fetch::{
@@ -22,7 +22,11 @@ use ottla_net::{
 };
 
 use crate::{
-    Client, ClientError, TokioEnv, api::UpTo, check, coordinator::Coordinator, group::Membership,
+    Client, ClientError, TokioEnv,
+    api::UpTo,
+    check,
+    coordinator::{Coordinator, commit_error},
+    group::Membership,
     topic_partition::Place,
 };
 
@@ -32,17 +36,43 @@ pub type Position = (i64, Str);
 /// A connection to a group's coordinator, which follows the coordinator when it moves. Each call makes one attempt.
 pub struct GroupChannel<E: Env = TokioEnv>(pub(crate) Coordinator<E>);
 
+/// A topic, a partition, and the position to commit there.
+pub(crate) type Commit<'a> = (&'a str, i32, Position);
+
+pub(crate) fn commits(offsets: &[(Place, Position)]) -> impl Iterator<Item = Commit<'_>> {
+    offsets.iter().map(|((topic, index), position)| (&**topic, *index, position.clone()))
+}
+
 /// Groups offsets by topic.
-pub(crate) fn by_topic<P, T>(
-    offsets: &[(Place, Position)],
+pub(crate) fn by_topic<'a, P>(
+    offsets: impl Iterator<Item = Commit<'a>>,
     partition: impl Fn(i32, i64, Str) -> P,
-    topic: impl Fn(Str, Vec<P>) -> T,
-) -> Vec<T> {
-    let mut topics: BTreeMap<&Str, Vec<P>> = BTreeMap::new();
-    for ((name, index), (offset, metadata)) in offsets {
-        topics.entry(name).or_default().push(partition(*index, *offset, metadata.clone()));
+) -> impl Iterator<Item = (Str, Vec<P>)> {
+    let mut topics: BTreeMap<&'a str, Vec<P>> = BTreeMap::new();
+    for (name, index, (offset, metadata)) in offsets {
+        topics.entry(name).or_default().push(partition(index, offset, metadata));
     }
-    topics.into_iter().map(|(name, partitions)| topic(name.clone(), partitions)).collect()
+    topics.into_iter().map(|(name, partitions)| (Str::from(name), partitions))
+}
+
+pub(crate) fn commit_request<'a>(
+    member: &Membership,
+    offsets: impl Iterator<Item = Commit<'a>>,
+) -> OffsetCommitRequest {
+    let partition = |partition_index, committed_offset, metadata| OffsetCommitRequestPartition {
+        partition_index,
+        committed_offset,
+        committed_leader_epoch: -1,
+        committed_metadata: Some(metadata),
+    };
+    let topic = |(name, partitions)| OffsetCommitRequestTopic { name, partitions, ..Default::default() };
+    OffsetCommitRequest {
+        group_id: member.group.as_str().into(),
+        generation_id_or_member_epoch: member.generation,
+        member_id: member.member.as_str().into(),
+        topics: by_topic(offsets, partition).map(topic).collect(),
+        ..Default::default()
+    }
 }
 
 impl<E: Env> GroupChannel<E> {
@@ -112,32 +142,9 @@ impl<E: Env> GroupChannel<E> {
         member: &Membership,
         offsets: &[(Place, Position)],
     ) -> Result<(), ClientError> {
-        let partition = |partition_index, committed_offset, metadata| OffsetCommitRequestPartition {
-            partition_index,
-            committed_offset,
-            committed_leader_epoch: -1,
-            committed_metadata: Some(metadata),
-        };
-        let request = OffsetCommitRequest {
-            group_id: member.group.as_str().into(),
-            generation_id_or_member_epoch: member.generation,
-            member_id: member.member.as_str().into(),
-            topics: by_topic(offsets, partition, |name, partitions| OffsetCommitRequestTopic {
-                name,
-                partitions,
-                ..Default::default()
-            }),
-            ..Default::default()
-        };
-        let code = |response: &OffsetCommitResponse| {
-            response
-                .topics
-                .iter()
-                .flat_map(|topic| &topic.partitions)
-                .map(|p| p.error_code)
-                .find(|code| *code != 0)
-                .unwrap_or(0)
-        };
-        check(code(&self.0.ask(UpTo(ApiKey::OffsetCommit, 9), &request, self.0.within(), code).await?), None)
+        let request = commit_request(member, commits(offsets));
+        let response =
+            self.0.ask(UpTo(ApiKey::OffsetCommit, 9), &request, self.0.within(), commit_error).await?;
+        check(commit_error(&response), None)
     }
 }

@@ -65,6 +65,7 @@ use crate::{
     api::UpTo,
     coordinator::{Coordinator, Kind},
     group::{Commits, Membership},
+    member::{Commit, by_topic},
     outlined::outlined,
     producer::{Producer, ProducerConfig, ProducerRecord, Receipt},
     transactional_id::{Identified, classic},
@@ -396,37 +397,8 @@ impl<E: Env> TransactionalProducer<E> {
             return Ok(());
         }
         self.identified.is_used();
-        let mut topics: Vec<TxnOffsetCommitRequestTopic> = Vec::new();
-        for ((topic, index), offset) in offsets {
-            if topics.last().is_none_or(|last| *last.name != **topic) {
-                topics.push(TxnOffsetCommitRequestTopic {
-                    name: Str::from(topic.as_str()),
-                    partitions: Vec::new(),
-                });
-            }
-            let partition = TxnOffsetCommitRequestPartition {
-                partition_index: *index,
-                committed_offset: *offset,
-                committed_metadata: Some(Str::new()),
-                ..Default::default()
-            };
-            topics.last_mut().expect("it was just made").partitions.push(partition);
-        }
-        let (producer, epoch) = self.identified.producer();
-        let request = TxnOffsetCommitRequest {
-            transactional_id: Str::from(self.identified.id.as_str()),
-            group_id: Str::from(member.group.as_str()),
-            producer_id: producer.0,
-            producer_epoch: epoch,
-            generation_id_or_member_epoch: member.generation,
-            member_id: Str::from(member.member.as_str()),
-            group_instance_id: member.instance.as_deref().map(Str::from),
-            topics,
-        };
-        let first = |answer: &TxnOffsetCommitResponse| {
-            let mut codes = answer.topics.iter().flat_map(|t| &t.partitions).map(|p| p.error_code);
-            codes.find(|code| *code != 0).unwrap_or(0)
-        };
+        let producer = self.identified.producer();
+        let request = offsets_request(&self.identified.id, producer, member, without_metadata(offsets));
         let mut coordinator = Coordinator::new(self.client.clone(), &member.group);
         let lacked = std::mem::replace(&mut self.lacks_offsets, true);
         let answered = async {
@@ -435,7 +407,7 @@ impl<E: Env> TransactionalProducer<E> {
                 enlisted.lock().await.add_group(&self.identified, &member.group, self.within).await?;
                 api = classic::OFFSETS;
             }
-            coordinator.ask_with_retries(api, &request, self.within, first).await
+            coordinator.ask_with_retries(api, &request, self.within, offsets_error).await
         }
         .await;
         self.lacks_offsets = lacked;
@@ -572,6 +544,42 @@ fn judged(why: ClientError) -> TransactionError {
         ClientError::Misuse(_) => false,
     };
     if is_over { TransactionError::End(why) } else { TransactionError::Abort(why) }
+}
+
+fn without_metadata(offsets: &Commits) -> impl Iterator<Item = Commit<'_>> {
+    offsets.iter().map(|((topic, index), offset)| (topic.as_str(), *index, (*offset, Str::new())))
+}
+
+/// The request that adds a group's offsets to the open transaction.
+pub(crate) fn offsets_request<'a>(
+    id: &str,
+    (producer, producer_epoch): (ProducerId, i16),
+    member: &Membership,
+    offsets: impl Iterator<Item = Commit<'a>>,
+) -> TxnOffsetCommitRequest {
+    let partition = |partition_index, committed_offset, metadata| TxnOffsetCommitRequestPartition {
+        partition_index,
+        committed_offset,
+        committed_metadata: Some(metadata),
+        ..Default::default()
+    };
+    let topic = |(name, partitions)| TxnOffsetCommitRequestTopic { name, partitions };
+    TxnOffsetCommitRequest {
+        transactional_id: Str::from(id),
+        group_id: Str::from(member.group.as_str()),
+        producer_id: producer.0,
+        producer_epoch,
+        generation_id_or_member_epoch: member.generation,
+        member_id: Str::from(member.member.as_str()),
+        group_instance_id: member.instance.as_deref().map(Str::from),
+        topics: by_topic(offsets, partition).map(topic).collect(),
+    }
+}
+
+/// The first error code of the partitions in its response, or 0.
+pub(crate) fn offsets_error(response: &TxnOffsetCommitResponse) -> i16 {
+    let mut codes = response.topics.iter().flat_map(|topic| &topic.partitions).map(|p| p.error_code);
+    codes.find(|code| *code != 0).unwrap_or(0)
 }
 
 /// Takes the identity of a producer whose transactions have that long; waits until what another has left open is aborted.

@@ -33,24 +33,19 @@ use ottla_net::messages::{
             ProduceRequest, ProduceResponse,
             request::{PartitionProduceData, TopicProduceData},
         },
-        txn_offset_commit::{
-            TxnOffsetCommitRequest, TxnOffsetCommitResponse,
-            request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic},
-        },
     },
 };
 
 use super::Place;
 use crate::{
     Client, ClientError, Str, TokioEnv,
-    api::UpTo,
-    api::decode,
+    api::{UpTo, decode},
     check,
     connection::Connection,
     coordinator::{Coordinator, Kind},
     group::Membership,
-    member::{GroupChannel, Position, by_topic},
-    transaction::begin,
+    member::{GroupChannel, Position, commits},
+    transaction::{begin, offsets_error, offsets_request},
     transactional_id::classic,
 };
 
@@ -261,35 +256,8 @@ impl<E: Env> BatchWriter<E> {
         let request = AddOffsetsToTxnRequest { transactional_id, producer_id, producer_epoch, group_id };
         let code = |response: &AddOffsetsToTxnResponse| response.error_code;
         coordinator.ask_with_retries(UpTo(ApiKey::AddOffsetsToTxn, 3), &request, within, code).await?;
-        let partition = |partition_index, committed_offset, metadata| TxnOffsetCommitRequestPartition {
-            partition_index,
-            committed_offset,
-            committed_metadata: Some(metadata),
-            ..Default::default()
-        };
-        let request = TxnOffsetCommitRequest {
-            transactional_id: request.transactional_id,
-            group_id: request.group_id,
-            producer_id,
-            producer_epoch,
-            generation_id_or_member_epoch: member.generation,
-            member_id: member.member.as_str().into(),
-            group_instance_id: member.instance.as_deref().map(Str::from),
-            topics: by_topic(offsets, partition, |name, partitions| TxnOffsetCommitRequestTopic {
-                name,
-                partitions,
-            }),
-        };
-        let code = |response: &TxnOffsetCommitResponse| {
-            response
-                .topics
-                .iter()
-                .flat_map(|topic| &topic.partitions)
-                .map(|p| p.error_code)
-                .find(|code| *code != 0)
-                .unwrap_or(0)
-        };
-        check(code(&group.0.ask(classic::OFFSETS, &request, within, code).await?), None)
+        let request = offsets_request(id, *producer, member, commits(offsets));
+        check(offsets_error(&group.0.ask(classic::OFFSETS, &request, within, offsets_error).await?), None)
     }
 
     /// Commits what was written since the last commit.

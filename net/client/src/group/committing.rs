@@ -12,7 +12,7 @@ use ottla_net::{
     messages::{
         ApiKey,
         generated::offset_commit::{
-            OffsetCommitRequest, OffsetCommitResponse,
+            OffsetCommitRequest,
             request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
         },
     },
@@ -22,7 +22,7 @@ use ottla_net::{
 use super::{Commits, GroupConsumer, is_rebalance, is_told_to_rejoin};
 use crate::{
     Client, ClientError, api::UpTo, assignor::Partitions, backoff::Backoff, check, consumer::At,
-    outlined::outlined,
+    coordinator::commit_error, outlined::outlined,
 };
 
 /// The last version that names topics by their names.
@@ -246,24 +246,21 @@ impl<E: Env> GroupConsumer<E> {
                 ..Default::default()
             };
             let within = self.client.config().request_timeout;
-            let first = |answer: &OffsetCommitResponse| {
-                let mut codes = answer.topics.iter().flat_map(|t| &t.partitions).map(|p| p.error_code);
-                codes.find(|code| *code != 0).unwrap_or(0)
-            };
             if self.committing.as_ref() != Some(&request) {
                 self.coordinator.forget_answer();
             }
             let request = self.committing.insert(request);
-            let answer = self.coordinator.ask_once(COMMIT, request, within, first).await;
+            let answer = self.coordinator.ask_once(COMMIT, request, within, commit_error).await;
             self.committing = None;
             let answer = answer?;
-            self.lost(ErrorCode::from_code(first(&answer)));
-            if first(&answer) == ErrorCode::UnknownTopicOrPartition.code() {
+            let code = commit_error(&answer);
+            self.lost(ErrorCode::from_code(code));
+            if code == ErrorCode::UnknownTopicOrPartition.code() {
                 let refused =
                     answer.topics.iter().find(|topic| topic.partitions.iter().any(|p| p.error_code != 0));
-                check(first(&answer), refused.map(|topic| &topic.name))?;
+                check(code, refused.map(|topic| &topic.name))?;
             }
-            check(first(&answer), None)?;
+            check(code, None)?;
             if answer.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>() < moved.len() {
                 return Err(ClientError::Decode);
             }
