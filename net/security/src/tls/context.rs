@@ -16,7 +16,7 @@ use ottla_base::{
 use parking_lot::RwLock;
 use rustls::{
     ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion,
-    client::{Resumption, UnbufferedClientConnection, danger::ServerCertVerifier},
+    client::{Resumption, UnbufferedClientConnection},
     crypto::{CryptoProvider, aws_lc_rs},
     pki_types::{CertificateDer, ServerName, UnixTime},
     server::{NoServerSessionStorage, UnbufferedServerConnection, danger::ClientCertVerifier},
@@ -34,7 +34,7 @@ use super::{
     session::{Session, Side},
     stores::Source,
     transport::Transport,
-    verify::{AnyServer, Verifier},
+    verify::{ClientVerifier, ServerVerifier},
     weakness,
 };
 use crate::Properties;
@@ -82,7 +82,7 @@ struct Loaded {
 
 enum Config {
     /// With the verifier of clients' certificates, if it asks for them.
-    Server(ServerConfig, Option<Arc<Verifier>>),
+    Server(ServerConfig, Option<Arc<ClientVerifier>>),
     Client(ClientConfig),
 }
 
@@ -264,10 +264,13 @@ impl Loaded {
         let config = match role {
             Role::Server => server(properties, &provider, own, trusted.clone())?,
             Role::Client => {
-                let verifier = match verifies_server {
-                    true => server_verifier(properties, &provider, trusted.clone())?,
-                    false => Arc::new(AnyServer(provider.signature_verification_algorithms)),
-                };
+                let algorithms = provider.signature_verification_algorithms;
+                let of_system = || rustls_native_certs::load_native_certs().certs;
+                let trust = verifies_server
+                    .then(|| Trust::new(trusted.clone().unwrap_or_else(of_system), algorithms));
+                let checks_host =
+                    !matches!(properties.given("ssl.endpoint.identification.algorithm"), Some("" | "none"));
+                let verifier = ServerVerifier { trust: trust.transpose()?, checks_host, algorithms };
                 Config::Client(client(properties, &provider, own, verifier)?)
             }
         };
@@ -293,12 +296,8 @@ fn server(
         "none" => None,
         mode @ ("required" | "requested") => {
             // With the system's authorities, anyone who owns a domain could get a certificate.
-            let mut verifier = Verifier::new(Trust::new(
-                trusted.unwrap_or_default(),
-                provider.signature_verification_algorithms,
-            )?);
-            verifier.requires_certificate = mode == "required";
-            Some(Arc::new(verifier))
+            let trust = Trust::new(trusted.unwrap_or_default(), provider.signature_verification_algorithms)?;
+            Some(Arc::new(ClientVerifier { trust, requires_certificate: mode == "required" }))
         }
         other => return Err(format!("ssl.client.auth: '{other}' is not one of required, requested, none")),
     };
@@ -312,29 +311,17 @@ fn server(
     Ok(Config::Server(config, verifier))
 }
 
-fn server_verifier(
-    properties: &Properties,
-    provider: &Arc<CryptoProvider>,
-    trusted: Trusted,
-) -> Result<Arc<dyn ServerCertVerifier>, String> {
-    let trusted = trusted.unwrap_or_else(|| rustls_native_certs::load_native_certs().certs);
-    let mut verifier = Verifier::new(Trust::new(trusted, provider.signature_verification_algorithms)?);
-    verifier.checks_host =
-        !matches!(properties.given("ssl.endpoint.identification.algorithm"), Some("" | "none"));
-    Ok(Arc::new(verifier))
-}
-
 fn client(
     properties: &Properties,
     provider: &Arc<CryptoProvider>,
     own: Option<CertifiedKey>,
-    verifier: Arc<dyn ServerCertVerifier>,
+    verifier: ServerVerifier,
 ) -> Result<ClientConfig, String> {
     let builder = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&versions(properties)?)
         .map_err(|_| NO_SUITE)?
         .dangerous()
-        .with_custom_certificate_verifier(verifier);
+        .with_custom_certificate_verifier(Arc::new(verifier));
     let mut config = match own {
         Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
         None => builder.with_no_client_auth(),

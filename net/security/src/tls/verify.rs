@@ -19,43 +19,44 @@ use x509_parser::{extensions::GeneralName, parse_x509_certificate};
 use super::{chain::Trust, normalize::Normalized, rsa_pss};
 
 #[derive(Debug)]
-pub(super) struct Verifier {
-    trust: Trust,
+pub(super) struct ServerVerifier {
+    /// `None` accepts any server that has the key of the certificate that it presents.
+    pub(super) trust: Option<Trust>,
     pub(super) checks_host: bool,
+    pub(super) algorithms: WebPkiSupportedAlgorithms,
+}
+
+#[derive(Debug)]
+pub(super) struct ClientVerifier {
+    pub(super) trust: Trust,
     pub(super) requires_certificate: bool,
 }
 
-impl Verifier {
-    pub(super) fn new(trust: Trust) -> Verifier {
-        Verifier { trust, checks_host: true, requires_certificate: true }
-    }
-
-    /// Name constraints do not cover the common name, so it does not count where a chain may have any.
-    fn has_common_name(
-        &self,
-        certificate: &[u8],
-        intermediates: &[CertificateDer<'_>],
-        host: &ServerName<'_>,
-    ) -> bool {
-        let (ServerName::DnsName(host), Ok((_, parsed))) = (host, parse_x509_certificate(certificate)) else {
-            return false;
-        };
-        let is_unconstrained = |der: &CertificateDer<'_>| {
-            parse_x509_certificate(der)
-                .is_ok_and(|(_, issuer)| issuer.name_constraints().is_ok_and(|found| found.is_none()))
-        };
-        let has_no_dns_name = parsed.subject_alternative_name().is_ok_and(|names| {
-            !names
-                .iter()
-                .flat_map(|names| &names.value.general_names)
-                .any(|name| matches!(name, GeneralName::DNSName(_)))
-        });
-        let common_name = parsed.subject().iter_common_name().last().and_then(|name| name.as_str().ok());
-        has_no_dns_name
-            && common_name.is_some_and(|name| is_name_of(name, host.as_ref()))
-            && intermediates.iter().all(is_unconstrained)
-            && !self.trust.has_name_constraints()
-    }
+/// Name constraints do not cover the common name, so it does not count where a chain may have any.
+fn has_common_name(
+    trust: &Trust,
+    certificate: &[u8],
+    intermediates: &[CertificateDer<'_>],
+    host: &ServerName<'_>,
+) -> bool {
+    let (ServerName::DnsName(host), Ok((_, parsed))) = (host, parse_x509_certificate(certificate)) else {
+        return false;
+    };
+    let is_unconstrained = |der: &CertificateDer<'_>| {
+        parse_x509_certificate(der)
+            .is_ok_and(|(_, issuer)| issuer.name_constraints().is_ok_and(|found| found.is_none()))
+    };
+    let has_no_dns_name = parsed.subject_alternative_name().is_ok_and(|names| {
+        !names
+            .iter()
+            .flat_map(|names| &names.value.general_names)
+            .any(|name| matches!(name, GeneralName::DNSName(_)))
+    });
+    let common_name = parsed.subject().iter_common_name().last().and_then(|name| name.as_str().ok());
+    has_no_dns_name
+        && common_name.is_some_and(|name| is_name_of(name, host.as_ref()))
+        && intermediates.iter().all(is_unconstrained)
+        && !trust.has_name_constraints()
 }
 
 /// A wildcard stands for the first label, and needs two more.
@@ -93,7 +94,7 @@ fn schemes(algorithms: &WebPkiSupportedAlgorithms) -> Vec<SignatureScheme> {
     algorithms.supported_schemes().into_iter().chain(rsa_pss::schemes()).collect()
 }
 
-impl ServerCertVerifier for Verifier {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -102,8 +103,9 @@ impl ServerCertVerifier for Verifier {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.trust.verify(certificate, intermediates, KeyUsage::server_auth(), now)?;
-        if self.checks_host && !self.has_common_name(certificate, intermediates, host) {
+        let Some(trust) = &self.trust else { return Ok(ServerCertVerified::assertion()) };
+        trust.verify(certificate, intermediates, KeyUsage::server_auth(), now)?;
+        if self.checks_host && !has_common_name(trust, certificate, intermediates, host) {
             verify_server_name(&ParsedCertificate::try_from(&Normalized::new(certificate, &[]).leaf)?, host)?;
         }
         Ok(ServerCertVerified::assertion())
@@ -115,7 +117,7 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signed, &self.trust.algorithms)
+        verify_tls12_signature(message, certificate, signed, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -124,54 +126,15 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signed, &self.trust.algorithms)
+        verify_tls13_signature(message, certificate, signed, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        schemes(&self.trust.algorithms)
+        schemes(&self.algorithms)
     }
 }
 
-/// Accepts any server that has the key of the certificate that it presents.
-#[derive(Debug)]
-pub(super) struct AnyServer(pub(super) WebPkiSupportedAlgorithms);
-
-impl ServerCertVerifier for AnyServer {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signed, &self.0)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signed, &self.0)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        schemes(&self.0)
-    }
-}
-
-impl ClientCertVerifier for Verifier {
+impl ClientCertVerifier for ClientVerifier {
     fn client_auth_mandatory(&self) -> bool {
         self.requires_certificate
     }
