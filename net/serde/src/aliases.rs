@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_schema::avro::{Avro, Kind, Type};
+use ottla_schema::avro::{Avro, Type};
 use serde::{
     Deserializer,
     de::{
@@ -18,19 +18,7 @@ use serde_json::{Error, Value};
 pub(crate) struct Aliases(BTreeMap<BTreeSet<String>, Vec<(String, String)>>);
 
 fn records(types: &Avro) -> Vec<&Type> {
-    let mut pending = vec![types.root()];
-    let mut seen = BTreeSet::new();
-    while let Some(id) = pending.pop() {
-        if seen.insert(id) {
-            pending.extend(types[id].fields().iter().map(|field| field.of));
-            match &types[id].kind {
-                Kind::Array(of) | Kind::Map(of) => pending.push(*of),
-                Kind::Union(branches) => pending.extend(branches),
-                _ => {}
-            }
-        }
-    }
-    seen.into_iter().map(|id| &types[id]).filter(|own| !own.fields().is_empty()).collect()
+    types.used_types().filter(|own| !own.fields().is_empty()).collect()
 }
 
 impl Aliases {

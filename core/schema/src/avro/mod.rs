@@ -7,7 +7,7 @@ mod names;
 mod parse;
 mod print;
 
-use std::{fmt, ops::Index, sync::Arc};
+use std::{collections::BTreeSet, fmt, ops::Index, sync::Arc};
 
 pub(crate) use self::print::Style;
 use crate::{
@@ -145,6 +145,22 @@ impl Avro {
     /// The outermost type.
     pub fn root(&self) -> TypeId {
         self.root
+    }
+
+    /// The outermost type and all that it contains, each once.
+    pub fn used_types(&self) -> impl Iterator<Item = &Type> {
+        let mut pending = vec![self.root];
+        let mut seen = BTreeSet::new();
+        while let Some(id) = pending.pop() {
+            if seen.insert(id) {
+                match &self[id].kind {
+                    Kind::Array(of) | Kind::Map(of) => pending.push(*of),
+                    Kind::Union(branches) => pending.extend(branches),
+                    _ => pending.extend(self[id].fields().iter().map(|field| field.of)),
+                }
+            }
+        }
+        seen.into_iter().map(move |id| &self[id])
     }
 
     /// A self-contained schema with only what decides the binary encoding. Its types have generated names.

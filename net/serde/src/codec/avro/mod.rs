@@ -4,7 +4,7 @@ mod logical;
 mod read;
 mod write;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use ottla_schema::{
     avro::{Avro, Kind, Type, TypeId},
@@ -27,20 +27,12 @@ pub(crate) struct AvroCodec {
 
 /// The longest name that a value of these types prints, or the most digits after a decimal's point.
 fn longest_name(types: &Avro) -> usize {
-    let (mut pending, mut seen, mut longest) = (vec![types.root()], BTreeSet::new(), 0);
-    while let Some(id) = pending.pop() {
-        if !seen.insert(id) {
-            continue;
-        }
-        let own = &types[id];
-        pending.extend(own.fields().iter().map(|field| field.of));
+    let mut longest = 0;
+    for own in types.used_types() {
         let names = own.fields().iter().map(|field| field.name.len());
         longest = names.chain([own.label().len(), logical::scale(own)]).fold(longest, usize::max);
-        match &own.kind {
-            Kind::Array(of) | Kind::Map(of) => pending.push(*of),
-            Kind::Union(branches) => pending.extend(branches),
-            Kind::Enum { symbols, .. } => longest = symbols.iter().map(String::len).fold(longest, usize::max),
-            _ => {}
+        if let Kind::Enum { symbols, .. } = &own.kind {
+            longest = symbols.iter().map(String::len).fold(longest, usize::max);
         }
     }
     longest
