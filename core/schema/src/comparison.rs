@@ -11,7 +11,7 @@ use crate::{
 const FINDINGS_MAX: usize = 25;
 
 /// One reason why a reader cannot read all that a writer may write.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Finding {
     /// Confluent's name for it.
     pub(crate) code: String,
@@ -30,13 +30,7 @@ pub(crate) struct Findings(pub(crate) Vec<Finding>);
 impl Findings {
     pub(crate) fn one(code: impl Into<String>, reader: impl AsRef<str>, writer: impl AsRef<str>) -> Findings {
         let [reader, writer] = [reader.as_ref(), writer.as_ref()].map(|text| abridged(text, 200));
-        Findings(vec![Finding {
-            code: code.into(),
-            path: String::new(),
-            field: String::new(),
-            reader,
-            writer,
-        }])
+        Findings(vec![Finding { code: code.into(), reader, writer, ..Finding::default() }])
     }
 
     pub(crate) fn is_empty(&self) -> bool {

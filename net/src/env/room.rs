@@ -62,7 +62,7 @@ fn whole_bytes(system: &StatVfs) -> u64 {
 }
 
 /// The free room of a disk, as far as it is known.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Room {
     path: PathBuf,
     /// Bytes that may be written before the file system is asked again.
@@ -81,13 +81,7 @@ fn is_full(e: &io::Error) -> bool {
 
 impl Room {
     pub(super) fn new(root: &Path) -> Room {
-        Room {
-            path: root.join(FILE),
-            unasked: AtomicI64::new(0),
-            is_whole: AtomicBool::new(false),
-            is_plentiful: AtomicBool::new(false),
-            turn: Mutex::default(),
-        }
+        Room { path: root.join(FILE), ..Room::default() }
     }
 
     /// Whether so many more bytes of records fit, with the reserve whole beside them.

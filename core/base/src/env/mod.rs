@@ -155,14 +155,7 @@ pub trait Env: Clone + Send + Sync + 'static {
 
     /// Lets the other tasks of this core run, and the core see what has arrived.
     fn yield_now(&self) -> impl Future<Output = ()> + Send {
-        let mut has_yielded = false;
-        poll_fn(move |cx| {
-            if std::mem::replace(&mut has_yielded, true) {
-                return Poll::Ready(());
-            }
-            cx.waker().wake_by_ref();
-            Poll::Pending
-        })
+        yield_now()
     }
 
     /// Waits for `time`.
@@ -176,6 +169,18 @@ pub trait Env: Clone + Send + Sync + 'static {
         let period_ns = u64::try_from(period.as_nanos()).unwrap_or(u64::MAX).max(1);
         self.sleep_until(Mono((self.now().0 / period_ns + 1).saturating_mul(period_ns)))
     }
+}
+
+/// Lets other tasks run, in any executor. Code that has an [`Env`] uses [`Env::yield_now`].
+pub fn yield_now() -> impl Future<Output = ()> + Send {
+    let mut has_yielded = false;
+    poll_fn(move |cx| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    })
 }
 
 /// Waits for `work` until `alarm` completes; `None` means the alarm won. A tie goes to `work`.

@@ -15,6 +15,15 @@ pub enum Chunk<R> {
     Region(R),
 }
 
+impl<R: Region> Chunk<R> {
+    fn len(&self) -> u64 {
+        match self {
+            Chunk::Bytes(bytes) => bytes.len() as u64,
+            Chunk::Region(region) => region.len(),
+        }
+    }
+}
+
 /// Chunks in the order in which they are sent. Sending takes from the front, so a send that was given up
 /// goes on where it stopped.
 #[derive(Debug)]
@@ -32,10 +41,7 @@ impl<R> Default for OutQueue<R> {
 impl<R: Region> OutQueue<R> {
     /// Adds a chunk at the end; an empty one is left out.
     pub fn push(&mut self, chunk: Chunk<R>) {
-        let len = match &chunk {
-            Chunk::Bytes(bytes) => bytes.len() as u64,
-            Chunk::Region(region) => region.len(),
-        };
+        let len = chunk.len();
         if 0 < len {
             self.bytes += len;
             self.chunks.push_back(chunk);
@@ -60,19 +66,13 @@ impl<R: Region> OutQueue<R> {
     /// Takes the first chunk away: it was sent, or is to be sent in parts with [`OutQueue::push_front`].
     pub fn pop_front(&mut self) -> Option<Chunk<R>> {
         let chunk = self.chunks.pop_front()?;
-        self.bytes -= match &chunk {
-            Chunk::Bytes(bytes) => bytes.len() as u64,
-            Chunk::Region(region) => region.len(),
-        };
+        self.bytes -= chunk.len();
         Some(chunk)
     }
 
     /// Puts the rest of a chunk back.
     pub fn push_front(&mut self, chunk: Chunk<R>) {
-        self.bytes += match &chunk {
-            Chunk::Bytes(bytes) => bytes.len() as u64,
-            Chunk::Region(region) => region.len(),
-        };
+        self.bytes += chunk.len();
         self.chunks.push_front(chunk);
     }
 

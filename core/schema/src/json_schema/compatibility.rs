@@ -40,6 +40,7 @@ impl<'a> At<'a> {
     }
 }
 
+#[derive(Default)]
 pub(super) struct Checker<'a> {
     pub(super) is_lenient: bool,
     pub(super) walk: Walk,
@@ -49,11 +50,7 @@ pub(super) struct Checker<'a> {
 impl JsonSchema {
     pub(crate) fn reads(&self, writer: &JsonSchema, policy: Policy) -> Result<Findings> {
         let root = |nodes, side| At { nodes, id: 0, side, has_default: false }.to(0);
-        let mut checker = Checker {
-            is_lenient: policy == Policy::Lenient,
-            walk: Walk::default(),
-            patterns: BTreeMap::new(),
-        };
+        let mut checker = Checker { is_lenient: policy == Policy::Lenient, ..Checker::default() };
         checker.compare(root(self.nodes()?, 0), root(writer.nodes()?, 1))
     }
 }

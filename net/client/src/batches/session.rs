@@ -32,7 +32,7 @@ use ottla_net::{
 use super::{Event, Fetched, Place, ReaderConfig};
 use crate::{
     Client, ClientError, check,
-    connection::Connection,
+    connection::Untaken,
     offsets::{EARLIEST, LATEST, list_at},
     soon::{Soon, soon},
 };
@@ -58,21 +58,13 @@ struct Exchange<E: Env> {
     response: FetchResponse,
     /// The start and end of each partition whose position was out of range.
     ranges: BTreeMap<Place, Result<(i64, i64), ClientError>>,
-    connection: Arc<OwnConnection<E>>,
-}
-
-/// Closes the connection when the session and its requests are gone.
-struct OwnConnection<E: Env>(Arc<Connection<E>>);
-
-impl<E: Env> Drop for OwnConnection<E> {
-    fn drop(&mut self) {
-        self.0.close();
-    }
+    /// It is closed when the session and its requests are gone.
+    connection: Arc<Untaken<E>>,
 }
 
 pub(super) struct Session<E: Env> {
     address: String,
-    connection: Option<Arc<OwnConnection<E>>>,
+    connection: Option<Arc<Untaken<E>>>,
     id: i32,
     /// 0 asks for a full fetch, which follows any change of the partitions.
     epoch: i32,
@@ -237,18 +229,19 @@ impl<E: Env> Session<E> {
 async fn exchange<E: Env>(
     client: Client<E>,
     address: String,
-    connection: Option<Arc<OwnConnection<E>>>,
+    connection: Option<Arc<Untaken<E>>>,
     mut request: FetchRequest,
     names: Arc<BTreeMap<Uuid, Str>>,
 ) -> Result<Exchange<E>, ClientError> {
     let own = match connection {
         Some(own) => own,
-        None => Arc::new(OwnConnection(client.connection_to(&address).await?)),
+        None => Arc::new(Untaken::new(client.connection_to(&address).await?)),
     };
+    let leader = own.connection();
     let version =
-        own.0.version(ApiKey::Fetch)?.min(if names.contains_key(&Uuid::ZERO) { BY_NAME } else { i16::MAX });
+        leader.version(ApiKey::Fetch)?.min(if names.contains_key(&Uuid::ZERO) { BY_NAME } else { i16::MAX });
     // Before Kafka 2.4, the leader epochs in metadata are out of date during a reassignment.
-    if own.0.version(ApiKey::Metadata)? < 9 {
+    if leader.version(ApiKey::Metadata)? < 9 {
         request
             .topics
             .iter_mut()
@@ -258,7 +251,7 @@ async fn exchange<E: Env>(
     let silence =
         Duration::from_millis(request.max_wait_ms as u64) + SILENCE_MAX.min(client.config().request_timeout);
     let mut response: FetchResponse =
-        own.0.call_while_heard((ApiKey::Fetch, version), &request, silence, RESPONSE_MAX).await?;
+        leader.call_while_heard((ApiKey::Fetch, version), &request, silence, RESPONSE_MAX).await?;
     let mut outside = Vec::new();
     for topic in &mut response.responses {
         if BY_NAME < version {
@@ -271,7 +264,7 @@ async fn exchange<E: Env>(
     let mut ranges = BTreeMap::new();
     if !outside.is_empty() {
         let (starts, ends) =
-            (list_at(&own.0, &outside, EARLIEST).await?, list_at(&own.0, &outside, LATEST).await?);
+            (list_at(leader, &outside, EARLIEST).await?, list_at(leader, &outside, LATEST).await?);
         let range = |(start, end): (Result<i64, ClientError>, Result<i64, ClientError>)| Ok((start?, end?));
         ranges = outside.into_iter().zip(starts.into_iter().zip(ends).map(range)).collect_tree();
     }

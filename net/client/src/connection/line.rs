@@ -45,6 +45,7 @@ pub(super) struct Line<E: Env> {
     pub(super) sent: Notify,
 }
 
+#[derive(Default)]
 pub(super) struct State {
     pub(super) next_id: i32,
     pub(super) out: BytesMut,
@@ -100,23 +101,7 @@ impl<E: Env> Line<E> {
         security: &Security,
         stream: Arc<StreamOf<E>>,
     ) -> Arc<Line<E>> {
-        let state = State {
-            next_id: 0,
-            out: BytesMut::new(),
-            given: 0,
-            taken: 0,
-            taken_at: env.now(),
-            waiting: BTreeMap::new(),
-            owes_since: Mono(0),
-            throttled_until: Mono(0),
-            is_watched: false,
-            is_left: false,
-            is_finishing: false,
-            is_closed: false,
-            renew_at: None,
-            responses: 0,
-            refusal: None,
-        };
+        let state = State { taken_at: env.now(), ..State::default() };
         let line = Arc::new(Line {
             env: env.clone(),
             config: config.clone(),

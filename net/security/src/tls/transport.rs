@@ -1,9 +1,9 @@
 //! A stream that is either plaintext or encrypted. A plaintext one passes every call on, and so keeps `sendfile`.
 
-use std::{cell::RefCell, future::poll_fn, io, pin::pin, task::Poll};
+use std::{cell::RefCell, io, pin::pin};
 
 use bytes::{Buf, BytesMut};
-use ottla_base::env::{Chunk, OutQueue, Region, Stream, ready};
+use ottla_base::env::{Chunk, OutQueue, Region, Stream, ready, yield_now};
 use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 
@@ -190,16 +190,4 @@ fn gather<'a, R: Region>(queue: &mut OutQueue<R>, plain: &'a mut [u8]) -> io::Re
         }
     }
     Ok(&plain[..filled])
-}
-
-async fn yield_now() {
-    let mut has_yielded = false;
-    poll_fn(|cx| {
-        if std::mem::replace(&mut has_yielded, true) {
-            return Poll::Ready(());
-        }
-        cx.waker().wake_by_ref();
-        Poll::Pending
-    })
-    .await;
 }
