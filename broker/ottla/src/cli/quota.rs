@@ -1,9 +1,6 @@
 //! `ottla quota`: limits on what clients may use of each broker.
 
-use std::{
-    io::{Write, stdout},
-    net::IpAddr,
-};
+use std::net::IpAddr;
 
 use clap::{Args, Subcommand};
 use ottla_admin::access::{quota_rate, quotas};
@@ -13,7 +10,7 @@ use ottla_client::{
 };
 use serde_json::{Value, json};
 
-use super::{Connect, Failure, Output, consent::carry_out, table};
+use super::{Connect, Failure, Output, consent::carry_out, table, terminal::print_json};
 
 #[derive(Args)]
 pub(super) struct QuotaArguments {
@@ -116,13 +113,11 @@ pub(super) async fn main(env: TokioEnv, arguments: QuotaArguments, output: Outpu
                 let entity: Value = entity.components().collect();
                 json!({ "entity": entity, "quota": key, "rate": rate })
             };
-            return Ok(match output {
-                Output::Json => writeln!(stdout(), "{}", rows.map(to_json).collect::<Value>()),
-                Output::Text => table::print(
-                    ["CLIENTS", "QUOTA", "RATE"],
-                    rows.map(|(entity, key, rate)| [entity.to_string(), key.into(), rate.to_string()]),
-                ),
-            }?);
+            if output == Output::Json {
+                return print_json(rows.map(to_json).collect());
+            }
+            let cells = rows.map(|(entity, key, rate)| [entity.to_string(), key.into(), rate.to_string()]);
+            return Ok(table::print(["CLIENTS", "QUOTA", "RATE"], cells)?);
         }
     };
     carry_out(plan, false, output).await

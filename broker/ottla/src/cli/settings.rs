@@ -1,12 +1,10 @@
 //! `ottla cluster alter`.
 
-use std::io::{Write as _, stdout};
-
 use ottla_admin::settings::{Edits, Scope, alter_brokers};
 use ottla_client::Client;
 use serde_json::json;
 
-use super::{Failure, Output, configuration::set_log_levels, consent::apply};
+use super::{Failure, Output, configuration::set_log_levels, consent::apply, terminal::print_result};
 
 /// Changes settings and log levels of the broker `node`, or of all.
 pub(super) async fn alter(
@@ -29,9 +27,5 @@ pub(super) async fn alter(
         set_log_levels(client, node, log_levels).await?;
     }
     let who = node.map_or("all brokers".to_owned(), |node| format!("broker {node}"));
-    match output {
-        Output::Text => writeln!(stdout(), "altered {who}")?,
-        Output::Json => writeln!(stdout(), "{}", json!({ "altered": node }))?,
-    }
-    Ok(())
+    print_result(output, format_args!("altered {who}"), json!({ "altered": node }))
 }

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    io::{Write, stdout},
     path::{Path, PathBuf},
 };
 
@@ -17,7 +16,7 @@ use ottla_client::{
 };
 use ottla_core::collect::CollectTree;
 use ottla_security::sasl::{ITERATIONS, Jaas, random_text};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     Connect, Failure, Output,
@@ -83,7 +82,7 @@ pub(super) async fn main(env: TokioEnv, arguments: UserArguments, output: Output
                     credentials.iter().map(|(scram, count)| (scram.name(), count)).collect_tree();
                 json!({ "name": name, "iterations": iterations })
             };
-            Ok(writeln!(stdout(), "{}", users.iter().map(one).collect::<Value>())?)
+            terminal::print_json(users.iter().map(one).collect())
         }
         UserCommand::List => {
             let users = client.list_users().await?;
@@ -129,13 +128,9 @@ impl NewPassword {
         let saved = self.save.as_deref().map(|path| self.write_client(path, connect, &password));
         // A generated password that is in no file would be lost.
         let shown = (self.password_file.is_none() && saved != Some(Ok(()))).then(|| password.expose());
-        match (output, shown) {
-            (Output::Json, _) => writeln!(stdout(), "{}", json!({ verb: self.name, "password": shown }))?,
-            (Output::Text, Some(password)) => {
-                writeln!(stdout(), "{verb} {} with the password {password}", printable(&self.name))?
-            }
-            (Output::Text, None) => writeln!(stdout(), "{verb} {}", printable(&self.name))?,
-        }
+        let suffix = shown.map_or(String::new(), |password| format!(" with the password {password}"));
+        let text = format!("{verb} {}{suffix}", printable(&self.name));
+        terminal::print_result(output, text, json!({ verb: self.name, "password": shown }))?;
         notes.iter().for_each(terminal::note);
         if is_own {
             terminal::note("other files and running programs that have the old password need the new one");

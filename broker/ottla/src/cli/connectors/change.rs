@@ -1,9 +1,6 @@
 //! The commands that change a connector.
 
-use std::{
-    io::{Write, stdout},
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use ottla_admin::connectors::{self, Action, Connector};
@@ -11,7 +8,7 @@ use ottla_core::config::{decode_properties, decode_text};
 use serde_json::{Value as Json, json};
 
 use super::{api::Api, show};
-use crate::cli::{Failure, Output, consent::apply, printable, private_file, terminal::note};
+use crate::cli::{Failure, Output, consent::apply, printable, private_file, terminal};
 
 #[derive(Args)]
 pub(super) struct Settings {
@@ -53,10 +50,8 @@ impl Settings {
 }
 
 fn done(name: &str, what: &str, output: Output) -> Result<(), Failure> {
-    Ok(match output {
-        Output::Text => writeln!(stdout(), "{what} {}", printable(name)),
-        Output::Json => writeln!(stdout(), "{}", json!({"connector": name, "done": what})),
-    }?)
+    let text = format!("{what} {}", printable(name));
+    terminal::print_result(output, text, json!({"connector": name, "done": what}))
 }
 
 pub(super) async fn create(api: &Api, settings: Settings, output: Output) -> Result<(), Failure> {
@@ -86,7 +81,7 @@ pub(super) async fn act(api: &Api, name: &str, action: Action, output: Output) -
     let verb = action.verb();
     let report = apply(connectors::control(api, name, action).await?, false, output).await?;
     if report.steps.is_empty() {
-        note(printable(&report.summary));
+        terminal::note(printable(&report.summary));
     }
     done(name, verb, output)
 }
