@@ -9,12 +9,11 @@ use ottla_base::{collect::CollectTree, env::Env};
 use ottla_client::{
     ClientError, ErrorCode,
     acl::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType},
-    table::{ReaderConfig, TopicReader},
 };
 use serde::{Deserialize, Serialize};
 
-use crate::entries::{Entries, EntryKey, entry_record};
-use crate::flow::{Flow, deliver_records, producer};
+use crate::entries::{Entries, EntryKey, store_entries};
+use crate::flow::Flow;
 
 const ACLS_AT_ONCE: usize = 1_000;
 
@@ -92,15 +91,6 @@ fn wanted<'a>(originals: Vec<Acl>, copies: &BTreeMap<&'a str, &str>) -> BTreeMap
     wanted
 }
 
-async fn store<E: Env>(flow: &Flow<E>, changes: Vec<(Key, Option<Origin>)>) -> Result<(), ClientError> {
-    if changes.is_empty() {
-        return Ok(());
-    }
-    let record =
-        |(key, origin): (Key, Option<Origin>)| entry_record(&flow.config().positions_topic, key, origin);
-    deliver_records(&producer(&flow.target), changes.into_iter().map(record).collect()).await
-}
-
 fn of_topics() -> AclFilter {
     AclFilter { resource_type: Some(ResourceType::Topic), ..Default::default() }
 }
@@ -108,8 +98,7 @@ fn of_topics() -> AclFilter {
 async fn update_target<E: Env>(flow: &Flow<E>, originals: Vec<Acl>) -> Result<(), ClientError> {
     let cluster = &flow.config().source.alias;
     let mut copied = Entries::<Key>::default();
-    let mut reader =
-        TopicReader::new(flow.target.clone(), &flow.config().positions_topic, ReaderConfig::default());
+    let mut reader = flow.positions_reader();
     reader.refresh(&mut copied).await?;
     copied.0.retain(|key, _| key.cluster == *cluster);
     // A copy outlasts its topic, and its place in the flow.
@@ -126,7 +115,7 @@ async fn update_target<E: Env>(flow: &Flow<E>, originals: Vec<Acl>) -> Result<()
     // A grant that the target has already may be from release 0.3.0, which has stored nothing. A denial may be the target's own.
     let own = wanted.iter().filter(|(acl, _)| acl.permission == Permission::Allow || !present.contains(acl));
     let new = own.map(|(acl, topic)| (Key::new(cluster, acl), Some(Origin { topic: (*topic).into() })));
-    store(flow, new.filter(|(key, _)| !copied.0.contains_key(key)).collect()).await?;
+    store_entries::<E, Key>(flow, new.filter(|(key, _)| !copied.0.contains_key(key)).collect()).await?;
 
     let kept: BTreeSet<Key> = wanted.keys().map(|acl| Key::new(cluster, acl)).collect_tree();
     let is_revoked = |key: &Key| copied.0.contains_key(key) && !kept.contains(key);
@@ -147,7 +136,8 @@ async fn update_target<E: Env>(flow: &Flow<E>, originals: Vec<Acl>) -> Result<()
             flow.target.delete_acls(chunk).await?;
         }
     }
-    store(flow, copied.0.keys().filter(|key| is_revoked(key)).map(|key| (key.clone(), None)).collect()).await
+    let removals = copied.0.keys().filter(|key| is_revoked(key)).map(|key| (key.clone(), None)).collect();
+    store_entries::<E, Key>(flow, removals).await
 }
 
 pub(crate) async fn copy_acls<E: Env>(flow: &Flow<E>) -> Vec<String> {

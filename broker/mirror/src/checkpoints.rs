@@ -15,7 +15,7 @@ use ottla_client::{
 
 use crate::{
     config::{Cluster, Start},
-    flow::{Flow, Topic, deliver_records, explain, producer, record, topic_ids},
+    flow::{Flow, Topic, deliver, explain, producer, record, topic_ids},
     formats::{Checkpoint, Lineage, OffsetSync},
     settings_sync::while_leading,
     syncs::home_of_syncs,
@@ -211,6 +211,8 @@ impl<E: Env> Translator<'_, E> {
         committed: &ByGroup,
     ) -> Result<Topics<'t>, String> {
         let (flow, config) = (self.flow, self.flow.config());
+        let at_source = |e: ClientError| unread(&config.source, &e);
+        let at_target = |e: ClientError| unread(&config.target, &e);
         let offsets = || {
             committed
                 .values()
@@ -219,8 +221,8 @@ impl<E: Env> Translator<'_, E> {
         };
         let names = Vec::from_iter(offsets().map(|(topic, ..)| topic).collect_tree::<BTreeSet<_>>());
         let copies: Vec<&str> = names.iter().map(|name| &*catalog[*name].target).collect();
-        let sources = topic_ids(&flow.source, &names).await.map_err(|e| unread(&config.source, &e))?;
-        let targets = topic_ids(&flow.target, &copies).await.map_err(|e| unread(&config.target, &e))?;
+        let sources = topic_ids(&flow.source, &names).await.map_err(at_source)?;
+        let targets = topic_ids(&flow.target, &copies).await.map_err(at_target)?;
         let lineage = |(name, copy): (&&str, &&str)| {
             let (source_id, target_id): (Uuid, Uuid) = (*sources.get(*name)?, *targets.get(*copy)?);
             Some((Str::from(*name), Lineage { source_id, target_id, ..Default::default() }))
@@ -232,8 +234,8 @@ impl<E: Env> Translator<'_, E> {
             offsets().map(|(topic, index, _)| (topic, index)).filter(exists).collect_tree();
         let copies: Vec<Place> =
             read.iter().map(|(topic, index)| (catalog[*topic].target.clone(), *index)).collect();
-        let starts = list(&flow.target, &config.target, &copies, EARLIEST).await?;
-        let ends = list(&flow.target, &config.target, &copies, LATEST).await?;
+        let starts = flow.target.list_offsets(&copies, EARLIEST).await.map_err(at_target)?;
+        let ends = flow.target.list_offsets(&copies, LATEST).await.map_err(at_target)?;
         let is_trimmed =
             |(_, copy): &(&(&str, i32), &Place)| starts.get(*copy).is_some_and(|start| 0 < *start);
         let trimmed: Vec<Place> = read
@@ -242,7 +244,7 @@ impl<E: Env> Translator<'_, E> {
             .filter(is_trimmed)
             .map(|((topic, index), _)| ((*topic).into(), *index))
             .collect();
-        let source_starts = list(&flow.source, &config.source, &trimmed, EARLIEST).await?;
+        let source_starts = flow.source.list_offsets(&trimmed, EARLIEST).await.map_err(at_source)?;
         Ok(Topics { catalog, ids, starts, ends, source_starts })
     }
 
@@ -339,7 +341,7 @@ impl<E: Env> Translator<'_, E> {
             let encode = |(group, place, (checkpoint, lineage)): &(String, Place, (Checkpoint, Lineage))| {
                 record(&self.topic, 0, checkpoint.encode(group, place), Some(*lineage))
             };
-            deliver_records(&self.producer, records.iter().map(encode).collect()).await?;
+            deliver(&self.producer, records.iter().map(encode).collect()).await?;
         }
         records.into_iter().for_each(|(group, place, new)| {
             _ = self.checkpoints.0.entry(group).or_default().insert(place, new)
@@ -354,18 +356,6 @@ fn unread(cluster: &Cluster, error: &ClientError) -> String {
 
 fn uncopied(group: &str, why: &str) -> String {
     format!("the offsets of group {group} are not copied: {why}")
-}
-
-async fn list<E: Env>(
-    client: &Client<E>,
-    cluster: &Cluster,
-    places: &[Place],
-    time: i64,
-) -> Result<BTreeMap<Place, i64>, String> {
-    if places.is_empty() {
-        return Ok(BTreeMap::new());
-    }
-    client.list_offsets(places, time).await.map_err(|e| unread(cluster, &e))
 }
 
 /// The offsets of those groups that can be read.

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use ottla_client::{consumer::ConsumerRecord, producer::ProducerRecord, table::View};
+use ottla_base::env::Env;
+use ottla_client::{ClientError, consumer::ConsumerRecord, producer::ProducerRecord, table::View};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
+
+use crate::flow::{Flow, deliver, producer};
 
 /// The key of one kind of entry.
 pub(crate) trait EntryKey: Ord + Serialize + DeserializeOwned + Send + Sync + 'static {
@@ -36,11 +39,24 @@ impl<K: EntryKey> View for Entries<K> {
     }
 }
 
-/// The record that stores an entry in `topic`, or removes it.
-pub(crate) fn entry_record<K: EntryKey>(topic: &str, key: K, value: Option<K::Value>) -> ProducerRecord {
-    ProducerRecord {
-        partition: Some(0),
-        value: value.map(|value| json!(value).to_string().into()),
-        ..ProducerRecord::tombstone(topic, json!((K::CONNECTOR, key)).to_string())
+/// Stores entries, and removes those without a value.
+pub(crate) async fn store_entries<E: Env, K: EntryKey>(
+    flow: &Flow<E>,
+    changes: Vec<(K, Option<K::Value>)>,
+) -> Result<(), ClientError> {
+    if changes.is_empty() {
+        return Ok(());
     }
+    let mut records = Vec::new();
+    for (key, value) in changes {
+        records.push(ProducerRecord {
+            partition: Some(0),
+            value: value.map(|value| json!(value).to_string().into()),
+            ..ProducerRecord::tombstone(
+                &flow.config().positions_topic,
+                json!((K::CONNECTOR, key)).to_string(),
+            )
+        });
+    }
+    deliver(&producer(&flow.target), records).await
 }

@@ -12,7 +12,7 @@ use ottla_client::{
     Client, ClientError, ErrorCode, Str, Uuid,
     batches::Place,
     producer::{Producer, ProducerConfig, ProducerRecord},
-    table::NewTopic,
+    table::{NewTopic, ReaderConfig, TopicReader},
 };
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -131,6 +131,11 @@ impl<E: Env> Flow<E> {
 
     pub(crate) fn topics(&self) -> Option<Arc<BTreeMap<Str, Topic>>> {
         self.catalogs[self.index].lock().clone()
+    }
+
+    /// A new reader of the topic with the positions and the flow's other state.
+    pub(crate) fn positions_reader(&self) -> TopicReader<E> {
+        TopicReader::new(self.target.clone(), &self.config().positions_topic, ReaderConfig::default())
     }
 
     /// The other flows that write, or may turn out to write, into the same copy as this topic of the source.
@@ -299,20 +304,8 @@ pub(crate) fn record(
     ProducerRecord { partition: Some(partition), headers, ..ProducerRecord::new(topic, value).with_key(key) }
 }
 
-/// Writes records to partitions of a topic, and waits for all of them.
+/// Writes records, and waits for all of them.
 pub(crate) async fn deliver<E: Env>(
-    producer: &Producer<E>,
-    topic: &str,
-    records: Vec<(i32, Pair)>,
-) -> Result<(), ClientError> {
-    deliver_records(
-        producer,
-        records.into_iter().map(|(partition, pair)| record(topic, partition, pair, None)).collect(),
-    )
-    .await
-}
-
-pub(crate) async fn deliver_records<E: Env>(
     producer: &Producer<E>,
     records: Vec<ProducerRecord>,
 ) -> Result<(), ClientError> {

@@ -7,7 +7,7 @@ use ottla_client::table::NewTopic;
 
 use crate::{
     config::policy::HEARTBEATS,
-    flow::{Flow, deliver, explain, producer},
+    flow::{Flow, deliver, explain, producer, record},
     formats::heartbeat,
     settings_sync::while_leading,
 };
@@ -26,8 +26,8 @@ pub(crate) async fn run<E: Env>(flow: &Flow<E>, is_reverse: bool) {
         if !exists.swap(false, Ordering::Relaxed) {
             client.ensure_topic(HEARTBEATS, &NewTopic::new(1, config.factors.heartbeats).compacted()).await?;
         }
-        deliver(&producer, HEARTBEATS, vec![(0, heartbeat(&from.alias, &to.alias, flow.env().wall().0))])
-            .await?;
+        let pair = heartbeat(&from.alias, &to.alias, flow.env().wall().0);
+        deliver(&producer, vec![record(HEARTBEATS, 0, pair, None)]).await?;
         exists.store(true, Ordering::Relaxed);
         Ok(())
     };

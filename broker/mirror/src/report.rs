@@ -6,11 +6,10 @@ use ottla_admin::mirror_status::{
     FRESH_FOR, FlowStatus, LaneStatus, Selection, disagreement, read_lanes, remedy, topic,
 };
 use ottla_base::env::Env;
-use ottla_client::ClientError;
+use ottla_client::{ClientError, producer::ProducerRecord};
 
 use crate::{
     flow::{Flow, LANES, deliver, producer},
-    formats::Pair,
     selection,
 };
 
@@ -56,9 +55,9 @@ pub(crate) fn with_problems(problems: Vec<String>) -> FlowStatus {
     FlowStatus { problems, ..FlowStatus::default() }
 }
 
-fn record(lane: i32, status: &FlowStatus, selection: Option<Selection>) -> (i32, Pair) {
+fn record(topic: &str, lane: i32, status: &FlowStatus, selection: Option<Selection>) -> ProducerRecord {
     let stored = LaneStatus { status: status.clone(), selection };
-    (lane, ("status".into(), serde_json::json!(stored).to_string().into()))
+    crate::flow::record(topic, lane, ("status".into(), serde_json::json!(stored).to_string().into()), None)
 }
 
 /// Reports that this instance no longer runs these lanes. Their next owner replaces that.
@@ -66,7 +65,7 @@ pub(crate) async fn write_stopped<E: Env>(flow: &Flow<E>, lanes: &[i32]) -> Resu
     let topic = topic(&flow.config().source.alias);
     let mut status = own_status(flow, None);
     status.problems = vec![format!("it was stopped: {}", remedy(&topic))];
-    deliver(&producer(&flow.target), &topic, lanes.iter().map(|lane| record(*lane, &status, None)).collect())
+    deliver(&producer(&flow.target), lanes.iter().map(|lane| record(&topic, *lane, &status, None)).collect())
         .await
 }
 
@@ -93,8 +92,9 @@ pub(crate) async fn run<E: Env>(flow: &Flow<E>) {
             continue;
         }
         let selection = |lane| Some(selection::of(flow.config(), flow.source_cluster.lock().clone()?, lane));
-        let records = statuses.iter().map(|(lane, status)| record(*lane, status, selection(*lane))).collect();
-        let delivered = deliver(&producer, &topic, records).await;
+        let records =
+            statuses.iter().map(|(lane, status)| record(&topic, *lane, status, selection(*lane))).collect();
+        let delivered = deliver(&producer, records).await;
         flow.report(
             "status",
             delivered.err().map(|e| format!("the status is not written: {}", flow.at_target(&e))),

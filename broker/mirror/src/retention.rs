@@ -5,13 +5,18 @@ use std::collections::BTreeMap;
 use ottla_base::{collect::CollectTree, topic_settings::RETENTION};
 use ottla_client::messages::generated::describe_configs::response::DescribeConfigsResourceResult as Setting;
 
+/// The effective value of one of a topic's settings.
+pub(crate) fn value_of<'a>(all: &'a [Setting], name: &str) -> Option<&'a str> {
+    all.iter().find(|setting| setting.name == name)?.value.as_deref()
+}
+
 /// The effective values of a topic's [`RETENTION`] settings.
 #[derive(Clone, Default)]
 pub(crate) struct Retention(BTreeMap<&'static str, String>);
 
 impl Retention {
     pub(crate) fn of(all: &[Setting]) -> Retention {
-        let value = |name| Some((name, all.iter().find(|one| one.name == name)?.value.as_ref()?.to_string()));
+        let value = |name| Some((name, value_of(all, name)?.to_owned()));
         Retention(RETENTION.into_iter().filter_map(value).collect_tree())
     }
 

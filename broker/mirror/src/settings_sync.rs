@@ -17,7 +17,10 @@ use crate::{
     flow::Flow,
     lane::positions::{Stored, is_of_earlier_topic},
 };
-use crate::{retention::Retention, shortfalls};
+use crate::{
+    retention::{Retention, value_of},
+    shortfalls,
+};
 
 /// The most topics whose configuration one request asks for.
 pub(crate) const CONFIGS_AT_ONCE: usize = 200;
@@ -152,10 +155,7 @@ pub(crate) async fn copy_config<E: Env>(
     add_inherited(flow, &original, &shorter, &present, &mut wanted).await;
     // A link has set values that the target's topic only inherits.
     let is_way_back = flow.config().start == Start::TargetEnd;
-    let has = |all: &[Setting], name: &str, value: &str| {
-        is_way_back
-            && all.iter().any(|setting| setting.name == name && setting.value.as_deref() == Some(value))
-    };
+    let has = |all: &[Setting], name: &str, value: &str| is_way_back && value_of(all, name) == Some(value);
     let set = wanted
         .iter()
         .filter(|(name, value)| present.get(*name) != Some(value) && !has(target, name, value))

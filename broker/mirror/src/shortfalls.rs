@@ -11,12 +11,11 @@ use ottla_client::{
     ClientError, Str,
     batches::Place,
     offsets::{EARLIEST, LATEST},
-    table::{ReaderConfig, TopicReader},
 };
 use serde::{Deserialize, Serialize};
 
-use crate::entries::{Entries, EntryKey, entry_record};
-use crate::flow::{Flow, PROBLEMS_MAX, deliver_records, producer, topic_ids};
+use crate::entries::{Entries, EntryKey, store_entries};
+use crate::flow::{Flow, PROBLEMS_MAX, topic_ids};
 
 const WATCH_EVERY: Duration = Duration::from_secs(5);
 
@@ -40,8 +39,7 @@ impl EntryKey for Key {
 
 async fn store<E: Env>(flow: &Flow<E>, topic: &str, shortfall: Option<Shortfall>) -> Result<(), ClientError> {
     let key = Key { cluster: flow.config().source.alias.clone(), topic: topic.into() };
-    let record = entry_record(&flow.config().positions_topic, key, shortfall);
-    deliver_records(&producer(&flow.target), vec![record]).await
+    store_entries(flow, vec![(key, shortfall)]).await
 }
 
 /// Whether retention has removed records from a copy that the source still has. `next` has the position of
@@ -78,7 +76,6 @@ pub(crate) async fn check<E: Env>(
 ) -> Result<(), ClientError> {
     let copies = Vec::from_iter(next.keys().map(|index| (Str::from(copy), *index)));
     let lacks_records = match was_compacted {
-        _ if copies.is_empty() => false,
         true => flow.target.list_offsets(&copies, LATEST).await?.values().any(|end| *end > 0),
         false => has_expired_more(flow, topic, &copies, next).await?,
     };
@@ -91,7 +88,7 @@ pub(crate) async fn check<E: Env>(
 /// Keeps the flow's problems up to date. The lanes report a target that is unavailable.
 pub(crate) async fn watch<E: Env>(flow: &Flow<E>) {
     let config = flow.config();
-    let mut reader = TopicReader::new(flow.target.clone(), &config.positions_topic, ReaderConfig::default());
+    let mut reader = flow.positions_reader();
     let mut stored = Entries::<Key>::default();
     // `--resume` accepts only what has happened before this start.
     let mut accepted = config.resumed.clone();

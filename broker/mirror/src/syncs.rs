@@ -7,7 +7,7 @@ use ottla_client::Client;
 
 use crate::{
     config::Cluster,
-    flow::{Flow, deliver_records, explain, producer, record},
+    flow::{Flow, deliver, explain, producer, record},
 };
 
 const WRITE_EVERY: Duration = Duration::from_secs(1);
@@ -41,7 +41,7 @@ pub(crate) async fn run<E: Env>(flow: &Flow<E>) {
             if !exists {
                 flow.ensure_state_topic(client, &topic, flow.config().factors.offset_syncs).await?;
             }
-            deliver_records(&producer, records).await
+            deliver(&producer, records).await
         };
         let written = written.await;
         exists = written.is_ok();

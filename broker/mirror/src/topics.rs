@@ -20,7 +20,10 @@ use crate::{
     loops::Loops,
     settings_sync::{CONFIGS_AT_ONCE, copied_configs},
 };
-use crate::{retention::Retention, settings_sync::copy_config};
+use crate::{
+    retention::{Retention, value_of},
+    settings_sync::copy_config,
+};
 
 /// MirrorMaker's default replication factor for copies.
 const COPY_REPLICAS: i16 = 2;
@@ -221,13 +224,9 @@ async fn read_compaction<E: Env>(source: &Client<E>, topics: &mut [(&Str, &mut T
     let mut results = source.configs_of_topics(&names).await.unwrap_or_default().into_iter();
     for (_, topic) in topics {
         let configs = results.next().and_then(Result::ok).unwrap_or_default();
-        let get = |name: &str| {
-            configs.iter().find(|config| config.name == name).and_then(|config| config.value.as_deref())
-        };
-        let lasts =
-            Duration::from_millis(get("delete.retention.ms").and_then(|ms| ms.parse().ok()).unwrap_or(0));
-        topic.tombstones_last =
-            get("cleanup.policy").is_none_or(|policy| policy.contains("compact")).then_some(lasts);
+        let lasts_ms = value_of(&configs, "delete.retention.ms").and_then(|ms| ms.parse().ok()).unwrap_or(0);
+        let compacts = value_of(&configs, "cleanup.policy").is_none_or(|policy| policy.contains("compact"));
+        topic.tombstones_last = compacts.then_some(Duration::from_millis(lasts_ms));
         all.push(configs);
     }
     all
@@ -242,10 +241,7 @@ async fn read_limits<E: Env>(
     let results = target.configs_of_topics(&names).await.unwrap_or_else(|e| vec![Err(e)]);
     for ((_, topic), result) in topics.iter_mut().zip(&results) {
         let Ok(configs) = result else { continue };
-        let limit = configs
-            .iter()
-            .find(|config| config.name == "max.message.bytes")
-            .and_then(|config| config.value.as_deref()?.parse().ok());
+        let limit = value_of(configs, "max.message.bytes").and_then(|bytes| bytes.parse().ok());
         topic.batch_max_bytes = limit.unwrap_or(1 << 20).max(1);
     }
     let failure = results.iter().find_map(|result| result.as_ref().err().cloned());

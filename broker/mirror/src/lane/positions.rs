@@ -13,7 +13,7 @@ use ottla_client::{
     batches::{BatchWriter, Place},
     consumer::ConsumerRecord,
     partitioner::partition_of,
-    table::{ReaderConfig, Replay, TopicReader},
+    table::{Replay, TopicReader},
 };
 
 use crate::{
@@ -45,11 +45,8 @@ impl<E: Env> Stored<E> {
     }
 
     pub(crate) fn new(flow: &Flow<E>) -> Stored<E> {
-        let config = flow.config();
-        Stored {
-            reader: TopicReader::new(flow.target.clone(), &config.positions_topic, ReaderConfig::default()),
-            view: SourcePositions { alias: config.source.alias.clone(), positions: BTreeMap::new() },
-        }
+        let view = SourcePositions { alias: flow.config().source.alias.clone(), positions: BTreeMap::new() };
+        Stored { reader: flow.positions_reader(), view }
     }
 }
 
@@ -94,8 +91,7 @@ async fn ensure_topic<E: Env>(flow: &Flow<E>) -> Result<(), ClientError> {
 
 /// Reports it if the topic is deleted, recreated or given a retention. A running lane only writes there, and would not notice.
 pub(crate) async fn watch<E: Env>(flow: &Flow<E>) {
-    let mut reader =
-        TopicReader::new(flow.target.clone(), &flow.config().positions_topic, ReaderConfig::default());
+    let mut reader = flow.positions_reader();
     let mut has_seen = false;
     loop {
         let checked = match reader.check().await {

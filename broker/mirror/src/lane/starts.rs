@@ -39,15 +39,11 @@ pub(super) async fn choose<E: Env>(
         shortened.contains(&one.place) || !one.position.is_some_and(is_known)
     };
     let copies: Vec<Place> = all.iter().filter(needs_end).map(|one| one.copy.clone()).collect();
-    let copy_ends =
-        if copies.is_empty() { Ok(BTreeMap::new()) } else { flow.target.list_offsets(&copies, LATEST).await };
-    let (copy_ends, mut origins) = (copy_ends.map_err(|e| flow.at_target(&e))?, BTreeMap::<Str, _>::new());
-    let new: Vec<Place> =
-        all.iter().filter(|one| one.position.is_none()).map(|one| one.place.clone()).collect();
-    let source_ends = match start == Start::Latest && !new.is_empty() {
-        true => flow.source.list_offsets(&new, LATEST).await.map_err(|e| flow.at_source(&e))?,
-        false => BTreeMap::new(),
-    };
+    let copy_ends = flow.target.list_offsets(&copies, LATEST).await.map_err(|e| flow.at_target(&e))?;
+    let mut origins = BTreeMap::<Str, _>::new();
+    let begins_at_end = |one: &&Newcomer| start == Start::Latest && one.position.is_none();
+    let new: Vec<Place> = all.iter().filter(begins_at_end).map(|one| one.place.clone()).collect();
+    let source_ends = flow.source.list_offsets(&new, LATEST).await.map_err(|e| flow.at_source(&e))?;
     for one in all {
         let (end, (topic, index)) = (copy_ends.get(&one.copy).copied(), &one.place);
         if let Some(mut position) = one.position {
