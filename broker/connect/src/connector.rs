@@ -262,7 +262,6 @@ pub struct Connector {
     pub(crate) check: Check,
     pub(crate) check_offset: fn(&Json, &Json) -> Result<(), String>,
     pub(crate) transaction_timeout: Option<Duration>,
-    pub(crate) defines_transactions: bool,
     pub(crate) offsets_setting: Option<&'static str>,
     /// A setting that nothing defines is an error instead of a warning.
     pub(crate) refuses_unknown_settings: bool,
@@ -304,7 +303,6 @@ impl Connector {
             check: Box::new(|_| Ok(())),
             check_offset: |_, _| Ok(()),
             transaction_timeout: None,
-            defines_transactions: false,
             offsets_setting: None,
             refuses_unknown_settings: false,
             harmless_settings: &[],
@@ -335,7 +333,7 @@ impl Connector {
     /// Says that the source uses [`SourceBatch::is_unfinished`], and needs transactions that last this long. It should
     /// heed `transaction.boundary=connector`.
     pub fn with_long_transactions(self, timeout: Duration) -> Connector {
-        Connector { transaction_timeout: Some(timeout), defines_transactions: true, ..self }
+        Connector { transaction_timeout: Some(timeout), ..self }
     }
 
     /// Names the setting with which a sink stores its own offsets. While it has a value, the REST API refuses to change them.

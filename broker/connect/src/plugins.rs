@@ -12,7 +12,7 @@ use crate::{
 
 /// A plugin's settings, and what creates an instance from their values.
 pub(crate) struct Factory<T> {
-    pub(crate) settings: Vec<Setting>,
+    settings: Vec<Setting>,
     make: Box<Make<T>>,
 }
 
@@ -46,6 +46,11 @@ impl<T> Classes<T> {
 impl<T> Classes<Factory<T>> {
     fn add(&mut self, class: &str, settings: Vec<Setting>, make: Box<Make<T>>) {
         self.0.insert(class.into(), Factory { settings, make });
+    }
+
+    /// The full name of a class, and its settings.
+    pub(crate) fn settings(&self, name: &str) -> Option<(&str, &[Setting])> {
+        self.find(name).map(|(class, factory)| (class, &*factory.settings))
     }
 
     pub(crate) fn make(&self, class: &str, config: &Config) -> Result<T> {

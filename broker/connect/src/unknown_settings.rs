@@ -67,24 +67,16 @@ fn parts<'a>(plugins: &'a Plugins, worker: &WorkerConfig, config: &Config) -> Ve
         parts.extend(found.map(|(class, settings)| Part { prefix, class, settings, own }));
     };
     for prefix in config.list("transforms").iter().map(|alias| format!("transforms.{alias}.")) {
-        let found = plugins.transforms.find(config.text(&format!("{prefix}type")));
-        add(
-            prefix,
-            found.map(|(class, found)| (class, &*found.settings)),
-            &["type", "predicate", "negate"][..],
-        );
+        let found = plugins.transforms.settings(config.text(&format!("{prefix}type")));
+        add(prefix, found, &["type", "predicate", "negate"][..]);
     }
     for prefix in config.list("predicates").iter().map(|alias| format!("predicates.{alias}.")) {
-        let found = plugins.predicates.find(config.text(&format!("{prefix}type")));
-        add(prefix, found.map(|(class, found)| (class, &*found.settings)), &["type"]);
+        let found = plugins.predicates.settings(config.text(&format!("{prefix}type")));
+        add(prefix, found, &["type"]);
     }
     for part in ["key", "value", "header"] {
-        let found = plugins.converters.find(&converter_of(worker, config, part).0);
-        add(
-            format!("{part}.converter."),
-            found.map(|(class, found)| (class, &*found.settings)),
-            &["converter.type"],
-        );
+        let found = plugins.converters.settings(&converter_of(worker, config, part).0);
+        add(format!("{part}.converter."), found, &["converter.type"]);
     }
     parts
 }

@@ -85,29 +85,24 @@ impl<'a> Verdict<'a> {
 
     fn define_plugins(&mut self) {
         let (plugins, config) = (self.plugins, self.config.clone());
-        let mut named = Vec::from(CONVERTERS.map(|name| {
-            (
-                name.to_owned(),
-                format!("{name}."),
-                plugins.converters.find(config.text(name)).map(|(_, found)| &found.settings),
-            )
-        }));
+        let converter = |name: &str| {
+            (name.to_owned(), format!("{name}."), plugins.converters.settings(config.text(name)))
+        };
+        let mut named = Vec::from(CONVERTERS.map(converter));
         for list in ["transforms", "predicates"] {
             for prefix in config.list(list).iter().map(|alias| format!("{list}.{alias}.")) {
                 let name = format!("{prefix}type");
                 self.define(&prefix, &[Setting::new("type", Type::Class, "The class.").required()]);
                 let settings = match list {
-                    "transforms" => {
-                        plugins.transforms.find(config.text(&name)).map(|(_, found)| &found.settings)
-                    }
-                    _ => plugins.predicates.find(config.text(&name)).map(|(_, found)| &found.settings),
+                    "transforms" => plugins.transforms.settings(config.text(&name)),
+                    _ => plugins.predicates.settings(config.text(&name)),
                 };
                 named.push((name, prefix, settings));
             }
         }
         for (name, prefix, settings) in named.into_iter().filter(|(name, ..)| config.get(name).is_some()) {
             match settings {
-                Some(settings) => self.define(&prefix, settings),
+                Some((_, settings)) => self.define(&prefix, settings),
                 None => self.refuse_value(
                     &name,
                     format_args!("Class {} could not be found. {JAVA_HINT}", config.text(&name)),
@@ -133,7 +128,7 @@ impl<'a> Verdict<'a> {
                 "a connector uses the worker's cluster: run another worker for another one",
             );
         }
-        if config.is("transaction.boundary", "connector") && !connector.defines_transactions {
+        if config.is("transaction.boundary", "connector") && connector.transaction_timeout.is_none() {
             let why = "The connector does not support connector-defined transaction boundaries with the given configuration. Please reconfigure it to use a different transaction boundary definition.";
             self.refuse("transaction.boundary", why.into());
         }

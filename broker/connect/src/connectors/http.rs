@@ -17,7 +17,7 @@ use crate::{
     Config, Connector, Context, Error, Result, Setting, Sink, SinkBatch, Type,
     data::{Record, Value},
     error::shown,
-    json::{Decimals, Dialect, write_compact},
+    json::{Dialect, write_compact},
 };
 
 const URL: &str = "http.api.url";
@@ -132,11 +132,7 @@ impl<E: Env> HttpSink<E> {
             Value::Bytes(bytes) if self.is_text => out.extend_from_slice(bytes),
             _ if self.is_text => out = data.to_string().into(),
             _ if let Some(text) = &record.exact_json => write_compact(text, &mut out),
-            value => Dialect { decimals: Decimals::Number, ..Dialect::default() }.write(
-                data.schema.as_deref(),
-                value,
-                &mut out,
-            )?,
+            _ => Dialect::NUMERIC.write_data(data, &mut out)?,
         }
         Ok(out)
     }

@@ -6,7 +6,7 @@ use super::Converter;
 use crate::{
     Result,
     data::{Bytes, DATE, Data, Kind, Schema, Str, TIMESTAMP, Value},
-    json::{Decimals, Dialect},
+    json::Dialect,
 };
 
 pub(crate) const CLASS: &str = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
@@ -61,11 +61,7 @@ impl Converter for HeaderConverter {
             Value::String(text) => text.as_bytes().clone(),
             Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
                 let mut json = Vec::new();
-                Dialect { decimals: Decimals::Number, ..Dialect::default() }.write(
-                    data.schema.as_deref(),
-                    &data.value,
-                    &mut json,
-                )?;
+                Dialect::NUMERIC.write_data(data, &mut json)?;
                 json.into()
             }
             _ => data.to_string().into(),

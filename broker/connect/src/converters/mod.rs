@@ -26,11 +26,6 @@ pub enum Part {
 }
 
 impl Part {
-    /// `key` or `value`.
-    pub fn name(self) -> &'static str {
-        if self == Part::Key { "key" } else { "value" }
-    }
-
     /// This part of a record.
     pub fn of(self, record: &ConsumerRecord) -> Option<&Bytes> {
         if self == Part::Key { record.key.as_ref() } else { record.value.as_ref() }

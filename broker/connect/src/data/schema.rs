@@ -173,12 +173,7 @@ impl<T> Default for SchemaCache<T> {
 impl<T> SchemaCache<T> {
     const ENTRIES_MAX: usize = 1_000;
 
-    /// What is known for a schema.
-    pub fn get(&self, schema: &Arc<Schema>) -> Option<&T> {
-        self.0.get(&Arc::as_ptr(schema).addr()).map(|(_, known)| known)
-    }
-
-    /// The same, after `make` has supplied it if necessary.
+    /// What is known for a schema, after `make` has supplied it if necessary.
     pub fn get_or(&mut self, schema: &Arc<Schema>, make: impl FnOnce() -> Result<T>) -> Result<&T> {
         let address = Arc::as_ptr(schema).addr();
         if !self.0.contains_key(&address) {

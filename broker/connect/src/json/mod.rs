@@ -37,5 +37,11 @@ pub struct Dialect {
     pub replaces_null: bool,
 }
 
+impl Dialect {
+    /// The default dialect, with decimals as JSON numbers.
+    pub const NUMERIC: Dialect =
+        Dialect { decimals: Decimals::Number, has_latin1_bytes: false, replaces_null: false };
+}
+
 #[cfg(test)]
 mod tests;

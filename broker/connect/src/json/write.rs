@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::{Decimals, Dialect};
 use crate::{
     Error, Result,
-    data::{Kind, Schema, Value},
+    data::{Data, Kind, Schema, Value},
 };
 
 pub(super) fn put(out: &mut Vec<u8>, value: &(impl Serialize + ?Sized)) {
@@ -103,6 +103,11 @@ impl Dialect {
             }
         }
         Ok(())
+    }
+
+    /// Appends a value by its own schema.
+    pub(crate) fn write_data(self, data: &Data, out: &mut Vec<u8>) -> Result<()> {
+        self.write(data.schema.as_deref(), &data.value, out)
     }
 
     fn write_array(self, of: Option<&Schema>, items: &[Value], out: &mut Vec<u8>) -> Result<()> {

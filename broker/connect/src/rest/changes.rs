@@ -164,7 +164,7 @@ impl<E: Env> Api<E> {
 
     /// Aborts the transactions of a source's tasks. If their worker has died, nothing else would before their timeout.
     pub(super) async fn fence(&self, name: &str, config: &Config, entry: &Entry) -> crate::Result<()> {
-        let (client, _) = producer_client(&self.worker, name, 0, &self.resolved(config)?.0)?;
+        let (client, _) = producer_client(&self.worker, name, 0, &self.worker.resolved(config)?.0)?;
         for task in 0..entry.producers {
             client.terminate_transaction(&self.worker.transactional_id(name, task)).await?;
         }

@@ -1,7 +1,5 @@
 //! Runs the commands that a source defines.
 
-use std::sync::Arc;
-
 use ottla_base::env::Env;
 use ottla_client::producer::{Producer, ProducerConfig};
 use serde_json::Value as Json;
@@ -19,19 +17,15 @@ use crate::tasks::instances;
 use crate::{Command, Config, Instance, Outcome, store::configs::Request, tasks::producer_client};
 
 impl<E: Env> Api<E> {
-    fn stored_config(&self, name: &str) -> Result<Arc<Config>, Refusal> {
-        Ok(self.find(name).ok_or_else(|| Refusal::not_found(name))?.0)
-    }
-
     async fn instance(&self, name: &str) -> Result<Instance, Refusal> {
-        let stored = self.stored_config(name)?;
+        let (stored, _) = self.find(name)?;
         self.connector_of(&stored)?;
         Ok(instances::instance(&self.worker, name, &stored).await?)
     }
 
     /// Forgets a sink's gaps and differences, and restarts its failed tasks. The next comparison reports those that still exist.
     pub(super) async fn dismiss(&self, name: &str) -> Reply {
-        if self.connector_of(&*self.stored_config(name)?)?.is_source() {
+        if self.connector_of(&self.find(name)?.0)?.is_source() {
             return Err(Refusal::new(
                 400,
                 format_args!("{name} is a source: use `ottla connect snapshot {name} --dismiss`"),
@@ -43,7 +37,7 @@ impl<E: Env> Api<E> {
     }
 
     pub(super) async fn command(&self, name: &str, command: &str, body: Json, call: &Call<'_>) -> Reply {
-        let stored = self.stored_config(name)?;
+        let (stored, _) = self.find(name)?;
         let unsupported =
             || Refusal::new(400, format_args!("{command} needs a PostgreSQL source, and {name} is not one"));
         let run = self.connector_of(&stored)?.commands.get(command).ok_or_else(unsupported)?;
@@ -79,7 +73,7 @@ impl<E: Env> Api<E> {
         };
         let mut response = Box::pin(outcome).await.map_err(scrubbed)?.response;
         for name in [name].into_iter().chain(sink_name.as_deref()) {
-            let (_, secrets) = self.resolved(&*self.stored_config(name)?)?;
+            let (_, secrets) = self.worker.resolved(&self.find(name)?.0)?;
             // The next request continues from the cursor.
             let members =
                 response.as_object_mut().into_iter().flatten().filter(|(member, _)| *member != "cursor");

@@ -66,20 +66,16 @@ pub(super) fn scrub(value: &mut Json, secrets: &Secrets) {
 }
 
 impl<E: Env> Api<E> {
-    pub(super) fn resolved(&self, config: &Config) -> crate::Result<(Config, Secrets)> {
-        instances::resolved(&self.worker, config)
-    }
-
     /// An error of a connector's clients may quote its settings.
     pub(super) fn scrubbed(&self, name: &str, refusal: Refusal) -> Refusal {
-        match self.find(name).and_then(|(config, _)| self.resolved(&config).ok()) {
+        match self.find(name).ok().and_then(|(config, _)| self.worker.resolved(&config).ok()) {
             Some((_, secrets)) => Refusal::new(refusal.status, secrets.scrub(&refusal.message)),
             None => refusal,
         }
     }
 
     pub(super) async fn offsets(&self, name: &str) -> Reply {
-        let (config, secrets) = self.resolved(&self.find(name).ok_or_else(|| Refusal::not_found(name))?.0)?;
+        let (config, secrets) = self.worker.resolved(&self.find(name)?.0)?;
         let mut offsets: Json = if self.worker.connector(&config).is_none_or(Connector::is_source) {
             let entry = |(partition, offset): (String, Json)| json!({"partition": partition.parse::<Json>().ok(), "offset": offset});
             instances::source_offsets(&self.worker, name, &config).await?.into_iter().map(entry).collect()
@@ -103,7 +99,7 @@ impl<E: Env> Api<E> {
         }
         let entry = self.stopped(name)?;
         let stored = entry.config.clone().unwrap_or_default();
-        let (connector, (config, _)) = (self.connector_of(&stored)?, self.resolved(&stored)?);
+        let (connector, (config, _)) = (self.connector_of(&stored)?, self.worker.resolved(&stored)?);
         let has_value = |name: &&str| {
             config.get(name).is_some()
                 || connector.settings.iter().any(|setting| setting.name == *name && setting.default.is_some())
@@ -145,7 +141,7 @@ impl<E: Env> Api<E> {
     }
 
     fn stopped(&self, name: &str) -> Result<Entry, Refusal> {
-        match self.find(name).ok_or_else(|| Refusal::not_found(name))? {
+        match self.find(name)? {
             (_, entry) if entry.target == Target::Stopped => Ok(entry),
             _ => Err(Refusal::new(
                 400,

@@ -45,10 +45,13 @@ impl<E: Env> Api<E> {
         let connector = plugins.connectors.find(name).map(|(class, connector)| {
             (class, [connector.settings.clone(), common_settings(connector.is_source())].concat())
         });
+        let other = plugins
+            .converters
+            .settings(name)
+            .or(plugins.transforms.settings(name))
+            .or(plugins.predicates.settings(name));
         let (class, settings) = connector
-            .or(plugins.converters.find(name).map(|(class, found)| (class, found.settings.clone())))
-            .or(plugins.transforms.find(name).map(|(class, found)| (class, found.settings.clone())))
-            .or(plugins.predicates.find(name).map(|(class, found)| (class, found.settings.clone())))
+            .or(other.map(|(class, settings)| (class, settings.to_vec())))
             .ok_or_else(|| Refusal::new(404, format_args!("Unknown plugin {name}.")))?;
         match call.query("version").find(|version| ![VERSION, "latest"].contains(&&**version)) {
             Some(version) => Err(Refusal::new(

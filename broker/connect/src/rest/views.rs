@@ -21,10 +21,11 @@ use crate::{
 use crate::{comparison::BUDGET, store::copies};
 
 impl<E: Env> Api<E> {
-    pub(super) fn find(&self, name: &str) -> Option<(Arc<Config>, Entry)> {
-        self.worker
-            .configs
-            .read(|configs| configs.get(name).map(|(config, entry)| (config.clone(), entry.clone())))
+    pub(super) fn find(&self, name: &str) -> Result<(Arc<Config>, Entry), Refusal> {
+        self.worker.configs.read(|configs| {
+            let (config, entry) = configs.get(name).ok_or_else(|| Refusal::not_found(name))?;
+            Ok((config.clone(), entry.clone()))
+        })
     }
 
     fn kind(&self, config: &Config) -> &'static str {
@@ -70,7 +71,7 @@ impl<E: Env> Api<E> {
     }
 
     pub(super) fn info(&self, name: &str) -> Result<Json, Refusal> {
-        let (config, entry) = self.find(name).ok_or_else(|| Refusal::not_found(name))?;
+        let (config, entry) = self.find(name)?;
         let tasks: Vec<_> = (0..self.worker.task_count(&config, &entry))
             .map(|task| json!({"connector": name, "task": task}))
             .collect();
@@ -78,7 +79,7 @@ impl<E: Env> Api<E> {
     }
 
     pub(super) fn tasks(&self, name: &str) -> Reply {
-        let (config, entry) = self.find(name).ok_or_else(|| Refusal::not_found(name))?;
+        let (config, entry) = self.find(name)?;
         let task = |task| json!({"id": {"connector": name, "task": task}, "config": self.shown(&self.task_config(&config))});
         ok((0..self.worker.task_count(&config, &entry)).map(task).collect())
     }
@@ -95,7 +96,7 @@ impl<E: Env> Api<E> {
     fn status(&self, name: &str) -> Result<Json, Refusal> {
         let (config, entry) = self
             .find(name)
-            .ok_or_else(|| Refusal::new(404, format_args!("No status found for connector {name}")))?;
+            .map_err(|_| Refusal::new(404, format_args!("No status found for connector {name}")))?;
         let (own, stored) = (self.worker.own_statuses(), self.worker.statuses.last.lock());
         let of = |task: Option<usize>| {
             let unit = (name.to_owned(), task);
@@ -127,7 +128,7 @@ impl<E: Env> Api<E> {
             };
             status["copies"] =
                 copies::view(&self.worker.notes(name), self.worker.statuses.topics_of(name), halt);
-            if let Ok((_, secrets)) = self.resolved(&config) {
+            if let Ok((_, secrets)) = self.worker.resolved(&config) {
                 super::offsets::scrub(&mut status["copies"], &secrets);
             }
         }
@@ -143,19 +144,6 @@ impl<E: Env> Api<E> {
         ok(status.ok_or_else(|| Refusal::new(404, format_args!("No status found for task {name}-{task}")))?)
     }
 
-    async fn used_topics(&self, name: &str) -> Vec<(String, String)> {
-        self.refresh_statuses().await;
-        self.worker
-            .statuses
-            .last
-            .lock()
-            .topics
-            .iter()
-            .filter(|(connector, _)| connector == name)
-            .cloned()
-            .collect()
-    }
-
     fn require(&self, setting: &str) -> Result<(), Refusal> {
         self.worker
             .config
@@ -167,8 +155,8 @@ impl<E: Env> Api<E> {
 
     pub(super) async fn topics(&self, name: &str) -> Reply {
         self.require("topic.tracking.enable")?;
-        let topics: Vec<_> = self.used_topics(name).await.into_iter().map(|(_, topic)| topic).collect();
-        ok(json!({name: {"topics": topics}}))
+        self.refresh_statuses().await;
+        ok(json!({name: {"topics": self.worker.statuses.topics_of(name)}}))
     }
 
     pub(super) async fn reset_topics(&self, name: &str) -> Reply {
@@ -178,9 +166,9 @@ impl<E: Env> Api<E> {
     }
 
     pub(super) async fn forget_topics(&self, name: &str) -> crate::Result<()> {
-        self.worker
-            .statuses
-            .write(self.used_topics(name).await.iter().map(|pair| topic_change(pair, None)).collect())
-            .await
+        self.refresh_statuses().await;
+        let removal = |topic: String| topic_change(&(name.to_owned(), topic), None);
+        let removals = self.worker.statuses.topics_of(name).into_iter().map(removal).collect();
+        self.worker.statuses.write(removals).await
     }
 }

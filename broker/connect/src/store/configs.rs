@@ -75,6 +75,11 @@ impl Configs {
         self.entries.iter().filter_map(|(name, entry)| Some((name, entry.config.as_ref()?, entry)))
     }
 
+    /// Whether a connector is still in this version, and is meant to run.
+    pub(crate) fn is_started(&self, name: &str, version: i64) -> bool {
+        self.get(name).is_some_and(|(_, entry)| entry.version == version && entry.target == Target::Started)
+    }
+
     fn entry(&mut self, name: &str) -> &mut Entry {
         self.entries.entry(name.into()).or_default()
     }

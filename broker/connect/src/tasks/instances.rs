@@ -5,19 +5,7 @@ use std::sync::Arc;
 use ottla_base::env::Env;
 
 use super::topic_info::look_up;
-use crate::{
-    Config, Context, Error, Instance, Result, Worker, secrets::Secrets, store::offsets::Offsets,
-    transforms::Chain,
-};
-
-/// Returns a configuration with its references resolved.
-pub(crate) fn resolved<E: Env>(worker: &Worker<E>, config: &Config) -> Result<(Config, Secrets)> {
-    worker
-        .config
-        .resolver
-        .resolve(config, &|path| worker.env.read_config_file(path))
-        .map_err(|(name, why)| Error::task(format_args!("{name}: {why}")))
-}
+use crate::{Config, Context, Instance, Result, Worker, store::offsets::Offsets, transforms::Chain};
 
 pub(crate) async fn source_offsets<E: Env>(
     worker: &Worker<E>,
@@ -33,7 +21,7 @@ pub(crate) async fn source_offsets<E: Env>(
 
 pub(crate) async fn instance<E: Env>(worker: &Worker<E>, name: &str, stored: &Config) -> Result<Instance> {
     let connector = worker.connector(stored).ok_or_else(|| format!("this worker cannot run {name}"))?;
-    let config = resolved(worker, stored)?.0.checked(&connector.settings)?;
+    let config = worker.resolved(stored)?.0.checked(&connector.settings)?;
     let offsets =
         if connector.is_source() { source_offsets(worker, name, &config).await? } else { Offsets::new() };
     let transforms = Chain::new(&worker.plugins, &config)?;

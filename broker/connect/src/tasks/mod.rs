@@ -30,7 +30,7 @@ use crate::{
     common_settings::{CLASS, common_settings},
     connector::{Role, Topics},
     secrets::is_reference,
-    store::{configs::Target, offsets::Offsets},
+    store::offsets::Offsets,
     unknown_settings::Unknown,
 };
 
@@ -66,14 +66,12 @@ struct Attempt<'a, E: Env> {
 impl<E: Env> Attempt<'_, E> {
     fn context(&self, offsets: Offsets, topics: Topics) -> Context {
         let (report, Spec { name, task, tasks, .. }) = (self.report.clone(), self.spec);
-        let has_published =
-            self.worker.statuses.last.lock().topics.iter().any(|(connector, _)| connector == name);
         Context {
             name: name.clone(),
             config: self.config.clone(),
             task: *task,
             tasks: *tasks,
-            has_published,
+            has_published: !self.worker.statuses.topics_of(name).is_empty(),
             offsets,
             topics,
             prober: None,
@@ -110,7 +108,7 @@ async fn attempt<E: Env>(
         )
     };
     let connector = worker.connector(&spec.config).ok_or_else(missing)?;
-    let (config, secrets) = instances::resolved(worker, &spec.config)?;
+    let (config, secrets) = worker.resolved(&spec.config)?;
     report.begin(secrets);
     let config = config.checked(&common_settings(connector.is_source()))?.checked(&connector.settings)?;
     (connector.check)(&config).map_err(|(name, why)| format!("{name}: {why}"))?;
@@ -145,11 +143,7 @@ async fn attempt<E: Env>(
 async fn is_obsolete<E: Env>(worker: &Worker<E>, spec: &Spec) -> bool {
     until(worker.env.sleep(FIRST_PAUSE), worker.configs.refresh()).await;
     worker.changed.notify_one();
-    worker.configs.read(|configs| {
-        configs
-            .get(&spec.name)
-            .is_none_or(|(_, entry)| (entry.version, entry.target) != (spec.version, Target::Started))
-    })
+    !worker.configs.read(|configs| configs.is_started(&spec.name, spec.version))
 }
 
 /// Stores in the report how much log the slot of a source retains. Returns whether its database has responded, or `None`

@@ -11,7 +11,7 @@ use ottla_client::{
 
 use super::{
     Spec,
-    instances::{instance, resolved, source_offsets, written_topics},
+    instances::{instance, source_offsets, written_topics},
     sink::group_of,
     topic_info::look_up,
 };
@@ -101,14 +101,14 @@ async fn round<E: Env>(
         });
         Vec::from_iter(running.map(|(name, config, entry)| (name.clone(), config.clone(), entry.version)))
     });
-    let mut secrets = vec![resolved(worker, &spec.config)?.1];
+    let mut secrets = vec![worker.resolved(&spec.config)?.1];
     let mut sources = Vec::new();
     let mut versions = Vec::new();
     for (name, config, version) in candidates {
         if let Ok(source) = instance(worker, &name, &config).await
             && written_topics(worker, &source.context).iter().any(|topic| sink.reads(topic))
         {
-            secrets.push(resolved(worker, &config)?.1);
+            secrets.push(worker.resolved(&config)?.1);
             sources.push(source);
             versions.push((name, version));
         }
@@ -127,13 +127,8 @@ async fn round<E: Env>(
     if sources.is_empty() {
         return Ok(interval.min(2 * FIRST_AFTER));
     }
-    let is_current = |(name, version): &(String, i64)| {
-        worker.configs.read(|configs| {
-            configs
-                .get(name)
-                .is_some_and(|(_, entry)| entry.version == *version && entry.target == Target::Started)
-        })
-    };
+    let is_current =
+        |(name, version): &(String, i64)| worker.configs.read(|configs| configs.is_started(name, *version));
     let changed = async {
         while versions.iter().all(is_current) {
             worker.env.sleep(LOOK_EVERY).await;

@@ -26,7 +26,7 @@ use crate::{
     data::{Bytes, Data, Record},
     json::Dialect,
     store::{
-        configs::{Target, fencing_change},
+        configs::fencing_change,
         offsets::{OffsetStore, Offsets},
     },
 };
@@ -107,11 +107,9 @@ async fn take_over<E: Env>(
             created => break created?,
         }
     };
-    let confirmed = worker.configs.update(|configs| match configs.get(&spec.name) {
-        Some((_, entry)) if (entry.version, entry.target) == (spec.version, Target::Started) => {
-            (vec![fencing_change(&spec.name, spec.tasks)], true)
-        }
-        _ => (Vec::new(), false),
+    let confirmed = worker.configs.update(|configs| match configs.is_started(&spec.name, spec.version) {
+        true => (vec![fencing_change(&spec.name, spec.tasks)], true),
+        false => (Vec::new(), false),
     });
     if confirmed.await? { Ok((producer, timeout)) } else { Err(Error::task("the connector has changed")) }
 }
@@ -381,7 +379,7 @@ impl<E: Env> Writer<'_, E> {
 fn as_dead_letter(record: &Record) -> ProducerRecord {
     let bytes = |data: &Data| {
         let mut json = Vec::new();
-        let written = Dialect::default().write(data.schema.as_deref(), &data.value, &mut json);
+        let written = Dialect::default().write_data(data, &mut json);
         (!data.is_null()).then(|| written.map_or_else(|_| Bytes::from(data.to_string()), |()| json.into()))
     };
     ProducerRecord {

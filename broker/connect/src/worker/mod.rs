@@ -33,6 +33,7 @@ use crate::store::notes::Notes;
 use crate::{
     Config, Connector, Plugins, Result,
     common_settings::{CLASS, TASKS_MAX, converter_of},
+    secrets::Secrets,
     store::{
         configs::{BARRIER, Configs, Entry, Target},
         offsets::OffsetStore,
@@ -199,6 +200,12 @@ impl<E: Env> Worker<E> {
 
     pub(crate) fn notes(&self, connector: &str) -> Notes {
         Notes::new(connector, self.statuses.clone())
+    }
+
+    /// Returns a configuration with its references resolved.
+    pub(crate) fn resolved(&self, config: &Config) -> Result<(Config, Secrets)> {
+        let resolved = self.config.resolver.resolve(config, &|path| self.env.read_config_file(path));
+        resolved.map_err(|(name, why)| format!("{name}: {why}").into())
     }
 
     pub(crate) fn connector(&self, config: &Config) -> Option<&Connector> {

@@ -6,10 +6,7 @@ use async_trait::async_trait;
 use rustix::fs::OFlags;
 
 use super::roots::Roots;
-use crate::{
-    Connector, Context, Error, Result, Setting, Sink, SinkBatch, Type,
-    json::{Decimals, Dialect},
-};
+use crate::{Connector, Context, Error, Result, Setting, Sink, SinkBatch, Type, json::Dialect};
 
 /// The connector `FileStreamSink`, for files below these directories.
 pub fn file_sink(roots: &[PathBuf]) -> Connector {
@@ -66,12 +63,11 @@ impl FileSink {
 #[async_trait]
 impl Sink for FileSink {
     async fn put(&mut self, batch: SinkBatch<'_>) -> Result<()> {
-        let (mut lines, dialect, sink) =
-            (Vec::new(), Dialect { decimals: Decimals::Number, ..Dialect::default() }, self.clone());
+        let mut lines = Vec::new();
         for (index, record) in batch.records.iter().enumerate() {
             let (start, data) = (lines.len(), &record.value);
             let written = match self.is_json {
-                true => dialect.write(data.schema.as_deref(), &data.value, &mut lines),
+                true => Dialect::NUMERIC.write_data(data, &mut lines),
                 false => write!(lines, "{data}").map_err(Error::record),
             };
             lines.push(b'\n');
@@ -80,6 +76,7 @@ impl Sink for FileSink {
                 batch.rejections.reject(index, e.to_string()).await?;
             }
         }
+        let sink = self.clone();
         tokio::task::spawn_blocking(move || sink.append(&lines)).await.map_err(Error::task)?
     }
 }

@@ -4,7 +4,7 @@ use super::container::{Container, FileWriter, NewFile};
 use crate::{
     Error, Result,
     data::{Data, Record, Value},
-    json::{Decimals, Dialect, write_compact},
+    json::{Dialect, write_compact},
 };
 use crate::{data::SchemaCache, json::write_schema};
 
@@ -56,7 +56,7 @@ impl Format {
     pub(super) fn encode(&self, record: &Record, lines: &mut Lines) -> Result<()> {
         [&mut lines.header, &mut lines.value, &mut lines.key].into_iter().for_each(Vec::clear);
         if self.has_keys {
-            write_json(self.json, &record.key, &mut lines.key).map_err(|e| e.within("the key"))?;
+            self.json.write_data(&record.key, &mut lines.key).map_err(|e| e.within("the key"))?;
             lines.key.push(b'\n');
         }
         match self.syntax {
@@ -69,16 +69,12 @@ impl Format {
                 lines.header.extend_from_slice(lines.schemas.get_or(schema, describe)?);
             }
             Syntax::Json if let Some(text) = &record.exact_json => write_compact(text, &mut lines.value),
-            Syntax::Json => write_json(self.json, &record.value, &mut lines.value)?,
+            Syntax::Json => self.json.write_data(&record.value, &mut lines.value)?,
             Syntax::Csv => write_row(&record.value, lines)?,
         }
         lines.value.push(b'\n');
         Ok(())
     }
-}
-
-fn write_json(dialect: Dialect, data: &Data, out: &mut Vec<u8>) -> Result<()> {
-    dialect.write(data.schema.as_deref(), &data.value, out)
 }
 
 fn write_row(data: &Data, lines: &mut Lines) -> Result<()> {
@@ -99,7 +95,7 @@ fn write_row(data: &Data, lines: &mut Lines) -> Result<()> {
             Value::String(text) => write_cell(text.as_bytes(), &mut lines.value),
             Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
                 let mut json = Vec::new();
-                write_json(Dialect { decimals: Decimals::Number, ..Dialect::default() }, field, &mut json)?;
+                Dialect::NUMERIC.write_data(field, &mut json)?;
                 write_cell(&json, &mut lines.value);
             }
             _ => write_cell(field.to_string().as_bytes(), &mut lines.value),

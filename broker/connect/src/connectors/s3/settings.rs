@@ -10,12 +10,7 @@ use super::{
     format::{Format, Syntax},
     layout::{Clock, Layout, Partitioner},
 };
-use crate::{
-    Config, Setting, Type,
-    connectors::file::Roots,
-    json::{Decimals, Dialect},
-    transforms::DatePattern,
-};
+use crate::{Config, Setting, Type, connectors::file::Roots, json::Dialect, transforms::DatePattern};
 
 /// A setting, and what is wrong with it.
 type Problem = (&'static str, String);
@@ -174,10 +169,7 @@ impl Options {
         let is_numeric = config.is("json.decimal.format", "NUMERIC");
         let format = Format {
             syntax: syntax(config, new_file)?,
-            json: Dialect {
-                decimals: if is_numeric { Decimals::Number } else { Decimals::Base64 },
-                ..Dialect::default()
-            },
+            json: if is_numeric { Dialect::NUMERIC } else { Dialect::default() },
             has_keys: config.flag("store.kafka.keys"),
             is_compressed: config.is("s3.compression.type", "gzip"),
         };
