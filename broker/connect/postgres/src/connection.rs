@@ -15,7 +15,7 @@ use ottla_security::{
     tls::{self, Role, Tls, Transport},
 };
 use tokio_postgres::{
-    Client, NoTls, Row,
+    Client, NoTls, Row, SimpleQueryMessage,
     config::SslMode,
     types::{ToSql, Type},
 };
@@ -321,14 +321,10 @@ impl Session {
         self.wait(self.client.query(sql, parameters)).await
     }
 
-    /// The same in one round trip, for a statement whose only parameter is an array.
-    pub(crate) async fn query_for(
-        &self,
-        sql: &str,
-        array: &(dyn ToSql + Sync),
-        kind: Type,
-    ) -> Result<Vec<Row>> {
-        self.query_typed(sql, &[(array, kind)]).await
+    /// Whether any of these statements returns a row. They run without the local settings.
+    pub(crate) async fn has_rows(&self, sql: &str) -> Result<bool> {
+        let messages = self.wait(self.client.simple_query(sql)).await?;
+        Ok(messages.iter().any(|message| matches!(message, SimpleQueryMessage::Row(_))))
     }
 
     /// Makes the server print values as `types` parses them.

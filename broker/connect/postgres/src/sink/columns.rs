@@ -167,7 +167,7 @@ impl Column {
 /// Returns those of the tables that exist, by their quoted names.
 pub(super) async fn describe(session: &Session, names: &[&str]) -> Result<BTreeMap<String, Table>> {
     let mut tables = BTreeMap::<String, Table>::new();
-    for row in session.query_for(TABLES, &names, Type::TEXT_ARRAY).await? {
+    for row in session.query_typed(TABLES, &[(&names, Type::TEXT_ARRAY)]).await? {
         let table = Table {
             identity: Identity {
                 system: session.system_id,
@@ -185,7 +185,7 @@ pub(super) async fn describe(session: &Session, names: &[&str]) -> Result<BTreeM
         };
         tables.insert(row.get(0), table);
     }
-    for row in session.query_for(COLUMNS, &names, Type::TEXT_ARRAY).await? {
+    for row in session.query_typed(COLUMNS, &[(&names, Type::TEXT_ARRAY)]).await? {
         let Some(table) = tables.get_mut(row.get::<_, &str>(0)) else { continue };
         let [base, declared] = [2, 3].map(|at| row.get::<_, String>(at) + if row.get(5) { "[]" } else { "" });
         let column = Column {

@@ -128,7 +128,7 @@ impl Catalog {
     /// By the oid of the table.
     pub(super) async fn columns(&self, tables: &[u32]) -> Result<BTreeMap<u32, Vec<CatalogColumn>>> {
         let mut all = BTreeMap::<u32, Vec<_>>::new();
-        for row in self.session.query_for(COLUMNS, &tables, Type::OID_ARRAY).await? {
+        for row in self.session.query_typed(COLUMNS, &[(&tables, Type::OID_ARRAY)]).await? {
             all.entry(row.get(0)).or_default().push(CatalogColumn {
                 definition: ColumnDefinition {
                     number: row.get(1),
@@ -148,12 +148,21 @@ impl Catalog {
         Ok(all)
     }
 
+    /// The names of a table's columns, by their numbers.
+    pub(super) async fn column_names(&self, table: u32) -> Result<BTreeMap<i16, String>> {
+        let columns = self.columns(&[table]).await?.remove(&table).unwrap_or_default();
+        Ok(columns
+            .into_iter()
+            .map(|column| (column.definition.number, column.definition.name))
+            .collect_tree())
+    }
+
     /// Returns the items of the exclude lists that match nothing, or fails if one is not a full name.
     pub(super) async fn check_exclusions(&self, tables: &Hierarchy) -> Result<Vec<String>> {
         let mut columns = Vec::new();
         if self.context.config.get("column.exclude.list").is_some() {
             let oids = Vec::from_iter(tables.0.keys().copied());
-            columns = self.session.query_for(COLUMN_NAMES, &oids, Type::OID_ARRAY).await?;
+            columns = self.session.query_typed(COLUMN_NAMES, &[(&oids, Type::OID_ARRAY)]).await?;
         }
         let mut paths: Vec<Vec<&str>> = Vec::new();
         for table in tables.0.values() {
@@ -177,11 +186,7 @@ impl Catalog {
         if self.context.config.get("column.exclude.list").is_none() {
             return Ok(Vec::new());
         }
-        let columns = self.columns(&[owner]).await?.remove(&owner).unwrap_or_default();
-        let present = columns
-            .into_iter()
-            .map(|column| (column.definition.number, column.definition.name))
-            .collect_tree();
+        let present = self.column_names(owner).await?;
         let sent = Vec::from_iter(relation.columns.iter().map(|column| &*column.name));
         let withheld = self.exclusions.lock().withheld(owner, &sent, &present);
         let is_guess = |name: &&&str| {

@@ -117,15 +117,8 @@ impl Capture {
                     AND NOT EXISTS (SELECT FROM pg_attribute a WHERE attrelid = c.oid AND a.xmin = c.xmin)",
                 inventory.tables.0[&oid].quoted()
             );
-            let session = &self.catalog.session;
-            match session.wait(session.client.simple_query(&sql)).await {
-                Ok(all)
-                    if all
-                        .iter()
-                        .any(|message| matches!(message, tokio_postgres::SimpleQueryMessage::Row(_))) =>
-                {
-                    self.tracker.repair_gap(&topic)
-                }
+            match self.catalog.session.has_rows(&sql).await {
+                Ok(true) => self.tracker.repair_gap(&topic),
                 // It is locked.
                 Err(e) if e.to_string().contains("[55P03]") => _ = self.tracker.rewritten.insert(oid),
                 _ => {}

@@ -68,6 +68,21 @@ pub(crate) struct Originals {
     pub(crate) source: Instance,
 }
 
+/// A snapshot event of a row of zeros, after the source's transforms.
+fn sample_event(source: &mut Instance, table: &Table) -> Result<Option<Record>> {
+    let values = table.columns.iter().map(|column| column.mapping.zero()).collect();
+    let row = Row { values, inexact: Vec::new() };
+    let mut event = Events::new(&source.context).event(table, "r", [None, Some(row)], &Origin::default());
+    event.timestamp = Some(0);
+    source.transforms.apply(event)
+}
+
+/// A table's state by the offsets in `context`.
+fn stored_state(context: &Context, topic: &str) -> TableState {
+    let offset = context.offset(&state::partition(context.config.text("topic.prefix"), topic));
+    offset.and_then(|offset| TableState::deserialize(offset).ok()).unwrap_or_default()
+}
+
 impl Originals {
     pub(crate) async fn connect<E: Env>(env: &E, source: Instance) -> Result<Originals> {
         let (catalog, tracker) =
@@ -100,11 +115,7 @@ impl Originals {
             // An event without columns is enough to find the topic.
             let prefix = self.source.context.config.text("topic.prefix");
             let table = Table::new(prefix, &definition.schema, &definition.name, Vec::new());
-            let row = Row { values: Vec::new(), inexact: Vec::new() };
-            let mut event =
-                Events::new(&self.source.context).event(&table, "r", [None, Some(row)], &Origin::default());
-            event.timestamp = Some(0);
-            let routed_topic = match self.source.transforms.apply(event) {
+            let routed_topic = match sample_event(&mut self.source, &table) {
                 Ok(Some(event)) => event.topic.to_string(),
                 Ok(None) => continue,
                 Err(_) => topic.clone(),
@@ -157,9 +168,7 @@ impl Originals {
 
     /// A table's signal, as of when this was connected.
     pub(crate) fn signal(&self, topic: &str) -> Signal {
-        let context = &self.source.context;
-        let state = context.offset(&state::partition(context.config.text("topic.prefix"), topic));
-        state.and_then(|state| TableState::deserialize(state).ok()).unwrap_or_default().signal
+        stored_state(&self.source.context, topic).signal
     }
 
     /// Returns up to where the source has committed a table's events, by the offsets in `context`.
@@ -168,8 +177,7 @@ impl Originals {
     /// Its topic lacks existing rows for now, or the table is no longer as it was described.
     pub(crate) fn position(&self, context: &Context, topic: &str) -> Result<u64> {
         let prefix = context.config.text("topic.prefix");
-        let state = context.offset(&state::partition(prefix, topic));
-        let state = state.and_then(|state| TableState::deserialize(state).ok()).unwrap_or_default();
+        let state = stored_state(context, topic);
         if state.refusal.is_some() {
             return Err(Error::task("its capture has just stopped"));
         }
@@ -263,13 +271,6 @@ impl Originals {
             Some(sql) => self.catalog.session.query(&sql, &[]).await?.pop().and_then(|row| row.get(0)),
             None => None,
         };
-        let row = Row {
-            values: table.columns.iter().map(|column| column.mapping.zero()).collect(),
-            inexact: Vec::new(),
-        };
-        let mut event =
-            Events::new(&self.source.context).event(&table, "r", [None, Some(row)], &Origin::default());
-        event.timestamp = Some(0);
         Ok(Original {
             topic: topic.into(),
             label: captured.definition.label(),
@@ -278,7 +279,7 @@ impl Originals {
             columns: columns.collect(),
             key: table.key.clone(),
             unsent: captured.unsent.clone(),
-            event: self.source.transforms.apply(event),
+            event: sample_event(&mut self.source, &table),
         })
     }
 }

@@ -82,12 +82,7 @@ async fn include(
         }
         if inventory.excluded.contains(&table.oid) {
             let partition = super::exclusions::partition(config.text("topic.prefix"), table.oid);
-            let columns = catalog
-                .columns(&[table.oid])
-                .await?
-                .into_values()
-                .flatten()
-                .map(|column| (column.definition.number, column.definition.name));
+            let columns = catalog.column_names(table.oid).await?.into_iter();
             outcome
                 .offsets
                 .push((partition, catalog.exclusions.lock().released(filters, table.oid, columns)));

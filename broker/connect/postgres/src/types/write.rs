@@ -3,7 +3,7 @@
 use ottla_connect::{
     Error, Result,
     data::{DATE, DECIMAL, Data, Kind, Schema, TIME, TIMESTAMP, Value},
-    json::{Decimals, Dialect},
+    json::Dialect,
 };
 
 use super::{
@@ -197,9 +197,8 @@ fn render(schema: Option<&Schema>, value: &Value, target: &str) -> Result<Option
             format!("{{{}}}", items.join(","))
         }
         _ => {
-            let (mut json, mut dialect) = (Vec::new(), Dialect::default());
-            dialect.decimals = Decimals::Number;
-            dialect.write(schema, value, &mut json)?;
+            let mut json = Vec::new();
+            Dialect::NUMERIC.write(schema, value, &mut json)?;
             String::from_utf8(json).map_err(Error::record)?
         }
     }))

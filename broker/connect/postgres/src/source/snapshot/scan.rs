@@ -4,7 +4,6 @@ use std::{collections::BTreeSet, time::Duration};
 
 use ottla_base::{collect::FromItems, types::Mono};
 use ottla_connect::{Error, Result, data::Record};
-use tokio_postgres::SimpleQueryMessage;
 
 use super::{
     Pace, Parts,
@@ -209,11 +208,7 @@ impl Scan {
                 "SET LOCAL lock_timeout = '500ms'; SELECT 1 FROM {} LIMIT 1",
                 parts.tracker.inventory.captured[topic].source()
             );
-            let messages = parts.catalog.session.wait(parts.catalog.session.client.simple_query(&sql)).await;
-            if messages
-                .ok()
-                .is_none_or(|all| all.iter().any(|message| matches!(message, SimpleQueryMessage::Row(_))))
-            {
+            if parts.catalog.session.has_rows(&sql).await.unwrap_or(true) {
                 return true;
             }
         }
