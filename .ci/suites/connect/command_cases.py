@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+
 from suites.connect.copies import ITEMS, Copy
 
 OTHER = "create table other (id int primary key); insert into other values (1)"
@@ -18,6 +20,20 @@ def added_table(copy: Copy) -> None:
     for table in ("other", "items"):
         changes = copy.changes(2, table)
         assert changes == [("r", 1), ("c", 2)], f"{table} has the events {changes}"
+
+
+def concurrently_added_table(copy: Copy) -> None:
+    """Another session publishes the table after the request has found it missing, as the source's task can."""
+    copy.start(f"{ITEMS}; {OTHER}", {"table.include.list": "public.items", "publication.autocreate.mode": "filtered"})
+    blocked = "select pid from pg_stat_activity where %s::int = any (pg_blocking_pids(pid))"
+    with ThreadPoolExecutor(1) as pool, copy.origin.connect() as session, session.transaction():
+        session.execute(f"alter publication {copy.source} add table other")
+        holder = session.info.backend_pid
+        request = pool.submit(copy.snapshot, "public.other")
+        copy.processes.wait("the request does not wait for the lock", lambda: copy.origin.run(blocked, holder))
+    request.result()
+    changes = copy.changes(1, "other")
+    assert changes == [("r", 1)], f"the table has the events {changes}"
 
 
 def repeated_snapshot(copy: Copy) -> None:
@@ -71,4 +87,4 @@ def verified_copy(copy: Copy) -> None:
     assert (status, list(findings)) == (0, ["public.other"]), f"exit status {status} for the equal table: {findings}"
 
 
-CASES = (verified_copy, repeated_snapshot, dismissed_warning, added_table)
+CASES = (verified_copy, repeated_snapshot, dismissed_warning, added_table, concurrently_added_table)
