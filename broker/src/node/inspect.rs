@@ -7,7 +7,7 @@ use ottla_core::env::net::join_address;
 use ottla_core::{
     config::BrokerConfig,
     controller::Image,
-    env::{Disk, Env, disk::read_file},
+    env::{Disk, Env},
     errors::ErrorCode,
     log::{Log, unsynced::cache_id},
     raft::{Membership, ReplicaKey},
@@ -21,7 +21,7 @@ use crate::{
     node::{Running, survey::configured},
     storage::{
         partition::Partition,
-        replicas::{Checkpoints, PARTITION_FILE, directory, read_id},
+        replicas::{Checkpoints, directory, stored_id},
         sync_state::SyncState,
     },
 };
@@ -83,9 +83,7 @@ async fn recover_dir<E: Env>(
         let config = config.log_config(&BTreeMap::new());
         let opened = Log::open(disk.clone(), &dir, config, known, env.wall());
         let (mut log, mut report) = opened.map_err(|e| format!("{dir} is offline: {e}"))?;
-        let id =
-            read_file(&disk, &format!("{dir}/{PARTITION_FILE}")).map_err(failed("reading a topic's id"))?;
-        if let Some(topic) = id.and_then(|file| read_id(&file)) {
+        if let Some(topic) = stored_id(&disk, &dir).map_err(failed("reading a topic's id"))? {
             let entries = journal.entries(PartitionId { topic, index: *index });
             log.replay(entries, known.log_start, &mut report, env.wall())
                 .await

@@ -12,10 +12,7 @@ use ottla_core::{
         Image, TopicImage,
         restore::{Copies, restored_producer_id},
     },
-    env::{
-        Disk, Env,
-        disk::{is_dir, read_file},
-    },
+    env::{Disk, Env, disk::is_dir},
     group::{
         offsets::{Offsets as CommittedOffsets, OpenOffsets},
         records::{CommittedOffset, Record},
@@ -45,7 +42,7 @@ use crate::{
         settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC},
     },
     quorum::METADATA_TOPIC,
-    storage::replicas::{PARTITION_FILE, directory, is_deleted, is_id_of, is_replaced, read_id, split},
+    storage::replicas::{directory, is_deleted, is_id_of, is_replaced, split, stored_id},
 };
 
 /// Records of a coordinator that are written in one batch.
@@ -161,8 +158,7 @@ impl Logs {
             if topic == METADATA_TOPIC || TopicName::new(topic).is_err() || is_file {
                 continue;
             }
-            let id = read_file(&source.disk, &format!("{dir}/{PARTITION_FILE}"));
-            let id = step("reading a topic's id", &path, id)?.and_then(|file| read_id(&file));
+            let id = step("reading a topic's id", &path, stored_id(&source.disk, &dir))?;
             let is_it = |known: &&TopicImage| {
                 usize::try_from(index).is_ok_and(|index| index < known.partitions.len())
                     && id.is_none_or(|id| is_id_of(id, known))
@@ -235,8 +231,7 @@ impl Logs {
             let path = source.path.clone();
             let names = step("listing the log directory", &path, source.disk.list(""))?;
             for name in names.into_iter().filter(|name| is_deleted(name) || is_replaced(name)) {
-                let id = read_file(&source.disk, &format!("{name}/{PARTITION_FILE}"));
-                let id = step("reading a topic's id", &path, id)?.and_then(|file| read_id(&file));
+                let id = step("reading a topic's id", &path, stored_id(&source.disk, &name))?;
                 // The topic's name may be cut there.
                 let index = name.rsplit_once('.').and_then(|(place, _)| Some(split(place)?.1));
                 let (Some(topic), Some(index)) = (id.and_then(|id| image.topic_by_id(id)), index) else {

@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use ottla_core::{
     controller::Image,
-    env::{
-        Disk,
-        disk::{read_file, replace_file},
-    },
+    env::{Disk, disk::replace_file},
     types::{BrokerEpoch, PartitionId},
 };
 
@@ -16,7 +13,7 @@ use crate::{
     common::StartError,
     storage::{
         placement::{PLACEMENT_FILE, PRIMARY, Placement, ReplicaLocation, SecondaryDir},
-        replicas::{PARTITION_FILE, is_id_of, leftover_name, read_id, split},
+        replicas::{is_id_of, leftover_name, split, stored_id},
     },
 };
 
@@ -76,8 +73,7 @@ pub(super) fn drop_spares<D: Disk>(sources: &[Source<D>], image: &Image) -> Resu
                 else {
                     continue;
                 };
-                let id = read_file(&source.disk, &format!("{name}/{PARTITION_FILE}")).ok().flatten();
-                if id.and_then(|file| read_id(&file)).is_none_or(|id| is_id_of(id, topic)) {
+                if stored_id(&source.disk, &name).ok().flatten().is_none_or(|id| is_id_of(id, topic)) {
                     holders.entry((PartitionId { topic: topic.id, index }, name)).or_default().push(source);
                 }
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ottla_core::{
     config::BrokerConfig,
-    env::{Disk, Env, disk::read_file},
+    env::{Disk, Env},
     log::journal::{MARKER_FILE, PENDING_FILE, PENDING_LIST_FILE},
     types::{LeaderEpoch, PartitionId},
 };
@@ -12,7 +12,7 @@ use ottla_core::{
 use super::{open, step};
 use crate::{
     common::StartError,
-    storage::replicas::{PARTITION_FILE, read_id, split},
+    storage::replicas::{split, stored_id},
 };
 
 /// Returns the number of records that the segments lacked. The journal and the directory's identity stay as they are.
@@ -23,10 +23,8 @@ pub async fn replay_journal<E: Env>(env: &E, config: &BrokerConfig, path: &str) 
     let (mut source, mut restored, mut failures) = (open(env, path)?, 0, Vec::new());
     for name in step("listing the log directory", path, source.disk.list(""))? {
         let Some((topic, index)) = split(&name) else { continue };
-        let id = read_file(&source.disk, &format!("{name}/{PARTITION_FILE}")).ok().flatten();
-        let Some(id) = id.and_then(|file| read_id(&file)).map(|topic| PartitionId { topic, index }) else {
-            continue;
-        };
+        let Ok(Some(topic_id)) = stored_id(&source.disk, &name) else { continue };
+        let id = PartitionId { topic: topic_id, index };
         if source.journal.entries(id).is_empty() {
             continue;
         }

@@ -16,10 +16,7 @@ use ottla_core::{
         Image, METADATA_TOPIC,
         records::{Record, uuid},
     },
-    env::{
-        Disk, Env,
-        disk::{Trouble, read_file},
-    },
+    env::{Disk, Env, disk::Trouble},
     record::{BatchView, batch::records},
     types::{Offset, PartitionId, PartitionIndex, TopicName, Uuid},
 };
@@ -27,7 +24,7 @@ use ottla_core::{
 use super::{
     Checkpoints, PARTITION_FILE, ReplicaManager, directory,
     locating::Locations,
-    topic_id::{is_id_of, read_id},
+    topic_id::{is_id_of, stored_id},
 };
 use crate::{
     common::StartError,
@@ -182,8 +179,7 @@ impl<E: Env> ReplicaManager<E> {
             if is_mine && trusts_names {
                 continue;
             }
-            let file = read_file(&dir.disk, &format!("{name}/{PARTITION_FILE}"));
-            let Some(id) = file.ok().flatten().and_then(|file| read_id(&file)) else {
+            let Ok(Some(id)) = stored_id(&dir.disk, &name) else {
                 if !is_mine {
                     tracing::warn!(
                         "{name} is ignored: no partition of this broker has its name, and it has no \
@@ -395,8 +391,7 @@ impl<E: Env> ReplicaManager<E> {
         note_strays(dir, &names);
         let is_needless = |name: &String| {
             let Some(index) = unused_index(name, REPLACED) else { return false };
-            let file = read_file(&dir.disk, &format!("{name}/{PARTITION_FILE}"));
-            let Some(id) = file.ok().flatten().and_then(|file| read_id(&file)) else { return false };
+            let Ok(Some(id)) = stored_id(&dir.disk, name) else { return false };
             match image.partition(id, index) {
                 Some(partition) => {
                     let is_led = partition.leader.is_some_and(|leader| leader != self.node);
@@ -484,6 +479,7 @@ async fn remove<E: Env>(env: &E, disk: &E::Disk, path: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::storage::replicas::topic_id::read_id;
 
     #[test]
     fn names_of_deleted_partitions_fit_and_are_known_again() {

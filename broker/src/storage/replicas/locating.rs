@@ -6,18 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_core::{
     collect::CollectTree,
     controller::{Image, TopicImage},
-    env::{
-        Disk, Env,
-        disk::{Trouble, read_file},
-    },
+    env::{Disk, Env, disk::Trouble},
     log::journal::Recovered,
     planted,
     types::{Offset, PartitionId, PartitionIndex, Uuid},
 };
 
 use super::{
-    Checkpoints, PARTITION_FILE, ReplicaManager, directory,
-    topic_id::{is_id_of, read_id},
+    Checkpoints, ReplicaManager, directory,
+    topic_id::{is_id_of, stored_id},
 };
 use crate::{
     common::StartError,
@@ -100,10 +97,8 @@ impl<E: Env> ReplicaManager<E> {
         // Only the copy in a move's source is obsolete. A complete copy in its target may be needed, because
         // this placement may be out of date.
         let spare = place.origin().and_then(online).map(|dir| dir.index);
-        let is_topics = |dir: &LogDir<E>| {
-            let file = read_file(&dir.disk, &format!("{name}/{PARTITION_FILE}")).ok().flatten();
-            file.and_then(|file| read_id(&file)).map(|found| is_id_of(found, topic))
-        };
+        let is_topics =
+            |dir: &LogDir<E>| stored_id(&dir.disk, &name).ok().flatten().map(|found| is_id_of(found, topic));
         let has_name = |dir: &LogDir<E>| listings[dir.index].contains(&name);
         let others = self.dirs.iter().filter(|dir| dir.index != home.index && has_name(dir));
         let others: Vec<_> = others.filter(|dir| is_topics(dir) == Some(true)).collect();

@@ -42,7 +42,7 @@ pub(crate) use self::{
     checkpoints::{CLEAN_FILE, Checkpoints, clean_marker, is_clean, log_starts, remove_marker},
     delta::Delta,
     leftovers::{is_deleted, is_replaced, leftover_name, split},
-    topic_id::{is_id_of, read_id},
+    topic_id::{is_id_of, stored_id},
 };
 use self::{moves::Moves, placing::Placer};
 use crate::{

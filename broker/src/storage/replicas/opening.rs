@@ -8,7 +8,7 @@ use ottla_core::{
     controller::{Image, METADATA_TOPIC, PartitionImage, TopicImage},
     env::{
         Disk, Env, File, OpenMode,
-        disk::{Trouble, is_dir, read_file},
+        disk::{Trouble, is_dir},
     },
     limits::DESCRIPTORS_RESERVED,
     log::{
@@ -25,7 +25,7 @@ use super::{
     leftovers::{Strays, has_replaced, leftover_matcher},
     locating::Locations,
     metadata_file,
-    topic_id::{is_id_of, read_id},
+    topic_id::{is_id_of, stored_id},
     unforgotten,
 };
 use crate::{
@@ -424,10 +424,7 @@ impl<E: Env> ReplicaManager<E> {
             is_forbidden: Trouble::is_forbidden(e),
             ..offline(why, Trouble::of(e))
         };
-        let has_id = || {
-            read_file(&log_dir.disk, &format!("{dir}/{PARTITION_FILE}"))
-                .is_ok_and(|file| file.and_then(|file| read_id(&file)) == Some(topic.id))
-        };
+        let has_id = || stored_id(&log_dir.disk, &dir).is_ok_and(|id| id == Some(topic.id));
         let has_id = !known.cache_in_doubt && has_id();
         // Leave a directory that cannot be listed as it is.
         let exists = has_id
@@ -504,8 +501,7 @@ impl<E: Env> ReplicaManager<E> {
         if is_cache_untrusted && let Ok(file) = log_dir.disk.open(&path, OpenMode::Existing) {
             file.forget_clean();
         }
-        let is_lost = read_file(&log_dir.disk, &path)
-            .is_ok_and(|file| file.and_then(|file| read_id(&file)) != Some(topic.id));
+        let is_lost = stored_id(&log_dir.disk, log.dir()).is_ok_and(|id| id != Some(topic.id));
         if is_lost && let Err(e) = log.write_aux_file(PARTITION_FILE, metadata_file(topic.id).into()) {
             tracing::warn!("{path} has no topic id and cannot be written: {e}; the next start tries again");
         }
@@ -535,8 +531,7 @@ impl<E: Env> ReplicaManager<E> {
     /// # Errors
     /// A disk read fails, or another topic uses the directory because the file system ignores case.
     fn is_own(&self, log_dir: &LogDir<E>, topic: &TopicImage, dir: &str) -> io::Result<bool> {
-        let id =
-            read_file(&log_dir.disk, &format!("{dir}/{PARTITION_FILE}"))?.and_then(|file| read_id(&file));
+        let id = stored_id(&log_dir.disk, dir)?;
         let Some(id) = id.filter(|id| !is_id_of(*id, topic)) else { return Ok(true) };
         let Some(other) = self.published.latest().topic_by_id(id).map(|other| other.name.clone()) else {
             return Ok(false);
