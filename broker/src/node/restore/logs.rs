@@ -121,6 +121,11 @@ fn read<D: Disk>(
     Ok(())
 }
 
+/// The end offset of a partition's best copy, or 0 if it has none.
+fn best_end(copies: &Copies, partition: PartitionId) -> Offset {
+    copies.get(&partition).and_then(|ends| ends.values().max()).map_or(Offset(0), |end| end.offset)
+}
+
 /// A copy that was out of use, and cannot be opened.
 struct Unused {
     /// The directory's name now.
@@ -132,8 +137,11 @@ struct Unused {
 }
 
 /// The logs of all directories.
-#[derive(Default)]
-pub(super) struct Logs {
+pub(super) struct Logs<'a, E: Env> {
+    env: &'a E,
+    config: &'a BrokerConfig,
+    /// The newest metadata of all directories.
+    image: &'a Image,
     /// Where each ends.
     pub(super) copies: Copies,
     /// The damaged ones, by partition: the directory and what is wrong with it.
@@ -141,15 +149,13 @@ pub(super) struct Logs {
     pub(super) notes: Vec<String>,
 }
 
-impl Logs {
+impl<'a, E: Env> Logs<'a, E> {
+    pub(super) fn new(env: &'a E, config: &'a BrokerConfig, image: &'a Image) -> Self {
+        Logs { env, config, image, copies: Copies::new(), damaged: BTreeMap::new(), notes: Vec::new() }
+    }
+
     /// Recovers the logs of a directory whose topics the metadata knows.
-    pub(super) async fn recover<E: Env>(
-        &mut self,
-        env: &E,
-        config: &BrokerConfig,
-        source: &mut Source<E::Disk>,
-        image: &Image,
-    ) -> Result<(), StartError> {
+    pub(super) async fn recover(&mut self, source: &mut Source<E::Disk>) -> Result<(), StartError> {
         let path = source.path.clone();
         for dir in step("listing the log directory", &path, source.disk.list(""))? {
             let Some((topic, index)) = dir.rsplit_once('-') else { continue };
@@ -163,31 +169,26 @@ impl Logs {
                 usize::try_from(index).is_ok_and(|index| index < known.partitions.len())
                     && id.is_none_or(|id| is_id_of(id, known))
             };
-            let Some(known) = image.topic(topic).filter(is_it) else {
+            let Some(known) = self.image.topic(topic).filter(is_it) else {
                 self.notes.push(format!("{path}/{dir} is not used: the metadata has no such partition"));
                 continue;
             };
-            let index = PartitionIndex(index);
-            self.take(env, config, source, (known, index), image.links().writable_from(known, index), false)
-                .await?;
+            self.take(source, (known, PartitionIndex(index)), false).await?;
         }
         Ok(())
     }
 
     /// Recovers a log and notes where it ends, or how it is damaged.
-    async fn take<E: Env>(
+    async fn take(
         &mut self,
-        env: &E,
-        config: &BrokerConfig,
         source: &mut Source<E::Disk>,
         (topic, index): (&TopicImage, PartitionIndex),
-        writable_from: LeaderEpoch,
         accepts_damage: bool,
     ) -> Result<(), StartError> {
         let (path, key) = (source.path.clone(), (topic.name.to_string(), index));
         let dir = directory(&key.0, index);
-        let opened =
-            source.open_log(env, config, &key.0, index, (&topic.configs, writable_from), accepts_damage);
+        let settings = (&topic.configs, self.image.links().writable_from(topic, index));
+        let opened = source.open_log(self.env, self.config, &key.0, index, settings, accepts_damage);
         let (mut log, mut report) = match opened {
             Ok(opened) => opened,
             Err(why @ (OpenError::Damaged { .. } | OpenError::Beheaded { .. })) if !accepts_damage => {
@@ -198,7 +199,11 @@ impl Logs {
         };
         let log_start = source.log_starts.get(&key).copied().unwrap_or_default();
         let entries = source.journal.entries(PartitionId { topic: topic.id, index });
-        step("replaying the journal", &path, log.replay(entries, log_start, &mut report, env.wall()).await)?;
+        step(
+            "replaying the journal",
+            &path,
+            log.replay(entries, log_start, &mut report, self.env.wall()).await,
+        )?;
         if let Some(end) = report.copied_to.map(|_| log.log_end()) {
             self.notes.push(format!(
                 "{path}/{dir} ends at offset {end}, before its checkpoint, as happens when a running \
@@ -218,12 +223,9 @@ impl Logs {
 
     /// Uses copies again that were out of use: a partition that moved while the directories were copied, one after the other,
     /// may lie in none of them under its name, or not whole.
-    pub(super) async fn take_back<E: Env>(
+    pub(super) async fn take_back(
         &mut self,
-        env: &E,
-        config: &BrokerConfig,
         sources: &mut [Source<E::Disk>],
-        image: &Image,
         accepts_loss: bool,
     ) -> Result<(), StartError> {
         let mut damaged = Vec::new();
@@ -234,7 +236,7 @@ impl Logs {
                 let id = step("reading a topic's id", &path, stored_id(&source.disk, &name))?;
                 // The topic's name may be cut there.
                 let index = name.rsplit_once('.').and_then(|(place, _)| Some(split(place)?.1));
-                let (Some(topic), Some(index)) = (id.and_then(|id| image.topic_by_id(id)), index) else {
+                let (Some(topic), Some(index)) = (id.and_then(|id| self.image.topic_by_id(id)), index) else {
                     continue;
                 };
                 let dir = directory(topic.name.as_str(), index);
@@ -245,13 +247,13 @@ impl Logs {
                 // The whole log counts as durable, so that opening it cuts nothing off behind damage.
                 let known = Known { recovery_point: Offset(i64::MAX), ..Known::default() };
                 let (place, config_of) =
-                    (PartitionId { topic: topic.id, index }, config.log_config(&topic.configs));
+                    (PartitionId { topic: topic.id, index }, self.config.log_config(&topic.configs));
                 // Another directory of the same node has the replica: this copy was left by a move.
                 if self.copies.get(&place).is_some_and(|ends| ends.contains_key(&source.node.0)) {
                     continue;
                 }
                 let best = self.copies.get(&place).and_then(|ends| ends.values().max());
-                match Log::open_copy(source.disk.clone(), &name, config_of, known, env.wall()) {
+                match Log::open_copy(source.disk.clone(), &name, config_of, known, self.env.wall()) {
                     Ok((log, _)) if best.is_some_and(|best| end_of(&log) <= *best) => continue,
                     Ok(_) => {}
                     Err(why @ OpenError::Disk { .. }) => {
@@ -263,15 +265,7 @@ impl Logs {
                     }
                 }
                 step("renaming a log", &path, source.disk.rename(&name, &dir))?;
-                self.take(
-                    env,
-                    config,
-                    source,
-                    (topic, index),
-                    image.links().writable_from(topic, index),
-                    false,
-                )
-                .await?;
+                self.take(source, (topic, index), false).await?;
                 self.notes.push(format!("{path}/{dir} is used again: it was {name}"));
             }
         }
@@ -302,24 +296,20 @@ impl Logs {
     }
 
     /// Lets groups go on at the ends of logs that lack what was committed: offsets may have been copied later than records.
-    pub(super) async fn correct_offsets<E: Env>(
+    pub(super) async fn correct_offsets(
         &mut self,
-        env: &E,
-        config: &BrokerConfig,
         sources: &mut [Source<E::Disk>],
-        image: &Image,
     ) -> Result<(), StartError> {
+        let image = self.image;
         let Some(topic) = image.topic(OFFSETS_TOPIC) else { return Ok(()) };
         let ends = self.copies.clone();
         let log_end = |name: &str, index: PartitionIndex, offset: &CommittedOffset| {
             let known = image.topic(name).filter(|t| [Uuid::ZERO, t.id].contains(&offset.topic_id))?;
             known.partition(index)?;
-            let copies =
-                ends.get(&PartitionId { topic: known.id, index }).and_then(|copies| copies.values().max());
-            Some(copies.map_or(0, |end| end.offset.0))
+            Some(best_end(&ends, PartitionId { topic: known.id, index }).0)
         };
         let beyond = |log: &Log<E::Disk>| Ok(offsets_of(log)?.beyond(log_end));
-        let count = self.amend(env, config, sources, topic, beyond).await?;
+        let count = self.amend(sources, topic, beyond).await?;
         if 0 < count {
             self.notes.push(format!(
                 "{count} committed offsets are past the end of the restored logs: these groups resume at \
@@ -330,23 +320,20 @@ impl Logs {
     }
 
     /// Drops what share groups have stored about offsets beyond the ends of the logs; see [`ShareStates::fitted_to`].
-    pub(super) async fn fit_share_states<E: Env>(
+    pub(super) async fn fit_share_states(
         &mut self,
-        env: &E,
-        config: &BrokerConfig,
         sources: &mut [Source<E::Disk>],
-        image: &Image,
     ) -> Result<(), StartError> {
-        let Some(state_topic) = image.topic(STATE_TOPIC) else { return Ok(()) };
+        let Some(state_topic) = self.image.topic(STATE_TOPIC) else { return Ok(()) };
         let mut ends = BTreeMap::new();
-        for topic in image.topics() {
+        for topic in self.image.topics() {
             for (index, _) in topic.indexed() {
                 let id = PartitionId { topic: topic.id, index };
-                let best = self.copies.get(&id).and_then(|copies| copies.values().max());
-                ends.insert(id, best.map_or(Offset(0), |end| end.offset));
+                ends.insert(id, best_end(&self.copies, id));
             }
         }
         let mut beyond = 0;
+        let env = self.env;
         let fitted = |log: &Log<E::Disk>| {
             let states = share_states_of(log)?;
             for (key, stored) in states.keys().filter_map(|key| Some((key, states.state(key)?))) {
@@ -355,7 +342,7 @@ impl Logs {
             }
             Ok(states.fitted_to(&ends, env.wall()))
         };
-        self.amend(env, config, sources, state_topic, fitted).await?;
+        self.amend(sources, state_topic, fitted).await?;
         if 0 < beyond {
             self.notes.push(format!(
                 "{beyond} positions of share groups are past the end of the restored logs: these groups get \
@@ -366,16 +353,13 @@ impl Logs {
     }
 
     /// Lets each transactional id go on with a producer that no log knows; see [`Transaction::renewed`].
-    pub(super) async fn renew_transactions<E: Env>(
+    pub(super) async fn renew_transactions(
         &mut self,
-        env: &E,
-        config: &BrokerConfig,
         sources: &mut [Source<E::Disk>],
-        image: &Image,
     ) -> Result<(), StartError> {
-        let Some(topic) = image.topic(TRANSACTIONS_TOPIC) else { return Ok(()) };
+        let Some(topic) = self.image.topic(TRANSACTIONS_TOPIC) else { return Ok(()) };
         // The new cluster gives later ids to its producers.
-        let mut fresh = (0..restored_producer_id(image).0).rev().map(ProducerId);
+        let mut fresh = (0..restored_producer_id(self.image).0).rev().map(ProducerId);
         let renewed = |log: &Log<E::Disk>| {
             let known = transactions_of(log)?.into_iter();
             let renewed = known
@@ -383,14 +367,12 @@ impl Logs {
                 .map(|((id, known), fresh)| transaction::Record { id, value: Some(known.renewed(fresh)) });
             Ok(renewed.collect())
         };
-        self.amend(env, config, sources, topic, renewed).await.map(drop)
+        self.amend(sources, topic, renewed).await.map(drop)
     }
 
     /// Appends records to the best copy of each partition of a coordinator's topic; returns how many.
-    async fn amend<E: Env, R: LogRecord>(
+    async fn amend<R: LogRecord>(
         &mut self,
-        env: &E,
-        config: &BrokerConfig,
         sources: &mut [Source<E::Disk>],
         topic: &TopicImage,
         mut missing: impl FnMut(&Log<E::Disk>) -> Result<Vec<R>, String>,
@@ -409,10 +391,10 @@ impl Logs {
             };
             let source = sources.iter_mut().find(has_copy).expect("it has the copy");
             let opened = source.open_log(
-                env,
-                config,
+                self.env,
+                self.config,
                 name,
-                PartitionIndex(index),
+                key.index,
                 (&topic.configs, LeaderEpoch(0)),
                 false,
             );
@@ -420,7 +402,7 @@ impl Logs {
             let records =
                 missing(&log).map_err(|why| StartError::Refused(format!("{}: {why}", source.path)))?;
             for some in records.chunks(RECORDS_AT_ONCE) {
-                let (mut batch, now) = (BatchBuilder::new(Codec::None), env.wall());
+                let (mut batch, now) = (BatchBuilder::new(Codec::None), self.env.wall());
                 for record in some {
                     let (key, value) = record.encode();
                     batch.push(now.0, key.as_deref(), value.as_deref(), &[]);
@@ -441,16 +423,13 @@ impl Logs {
     }
 
     /// Ends the logs before their damage where no directory has a whole copy, if the operator accepts that.
-    pub(super) async fn keep_what_precedes_damage<E: Env>(
+    pub(super) async fn keep_what_precedes_damage(
         &mut self,
-        env: &E,
-        config: &BrokerConfig,
         sources: &mut [Source<E::Disk>],
-        image: &Image,
         accepts_loss: bool,
     ) -> Result<(), StartError> {
         for (PartitionId { topic: id, index }, found) in std::mem::take(&mut self.damaged) {
-            let topic = image.topic_by_id(id).expect("the metadata was asked for it");
+            let topic = self.image.topic_by_id(id).expect("the metadata was asked for it");
             let is_whole_elsewhere = self.copies.contains_key(&PartitionId { topic: id, index });
             for (path, why) in &found {
                 if is_whole_elsewhere {
@@ -468,18 +447,9 @@ impl Logs {
             for source in
                 sources.iter_mut().filter(|source| found.iter().any(|(path, _)| *path == source.path))
             {
-                self.take(
-                    env,
-                    config,
-                    source,
-                    (topic, index),
-                    image.links().writable_from(topic, index),
-                    true,
-                )
-                .await?;
+                self.take(source, (topic, index), true).await?;
             }
-            let end = self.copies.get(&PartitionId { topic: id, index }).and_then(|ends| ends.values().max());
-            let end = end.map_or(Offset(0), |end| end.offset);
+            let end = best_end(&self.copies, PartitionId { topic: id, index });
             self.notes
                 .push(format!("{}-{index} is truncated to offset {end}, before the damage", topic.name));
         }

@@ -200,19 +200,19 @@ pub async fn restore_all<E: Env>(
         }
     }
     members::drop_spares(&sources, &image)?;
-    let mut logs = Logs::default();
+    let mut logs = Logs::new(env, config, &image);
     for source in &mut sources {
-        logs.recover(env, config, source, &image).await?;
+        logs.recover(source).await?;
     }
-    logs.take_back(env, config, &mut sources, &image, accepts_loss).await?;
+    logs.take_back(&mut sources, accepts_loss).await?;
     // A run that was interrupted has judged the copies, and may have replaced metadata.
     if sources.iter().all(|source| source.unfinished.is_none()) {
         notes.extend(outdated::check(&image, &logs.copies, &seen, accepts_loss)?);
     }
-    logs.keep_what_precedes_damage(env, config, &mut sources, &image, accepts_loss).await?;
-    logs.correct_offsets(env, config, &mut sources, &image).await?;
-    logs.fit_share_states(env, config, &mut sources, &image).await?;
-    logs.renew_transactions(env, config, &mut sources, &image).await?;
+    logs.keep_what_precedes_damage(&mut sources, accepts_loss).await?;
+    logs.correct_offsets(&mut sources).await?;
+    logs.fit_share_states(&mut sources).await?;
+    logs.renew_transactions(&mut sources).await?;
     let Logs { copies, notes: told, .. } = logs;
     notes.extend(told);
     let unfinished = sources.iter().find_map(|source| source.unfinished.clone());
@@ -242,11 +242,7 @@ pub async fn restore_all<E: Env>(
             source.secondary.map(|id| format!("directory.id={id}\n{SECONDARY}=true\n")).unwrap_or_default();
         let marked =
             format!("version={UNFINISHED}\n{}node.id={}\n{new}{own}", old.unwrap_or_default(), source.node);
-        step(
-            "writing meta.properties",
-            &source.path,
-            replace_file(&source.disk, META_FILE, marked.into()).await,
-        )?;
+        source.write_meta(marked).await?;
     }
     for source in &sources {
         step("writing the metadata", &source.path, source.give_metadata(id, &bytes, new.epoch).await)?;
@@ -257,11 +253,7 @@ pub async fn restore_all<E: Env>(
             Some(id) => secondary_properties(Some(&cluster), Some(founder), source.node, id),
             None => meta_properties(Some(&cluster), Some(founder), source.node, directory),
         } + &print_property(RESTORED, "true");
-        step(
-            "writing meta.properties",
-            &source.path,
-            replace_file(&source.disk, META_FILE, text.into()).await,
-        )?;
+        source.write_meta(text).await?;
     }
     notes.extend(adopt_store(env, config, &restored, image.founder()).await);
     let (topics, partitions) = (restored.topics().count(), restored.partition_count());
@@ -499,6 +491,11 @@ impl<D: Disk> Source<D> {
         self.kept_starts.insert(key.clone(), log.log_start());
         self.kept_points.insert(key, log.recovery_point());
         Ok(end_of(log))
+    }
+
+    /// Replaces the directory's `meta.properties`.
+    async fn write_meta(&self, text: String) -> Result<(), StartError> {
+        step("writing meta.properties", &self.path, replace_file(&self.disk, META_FILE, text.into()).await)
     }
 
     /// Replaces the old metadata and everything that speaks of the old cluster.

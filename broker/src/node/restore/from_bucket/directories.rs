@@ -186,11 +186,7 @@ impl<D: Disk> Locked<D> {
             let id = Uuid::from_random(|| env.random_u64());
             let text = meta_properties(Some(&self.cluster), Some(self.founder), node.node, id)
                 + &print_property(RESTORED, "true");
-            step(
-                "writing meta.properties",
-                &node.path,
-                replace_file(&node.disk, META_FILE, text.into()).await,
-            )?;
+            node.write_meta(text).await?;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use crate::backup::point;
 use crate::{
     backup::point::{Name, POINTS, RestorePoint},
     common::StartError,
-    remote::bucket::{Bucket, BucketErrorKind},
+    remote::bucket::Bucket,
 };
 
 /// The names of a bucket's restore points, oldest first. There is at least one.
@@ -59,7 +59,7 @@ pub(super) async fn read<E: Env>(
 ) -> Result<Option<RestorePoint>, StartError> {
     match point::read(bucket, name).await {
         Ok(point) => Ok(Some(point)),
-        Err(error) if matches!(error.kind(), BucketErrorKind::Damaged | BucketErrorKind::Missing) => {
+        Err(error) if error.is_loss() => {
             notes.push(format!(
                 "the restore point of {} is not used: {}",
                 Timestamp(name.time_ms),
