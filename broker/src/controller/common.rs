@@ -12,6 +12,7 @@ use crate::{
 };
 
 /// The handles that all parts of a broker share. Cloning is cheap.
+#[derive(Clone)]
 pub(crate) struct Common<E: Env> {
     pub(crate) env: E,
     pub(crate) settings: Arc<Published<Settings>>,
@@ -20,20 +21,6 @@ pub(crate) struct Common<E: Env> {
     pub(crate) replicas: Arc<ReplicaManager<E>>,
     pub(crate) channel: Arc<Channel<E>>,
     pub(crate) stopping: CancellationToken,
-}
-
-impl<E: Env> Clone for Common<E> {
-    fn clone(&self) -> Self {
-        Common {
-            env: self.env.clone(),
-            settings: self.settings.clone(),
-            clock: self.clock.clone(),
-            metrics: self.metrics.clone(),
-            replicas: self.replicas.clone(),
-            channel: self.channel.clone(),
-            stopping: self.stopping.clone(),
-        }
-    }
 }
 
 impl<E: Env> Common<E> {

@@ -22,7 +22,7 @@ use std::{
 
 use ottla_core::{
     controller::{
-        self, FeatureChange, Image, NewTopic, PartitionImage, Refusal, TopicDefaults, TopicImage,
+        self, FeatureChange, Image, NewTopic, PartitionImage, Refusal, Sessions, TopicDefaults, TopicImage,
         brokers::{self, Heartbeat, HeartbeatReply, Registration},
         elections::{self, Proposal},
         partitions::{Outage, allows_unclean, withdraw},
@@ -88,11 +88,19 @@ impl<E: Env> Controller<E> {
         &self,
         decide: impl FnOnce(&Image) -> Result<(Vec<Record>, T), Refusal>,
     ) -> Result<T, Refusal> {
-        let decided = self.quorum.command(|image, _, _| match decide(image) {
+        self.try_command(|image, _, _| decide(image)).await.map_err(write_refusal)?
+    }
+
+    /// Runs a [command](Quorum::command) that may be refused, and then writes nothing. The outer error is the quorum's.
+    async fn try_command<T, R>(
+        &self,
+        decide: impl FnOnce(&Image, &mut Sessions, i64) -> Result<(Vec<Record>, T), R>,
+    ) -> Result<Result<T, R>, ErrorCode> {
+        let decided = self.quorum.command(|image, sessions, end| match decide(image, sessions, end) {
             Ok((records, result)) => (records, Ok(result)),
             Err(refusal) => (Vec::new(), Err(refusal)),
         });
-        decided.await.map_err(write_refusal)?
+        decided.await
     }
 
     pub(crate) async fn change_store(&self, change: &controller::store::Change) -> Result<(), Refusal> {
@@ -123,11 +131,8 @@ impl<E: Env> Controller<E> {
     /// Another process has the same broker id, or this node is not the controller.
     pub(crate) async fn register(&self, registration: &Registration) -> Result<BrokerEpoch, ErrorCode> {
         let (now, unclean) = (self.env.now(), self.quorum.unclean());
-        let decided = self.quorum.command(|image, sessions, next| {
-            match brokers::register(image, sessions, now, registration, next, unclean) {
-                Ok((records, epoch)) => (records, Ok(epoch)),
-                Err(refusal) => (Vec::new(), Err(refusal)),
-            }
+        let decided = self.try_command(|image, sessions, next| {
+            brokers::register(image, sessions, now, registration, next, unclean)
         });
         decided.await?.map_err(|Refusal { code, message }| {
             // Do not log a retriable rejection, because the broker retries many times a second.
@@ -148,18 +153,12 @@ impl<E: Env> Controller<E> {
         retention: Option<&RetentionValues>,
     ) -> Result<HeartbeatReply, ErrorCode> {
         let (now, unclean) = (self.env.now(), self.quorum.unclean());
-        let decided = self.quorum.command(|image, sessions, end| {
-            match brokers::heartbeat(image, sessions, now, beat, end, unclean) {
-                Ok((mut records, reply)) => {
-                    records.extend(
-                        retention
-                            .iter()
-                            .flat_map(|stated| retention_defaults::update(image, beat.node, stated)),
-                    );
-                    (records, Ok(reply))
-                }
-                Err(code) => (Vec::new(), Err(code)),
+        let decided = self.try_command(|image, sessions, end| {
+            let (mut records, reply) = brokers::heartbeat(image, sessions, now, beat, end, unclean)?;
+            if let Some(stated) = retention {
+                records.extend(retention_defaults::update(image, beat.node, stated));
             }
+            Ok::<_, ErrorCode>((records, reply))
         });
         decided.await?
     }
@@ -170,9 +169,8 @@ impl<E: Env> Controller<E> {
     /// The broker is not registered, or this node is not the controller.
     pub(crate) async fn unregister(&self, node: NodeId) -> Result<(), Refusal> {
         let unclean = self.quorum.unclean();
-        let decided = self.quorum.command(|image, _, _| match brokers::unregister(image, node, unclean) {
-            Ok(records) => (records, Ok(())),
-            Err(refusal) => (Vec::new(), Err(refusal)),
+        let decided = self.try_command(|image, _, _| {
+            brokers::unregister(image, node, unclean).map(|records| (records, ()))
         });
         decided.await.unwrap_or_else(|code| Err(Refusal { code, message: String::new() }))
     }
@@ -187,17 +185,12 @@ impl<E: Env> Controller<E> {
         only_validates: bool,
     ) -> Result<(), Refusal> {
         let oldest = self.quorum.oldest_voter();
-        let decide = |image: &Image| {
+        let decided = self.try_command(|image, _, _| {
             let mut records = readable(oldest, update_features(image, changes)?)?;
             if self.settings.latest().quorum.min_in_sync.is_none() {
                 records.extend(brokers::unset_min_in_sync(image, &records)?);
             }
-            Ok(records)
-        };
-        let decided = self.quorum.command(|image, _, _| match decide(image) {
-            Ok(_) if only_validates => (Vec::new(), Ok(())),
-            Ok(records) => (records, Ok(())),
-            Err(refusal) => (Vec::new(), Err(refusal)),
+            Ok::<_, Refusal>((if only_validates { Vec::new() } else { records }, ()))
         });
         decided.await.unwrap_or_else(|code| Err(Refusal { code, message: String::new() }))
     }
