@@ -116,14 +116,7 @@ impl GroupCoordinator {
     }
 
     pub(super) fn describe_consumers(&self, name: &str) -> Result<Box<ConsumerDescription>, Refused> {
-        let code = ErrorCode::GroupIdNotFound;
-        let Some(stored) = self.consumers(name) else {
-            let why = match self.groups.contains_key(name) {
-                true => format!("Group {name} is not a consumer group."),
-                false => format!("Group {name} not found."),
-            };
-            return Err(Refused { code, why });
-        };
+        let stored = self.consumers(name).ok_or_else(|| self.no_group_of_kind(name, "consumer"))?;
         let members = stored.members.iter().map(|(id, subscription)| {
             let current = stored.current(id);
             ConsumerMember {

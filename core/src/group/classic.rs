@@ -20,9 +20,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use super::{
-    GroupConfig, Out,
+    GroupConfig, Out, after,
     member::{Member, State},
     messages::{Identity, Joined, Sync, Synced},
+    positive,
     records::{Record, StoredGroup, StoredMember},
     subscription::topics_of,
 };
@@ -66,14 +67,6 @@ pub struct ClassicGroup {
     delay: Option<InitialDelay>,
     arrivals: u64,
     alarm: Mono,
-}
-
-fn after(now: Now, ms: u64) -> Mono {
-    now.mono + std::time::Duration::from_millis(ms)
-}
-
-fn positive(ms: i32) -> u64 {
-    u64::try_from(ms).unwrap_or(0)
 }
 
 /// How long a new member may wait in its first join. The wait is bounded because its connection may have

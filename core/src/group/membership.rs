@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    GroupCoordinator, Live, Out, Stored,
+    FULL, GroupCoordinator, Live, Out, Stored,
     classic::ClassicGroup,
     consumer,
     member::State,
@@ -61,9 +61,7 @@ impl GroupCoordinator {
                 let joined = joined.unwrap_or(Err(ErrorCode::UnknownMemberId));
                 let joined = joined.unwrap_or_else(|code| Joined::refused(code, ""));
                 out.reply(ticket, joined);
-                if let Some(before) = before {
-                    self.downgrade(now, &name, before, out);
-                }
+                self.downgrade(now, &name, before, out);
                 return;
             }
             None => {
@@ -92,9 +90,7 @@ impl GroupCoordinator {
         }
         let before = if self.lacks_metadata(name) { self.before(name) } else { None };
         let beaten = self.with_consumers(name, now, out, |group| group.classic_heartbeat(who, image));
-        if let Some(before) = before {
-            self.downgrade(now, name, before, out);
-        }
+        self.downgrade(now, name, before, out);
         let result = beaten.or_else(|| self.with(name, |_, group| group.heartbeat(now, who)));
         self.code(result.unwrap_or(Err(ErrorCode::UnknownMemberId)))
     }
@@ -138,9 +134,7 @@ impl GroupCoordinator {
         let before = self.before(name);
         let expelled = self.with_consumers(name, now, out, |group| group.remove_members(members));
         if let Some(codes) = expelled {
-            if let Some(before) = before {
-                self.downgrade(now, name, before, out);
-            }
+            self.downgrade(now, name, before, out);
             return Answer::Leave(ErrorCode::None, codes);
         }
         let left = self.with(name, |config, group| {
@@ -175,29 +169,16 @@ impl GroupCoordinator {
             Some(Live::Consumers(_)) => {
                 let before = self.before(name);
                 let answer = self.with_consumers(name, now, out, step);
-                if let Some(before) = before {
-                    self.downgrade(now, name, before, out);
-                }
-                answer
+                self.downgrade(now, name, before, out);
+                answer.unwrap_or_else(|| Refused::not_found(format!("Group {name} not found.")))
             }
-            Some(Live::Classic(_)) if beat.epoch != 0 => {
-                Some(Refused::not_found(format!("Group {name} is not a consumer group.")))
-            }
-            Some(Live::Streams(_)) => {
-                Some(Refused::not_found(format!("Group {name} is not a consumer group.")))
-            }
+            Some(Live::Streams(_)) => Err(self.no_group_of_kind(name, "consumer")),
+            Some(Live::Classic(_)) | None if beat.epoch != 0 => Err(self.no_group_of_kind(name, "consumer")),
             // Pending member ids do not count as members, so only the state matters.
-            Some(Live::Classic(group)) if group.state() != State::Empty => {
-                Some(self.upgrade(now, name, beat, out))
-            }
-            None if beat.epoch != 0 => Some(Refused::not_found(format!("Group {name} not found."))),
-            None if self.is_full() => {
-                let why = "The coordinator has reached its group limit (ottla.groups.max).".to_owned();
-                Some(Err(Refused { code: ErrorCode::GroupMaxSizeReached, why }))
-            }
-            Some(Live::Classic(_)) | None => Some(self.begin_consumers(now, name, beat, |_| {}, out)),
+            Some(Live::Classic(group)) if group.state() != State::Empty => self.upgrade(now, name, beat, out),
+            None if self.is_full() => Refused::new(ErrorCode::GroupMaxSizeReached, FULL),
+            Some(Live::Classic(_)) | None => self.begin_consumers(now, name, beat, |_| {}, out),
         };
-        let answer = answer.unwrap_or_else(|| Refused::not_found(format!("Group {name} not found.")));
         if let Err(refused) = &answer {
             let fenced =
                 [ErrorCode::UnknownMemberId, ErrorCode::FencedInstanceId, ErrorCode::FencedMemberEpoch];

@@ -101,7 +101,14 @@ impl GroupCoordinator {
     /// Downgrades a consumer group once its last consumer protocol member has left. The generation is the
     /// last epoch that included that member. If the group is too large for a classic group, the downgrade is
     /// retried when another member leaves.
-    pub(super) fn downgrade(&mut self, now: Now, name: &str, before: MembershipSnapshot, out: &mut Out<'_>) {
+    pub(super) fn downgrade(
+        &mut self,
+        now: Now,
+        name: &str,
+        before: Option<MembershipSnapshot>,
+        out: &mut Out<'_>,
+    ) {
+        let Some(before) = before else { return };
         let (Some(stored), Some(Live::Consumers(live))) = (self.consumers(name), self.groups.get(name))
         else {
             return;

@@ -32,7 +32,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use classic::ClassicGroup;
 use consumer::ConsumerConfig;
-use messages::{Answer, Request};
+use messages::{Answer, Refused, Request};
 use offsets::{Offsets, OpenOffsets};
 use records::{CommittedOffset, Record, StoredGroup};
 use stored::Change;
@@ -40,10 +40,14 @@ use stored::Change;
 use crate::{
     collect::CollectTree,
     controller::Image,
+    errors::ErrorCode,
     planted,
     shard::{Decided, Decision, Now, Shard, Ticket},
     types::{Mono, PartitionIndex, ProducerId, Timestamp, Uuid},
 };
+
+/// Why a coordinator refuses a new group.
+const FULL: &str = "The coordinator has reached its group limit (ottla.groups.max).";
 
 /// Returns the partition of `__consumer_offsets` that stores a group. Uses Java's string hash of the name, as
 /// all Kafka tools do.
@@ -143,6 +147,14 @@ pub(crate) fn log_message(group: &str, what: std::fmt::Arguments<'_>) -> String 
     format!("group {:?}: {what}", &group[..group.floor_char_boundary(255)])
 }
 
+fn after(now: Now, ms: u64) -> Mono {
+    now.mono + std::time::Duration::from_millis(ms)
+}
+
+fn positive(ms: i32) -> u64 {
+    u64::try_from(ms).unwrap_or(0)
+}
+
 /// The coordinator for the groups in one partition of `__consumer_offsets`.
 #[derive(Clone)]
 pub struct GroupCoordinator {
@@ -229,6 +241,15 @@ impl GroupCoordinator {
     /// Returns the counts of events so far.
     pub fn counts(&self) -> Counts {
         self.counts
+    }
+
+    /// Returns `GROUP_ID_NOT_FOUND` for a name that no group of this `kind` has.
+    fn no_group_of_kind(&self, name: &str, kind: &str) -> Refused {
+        let why = match self.groups.contains_key(name) {
+            true => format!("Group {name} is not a {kind} group."),
+            false => format!("Group {name} not found."),
+        };
+        Refused { code: ErrorCode::GroupIdNotFound, why }
     }
 
     /// Runs `step` on a classic group, and updates the group's timer.
@@ -455,9 +476,7 @@ impl Shard for GroupCoordinator {
                 Some(Live::Consumers(_)) => {
                     let before = self.before(&name);
                     let gone = self.with_consumers(&name, now, out, |group| group.wake());
-                    if let Some(before) = before {
-                        self.downgrade(now, &name, before, out);
-                    }
+                    self.downgrade(now, &name, before, out);
                     gone
                 }
                 Some(Live::Streams(_)) => self.wake_streams(now, &name, out),

@@ -77,17 +77,10 @@ impl Group<'_> {
         match (owner, beat.epoch) {
             // A classic member that sent its id owns the instance, which `join` has checked. A new member
             // replaces the owner.
-            (Some(owner), 0) if beat.classic.is_some() => Ok(match owner == beat.member {
-                true => Admission::Known,
-                false => Admission::Replaces(owner),
-            }),
             // A classic static member does not report that it stops, so its successor replaces it
             // immediately.
-            (Some(owner), 0) if self.stored.members[owner].classic.is_some() => {
-                Ok(match owner == beat.member {
-                    true => Admission::Known,
-                    false => Admission::Replaces(owner),
-                })
+            (Some(owner), 0) if beat.classic.is_some() || self.stored.members[owner].classic.is_some() => {
+                Ok(if owner == beat.member { Admission::Known } else { Admission::Replaces(owner) })
             }
             (None, 0) => Ok(if is_known { Admission::Known } else { Admission::New }),
             (Some(owner), 0) if self.stored.current(owner).epoch == AWAY => Ok(Admission::Replaces(owner)),

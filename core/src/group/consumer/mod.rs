@@ -24,9 +24,10 @@ use std::{
 pub use live::Live;
 
 use super::{
-    GroupConfig,
+    GroupConfig, after,
     assignor::{Assignor, Reader},
     messages::{Beaten, Heartbeat, Refused},
+    positive,
     records::Record,
     stored::{Change, Current, Places, Resolved, Stored},
 };
@@ -85,14 +86,6 @@ impl Migration {
         };
         Some(Migration { upgrades, downgrades })
     }
-}
-
-fn after(now: Now, ms: u64) -> Mono {
-    now.mono + std::time::Duration::from_millis(ms)
-}
-
-fn positive(ms: i32) -> u64 {
-    u64::try_from(ms).unwrap_or(0)
 }
 
 /// A consumer group, borrowed for one step.

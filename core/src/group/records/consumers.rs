@@ -182,29 +182,24 @@ fn put_current(current: &Current, out: &mut Vec<u8>) {
 /// Decodes the rest of a key after its type, and the value.
 pub(super) fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> Option<(String, Change)> {
     let group = key.string()?;
-    let mut fields = match value {
-        Some(value) => Some(Fields::of_value(value, 0, 0)?.1),
-        None => None,
-    };
-    let fields = &mut fields;
     let change = match kind {
-        EPOCH => Change::Epoch(read(fields, |f| Some((f.i32()?, tagged_i64(f)?)))?),
-        TARGET_EPOCH => Change::TargetEpoch(read(fields, |f| Some((f.i32()?, Timestamp(tagged_i64(f)?))))?),
-        MEMBER => Change::Member(key.string()?, read(fields, member)?),
-        TARGET => Change::Target(key.string()?, read(fields, target)?),
-        CURRENT => Change::Current(key.string()?, read(fields, current)?),
-        _ => Change::Regex(key.string()?, read(fields, resolved)?),
+        EPOCH => Change::Epoch(read(value, |f| Some((f.i32()?, tagged_i64(f)?)))?),
+        TARGET_EPOCH => Change::TargetEpoch(read(value, |f| Some((f.i32()?, Timestamp(tagged_i64(f)?))))?),
+        MEMBER => Change::Member(key.string()?, read(value, member)?),
+        TARGET => Change::Target(key.string()?, read(value, target)?),
+        CURRENT => Change::Current(key.string()?, read(value, current)?),
+        _ => Change::Regex(key.string()?, read(value, resolved)?),
     };
     Some((group, change))
 }
 
 /// Reads the fields of a value, if there is one; the inner `None` is a tombstone.
 pub(crate) fn read<T>(
-    fields: &mut Option<Fields<'_>>,
+    value: Option<&[u8]>,
     read: impl FnOnce(&mut Fields<'_>) -> Option<T>,
 ) -> Option<Option<T>> {
-    match fields {
-        Some(fields) => read(fields).map(Some),
+    match value {
+        Some(value) => read(&mut Fields::of_value(value, 0, 0)?.1).map(Some),
         None => Some(None),
     }
 }

@@ -140,22 +140,18 @@ fn put_topics(topics: &Topics, out: &mut Vec<u8>) {
 
 /// Reads what follows the type of a key, and the value.
 pub(super) fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> Option<Record> {
-    let fields = &mut match value {
-        Some(value) => Some(Fields::of_value(value, 0, 0)?.1),
-        None => None,
-    };
     if kind == STATE_EPOCH {
-        let epoch = read(fields, |f| f.i32().filter(|_| f.tags().is_some()))?;
+        let epoch = read(value, |f| f.i32().filter(|_| f.tags().is_some()))?;
         return Some(Record::StateEpoch(epoch.unwrap_or(0)));
     }
     let group = key.string()?;
     let change = match kind {
-        MEMBER => Change::Member(key.string()?, read(fields, member)?),
-        EPOCH => Change::Epoch(read(fields, |f| Some((f.i32()?, f.i64()?)).filter(|_| f.tags().is_some()))?),
-        TARGET_EPOCH => Change::TargetEpoch(read(fields, |f| Some((f.i32()?, Timestamp(tagged_i64(f)?))))?),
-        TARGET => Change::Target(key.string()?, read(fields, consumers::target)?),
-        CURRENT => Change::Current(key.string()?, read(fields, current)?),
-        _ => return Some(Record::ShareTopics(group, read(fields, topics)?.unwrap_or_default())),
+        MEMBER => Change::Member(key.string()?, read(value, member)?),
+        EPOCH => Change::Epoch(read(value, |f| Some((f.i32()?, f.i64()?)).filter(|_| f.tags().is_some()))?),
+        TARGET_EPOCH => Change::TargetEpoch(read(value, |f| Some((f.i32()?, Timestamp(tagged_i64(f)?))))?),
+        TARGET => Change::Target(key.string()?, read(value, consumers::target)?),
+        CURRENT => Change::Current(key.string()?, read(value, current)?),
+        _ => return Some(Record::ShareTopics(group, read(value, topics)?.unwrap_or_default())),
     };
     Some(Record::ShareMembers(group, change))
 }

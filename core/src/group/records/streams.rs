@@ -172,19 +172,15 @@ fn put_current(current: &Current, out: &mut Vec<u8>) {
 /// Decodes the rest of a key after its type, and the value.
 pub(super) fn decode(kind: i16, key: &mut Fields<'_>, value: Option<&[u8]>) -> Option<(String, Change)> {
     let group = key.string()?;
-    let fields = &mut match value {
-        Some(value) => Some(Fields::of_value(value, 0, 0)?.1),
-        None => None,
-    };
     let change = match kind {
-        EPOCH => Change::Epoch(read(fields, epoch)?),
-        TOPOLOGY => Change::Topology(read(fields, topology)?.map(Arc::new)),
-        MEMBER => Change::Member(key.string()?, read(fields, member)?),
-        TARGET_EPOCH => Change::TargetEpoch(read(fields, |f| Some((f.i32()?, Timestamp(tagged_i64(f)?))))?),
+        EPOCH => Change::Epoch(read(value, epoch)?),
+        TOPOLOGY => Change::Topology(read(value, topology)?.map(Arc::new)),
+        MEMBER => Change::Member(key.string()?, read(value, member)?),
+        TARGET_EPOCH => Change::TargetEpoch(read(value, |f| Some((f.i32()?, Timestamp(tagged_i64(f)?))))?),
         TARGET => {
-            Change::Target(key.string()?, read(fields, |f| whole(f, |f| tasks(f, 0, &mut BTreeMap::new())))?)
+            Change::Target(key.string()?, read(value, |f| whole(f, |f| tasks(f, 0, &mut BTreeMap::new())))?)
         }
-        _ => Change::Current(key.string()?, read(fields, current)?),
+        _ => Change::Current(key.string()?, read(value, current)?),
     };
     Some((group, change))
 }

@@ -15,7 +15,7 @@ pub use self::restore::restored_records;
 pub(super) use self::step::Group;
 use self::step::Step;
 use super::{
-    GroupCoordinator, Out, Timer, log_message,
+    FULL, GroupCoordinator, Out, Timer, log_message,
     messages::{Answer, Beaten, ConsumerDescription, ConsumerMember, Joined, Refused, Request},
 };
 pub use super::{
@@ -94,10 +94,7 @@ impl GroupCoordinator {
     }
 
     fn find_share(&self, name: &str) -> Result<&Group, Refused> {
-        self.share_groups.get(name).ok_or_else(|| {
-            let what = if self.groups.contains_key(name) { "is not a share group" } else { "not found" };
-            Refused { code: ErrorCode::GroupIdNotFound, why: format!("Group {name} {what}.") }
-        })
+        self.share_groups.get(name).ok_or_else(|| self.no_group_of_kind(name, "share"))
     }
 
     /// Checks that a share group exists, or may be created.
@@ -106,8 +103,7 @@ impl GroupCoordinator {
             return self.find_share(name).map(drop);
         }
         if self.is_full() {
-            let why = "The coordinator has reached its group limit (ottla.groups.max).";
-            return Refused::new(ErrorCode::GroupMaxSizeReached, why);
+            return Refused::new(ErrorCode::GroupMaxSizeReached, FULL);
         }
         Ok(())
     }

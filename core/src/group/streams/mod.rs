@@ -19,7 +19,7 @@ use messages::{Beaten, Description, Heartbeat};
 use stored::{Change, Stored};
 
 pub use super::streams_model::{messages, stored, topology};
-use super::{GroupCoordinator, Out, Timer, log_message, messages::Refused};
+use super::{FULL, GroupCoordinator, Out, Timer, log_message, messages::Refused};
 use crate::{controller::Image, errors::ErrorCode, limits::STREAMS_TOPOLOGY_MAX_BYTES, shard::Now};
 
 /// The broker's settings for streams groups.
@@ -122,13 +122,10 @@ impl GroupCoordinator {
         }
         // An empty classic group becomes a streams group, with its offsets.
         if beat.epoch != 0 || !self.is_empty(name) || self.consumers(name).is_some() {
-            return Err(self.no_streams_group(name));
+            return Err(self.no_group_of_kind(name, "streams"));
         }
         if self.is_full() && !self.groups.contains_key(name) {
-            return Refused::new(
-                ErrorCode::GroupMaxSizeReached,
-                "The coordinator has reached its group limit (ottla.groups.max).",
-            );
+            return Refused::new(ErrorCode::GroupMaxSizeReached, FULL);
         }
         let (mut stored, mut live, mut records) =
             (Box::<Stored>::default(), Box::<Live>::default(), self.tombstones(name));
@@ -143,14 +140,6 @@ impl GroupCoordinator {
         self.stored.insert(name.to_owned(), super::Stored::Streams(stored));
         self.begin(name, super::Live::Streams(live));
         Ok(Beaten { endpoints_epoch: 0, ..beaten })
-    }
-
-    fn no_streams_group(&self, name: &str) -> Refused {
-        let why = match self.groups.contains_key(name) {
-            true => format!("Group {name} is not a streams group."),
-            false => format!("Group {name} not found."),
-        };
-        Refused { code: ErrorCode::GroupIdNotFound, why }
     }
 
     /// Renews a session although the heartbeat cannot be handled now.
@@ -173,7 +162,7 @@ impl GroupCoordinator {
     pub(super) fn describe_streams(&self, name: &str) -> Result<Box<Description>, Refused> {
         let (Some(stored), Some(super::Live::Streams(live))) = (self.streams(name), self.groups.get(name))
         else {
-            return Err(self.no_streams_group(name));
+            return Err(self.no_group_of_kind(name, "streams"));
         };
         let members = stored.members.iter().map(|(id, member)| {
             let tasks = [stored.target_of(id), &stored.current(id).assigned]
