@@ -487,7 +487,6 @@ impl BrokerConfig {
             flush_after: Some(number("flush.ms"))
                 .filter(|ms| *ms < i64::MAX)
                 .map(|ms| Duration::from_millis(ms as u64)),
-            min_insync_replicas: number("min.insync.replicas") as usize,
             validate_compressed: text("ottla.validate.compressed").eq_ignore_ascii_case("true"),
             file_delete_delay_ms: number("file.delete.delay.ms") as u64,
         })

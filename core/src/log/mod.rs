@@ -126,8 +126,6 @@ pub struct LogConfig {
     pub flush_messages: u64,
     /// `flush.ms`, or `None` for no time-based flush.
     pub flush_after: Option<Duration>,
-    /// `min.insync.replicas`.
-    pub min_insync_replicas: usize,
     /// `ottla.validate.compressed`.
     pub validate_compressed: bool,
     /// `file.delete.delay.ms`.

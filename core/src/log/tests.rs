@@ -41,7 +41,6 @@ pub(crate) const CONFIG: LogConfig = LogConfig {
     timestamp_after_max_ms: i64::MAX,
     flush_messages: 1,
     flush_after: None,
-    min_insync_replicas: 1,
     validate_compressed: false,
     file_delete_delay_ms: 0,
 };
