@@ -29,6 +29,12 @@ pub const LOGGER: i8 = 8;
 /// A setting with its value.
 pub type Entry = DescribeConfigsResourceResult;
 
+/// The value of a setting, which is empty if there is none.
+pub(crate) fn value_of<'a>(entries: &'a [Entry], name: &str) -> &'a str {
+    let entry = entries.iter().find(|entry| entry.name == name);
+    entry.and_then(|entry| entry.value.as_deref()).unwrap_or_default()
+}
+
 /// Where a value comes from.
 pub fn origin(entry: &Entry) -> &'static str {
     match entry.config_source {

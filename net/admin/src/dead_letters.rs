@@ -3,7 +3,10 @@
 use ottla_client::{Client, ClientError, Env, ErrorCode};
 use ottla_core::share::config::default_dead_letter_topic;
 
-use crate::{configuration, safe_queue::LETTER_TOPIC};
+use crate::{
+    configuration::{self, value_of},
+    safe_queue::LETTER_TOPIC,
+};
 
 const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 
@@ -12,9 +15,9 @@ const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 /// # Errors
 /// The group's settings cannot be read, or a broker does not respond.
 pub async fn topic_of<E: Env>(client: &Client<E>, group: &str) -> Result<Option<String>, ClientError> {
-    let setting = client.group_configs(group).await?.into_iter().find(|entry| entry.name == LETTER_TOPIC);
-    if let Some(topic) = setting.and_then(|entry| entry.value).filter(|topic| !topic.is_empty()) {
-        return Ok(Some(topic.to_string()));
+    let own = value_of(&client.group_configs(group).await?, LETTER_TOPIC).to_owned();
+    if !own.is_empty() {
+        return Ok(Some(own));
     }
     let prefix = match configuration::of_broker(client, None, PREFIX).await {
         // A user who may not read the setting can still find the topic under the default prefix.

@@ -6,18 +6,19 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use ottla_client::share::admin::QueueTotals;
 use ottla_client::{
     Client, ClientError, Env, ErrorCode,
     cluster_admin::Place,
     group_admin::Offsets,
     messages::generated::{list_groups::response::ListedGroup, metadata::MetadataResponse},
-    share::admin::{QueueStatus, ShareOffset},
+    share::admin::{QueueStatus, QueueTotals, ShareOffset},
 };
-use ottla_core::share::config::{RETAINED_TOPICS, retained_topics};
-use ottla_core::{collect::FromItems, share::config::STATE_TOPIC};
+use ottla_core::{
+    collect::FromItems,
+    share::config::{RETAINED_TOPICS, STATE_TOPIC, retained_topics},
+};
 
-use crate::words::counted;
+use crate::{configuration::value_of, outcomes::name_of, words::counted};
 
 /// The kind of a share group in a description, and its protocol type in a list.
 pub const SHARE: &str = "share";
@@ -50,7 +51,7 @@ pub fn is_share(group: &ListedGroup) -> bool {
 impl QueuePartition {
     /// The partition's name, as in `jobs-0`.
     pub fn name(&self) -> String {
-        format!("{}-{}", self.place.0, self.place.1)
+        name_of(&self.place)
     }
 
     /// One of the leader's figures, if it is known.
@@ -129,13 +130,8 @@ impl Queue {
         let places: Vec<Place> = offsets.keys().cloned().collect();
         let mut statuses = client.describe_queues(group, &places).await;
         // A leader that is asked notices deleted records, and stores a new start.
-        let has_moved = |(place, offset): (&Place, &ShareOffset)| {
-            statuses
-                .get(place)
-                .and_then(|status| status.as_ref().ok())
-                .is_some_and(|status| offset.start < status.start_offset)
-        };
-        if offsets.iter().any(has_moved) {
+        let leaders_start = |place: &Place| statuses.get(place)?.as_ref().ok()?.start_offset;
+        if offsets.iter().any(|(place, offset)| offset.start < leaders_start(place)) {
             for (place, offset) in client.share_offsets(group).await.unwrap_or_default() {
                 offsets.entry(place).and_modify(|known| *known = offset);
             }
@@ -199,19 +195,6 @@ impl Queue {
         })
     }
 
-    /// Says how many records wait for their dead letters in partitions whose start these offsets would move forward.
-    fn letters_at_risk(&self, new_starts: &Offsets) -> Option<String> {
-        let is_passed = |p: &&QueuePartition| p.start() < new_starts.get(&p.place).copied();
-        let count: i64 =
-            self.partitions.iter().filter(is_passed).filter_map(|p| p.figure(|s| s.archiving)).sum();
-        (0 < count).then(|| {
-            format!(
-                "the reset can drop {} whose dead letter is not written yet",
-                counted(count, "failed record")
-            )
-        })
-    }
-
     /// Says why the leaders' figures are not known, if some are not.
     pub fn why_unknown(&self) -> Option<String> {
         let mut failed = self.partitions.iter().filter_map(|p| Some((p, p.status.as_ref().err()?)));
@@ -235,13 +218,7 @@ pub(crate) async fn retained<E: Env>(client: &Client<E>, group: &str) -> Result<
     match client.retry_for(LOADED_WITHIN, || client.group_configs(group)).await {
         // Deleting a group does not need that right. Health reports a wait that is left behind.
         Err(ClientError::Broker(ErrorCode::GroupAuthorizationFailed, _)) => Ok(Vec::new()),
-        entries => Ok(entries?
-            .iter()
-            .filter(|entry| entry.name == RETAINED_TOPICS)
-            .filter_map(|entry| entry.value.as_deref())
-            .flat_map(retained_topics)
-            .map(str::to_owned)
-            .collect()),
+        entries => Ok(retained_topics(value_of(&entries?, RETAINED_TOPICS)).map(str::to_owned).collect()),
     }
 }
 
@@ -254,14 +231,17 @@ pub(crate) async fn reset_risk<E: Env>(
     group: &str,
     new_starts: &Offsets,
 ) -> Result<Option<String>, ClientError> {
-    let (queue, topics) = (Queue::ask(client, group).await?, retained(client, group).await?);
-    let passed = queue
-        .partitions
-        .iter()
-        .find(|p| topics.contains(&p.place.0) && p.start() < new_starts.get(&p.place).copied());
-    Ok(queue
-        .letters_at_risk(new_starts)
-        .or(passed.map(|p| format!("the reset drops unfinished jobs of {}", p.name()))))
+    let queue = Queue::ask(client, group).await?;
+    let topics = retained(client, group).await?;
+    // The partitions whose start would move forward.
+    let mut passed = queue.partitions.iter().filter(|p| p.start() < new_starts.get(&p.place).copied());
+    let letters: i64 = passed.clone().filter_map(|p| p.figure(|status| status.archiving)).sum();
+    if letters > 0 {
+        let records = counted(letters, "failed record");
+        return Ok(Some(format!("the reset can drop {records} whose dead letter is not written yet")));
+    }
+    let with_jobs = passed.find(|p| topics.contains(&p.place.0));
+    Ok(with_jobs.map(|p| format!("the reset drops unfinished jobs of {}", p.name())))
 }
 
 /// Says which jobs the deletion of a share group would drop although they were to be kept.
@@ -331,20 +311,16 @@ impl QueueCheck {
     fn add(&mut self, group: &str, queue: Result<Queue, ClientError>) {
         let failure = match queue {
             Ok(queue) => {
-                let why = queue
-                    .partitions
-                    .iter()
-                    .find_map(|p| p.stuck_dead_letters().or_else(|| p.stall()))
-                    .or_else(|| queue.danger());
+                let stuck =
+                    queue.partitions.iter().find_map(|p| p.stuck_dead_letters().or_else(|| p.stall()));
+                self.stuck.extend(stuck.or_else(|| queue.danger()).map(|why| (group.to_owned(), why)));
                 if queue
                     .partitions
                     .iter()
-                    .filter_map(QueuePartition::totals)
-                    .any(|totals| totals.has_unreported_loss)
+                    .any(|p| p.totals().is_some_and(|totals| totals.has_unreported_loss))
                 {
                     self.dropping = Some(group.to_owned());
                 }
-                self.stuck.extend(why.map(|why| (group.to_owned(), why)));
                 queue.partitions.into_iter().find_map(|p| p.status.err().filter(|e| !is_unsupported(e)))
             }
             Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _)) => None,

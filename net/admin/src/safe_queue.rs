@@ -6,10 +6,8 @@ use std::{
 };
 
 use ottla_client::{
-    Client, ClientError, Env, ErrorCode, Str, group_admin::Offsets, offsets::EARLIEST, table::NewTopic,
-};
-use ottla_client::{
-    check,
+    Client, ClientError, Env, ErrorCode, Str, check,
+    group_admin::Offsets,
     messages::{
         ApiKey,
         generated::incremental_alter_configs::{
@@ -17,7 +15,9 @@ use ottla_client::{
             request::{AlterConfigsResource, AlterableConfig},
         },
     },
+    offsets::EARLIEST,
     share::{ShareConfig, ShareConsumer},
+    table::NewTopic,
 };
 use ottla_core::{
     collect::{CollectTree, FromItems},
@@ -27,7 +27,7 @@ use ottla_core::{
 };
 
 use crate::{
-    configuration::{Entry, origin},
+    configuration::{Entry, origin, value_of},
     groups::await_known,
     operation::{Error, Plan},
     queues::{Queue, SHARE},
@@ -65,14 +65,6 @@ pub struct SafeQueue<'a> {
     pub new_topic: NewTopic,
     /// Further settings of the group.
     pub settings: Vec<(String, String)>,
-}
-
-fn value_of<'a>(entries: &'a [Entry], name: &str) -> &'a str {
-    entries
-        .iter()
-        .find(|entry| entry.name == name)
-        .and_then(|entry| entry.value.as_deref())
-        .unwrap_or_default()
 }
 
 impl SafeQueue<'_> {
@@ -190,19 +182,19 @@ impl SafeQueue<'_> {
     ) -> Result<(), ClientError> {
         let keeps_letters = !value_of(present, LETTER_TOPIC).is_empty()
             && self.settings.iter().all(|(name, _)| name != LETTER_TOPIC);
-        let configs = Vec::from_iter(
-            settings.iter().filter(|(name, _)| !(keeps_letters && *name == LETTER_TOPIC)).map(
-                |(name, value)| {
-                    let (config_operation, value) =
-                        if name == RETAINED_TOPICS { (APPEND, self.topic) } else { (SET, value.as_str()) };
-                    AlterableConfig {
-                        name: name.as_str().into(),
-                        config_operation,
-                        value: Some(value.into()),
-                    }
-                },
-            ),
-        );
+        let mut configs = Vec::new();
+        for (name, value) in settings {
+            let (config_operation, value) = match name.as_str() {
+                LETTER_TOPIC if keeps_letters => continue,
+                RETAINED_TOPICS => (APPEND, self.topic),
+                _ => (SET, value.as_str()),
+            };
+            configs.push(AlterableConfig {
+                name: name.as_str().into(),
+                config_operation,
+                value: Some(value.into()),
+            });
+        }
         let resources =
             vec![AlterConfigsResource { resource_type: GROUP, resource_name: self.group.into(), configs }];
         let request = IncrementalAlterConfigsRequest { resources, validate_only: false };

@@ -30,7 +30,7 @@ impl Impact {
     /// No broker or no controller responds, or the client may not describe the cluster.
     pub async fn of<E: Env>(client: &Client<E>, node: i32) -> Result<Impact, ClientError> {
         let quorum = client.describe_quorum().await?;
-        let quorum = quorum.topics.first().and_then(|t| t.partitions.first()).ok_or(ClientError::Decode)?;
+        let quorum = &quorum.topics[0].partitions[0];
         let is_broker = client.describe_cluster().await?.brokers.iter().any(|b| b.broker_id == node);
         let mut metadata = client.describe_topics(None).await?;
         metadata.topics.retain(|topic| topic.partitions.iter().any(|p| p.isr_nodes.contains(&node)));

@@ -15,6 +15,7 @@ use super::{
     progress::{Change, Progress},
     range::{Failure, LEADER_WITHIN, RangeReader, offset_at},
 };
+use crate::configuration::value_of;
 
 /// The beginning of the names of those ends. A topic's id and a partition follow.
 const FROM: &str = "from ";
@@ -75,12 +76,8 @@ impl Aborted {
                 .unwrap_or_default();
             let start = offset_at(client, &topic, partition, EARLIEST).await?;
             let end = offset_at(client, &topic, partition, LATEST).await?;
-            let is_compacted = client.topic_configs(&topic).await.is_ok_and(|entries| {
-                entries.iter().any(|entry| {
-                    entry.name == "cleanup.policy"
-                        && entry.value.as_deref().is_some_and(|policy| policy.contains("compact"))
-                })
-            });
+            let settings = client.topic_configs(&topic).await.unwrap_or_default();
+            let is_compacted = value_of(&settings, "cleanup.policy").contains("compact");
             self.is_incomplete |= is_compacted || !(start..=end).contains(&from);
             let mut reader = RangeReader::open(
                 client,

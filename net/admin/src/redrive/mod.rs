@@ -25,6 +25,7 @@ use self::{
     range::{LEADER_WITHIN, RangeReader, offset_at},
 };
 pub use self::{progress::TOPIC as PROGRESS_TOPIC, range::Failure};
+use crate::configuration::value_of;
 
 /// The most letters of one transaction.
 const LETTERS_AT_ONCE: usize = 100;
@@ -38,6 +39,8 @@ pub struct Options<'a> {
     pub from: &'a str,
     /// The topic for all records, instead of their own.
     pub to: Option<&'a str>,
+    /// A topic for the progress that other groups' operators need no rights on, instead of [`PROGRESS_TOPIC`].
+    pub progress_topic: Option<&'a str>,
     /// Whether letters whose record or topic is gone are passed over for good.
     pub skips_missing: bool,
     /// Whether anything is changed.
@@ -93,26 +96,15 @@ struct Redrive<'a, E: Env> {
 /// Handles the letters that exist now. A record that fails again meanwhile is left to the next run.
 ///
 /// # Errors
-/// A request fails, or another run takes over. A letter that cannot be sent is no error, but is [reported](Report::failed).
+/// A request fails, another run takes over, or the progress was moved to another topic. A letter that cannot be sent is no
+/// error, but is [reported](Report::failed).
 pub async fn run<E: Env>(
     client: &Client<E>,
     options: Options<'_>,
     report: &mut Report,
 ) -> Result<(), Failure> {
-    run_with_progress_in(client, options, PROGRESS_TOPIC, report).await
-}
-
-/// As [`run`], with the progress in a topic that other groups' operators need no rights on.
-///
-/// # Errors
-/// As [`run`], or the progress was moved to another topic.
-pub async fn run_with_progress_in<E: Env>(
-    client: &Client<E>,
-    options: Options<'_>,
-    progress_topic: &str,
-    report: &mut Report,
-) -> Result<(), Failure> {
     let Options { group, from, .. } = options;
+    let progress_topic = options.progress_topic.unwrap_or(PROGRESS_TOPIC);
     if let Some(to) = options.to.filter(|to| [PROGRESS_TOPIC, progress_topic].contains(to)) {
         return Err(format!("--to cannot be {to}, which has the progress").into());
     }
@@ -126,9 +118,8 @@ pub async fn run_with_progress_in<E: Env>(
     let partitions = client.partitions(from).await?;
     let letters_id = client.topic(from).await?.id;
     let consumed = client.retry_for(LEADER_WITHIN, || client.share_offsets(group)).await?;
-    let is_committed = client.group_configs(group).await?.iter().any(|entry| {
-        entry.name == "share.isolation.level" && entry.value.as_deref() == Some("read_committed")
-    });
+    let is_committed =
+        value_of(&client.group_configs(group).await?, "share.isolation.level") == "read_committed";
     let progress = Progress::open(client, progress_topic, group, letters_id, options.executes).await?;
     for partition in 0..partitions {
         ends.push(offset_at(client, from, partition, LATEST).await?);

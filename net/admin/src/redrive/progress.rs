@@ -42,17 +42,15 @@ impl<E: Env> Progress<E> {
         letters_id: Uuid,
         executes: bool,
     ) -> Result<Self, Failure> {
-        let read = async |topic| match executes {
-            true => Box::pin(Self::take_over(client, topic, group, letters_id)).await,
-            false => Box::pin(Self::preview(client, topic, group, letters_id)).await,
-        };
+        // A dead-letter topic that was recreated has a new id, so its letters are new too.
+        let key_prefix = format!("{group} {letters_id}");
         if topic != TOPIC {
-            let own = read(topic).await?;
+            let own = Box::pin(Self::load(client, topic, group, key_prefix.clone(), executes)).await?;
             if own.get(MOVED)?.is_some() {
                 return Ok(own);
             }
         }
-        let mut progress = read(TOPIC).await?;
+        let mut progress = Box::pin(Self::load(client, TOPIC, group, key_prefix, executes)).await?;
         if progress.get(MOVED)?.is_some() {
             return Err(format!(
                 "the progress of {group} was moved out of {TOPIC}: name its topic with --progress-topic"
@@ -74,35 +72,32 @@ impl<E: Env> Progress<E> {
         Ok(progress)
     }
 
-    /// Reads the progress, and changes nothing.
-    async fn preview(
+    /// Reads the progress. A run that `executes` fences any other redrive of the group first. A preview changes nothing.
+    async fn load(
         client: &Client<E>,
         topic: &str,
         group: &str,
-        letters_id: Uuid,
+        key_prefix: String,
+        executes: bool,
     ) -> Result<Self, Failure> {
-        let stored = match client.partitions(topic).await {
-            Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => BTreeMap::new(),
-            found => {
-                found?;
-                read(client, topic, offset_at(client, topic, 0, LATEST).await?).await?
-            }
+        let mut progress =
+            Progress { topic: topic.to_owned(), key_prefix, stored: BTreeMap::new(), producer: None };
+        let end = if executes {
+            progress.take_over(client, group).await?
+        } else {
+            match client.partitions(topic).await {
+                Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => return Ok(progress),
+                found => found?,
+            };
+            offset_at(client, topic, 0, LATEST).await?
         };
-        Ok(Progress {
-            topic: topic.to_owned(),
-            key_prefix: key_prefix(group, letters_id),
-            stored,
-            producer: None,
-        })
+        progress.stored = read(client, topic, end).await?;
+        Ok(progress)
     }
 
-    /// Fences any other redrive of the group, and then reads the progress.
-    async fn take_over(
-        client: &Client<E>,
-        topic: &str,
-        group: &str,
-        letters_id: Uuid,
-    ) -> Result<Self, Failure> {
+    /// Fences any other redrive of the group, and returns where the progress ends.
+    async fn take_over(&mut self, client: &Client<E>, group: &str) -> Result<i64, Failure> {
+        let topic = self.topic.as_str();
         let new = NewTopic::new(1, None);
         client.retry_for(LEADER_WITHIN, || client.ensure_compacted(topic, &new)).await?;
         let id = format!("ottla-redrive-{group}");
@@ -114,13 +109,8 @@ impl<E: Env> Progress<E> {
         let barrier = entry(topic, BARRIER_KEY.into(), None);
         let end = producer.post(barrier).await.await.map_err(|e| explain(TransactionError::Abort(e)))?.offset;
         producer.commit().await.map_err(explain)?;
-        let stored = read(client, topic, end).await?;
-        Ok(Progress {
-            topic: topic.to_owned(),
-            key_prefix: key_prefix(group, letters_id),
-            stored,
-            producer: Some(producer),
-        })
+        self.producer = Some(producer);
+        Ok(end)
     }
 
     pub(super) fn get(&self, name: &str) -> Result<Option<i64>, Failure> {
@@ -215,11 +205,6 @@ fn is_overtaken(error: &TransactionError) -> bool {
 
 fn explain(error: TransactionError) -> Failure {
     if is_overtaken(&error) { "another redrive of this group has taken over".into() } else { error.into() }
-}
-
-/// A dead-letter topic that was recreated has a new id, so its letters are new too.
-fn key_prefix(group: &str, letters_id: Uuid) -> String {
-    format!("{group} {letters_id}")
 }
 
 async fn send<E: Env>(

@@ -7,7 +7,7 @@ mod read;
 use serde::{Deserialize, Serialize};
 
 /// A cluster at one moment.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Shape {
     /// Whether the brokers are Ottla's.

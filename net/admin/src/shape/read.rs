@@ -29,7 +29,7 @@ use ottla_core::env::{net::join_address, until};
 
 use super::{Broker, Partition, Quorum, Shape, Topic};
 use crate::{
-    configuration::{self, BROKER, TOPIC},
+    configuration::{self, BROKER, TOPIC, value_of},
     nodes::Nodes,
     reassign::Ongoing,
     status::missing_voters,
@@ -56,17 +56,7 @@ impl Shape {
     /// # Errors
     /// No broker responds to a Metadata request.
     pub async fn read<E: Env>(client: &Client<E>) -> Result<Shape, ClientError> {
-        let mut shape = Shape {
-            is_ottla: None,
-            session_ms: None,
-            brokers: Vec::new(),
-            quorum: None,
-            topics: Vec::new(),
-            groups: Vec::new(),
-            reassigning: Vec::new(),
-            may_hide_topics: true,
-            errors: Vec::new(),
-        };
+        let mut shape = Shape { may_hide_topics: true, ..Shape::default() };
         // What can wait for a failed node comes first, so that leaders and in-sync sets are as recent as possible.
         let mut results = vec![
             ("the groups", shape.read_groups(client).await),
@@ -111,8 +101,7 @@ impl Shape {
             // An earlier sample is no substitute if the quorum has just lost its majority.
             self.quorum = None;
             let response = asked.await.ok_or(ClientError::Timeout)??;
-            let partitions = response.topics.first().map(|topic| &topic.partitions);
-            let quorum = partitions.and_then(|partitions| partitions.first()).ok_or(ClientError::Decode)?;
+            let quorum = &response.topics[0].partitions[0];
             let (voters, known) = (&quorum.current_voters, missing_voters(quorum));
             for voter in voters {
                 let (times, at) = (fetches.entry(voter.replica_id).or_default(), voter.last_fetch_timestamp);
@@ -159,13 +148,10 @@ impl Shape {
                 let Some(topic) = topics.iter_mut().find(|topic| topic.name == *result.resource_name) else {
                     continue;
                 };
-                let value = |key: &str| {
-                    let entry = result.configs.iter().find(|entry| &*entry.name == key)?;
-                    Some(entry.value.as_ref()?.trim().to_lowercase())
-                };
+                let value = |key: &str| value_of(&result.configs, key).trim().to_lowercase();
                 // The broker that responds reports its own default, and the replicas' brokers may have others.
                 let number = |key: &str, defaults: &BTreeMap<i32, i64>| {
-                    let described: i64 = value(key)?.parse().ok()?;
+                    let described: i64 = value(key).parse().ok()?;
                     let is_own = result
                         .configs
                         .iter()
@@ -175,7 +161,7 @@ impl Shape {
                 let min_in_sync = number(MIN_IN_SYNC, &reports.min_in_sync);
                 let flush_messages = number(FLUSH_MESSAGES, &reports.flush_messages);
                 topic.min_in_sync = min_in_sync.and_then(|count| usize::try_from(count).ok());
-                topic.unclean = value(UNCLEAN).and_then(|value| value.parse().ok());
+                topic.unclean = value(UNCLEAN).parse().ok();
                 topic.flush_messages = flush_messages;
             }
         }
@@ -236,9 +222,7 @@ impl Shape {
                     continue;
                 }
             };
-            let number = |name: &str| -> Option<i64> {
-                entries.iter().find(|entry| &*entry.name == name)?.value.as_ref()?.trim().parse().ok()
-            };
+            let number = |name: &str| value_of(&entries, name).trim().parse::<i64>().ok();
             let is_ottla = entries.iter().any(|entry| entry.name.starts_with("ottla."));
             self.is_ottla = Some(is_ottla);
             self.session_ms = number("broker.session.timeout.ms").and_then(|ms| u64::try_from(ms).ok());

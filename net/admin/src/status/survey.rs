@@ -58,8 +58,7 @@ pub struct Survey {
 struct OwnReport {
     version: Option<String>,
     offline: usize,
-    is_full: bool,
-    offline_dirs: Vec<String>,
+    dirs: Vec<DescribeLogDirsResult>,
     health: Result<Option<Description>, ClientError>,
 }
 
@@ -99,12 +98,14 @@ impl Survey {
         let mut descriptions = Vec::from_iter(fenced.into_iter().flatten());
         for (report, node) in reports.into_iter().zip(active.keys()) {
             match report {
-                Ok(OwnReport { version, offline, is_full, offline_dirs, health }) => {
+                Ok(OwnReport { version, offline, dirs, health }) => {
                     match health {
                         Ok(description) => descriptions.extend(description),
                         Err(e) => status.reported.push(unknown_health(*node, &e)),
                     }
-                    status.offline_dirs.extend(offline_dirs.into_iter().map(|path| (*node, path)));
+                    let failed = dirs.iter().filter(|dir| dir.error_code != 0);
+                    status.offline_dirs.extend(failed.map(|dir| (*node, dir.log_dir.to_string())));
+                    let is_full = dirs.iter().any(|dir| (0..FULL_BELOW_BYTES).contains(&dir.usable_bytes));
                     status.versions.extend(version.map(|version| (*node, version)));
                     status.offline += offline;
                     status.full.extend(is_full.then_some(*node));
@@ -170,13 +171,9 @@ async fn own_report<E: Env>(nodes: &Nodes<E>, node: i32, address: &str) -> Resul
     let offline = offline(node, &nodes.call(address, ApiKey::Metadata, &request).await?);
     let request = DescribeLogDirsRequest { topics: Some(Vec::new()) };
     let dirs = nodes.call::<_, DescribeLogDirsResponse>(address, ApiKey::DescribeLogDirs, &request).await;
-    let is_full = |dir: &DescribeLogDirsResult| (0..FULL_BELOW_BYTES).contains(&dir.usable_bytes);
     let dirs = dirs.map(|dirs| dirs.results).unwrap_or_default();
-    let offline_dirs =
-        dirs.iter().filter(|dir| dir.error_code != 0).map(|dir| dir.log_dir.to_string()).collect();
-    let is_full = dirs.iter().any(is_full);
     let health = health::describe(nodes, address, false).await;
-    Ok(OwnReport { version: release(nodes, node, address).await, offline, is_full, offline_dirs, health })
+    Ok(OwnReport { version: release(nodes, node, address).await, offline, dirs, health })
 }
 
 fn unknown_health(node: i32, e: &ClientError) -> Condition {

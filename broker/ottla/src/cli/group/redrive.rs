@@ -63,11 +63,12 @@ pub(super) async fn main(
         group,
         from: &topic,
         to: arguments.to.as_deref(),
+        progress_topic: Some(&arguments.progress_topic),
         skips_missing: arguments.skip_missing,
         executes: arguments.execute,
     };
     let mut report = Report::default();
-    let result = redrive::run_with_progress_in(client, options, &arguments.progress_topic, &mut report).await;
+    let result = redrive::run(client, options, &mut report).await;
     report.notes.iter().chain(&report.failed).for_each(|sentence| note(printable(sentence)));
     report.skipped.iter().for_each(|why| note(printable(&format!("skipping {why}"))));
     let sent = counted(if options.executes { report.sent.values().sum() } else { 0_usize }, "record");

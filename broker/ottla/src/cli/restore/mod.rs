@@ -121,7 +121,7 @@ pub(super) async fn main(env: TokioEnv, arguments: RestoreArguments, output: Out
          each other and no node of the old cluster. New nodes must\nname one of these in \
          controller.quorum.bootstrap.servers: otherwise they form a separate, empty cluster.\nSome \
          of them need the controller role (process.roles).",
-        list(&nodes),
+        list(&Vec::from_iter(nodes)),
         counted(topics, "topic"),
         counted(partitions, "partition")
     )?;
