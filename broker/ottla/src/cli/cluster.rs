@@ -23,12 +23,11 @@ use rustix::{
     termios::tcgetpgrp,
 };
 use serde_json::json;
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
     CLUSTER_DIR, Connect, Failure, Output, console, private_file, profiles, registry, secure,
     status::{self, StatusArguments},
-    terminal::{note, print_result},
+    terminal::{interruption, note, print_result},
 };
 
 #[derive(Args)]
@@ -157,6 +156,11 @@ fn directory(dir: &Path, node: u16) -> PathBuf {
     dir.join(format!("node-{node}"))
 }
 
+/// The file that has a node's output.
+fn log_file(dir: &Path, node: u16) -> PathBuf {
+    dir.join(format!("node-{node}.log"))
+}
+
 /// The file that asks a running cluster to start a node.
 fn request(dir: &Path, node: u16) -> PathBuf {
     dir.join(format!("node-{node}.start"))
@@ -245,7 +249,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ClusterArguments, output: Out
 /// Asks the process that runs a local cluster to start a node.
 async fn start_again(env: &TokioEnv, node: u16, dir: &Path) -> Result<(), Failure> {
     // A node whose directory was removed comes back with an empty one.
-    if dir.exists() && !directory(dir, node).exists() && !dir.join(format!("node-{node}.log")).exists() {
+    if dir.exists() && !directory(dir, node).exists() && !log_file(dir, node).exists() {
         return Err(format!("--dir: {} has no node {node}", dir.display()).into());
     }
     let (request, refusal) = (request(dir, node), refusal(dir, node));
@@ -332,21 +336,15 @@ impl Local {
     fn start(&self, node: u16) -> Result<Child, Failure> {
         let dir = directory(&self.dir, node);
         std::fs::create_dir_all(&dir).map_err(|e| format!("--dir: {}: {e}", dir.display()))?;
-        let log = self.dir.join(format!("node-{node}.log"));
+        let log = log_file(&self.dir, node);
         // The last log may say why the node has ended. A first start has none.
         let _ = std::fs::rename(&log, log.with_extension("log.1"));
         let log = File::create(log)?;
         let voters: Vec<String> =
             (1..=self.nodes).map(|n| format!("{n}@127.0.0.1:{}", self.controller_port(n))).collect();
         let replicas = self.nodes.min(3);
-        let own = [
+        let mut settings = vec![
             format!("node.id={node}"),
-            format!("controller.quorum.voters={}", voters.join(",")),
-            format!(
-                "listeners=PLAINTEXT://127.0.0.1:{},CONTROLLER://127.0.0.1:{}",
-                self.client_port(node),
-                self.controller_port(node)
-            ),
             format!("log.dirs={}", dir.display()),
             format!("default.replication.factor={replicas}"),
             format!("min.insync.replicas={}", replicas.min(2)),
@@ -354,13 +352,19 @@ impl Local {
         ];
         let mut command = Command::new(&self.program);
         command.arg("serve").arg("--ends-with").arg(std::process::id().to_string());
-        command.args(self.secure.iter().map(|dir| dir.join(format!("node-{node}.properties"))));
-        let is_in_file = |setting: &&String| {
-            self.secure.is_some() && (setting.starts_with("listeners=") || setting.starts_with("controller."))
-        };
-        own.iter().filter(|setting| !is_in_file(setting)).chain(&self.settings).for_each(|setting| {
+        if let Some(secure) = &self.secure {
+            command.arg(secure.join(format!("node-{node}.properties")));
+        } else {
+            let clients = self.client_port(node);
+            let controllers = self.controller_port(node);
+            settings.push(format!("controller.quorum.voters={}", voters.join(",")));
+            settings.push(format!(
+                "listeners=PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{controllers}"
+            ));
+        }
+        for setting in settings.iter().chain(&self.settings) {
             command.arg("--set").arg(setting);
-        });
+        }
         // This process serves the registry.
         command.arg("--set").arg(format!("{}=", registry::LISTENERS));
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
@@ -393,8 +397,7 @@ impl Local {
             )
             .into());
         }
-        let (mut terminate, mut interrupt) =
-            (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+        let interrupted = interruption()?;
         // Nodes that find each other half started say little of the cause.
         (1..=self.nodes).try_for_each(|node| self.check_ports(node))?;
         let _lock = lock(&self.dir)?;
@@ -441,22 +444,15 @@ impl Local {
         for node in 1..=self.nodes {
             nodes.0.insert(node, self.start(node)?);
         }
-        let watched = async {
-            let stop = until(async { interrupt.recv().await.unwrap_or(()) }, terminate.recv());
-            until(
-                async { stop.await.unwrap_or(Some(())).unwrap_or(()) },
-                self.watch(env, &client, &connect.bootstrap, &services, &mut nodes),
-            )
-            .await
-        };
-        let ended = watched.await;
+        let ended =
+            until(interrupted, self.watch(env, &client, &connect.bootstrap, &services, &mut nodes)).await;
         nodes.stop(env).await;
         ended.unwrap_or(Ok(()))
     }
 
     /// The last words of a node that has ended; `None` if it was killed.
     fn last_words(&self, node: u16) -> Option<String> {
-        let log = self.dir.join(format!("node-{node}.log"));
+        let log = log_file(&self.dir, node);
         let said = std::fs::read_to_string(&log).unwrap_or_default();
         let last = said.lines().rev().find_map(|line| line.strip_prefix("ottla: "));
         last.map(|last| format!("{last} (see {})", log.display()))
@@ -489,7 +485,7 @@ impl Local {
                             let _ = std::fs::write(refusal(&self.dir, node), why);
                         }
                     }
-                    is_any |= true;
+                    is_any = true;
                 }
                 _ => {}
             }
@@ -544,7 +540,7 @@ impl Local {
                     lines = 0;
                 }
                 if !shown && late_at.take_if(|at| *at <= env.now()).is_some() {
-                    let log = self.dir.join("node-1.log");
+                    let log = log_file(&self.dir, 1);
                     writeln!(
                         std::io::stderr(),
                         "the nodes are not ready yet: see the first warning in {}",

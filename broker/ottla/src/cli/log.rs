@@ -7,12 +7,13 @@ use std::{
     collections::VecDeque,
     io::{self, IsTerminal, Write},
     mem::take,
-    sync::{Arc, Condvar, Mutex, MutexGuard},
+    sync::Arc,
     thread,
     time::Duration,
 };
 
 use ottla_broker::AUDIT_TARGET;
+use parking_lot::{Condvar, Mutex};
 use tracing::{Level, Subscriber};
 use tracing_subscriber::{
     Layer, Registry,
@@ -173,13 +174,9 @@ impl Log {
         (log, Levels { first, change })
     }
 
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.shared.queue.lock().expect(NO_PANIC)
-    }
-
     /// Says what is never dropped.
     pub(super) fn say(&self, to: To, line: String) {
-        self.queue().push(to, line.into_bytes());
+        self.shared.queue.lock().push(to, line.into_bytes());
         self.shared.changed.notify_all();
     }
 
@@ -187,7 +184,7 @@ impl Log {
     pub(super) fn finish(&self) {
         self.audit.finish();
         let is_busy = |queue: &mut Queue| queue.is_writing || !queue.entries.is_empty() || 0 < queue.dropped;
-        drop(self.shared.changed.wait_timeout_while(self.queue(), END_MAX, is_busy));
+        self.shared.changed.wait_while_for(&mut self.shared.queue.lock(), is_busy, END_MAX);
     }
 
     fn run(&self, format: Output) {
@@ -208,13 +205,13 @@ impl Log {
     }
 
     fn next(&self) -> Entry {
-        let mut queue = self.queue();
+        let mut queue = self.shared.queue.lock();
         loop {
             if let Some(entry) = queue.pop() {
                 return entry;
             }
             self.shared.changed.notify_all();
-            queue = self.shared.changed.wait(queue).expect(NO_PANIC);
+            self.shared.changed.wait(&mut queue);
         }
     }
 }
@@ -230,7 +227,7 @@ impl<'a> MakeWriter<'a> for Log {
 /// Takes a whole line at a time, as the subscriber writes it.
 impl Write for &Log {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let mut queue = self.queue();
+        let mut queue = self.shared.queue.lock();
         if QUEUE_MAX_BYTES < queue.bytes + line.len() {
             queue.dropped += 1;
         } else {
@@ -245,5 +242,3 @@ impl Write for &Log {
         Ok(())
     }
 }
-
-const NO_PANIC: &str = "no thread panics with the lock";

@@ -311,43 +311,33 @@ pub(crate) fn main() -> ExitCode {
         Command::Chaos(arguments) => return chaos::misplaced(&arguments, output),
         Command::Apply(arguments) => return apply::main(&arguments, output),
         Command::Check(arguments) => return check::main(&arguments, output),
-        Command::Topic(arguments) => TokioEnv::run(1, async |env| topic::main(env, arguments, output).await),
-        Command::Group(arguments) => TokioEnv::run(1, async |env| group::main(env, arguments, output).await),
-        Command::Queue(arguments) => TokioEnv::run(1, async |env| queue::main(env, arguments, output).await),
-        Command::Txn(arguments) => TokioEnv::run(1, async |env| txn::main(env, arguments, output).await),
+        Command::Topic(arguments) => TokioEnv::run(1, |env| topic::main(env, arguments, output)),
+        Command::Group(arguments) => TokioEnv::run(1, |env| group::main(env, arguments, output)),
+        Command::Queue(arguments) => TokioEnv::run(1, |env| queue::main(env, arguments, output)),
+        Command::Txn(arguments) => TokioEnv::run(1, |env| txn::main(env, arguments, output)),
         Command::Produce(arguments) => ottla_cli_records::produce(*arguments, output),
         Command::Consume(arguments) => ottla_cli_records::consume(arguments, output),
-        Command::Cluster(arguments) => {
-            TokioEnv::run(1, async |env| cluster::main(env, arguments, output).await)
-        }
-        Command::Quorum(arguments) => {
-            TokioEnv::run(1, async |env| quorum::main(env, arguments, output).await)
-        }
-        Command::Reassign(arguments) => {
-            TokioEnv::run(1, async |env| reassign::main(env, arguments, output).await)
-        }
-        Command::Elect(arguments) => TokioEnv::run(1, async |env| elect::elect(env, arguments, output).await),
-        Command::Restore(arguments) => {
-            TokioEnv::run(1, async |env| restore::main(env, arguments, output).await)
-        }
-        Command::User(arguments) => TokioEnv::run(1, async |env| user::main(env, arguments, output).await),
-        Command::Acl(arguments) => TokioEnv::run(1, async |env| acl::main(env, arguments, output).await),
-        Command::Quota(arguments) => TokioEnv::run(1, async |env| quota::main(env, arguments, output).await),
+        Command::Cluster(arguments) => TokioEnv::run(1, |env| cluster::main(env, arguments, output)),
+        Command::Quorum(arguments) => TokioEnv::run(1, |env| quorum::main(env, arguments, output)),
+        Command::Reassign(arguments) => TokioEnv::run(1, |env| reassign::main(env, arguments, output)),
+        Command::Elect(arguments) => TokioEnv::run(1, |env| elect::elect(env, arguments, output)),
+        Command::Restore(arguments) => TokioEnv::run(1, |env| restore::main(env, arguments, output)),
+        Command::User(arguments) => TokioEnv::run(1, |env| user::main(env, arguments, output)),
+        Command::Acl(arguments) => TokioEnv::run(1, |env| acl::main(env, arguments, output)),
+        Command::Quota(arguments) => TokioEnv::run(1, |env| quota::main(env, arguments, output)),
         Command::Secure(arguments) => {
             TokioEnv::run(1, async |env| secure::main(&env, &arguments, output).await)
         }
-        Command::Schema(arguments) => {
-            TokioEnv::run(1, async |env| schema::main(env, arguments, output).await)
-        }
+        Command::Schema(arguments) => TokioEnv::run(1, |env| schema::main(env, arguments, output)),
         Command::Registry(arguments) => {
             TokioEnv::run(1, async |env| registry::standalone::main(&env, &arguments, log_format).await)
         }
         Command::Console(arguments) => {
             TokioEnv::run(1, async |env| console::standalone::main(&env, &arguments, log_format).await)
         }
-        Command::Link(arguments) => TokioEnv::run(1, async |env| link::main(env, arguments, output).await),
+        Command::Link(arguments) => TokioEnv::run(1, |env| link::main(env, arguments, output)),
         Command::Mirror(arguments) => {
-            TokioEnv::run(1, async |env| mirror::main(env, arguments, output, log_format).await)
+            TokioEnv::run(1, |env| mirror::main(env, arguments, output, log_format))
         }
         Command::Connect(arguments) => connectors::main(arguments, output, log_format),
         Command::Profile(arguments) => profile::main(arguments, command_config, output),

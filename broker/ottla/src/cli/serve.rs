@@ -26,10 +26,10 @@ use ottla_core::{
     },
 };
 use ottla_net::env::{TokioEnv, read_config_file};
-use ottla_net::platform::{self, ignores_hangup};
+use ottla_net::platform::ignores_hangup;
 use ottla_security::Protocol;
 use rustix::{
-    process::{Resource, Signal, getppid, getrlimit},
+    process::{Resource, Signal, getrlimit},
     system::uname,
 };
 use serde_json::json;
@@ -44,7 +44,7 @@ use super::{
     owner::foreign_file,
     registry::embedded::Embedded,
     resources,
-    service::raise_descriptor_limit,
+    service::{end_with_parent, raise_descriptor_limit},
     supervisor::Supervisor,
 };
 
@@ -131,12 +131,9 @@ fn settings(arguments: &SettingsArguments, is_check: bool) -> Result<Read, Vec<S
     let environment =
         env::vars_os().map(|(n, v)| (n.to_string_lossy().into_owned(), v.to_string_lossy().into_owned()));
     let mut flags = arguments.settings.clone();
-    flags.extend(
-        arguments
-            .add_scram
-            .first()
-            .map(|_| format!("ottla.scram.initial.users={}", arguments.add_scram.join(";"))),
-    );
+    if !arguments.add_scram.is_empty() {
+        flags.push(format!("ottla.scram.initial.users={}", arguments.add_scram.join(";")));
+    }
     let Read { mut config, mut warnings, mut mistakes, origins } =
         BrokerConfig::read(file, environment, &flags, &read_config_file);
     let faults = lines.faults().into_iter().map(|fault| format!("{prefix}{fault}"));
@@ -213,14 +210,22 @@ fn describe(panic: &PanicHookInfo<'_>) -> String {
 }
 
 pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Output) -> ExitCode {
-    if let Some(parent) = arguments.ends_with {
-        // Where the kernel cannot tell, the node goes on alone.
-        platform::signal_at_parent_death(Signal::TERM);
-        if getppid().is_none_or(|now| now.as_raw_nonzero().get() != parent) {
-            return ExitCode::FAILURE;
-        }
+    if arguments.ends_with.is_some_and(|parent| !end_with_parent(parent, Signal::TERM)) {
+        return ExitCode::FAILURE;
     }
     let (log, levels) = Log::start(log_format);
+    let code = run(arguments, output, log_format, &log, levels);
+    log.finish();
+    code
+}
+
+fn run(
+    arguments: &ServeArguments,
+    output: Output,
+    log_format: Output,
+    log: &Log,
+    levels: Levels,
+) -> ExitCode {
     let is_json = arguments.check && output == Output::Json;
     let fail = |why: &str| match log_format {
         _ if is_json => log.say(To::Error, format!("{}\n", json!({ "error": why }))),
@@ -232,7 +237,6 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         Ok(read) => read,
         Err(mistakes) => {
             mistakes.iter().for_each(|mistake| fail(mistake));
-            log.finish();
             return ExitCode::from(EXIT_USAGE);
         }
     };
@@ -270,11 +274,9 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         );
     }
     let Ok(registry) = checked.inspect_err(|e| e.to_string().lines().for_each(fail)) else {
-        log.finish();
         return ExitCode::from(EXIT_USAGE);
     };
     if arguments.check {
-        log.finish();
         return ExitCode::SUCCESS;
     }
     tracing::info!("ottla {VERSION} starts as node {}", config.number("node.id"));
@@ -289,22 +291,17 @@ pub(super) fn main(arguments: &ServeArguments, output: Output, log_format: Outpu
         );
     }
     let dirs = config.log_dirs();
-    let result = TokioEnv::run(within_open_files(fit.cores), async |env| {
-        serve(env, config, registry, &log, levels, arguments).await
+    let result = TokioEnv::run(within_open_files(fit.cores), |env| {
+        serve(env, config, registry, log, levels, arguments)
     });
-    let code = match result {
-        Ok(code) => code,
-        Err(e) => {
-            e.to_string().lines().for_each(fail);
-            dirs.iter().filter_map(|dir| foreign_file(dir)).for_each(|why| fail(&why));
-            match e {
-                StartError::Refused(_) => ExitCode::from(EXIT_USAGE),
-                StartError::Failed { .. } => ExitCode::FAILURE,
-            }
+    result.unwrap_or_else(|e| {
+        e.to_string().lines().for_each(fail);
+        dirs.iter().filter_map(|dir| foreign_file(dir)).for_each(|why| fail(&why));
+        match e {
+            StartError::Refused(_) => ExitCode::from(EXIT_USAGE),
+            StartError::Failed { .. } => ExitCode::FAILURE,
         }
-    };
-    log.finish();
-    code
+    })
 }
 
 /// Returns a partition's directory that is a symbolic link, if a log directory has one.

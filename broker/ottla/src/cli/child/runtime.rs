@@ -29,7 +29,7 @@ use super::{
     protocol::{Frame, Headers, Kind, RequestHead, Start, ToChild, ToParent, read_body, read_message},
     users::ParentUsers,
 };
-use crate::cli::service::spawn_runtime;
+use crate::cli::service::{abort_on_panic, spawn_runtime};
 
 /// The service in a child. The user is the one whom the parent has authenticated.
 pub(in crate::cli) type Handler =
@@ -43,12 +43,8 @@ pub(in crate::cli) fn run<C: DeserializeOwned + 'static>(kind: Kind, create: Cre
     // The closed socket ends a child too, but not one that is stuck.
     platform::signal_at_parent_death(Signal::KILL);
     platform::name_process(&format!("ottla-{}", kind.argument()));
-    // tokio would swallow a task's panic, and leave its request without a response.
-    let report = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        report(panic);
-        std::process::abort();
-    }));
+    // A panic must not leave its request without a response.
+    abort_on_panic();
     let (end, ended) = std::sync::mpsc::channel();
     let main = move |env| async move { drop(end.send(serve(env, create).await)) };
     let result = spawn_runtime(&format!("ottla-{}", kind.argument()), Box::new(|env| Box::pin(main(env))))

@@ -242,17 +242,10 @@ impl Node {
                 for (key, list) in
                     [("listeners", &self.listeners), ("advertised.listeners", &self.advertised)]
                 {
-                    let like = list.iter().find(|listener| listener.name == model.name);
-                    settings.extend(like.map(|like| {
-                        (
-                            key.into(),
-                            format!(
-                                "{},{NODES}://{}",
-                                self.config.list(key).join(","),
-                                join_address(&like.host, port)
-                            ),
-                        )
-                    }));
+                    if let Some(like) = list.iter().find(|listener| listener.name == model.name) {
+                        let added = format!("{NODES}://{}", join_address(&like.host, port));
+                        settings.push((key.into(), format!("{},{added}", self.config.list(key).join(","))));
+                    }
                 }
             }
         }

@@ -6,6 +6,7 @@ mod thread;
 use std::pin::Pin;
 
 use futures_util::future::select;
+use rustix::process::{Resource, Rlimit, Signal, getppid, getrlimit, setrlimit};
 use tokio_util::sync::CancellationToken;
 
 pub(super) use self::{
@@ -63,9 +64,23 @@ impl Drop for Foreground {
     }
 }
 
+/// Asks for `signal` when the process `parent` ends, where the kernel can tell. Returns whether that process still runs.
+pub(super) fn end_with_parent(parent: i32, signal: Signal) -> bool {
+    ottla_net::platform::signal_at_parent_death(signal);
+    getppid().is_some_and(|now| now.as_raw_nonzero().get() == parent)
+}
+
+/// Aborts the process after a panic, which tokio would swallow in a task.
+pub(super) fn abort_on_panic() {
+    let report = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        report(panic);
+        std::process::abort();
+    }));
+}
+
 /// Each partition and each connection takes a descriptor.
 pub(super) fn raise_descriptor_limit() {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let limit = getrlimit(Resource::Nofile);
     // macOS reports no maximum, but may refuse more than its `OPEN_MAX`. If both fail, the current limit
     // stays.

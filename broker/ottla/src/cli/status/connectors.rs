@@ -47,6 +47,16 @@ impl View for FailedTasks {
     }
 }
 
+/// A condition of the connector `name`, which is printable.
+fn failure(name: &str, cause: String) -> Condition {
+    Condition::new(
+        "connector-failed",
+        format!("connector {name}"),
+        cause,
+        format!("see `ottla connect status {name}`"),
+    )
+}
+
 /// The condition of a task that has failed in one of Ottla's workers.
 fn condition(name: &str, index: usize, status: &Value) -> Option<Condition> {
     let mut trace = status["trace"].as_str()?.lines();
@@ -60,11 +70,9 @@ fn condition(name: &str, index: usize, status: &Value) -> Option<Condition> {
         Some(bytes) => format!(", and its slot retains {} of WAL", bytesize::ByteSize(bytes)),
         None => String::new(),
     };
-    Some(Condition::new(
-        "connector-failed",
-        format!("connector {name}"),
+    Some(failure(
+        &name,
         format!("task {index} of connector {name} has failed{slot}: {}", why.trim_end_matches('.')),
-        format!("see `ottla connect status {name}`"),
     ))
 }
 
@@ -78,12 +86,7 @@ fn warning<'a>(status: &'a Value, start: &str) -> Option<&'a str> {
 fn stopped_tables(name: &str, status: &Value) -> Option<Condition> {
     let why = printable(warning(status, CAPTURE_STOPPED)?);
     let name = printable(name);
-    Some(Condition::new(
-        "connector-failed",
-        format!("connector {name}"),
-        format!("in connector {name}, {why}"),
-        format!("see `ottla connect status {name}`"),
-    ))
+    Some(failure(&name, format!("in connector {name}, {why}")))
 }
 
 /// The condition of a paused or stopped source that has a slot, or may have one.

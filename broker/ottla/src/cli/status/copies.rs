@@ -30,41 +30,33 @@ impl Copying {
     }
 }
 
-/// Returns all of them, or the first condition of any.
-pub(super) async fn check(client: &Client) -> Result<Result<Vec<Copying>, Condition>, Failure> {
+/// Returns the first condition of any of them. Those before it are added to `working`.
+pub(super) async fn check(client: &Client, working: &mut Vec<Copying>) -> Result<Option<Condition>, Failure> {
+    let failing = |id: &str, subject: String, why: &str, remedy: &str| {
+        Some(Condition::new(id, &subject, format!("{subject}: {why}"), remedy))
+    };
     let links = match client.links().await {
         Err(ClientError::Unsupported(_) | ClientError::Broker(ErrorCode::ClusterAuthorizationFailed, _)) => {
             Vec::new()
         }
         links => links?,
     };
-    let mut all = Vec::new();
     for link in links {
         if let Some(why) = link.problem() {
             let subject = format!("link {}", link.name);
-            return Ok(Err(Condition::new(
-                "cluster-link-failing",
-                &subject,
-                format!("{subject}: {why}"),
-                "see `ottla link status`",
-            )));
+            return Ok(failing("cluster-link-failing", subject, &why, "see `ottla link status`"));
         }
         let lag_seconds = LinkStatus::lag_ms_of(link.partitions.values()).map(|ms| ms as f64 / 1e3);
         let lag_records = LinkStatus::lag_of(link.partitions.values());
         let partitions = link.partitions.len();
-        all.push(Copying { kind: "link", name: link.name, partitions, lag_records, lag_seconds });
+        working.push(Copying { kind: "link", name: link.name, partitions, lag_records, lag_seconds });
     }
     for flow in ottla_mirror::flows_into(client).await? {
         if let Some(why) = flow.problems.first() {
             let subject = format!("mirror {}", flow.flow);
-            return Ok(Err(Condition::new(
-                "mirror-failing",
-                &subject,
-                format!("{subject}: {why}"),
-                "see the mirror's log",
-            )));
+            return Ok(failing("mirror-failing", subject, why, "see the mirror's log"));
         }
-        all.push(Copying {
+        working.push(Copying {
             kind: "mirror",
             name: flow.flow,
             partitions: flow.partitions,
@@ -72,5 +64,5 @@ pub(super) async fn check(client: &Client) -> Result<Result<Vec<Copying>, Condit
             lag_seconds: Some(flow.lag_seconds),
         });
     }
-    Ok(Ok(all))
+    Ok(None)
 }

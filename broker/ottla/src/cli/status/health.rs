@@ -60,25 +60,18 @@ pub(in crate::cli) async fn main(
             conditions.push(of_tiers(also));
         }
     } else {
-        let checked = match check_subsystems(&nodes, &status, &metadata).await? {
-            Some(condition) => Err(condition),
-            None => copies::check(&client).await?,
+        let failures = match check_subsystems(&nodes, &status, &metadata).await? {
+            Some(condition) => vec![condition],
+            None => match copies::check(&client, &mut copies).await? {
+                Some(condition) => vec![condition],
+                None => connectors::check(&client, &metadata).await?,
+            },
         };
-        match checked {
-            Ok(working) => {
-                let mut failed = connectors::check(&client, &metadata).await?;
-                match failed.first() {
-                    Some(first) => gravest = Some(first.to_string()),
-                    None => copies = working,
-                }
-                failed.append(&mut conditions);
-                conditions = failed;
-            }
-            Err(condition) => {
-                gravest = Some(condition.to_string());
-                conditions.insert(0, condition);
-            }
+        if let Some(first) = failures.first() {
+            gravest = Some(first.to_string());
+            copies.clear();
         }
+        conditions.splice(..0, failures);
     }
 
     let (restorable_ms, unsaved) = ottla_admin::store::restorable(&nodes, &status.responding()).await.unzip();

@@ -19,7 +19,9 @@ use serde::Serialize;
 
 use self::ending::Ending;
 use super::{
-    EXIT_USAGE, Output, printable, registry, report, service::raise_descriptor_limit, terminal::note,
+    EXIT_USAGE, Output, printable, registry, report,
+    service::{abort_on_panic, raise_descriptor_limit},
+    terminal::note,
 };
 
 /// A fault was still waiting, or had failed, when the cluster ended.
@@ -62,12 +64,8 @@ enum NotStarted {
 }
 
 pub(super) fn main(arguments: &TestArguments, output: Output) -> ExitCode {
-    // tokio would swallow a task's panic. After the abort the janitor cleans up.
-    let print = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        print(panic);
-        std::process::abort();
-    }));
+    // After the abort the janitor cleans up.
+    abort_on_panic();
     raise_descriptor_limit();
     let (why, code) = match TokioEnv::run(1, async |env| run(&env, arguments).await) {
         Ok(code) => return code,

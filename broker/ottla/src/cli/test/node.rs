@@ -1,8 +1,8 @@
 //! A node of `ottla test`: `ottla serve`, with a pipe through which its parent fills the disk and compacts topics.
 
-use std::net::SocketAddr;
 use std::{
     io::{self, stdin},
+    net::SocketAddr,
     os::{fd::AsFd, unix},
     process::ExitCode,
     sync::Arc,
@@ -12,10 +12,9 @@ use clap::Args;
 use ottla_broker::Broker;
 use ottla_broker_real as real;
 use ottla_core::env::Env;
-use ottla_net::env::TokioEnv;
-use ottla_net::platform;
+use ottla_net::{env::TokioEnv, platform};
 use ottla_testing::pipe::{self, Command, Outcome, Request, Response};
-use rustix::process::{Signal, getppid};
+use rustix::process::Signal;
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     net::UnixStream,
@@ -25,6 +24,7 @@ use tokio::{
 use crate::cli::{
     Output,
     serve::{self, ServeArguments},
+    service::end_with_parent,
 };
 
 #[derive(Args)]
@@ -45,8 +45,7 @@ pub(in crate::cli) struct NodeArguments {
 
 pub(in crate::cli) fn main(arguments: NodeArguments) -> ExitCode {
     // Only SIGKILL ends a paused node. The parent may have died before this call.
-    platform::signal_at_parent_death(Signal::KILL);
-    if getppid().is_none_or(|parent| parent.as_raw_nonzero().get() != arguments.parent) {
+    if !end_with_parent(arguments.parent, Signal::KILL) {
         return ExitCode::FAILURE;
     }
     platform::name_process("ottla-node");
