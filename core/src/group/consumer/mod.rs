@@ -39,7 +39,7 @@ use crate::{
     pattern::Pattern,
     planted,
     shard::Now,
-    types::{Mono, PartitionId, Uuid},
+    types::{PartitionId, Uuid},
 };
 
 /// The broker's settings for consumer groups.
