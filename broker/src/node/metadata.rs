@@ -29,19 +29,18 @@ const OPEN_PAUSE: Duration = Duration::from_secs(1);
 /// The longest that a partition stays offline after its disk has recovered.
 const OPEN_PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// Whether the settings of this broker or of a group may have changed.
-fn may_change_settings(committed: &Committed) -> bool {
+/// Whether the settings of a share group, or the broker's defaults and bounds for them, may have changed.
+fn may_change_queues(committed: &Committed) -> bool {
     let Committed::Records(records) = committed else { return true };
-    !records.iter().all(|record| {
-        matches!(
-            record,
-            Record::Topic(_)
-                | Record::TopicConfig(_)
-                | Record::RemoveTopic(_)
-                | Record::Partition(_)
-                | Record::PartitionChange(_)
-                | Record::Access(_)
-        )
+    records.iter().any(|record| match record {
+        Record::Config(change) => !change.is_about_brokers() || change.name.starts_with("group.share."),
+        Record::Topic(_)
+        | Record::TopicConfig(_)
+        | Record::RemoveTopic(_)
+        | Record::Partition(_)
+        | Record::PartitionChange(_)
+        | Record::Access(_) => false,
+        _ => true,
     })
 }
 
@@ -164,7 +163,7 @@ impl<E: Env> Broker<E> {
             self.in_sync.propose(partition);
         }
         self.settle(&changed, image);
-        if may_change_settings(committed) {
+        if may_change_queues(committed) {
             self.queues.reconfigure();
         }
         if changes_brokers {

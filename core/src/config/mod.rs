@@ -28,7 +28,7 @@ use ottla_base::properties;
 pub use ottla_base::providers::resolve_providers;
 pub use ottla_base::text::{decode_properties, decode_text};
 pub use properties::{parse_properties, print_property};
-pub use running::{changes_at_run_time, check_running};
+pub use running::{changes_at_run_time, check_running, is_inherited_by_topics};
 pub use sources::{Read, VARIABLE_PREFIX};
 pub use tiering::{ALL_TOPICS, RemoteConfig, TopicTiering, check_tiering_change, is_tiered};
 

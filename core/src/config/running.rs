@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    BrokerConfig, ConfigError, broker_setting,
+    ALL_TOPICS, BrokerConfig, ConfigError, Scope, broker_setting,
     listener::{definition, is_listener_store, is_store},
 };
 
@@ -21,9 +21,15 @@ pub fn changes_at_run_time(name: &str) -> bool {
     let name = super::Override::parse(name)
         .filter(|found| found.has_effect())
         .map_or(name, |found| found.setting.name);
-    let is_read_at_start = super::Scope::Broker.key(name).is_some_and(|key| key.is_read_at_start);
+    let is_read_at_start = Scope::Broker.key(name).is_some_and(|key| key.is_read_at_start);
     broker_setting(name).is_some_and(|setting| setting.dynamic) && !is_read_at_start
         || super::share::DYNAMIC_BOUNDS.contains(&name)
+}
+
+/// Whether a dynamic setting of a broker is part of the settings of its partitions: it is a default of topics, or decides which
+/// of them are uploaded.
+pub fn is_inherited_by_topics(name: &str) -> bool {
+    name == ALL_TOPICS || Scope::Topic.keys().any(|key| key.setting.synonyms.contains(&name))
 }
 
 /// Checks a value for a broker that runs.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::{
     collect::CollectTree,
+    config::is_inherited_by_topics,
     controller::{
         Image,
         records::{HealthRecord, Record, StoreRecord, uuid},
@@ -39,7 +40,7 @@ impl Delta {
                 Record::Health(HealthRecord::Condition { id, .. }) if id == METADATA_OUTDATED => {
                     delta.touch_all(image)
                 }
-                Record::Config(c) if !c.is_about_brokers() => {}
+                Record::Config(c) if !c.is_about_brokers() || !is_inherited_by_topics(&c.name) => {}
                 // Registrations start new leader epochs, and the other records change what topics inherit.
                 Record::RegisterBroker(_)
                 | Record::Defaults(_)
@@ -81,13 +82,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_setting_of_brokers_touches_all_topics_and_one_of_a_group_none() {
+    fn only_a_setting_that_topics_inherit_touches_them() {
         let mut image = Image::default();
         image.replay(&Record::Topic(Topic { id: vec![7; 16], name: "t".into() }));
-        let touched = |resource_type: i32| {
-            let record = Record::Config(Config { resource_type, ..Config::default() });
+        let touched = |resource_type: i32, name: &str| {
+            let record = Record::Config(Config { resource_type, name: name.to_owned(), ..Config::default() });
             Delta::of(&[record], &image).touched.len()
         };
-        assert_eq!((touched(4), touched(32)), (1, 0));
+        let broker = 4;
+        let group = 32;
+        for name in ["log.retention.ms", "min.insync.replicas", "ottla.remote.backup.all.topics"] {
+            assert_eq!(touched(broker, name), 1, "{name}");
+            assert_eq!(touched(group, name), 0, "{name}");
+        }
+        assert_eq!(touched(broker, "log.cleaner.backoff.ms"), 0);
     }
 }
