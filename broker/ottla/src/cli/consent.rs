@@ -44,7 +44,7 @@ fn print_steps(steps: &[Step], output: Output) -> Result<(), Failure> {
 }
 
 /// Gets consent for a `consequence` that a command's name and flags do not state: from `--yes`, or else at a terminal.
-pub(super) fn consent(is_given: bool, consequence: &str, action: &str) -> Result<(), Failure> {
+fn consent(is_given: bool, consequence: &str, action: &str) -> Result<(), Failure> {
     match is_given {
         true => Ok(()),
         false if stdin().is_terminal() => {

@@ -74,7 +74,7 @@ use ottla_cli_records::{BenchArguments, ConsumeArguments, ProduceArguments};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use self::consent::{confirm, consent};
+use self::consent::confirm;
 
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("BUILT_FROM_COMMIT"), ")");
 
