@@ -269,7 +269,7 @@ async fn read<E: Env>(visit: &Visit<E>, metadata: &MetadataResponse) -> Result<V
             ));
         }
         let partition = params.optional_number::<i32>("partition", "Partition")?;
-        reader.topic_id = metadata.topics.first().map(|topic| topic.topic_id).unwrap_or_default();
+        reader.accepts(metadata.topics.first().map(|topic| topic.topic_id).unwrap_or_default());
         let scan = Scan::new(reader, decoder, filter, ranges, is_tail, latecomers, partition);
         let progress = Some(visit.session.scans.start(scan));
         return Ok(vec![

@@ -11,17 +11,16 @@ use std::{
 };
 
 use askama::Template;
-use ottla_admin::{nodes::NODE_WITHIN, reading::Latecomers};
+use ottla_admin::{
+    nodes::NODE_WITHIN,
+    reading::{ENDLESS, Latecomers},
+};
 use ottla_base::{env::until, types::Mono};
 use ottla_client::{ClientConfig, Env};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::{
-    Decoder, Excerpt, Filter, Reader,
-    reader::{Batch, ENDLESS},
-    window::EXCERPT_MAX_BYTES,
-};
+use super::{Decoder, Excerpt, Filter, Reader, reader::Batch, window::EXCERPT_MAX_BYTES};
 use crate::format::{bytes, count, counted, list};
 
 const SLICE: Duration = Duration::from_millis(300);
@@ -91,7 +90,8 @@ impl<E: Env> Scan<E> {
         latecomers: Latecomers,
         partition: Option<i32>,
     ) -> Scan<E> {
-        reader.waits_for_leaders = true;
+        // A scan waits for a leader that is down.
+        reader.fetcher.retries_max = u32::MAX;
         let total = (!is_tail).then(|| length(&ranges));
         for (index, range) in ranges {
             reader.assign(index, if is_tail { range.end..ENDLESS } else { range });
@@ -163,7 +163,7 @@ impl<E: Env> Scan<E> {
     /// Reads for one slice of time. Returns the matches; for a tail, the newest first.
     async fn advance(&mut self, is_stopped: &AtomicBool) -> Vec<Excerpt> {
         let (env, mut found) = (self.reader.client.env().clone(), VecDeque::new());
-        let topic_id = self.reader.topic_id;
+        let recreations = self.reader.fetcher.recreated().len();
         if self.latecomers.is_due(env.now()) {
             until(env.sleep(LOOK_WITHIN), self.add_latecomers()).await;
         }
@@ -190,11 +190,12 @@ impl<E: Env> Scan<E> {
             left.into_iter().for_each(|(index, range)| self.reader.assign(index, range));
             env.yield_now().await;
         }
-        if self.reader.topic_id != topic_id {
-            self.latecomers.forget();
+        if self.reader.fetcher.recreated().len() > recreations {
+            self.latecomers.forget(&self.reader.topic);
+            self.reader.problems.clear();
             self.returned.clear();
         }
-        let is_waiting = self.reader.ranges.is_empty() && !self.latecomers.waiting().is_empty();
+        let is_waiting = self.reader.fetcher.ranges().is_empty() && !self.latecomers.waiting().is_empty();
         if is_waiting || self.outage.is_some() {
             // The page of a search asks for the next slice at once.
             env.sleep(SLICE).await;
@@ -255,8 +256,8 @@ impl<E: Env> Scan<E> {
     }
 
     fn progress(&self, id: u64, is_stopped: bool) -> Progress {
-        let is_recreated = !self.reader.former_ids.is_empty();
-        let has_more = !self.reader.ranges.is_empty()
+        let is_recreated = !self.reader.fetcher.recreated().is_empty();
+        let has_more = !self.reader.fetcher.ranges().is_empty()
             || !self.latecomers.waiting().is_empty()
             || (is_recreated && self.total.is_none());
         let is_running = has_more && !is_stopped && !self.is_at_limit();
@@ -280,7 +281,7 @@ impl<E: Env> Scan<E> {
                     0 => String::new(),
                     older => format!("; {} more than this page shows", count(older)),
                 };
-                let lag = match self.reader.lag() {
+                let lag = match self.reader.fetcher.lag() {
                     0 => String::new(),
                     lag => format!("; {} still to read", count(lag)),
                 };
@@ -298,7 +299,8 @@ impl<E: Env> Scan<E> {
             };
             problems.push(format!("The topic was deleted and created again. {outcome}"));
         }
-        problems.extend(self.reader.gaps.values().take(10).cloned());
+        let gaps = self.reader.fetcher.gaps.iter().take(10);
+        problems.extend(gaps.map(|(place, gap)| format!("Partition {} {gap}", place.1)));
         problems.extend(self.reader.hidden());
         problems.extend(self.outage.as_ref().map(|why| format!("Waiting for the schema registry: {why}")));
         if !self.returned.is_empty() {
@@ -313,7 +315,8 @@ impl<E: Env> Scan<E> {
                 .map(|why| format!("Some records seem to name a schema, and were compared as bytes: {why}")),
         );
         let total = self.total.filter(|_| !is_recreated);
-        let share = total.map(|total| 1.0 - length(&self.reader.ranges) as f64 / total.max(1) as f64);
+        let share =
+            total.map(|total| 1.0 - length(self.reader.fetcher.ranges()) as f64 / total.max(1) as f64);
         Progress {
             id,
             is_tail: self.total.is_none(),
@@ -327,7 +330,7 @@ impl<E: Env> Scan<E> {
     }
 }
 
-fn length(ranges: &BTreeMap<i32, Range<i64>>) -> i64 {
+fn length<K>(ranges: &BTreeMap<K, Range<i64>>) -> i64 {
     ranges.values().map(|range| (range.end - range.start).max(0)).fold(0, i64::saturating_add)
 }
 
@@ -375,7 +378,7 @@ impl<E: Env> Running<E> {
         scan.used_at = scan.reader.client.env().now();
         let progress = scan.progress(self.id, self.is_stopped.load(Relaxed));
         if !progress.is_running {
-            scan.reader.rest();
+            scan.reader.fetcher.rest();
         }
         (scan.unconfirmed.clone(), progress)
     }
@@ -422,7 +425,7 @@ async fn expire<E: Env>(env: E, scans: Weak<Scans<E>>, id: u64) {
         let Some(running) = scans.0.lock().iter().find(|running| running.id == id).cloned() else { return };
         let mut scan = running.scan.lock().await;
         if scan.used_at + REST_AFTER <= env.now() {
-            scan.reader.rest();
+            scan.reader.fetcher.rest();
         }
         if scan.used_at + FORGET_AFTER <= env.now() {
             return scans.0.lock().retain(|running| running.id != id);

@@ -113,7 +113,7 @@ impl<E: Env> Reading<'_, E> {
         let has_read = !fresh.is_empty();
         for (index, (unread, mut found)) in fresh {
             let Some(queue) = self.queues.get_mut(&index) else { continue };
-            if self.reader.ranges.contains_key(&index) || self.reader.has_failed(index) {
+            if self.reader.is_unfinished(index) {
                 self.reader.lacks(index);
                 self.reader.assign(index, 0..0);
                 (queue.unread, queue.has_failed) = (unread, true);
@@ -179,7 +179,7 @@ pub(crate) async fn read_one<E: Env>(reader: &mut Reader<E>, partition: i32, off
             }
         }
     }
-    if !reader.ranges.is_empty() {
+    if reader.is_unfinished(partition) {
         reader.lacks(partition);
     }
     None

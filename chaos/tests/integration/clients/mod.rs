@@ -27,6 +27,7 @@ mod slow;
 mod small_logs;
 mod surveys;
 mod suspects;
+mod tails;
 mod topic_reader;
 mod transactions;
 mod uploads;

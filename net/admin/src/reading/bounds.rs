@@ -37,11 +37,6 @@ pub struct Bounds {
 }
 
 impl Bounds {
-    /// Creates a consumer with the right isolation level, and without partitions.
-    pub fn consumer<E: Env>(&self, client: &Client<E>) -> Consumer<E> {
-        consumer(client, self.is_committed)
-    }
-
     /// Looks up the offsets. Partitions for which that fails are left out, and the first error is returned beside the others.
     pub async fn resolve<E: Env>(
         self,

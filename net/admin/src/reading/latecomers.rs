@@ -38,9 +38,9 @@ impl Latecomers {
     }
 
     /// Forgets the partitions of a deleted topic. Those of a new topic with its name count as added.
-    pub fn forget(&mut self) {
-        self.started.clear();
-        self.waiting.clear();
+    pub fn forget(&mut self, topic: &str) {
+        self.started.retain(|place| place.0 != topic);
+        self.waiting.retain(|place| place.0 != topic);
         self.look_at = Mono(0);
     }
 

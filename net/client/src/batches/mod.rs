@@ -10,7 +10,7 @@ mod scan;
 mod session;
 mod writer;
 
-use std::time::Duration;
+use std::{collections::VecDeque, time::Duration};
 
 use bytes::Bytes;
 use ottla_base::{
@@ -25,7 +25,13 @@ pub use self::{
     writer::{BatchWriter, WriteError},
 };
 pub use crate::topic_partition::Place;
-use crate::{ClientError, consumer::record::Aborted};
+use crate::{
+    ClientError,
+    consumer::{
+        At, ConsumerRecord,
+        record::{Aborted, read_batch},
+    },
+};
 
 /// Configuration of a [`BatchReader`].
 #[derive(Clone, Copy, Debug)]
@@ -80,6 +86,8 @@ pub enum Event {
 pub struct Fetched {
     /// The id of the topic, or zero if the cluster has no topic ids.
     pub topic_id: Uuid,
+    /// The epoch of the leader that responded, or -1 if the cluster reports none.
+    pub leader_epoch: i32,
     /// The position that was fetched. The first batch may begin before it.
     pub offset: i64,
     /// Whole batches in format version 2, possibly none. Their checksums have not been checked.
@@ -117,6 +125,28 @@ impl Fetched {
     /// [`ReaderConfig::read_committed`], none of an aborted transaction.
     pub fn visible(&self) -> impl Iterator<Item = (BatchView<'_>, &[u8])> {
         visible(&self.records, self.aborted.clone())
+    }
+
+    /// Appends the records that a consumer would read from the batches that begin before the offset `end`.
+    ///
+    /// # Errors
+    /// A batch is corrupt or cannot be decompressed. The records before it have been appended.
+    #[doc(hidden)]
+    pub fn decode(
+        &self,
+        place: &Place,
+        end: i64,
+        records: &mut VecDeque<ConsumerRecord>,
+    ) -> Result<(), ClientError> {
+        let mut aborted = Aborted::new(self.aborted.clone());
+        let mut at = At::new(self.offset, -1);
+        for (start, view) in batches(&self.records).take_while(|(_, view)| view.base_offset().0 < end) {
+            if !aborted.has(&view) {
+                let bytes = self.records.slice(start..start + view.size().ok_or(ClientError::Decode)?);
+                read_batch(&place.0, place.1, &view, &bytes, true, &mut at, records)?;
+            }
+        }
+        Ok(())
     }
 }
 

@@ -1,35 +1,31 @@
 //! Reads partitions directly, without a group.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     io::{self, Write},
     time::Duration,
 };
 
 use ottla_admin::{
-    reading::{Bounds, Latecomers, Ranges, Start},
+    reading::{Bounds, ENDLESS, Latecomers, Part, Ranges, Reader, Start},
     topics::missing,
 };
 use ottla_cli_common::{Failure, SAID_AFTER, terminal::note, topics::LEADER_WITHIN};
 use ottla_client::{
-    Client, ClientError,
+    Client, ClientError, ErrorCode,
+    batches::ReaderConfig,
     cluster_admin::Place,
-    consumer::{Consumer, Position},
+    consumer::{ConsumerConfig, Position},
 };
 use ottla_core::{env::Env, types::Mono};
 use ottla_net::env::TokioEnv;
 
 use super::{ConsumeArguments, HeldUp, format::Renderer, is_unread, patience_with, selection::Selection};
 
-/// The pause after a read that failed.
+/// The pause before leaders are looked up again.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
-
-struct Assignment {
-    consumer: Consumer,
-    /// The partitions that are being read, each with the offset at which it is done.
-    ends: BTreeMap<Place, i64>,
-    latecomers: Latecomers,
-}
+/// The longest wait for a response, after which the output and the partitions are checked again.
+const POLL_MAX: Duration = Duration::from_secs(1);
 
 /// Looks up the ranges of partitions that have a leader, which may be new and not ready yet.
 async fn resolve(
@@ -56,51 +52,46 @@ fn with_leader(found: &BTreeMap<Place, bool>, has_leader: bool) -> Vec<Place> {
     found.iter().filter(|(_, is_led)| **is_led == has_leader).map(|(place, _)| place.clone()).collect()
 }
 
-impl Assignment {
-    async fn add(&mut self, ranges: Ranges) -> Result<(), ClientError> {
-        for (place, range) in ranges {
-            self.consumer.assign(&place.0, place.1, Position::Offset(range.start)).await?;
-            self.ends.insert(place, range.end);
+fn assign(reader: &mut Reader<TokioEnv>, ranges: Ranges, follows: bool) {
+    for ((topic, partition), range) in ranges {
+        reader
+            .assign(&(topic.as_str().into(), partition), if follows { range.start..ENDLESS } else { range });
+    }
+}
+
+fn check_start(ranges: &Ranges, from: Start) -> Result<(), String> {
+    match (from, ranges.iter().max_by_key(|(_, range)| range.end)) {
+        (Start::At(Position::Offset(offset)), Some(((topic, partition), range))) if range.end < offset => {
+            let what = if ranges.len() == 1 { format!("{topic}-{partition}") } else { topic.clone() };
+            Err(format!("--from {offset}: {what} ends at {}", range.end))
         }
-        Ok(())
+        _ => Ok(()),
     }
+}
 
-    fn has_leaderless(&self) -> bool {
-        !self.latecomers.waiting().is_empty()
-    }
+fn describe_leaderless(places: &BTreeSet<Place>) -> String {
+    let names: Vec<String> = places.iter().map(|(topic, partition)| format!("{topic}-{partition}")).collect();
+    format!(
+        "no broker leads {}: start the brokers with its replicas (see `ottla cluster status`)",
+        names.join(", ")
+    )
+}
 
-    fn remove_finished(&mut self) {
-        self.ends.retain(|(topic, partition), end| {
-            let has_more = self.consumer.position(topic, *partition).is_some_and(|at| at < *end);
-            if !has_more {
-                self.consumer.unassign_one(topic, *partition);
-            }
-            has_more
-        });
-    }
-
-    fn check_start(&self, from: Start) -> Result<(), String> {
-        match (from, self.ends.iter().max_by_key(|(_, end)| **end)) {
-            (Start::At(Position::Offset(offset)), Some(((topic, partition), end))) if *end < offset => {
-                let what = if self.ends.len() == 1 { format!("{topic}-{partition}") } else { topic.clone() };
-                Err(format!("--from {offset}: {what} ends at {end}"))
-            }
-            _ => Ok(()),
+/// The error that holds up reading. A partition whose leader is away does not, as long as another can be read.
+fn obstacle(reader: &Reader<TokioEnv>) -> Option<ClientError> {
+    let have_all_failed = reader.failures().len() >= reader.ranges().len();
+    let is_damage = |e: &ClientError| {
+        matches!(e, ClientError::Broker(ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError, _))
+    };
+    let fatal = reader.failures().find(|(_, e)| !e.is_retriable());
+    let ((topic, partition), error) =
+        fatal.or_else(|| reader.failures().find(|(_, e)| have_all_failed || is_damage(e)))?;
+    Some(match error {
+        ClientError::Broker(code, message) if message.is_empty() => {
+            ClientError::Broker(*code, format!("{topic}-{partition}"))
         }
-    }
-
-    fn describe_leaderless(&self) -> String {
-        let names: Vec<String> = self
-            .latecomers
-            .waiting()
-            .iter()
-            .map(|(topic, partition)| format!("{topic}-{partition}"))
-            .collect();
-        format!(
-            "no broker leads {}: start the brokers with its replicas (see `ottla cluster status`)",
-            names.join(", ")
-        )
-    }
+        error => error.clone(),
+    })
 }
 
 pub(super) async fn consume(
@@ -110,79 +101,101 @@ pub(super) async fn consume(
     selection: &Selection<'_>,
     renderer: &Renderer,
 ) -> Result<(), Failure> {
-    let (env, topics, consumer) = (client.env(), arguments.topics.join(" or "), bounds.consumer(client));
+    let env = client.env();
+    let topics = arguments.topics.join(" or ");
     let started_ms = env.wall().0;
     let found = selection.find(client).await??;
     let ranges = resolve(client, bounds, with_leader(&found, true)).await.map_err(|e| missing(&topics, e))?;
     let leaderless: BTreeSet<Place> = with_leader(&found, false).into_iter().collect();
-    let mut latecomers = Latecomers::new(bounds, ranges.keys().cloned().collect(), leaderless);
-    if arguments.follow {
-        latecomers.follow(started_ms);
-    }
-    let mut assignment = Assignment { consumer, ends: BTreeMap::new(), latecomers };
-    // This command says itself what it waits for.
-    assignment.consumer.set_patience(Duration::ZERO);
-    assignment.add(ranges).await?;
-    if assignment.has_leaderless() {
-        note(format_args!("waiting: {}", assignment.describe_leaderless()));
+    if !leaderless.is_empty() {
+        note(format_args!("waiting: {}", describe_leaderless(&leaderless)));
     } else if arguments.until.is_none() {
-        assignment.check_start(bounds.from)?;
+        check_start(&ranges, bounds.from)?;
     } else if let Position::Offset(offset) = bounds.until
-        && assignment.ends.values().all(|end| *end < offset)
+        && ranges.values().all(|range| range.end < offset)
     {
         note(format_args!(
             "--until {offset} is an offset past the end. Write a time as a date, or as @ and milliseconds"
         ));
     }
-    let (mut left, leaders_by) = (arguments.count.unwrap_or(u64::MAX), env.now() + LEADER_WITHIN);
+    let mut latecomers = Latecomers::new(bounds, ranges.keys().cloned().collect(), leaderless);
+    if arguments.follow {
+        latecomers.follow(started_ms);
+    }
+    let mut config = ReaderConfig::default();
+    config.read_committed = bounds.is_committed;
+    config.max_bytes = ConsumerConfig::default().max_bytes;
+    let mut reader = Reader::new(client, config);
+    reader.waits_for_transactions = true;
+    assign(&mut reader, ranges, arguments.follow);
+
+    let mut left = arguments.count.unwrap_or(u64::MAX);
+    let leaders_by = env.now() + LEADER_WITHIN;
     let mut out = io::BufWriter::with_capacity(64 * 1024, io::stdout().lock());
-    let (mut fails_at, mut explains_at) = (None, None);
+    let mut records = VecDeque::new();
+    let mut fails_at = None;
+    let mut explains_at = None;
     let mut held = HeldUp::new(arguments, env.now());
-    while 0 < left && !is_unread() {
+    while left > 0 && !is_unread() {
         // A request that fails is repeated next time.
-        if assignment.latecomers.is_due(env.now())
+        if latecomers.is_due(env.now())
             && let Ok(Ok(found)) = selection.find(client).await
         {
-            let ranges = assignment.latecomers.look(client, with_leader(&found, true)).await;
-            assignment.add(ranges).await?;
+            let ranges = latecomers.look(client, with_leader(&found, true)).await;
+            assign(&mut reader, ranges, arguments.follow);
         }
-        if !arguments.follow {
-            assignment.remove_finished();
-        }
-        if assignment.ends.is_empty() {
-            if !assignment.has_leaderless() {
+        if reader.ranges().is_empty() {
+            if !arguments.follow && latecomers.waiting().is_empty() {
                 break;
-            } else if !arguments.follow && leaders_by <= env.now() {
-                return Err(assignment.describe_leaderless().into());
+            } else if !arguments.follow && env.now() >= leaders_by {
+                return Err(describe_leaderless(latecomers.waiting()).into());
             }
             env.sleep(RETRY_AFTER).await;
             continue;
         }
-        let records = match assignment.consumer.poll().await {
-            // Another broker will lead soon, or has an intact replica.
-            Err(e)
-                if e.is_retriable() && env.now() < *fails_at.get_or_insert(env.now() + patience_with(&e)) =>
-            {
-                if *explains_at.get_or_insert(env.now() + SAID_AFTER) <= env.now() {
-                    explains_at = Some(Mono::NEVER);
-                    let within = patience_with(&e).as_secs();
-                    note(format_args!("waiting: {} (for {within} s at most)", missing(&topics, e)));
-                }
-                env.sleep(RETRY_AFTER).await;
-                continue;
+        let recreations = reader.recreated().len();
+        let mut is_idle = true;
+        for Part { place, wanted, fetched } in reader.next(env.now() + POLL_MAX).await.unwrap_or_default() {
+            if left == 0 {
+                break;
             }
-            records => records.map_err(|e| missing(&topics, e))?,
-        };
-        (fails_at, explains_at) = (None, None);
-        held.look(records.is_empty() && !assignment.has_leaderless(), env.now());
-        for run in records.chunk_by(|a, b| a.partition == b.partition && a.topic == b.topic) {
-            let end =
-                assignment.ends.get(&(run[0].topic.to_string(), run[0].partition)).copied().unwrap_or(0);
-            for record in run.iter().filter(|record| arguments.follow || record.offset < end) {
-                left -= u64::from(0 < left && renderer.render(&mut out, record).await?);
+            records.clear();
+            if let Err(e) = fetched.decode(&place, wanted.end, &mut records) {
+                let next = records.back().map_or(wanted.start, |record| record.offset + 1);
+                reader.fail(&place, next..wanted.end, e);
+            }
+            is_idle &= records.is_empty();
+            for record in records.iter().filter(|record| record.offset < wanted.end) {
+                left -= u64::from(left > 0 && renderer.render(&mut out, record).await?);
             }
         }
         out.flush()?;
+        for ((topic, partition), gap) in std::mem::take(&mut reader.gaps) {
+            note(format_args!("{topic}-{partition} {gap}"));
+        }
+        for (topic, _) in &reader.recreated()[recreations..] {
+            if !arguments.follow {
+                return Err(format!("the topic {topic} was deleted and created again").into());
+            }
+            latecomers.forget(topic);
+        }
+        let is_held =
+            is_idle && latecomers.waiting().is_empty() && reader.lag() == 0 && reader.withheld() > 0;
+        held.look(is_held, env.now());
+        // Another broker will lead soon, or has an intact replica.
+        let Some(e) = obstacle(&reader).filter(|e| left > 0 && (is_idle || !e.is_retriable())) else {
+            fails_at = None;
+            explains_at = None;
+            continue;
+        };
+        if !e.is_retriable() || env.now() >= *fails_at.get_or_insert(env.now() + patience_with(&e)) {
+            return Err(missing(&topics, e).into());
+        }
+        if env.now() >= *explains_at.get_or_insert(env.now() + SAID_AFTER) {
+            explains_at = Some(Mono::NEVER);
+            let within = patience_with(&e).as_secs();
+            note(format_args!("waiting: {} (for {within} s at most)", missing(&topics, e)));
+        }
     }
     Ok(())
 }
