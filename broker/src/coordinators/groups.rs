@@ -6,7 +6,6 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
 };
 
 use ottla_core::{
@@ -228,30 +227,17 @@ impl<E: Env> Groups<E> {
     /// Lowers committed offsets to the log end offsets after a restore. The offsets may have been backed up
     /// later than the records.
     pub(crate) async fn correct_offsets(self: Arc<Self>) {
-        let Common { env, replicas, stopping, .. } = &self.common;
         let mut ends = BTreeMap::new();
-        for partition in replicas.all() {
+        for partition in self.common.replicas.all() {
             if let Ok((end, _)) = partition.ends() {
                 ends.insert((partition.topic.to_string(), partition.index), end.0);
             }
         }
-        for index in 0..self.coordinators.count() {
-            while !stopping.is_cancelled() && replicas.find(OFFSETS_TOPIC, PartitionIndex(index)).is_some() {
-                let asked = match self.coordinators.at(PartitionIndex(index)) {
-                    Ok(driver) => driver.ask(Request::LogsEnd(ends.clone())).await,
-                    Err(why) => Err(why),
-                };
-                // Retry, because this broker leads no partition until the controller admits it, and the
-                // coordinator must then load its log.
-                if !matches!(
-                    asked,
-                    Err(ShardError::NotCoordinator | ShardError::Loading | ShardError::TooFewInSync)
-                ) {
-                    break;
-                }
-                env.sleep(Duration::from_millis(20)).await;
-            }
-        }
+        let repair = move |driver: Arc<GroupDriver<E>>| {
+            let request = Request::LogsEnd(ends.clone());
+            async move { driver.ask(request).await.map(drop) }
+        };
+        self.coordinators.repair_all(repair).await;
         self.set_restoring(false);
     }
 

@@ -77,6 +77,31 @@ impl<E: Env, S: Drivable> Coordinators<E, S> {
         Ok(())
     }
 
+    /// Runs `repair` on the shard of each partition that has a replica here, after a restore.
+    pub(crate) async fn repair_all<F>(&self, repair: impl Fn(Arc<ShardDriver<E, S>>) -> F)
+    where
+        F: Future<Output = Result<(), ShardError>>,
+    {
+        let Common { env, replicas, stopping, .. } = &self.common;
+        for index in 0..self.count() {
+            while !stopping.is_cancelled() && replicas.find(self.topic, PartitionIndex(index)).is_some() {
+                let repaired = match self.at(PartitionIndex(index)) {
+                    Ok(driver) => repair(driver).await,
+                    Err(why) => Err(why),
+                };
+                // Retry, because this broker leads no partition until the controller admits it, and the
+                // coordinator must then load its log.
+                if !matches!(
+                    repaired,
+                    Err(ShardError::NotCoordinator | ShardError::Loading | ShardError::TooFewInSync)
+                ) {
+                    break;
+                }
+                env.sleep(Duration::from_millis(20)).await;
+            }
+        }
+    }
+
     /// Starts the shards of all partitions that this broker leads: their logs are replayed.
     pub(crate) fn start_all(&self) -> Vec<Arc<ShardDriver<E, S>>> {
         (0..self.count()).filter_map(|index| self.at(PartitionIndex(index)).ok()).collect()

@@ -141,28 +141,13 @@ impl<E: Env> Transactions<E> {
     /// Gives each transactional id an unused producer id after a restore. The restored partitions may contain
     /// later producer epochs than the coordinator's log.
     pub(crate) async fn renew(self: Arc<Self>) {
-        let Common { env, replicas, stopping, .. } = &self.common;
-        for index in 0..self.coordinators.count() {
-            while !stopping.is_cancelled()
-                && replicas.find(TRANSACTIONS_TOPIC, PartitionIndex(index)).is_some()
-            {
-                // Retry, because this broker leads no partition until the controller admits it, and the
-                // coordinator must then load its log.
-                if !matches!(
-                    self.renew_at(PartitionIndex(index)).await,
-                    Err(ShardError::NotCoordinator | ShardError::Loading | ShardError::TooFewInSync)
-                ) {
-                    break;
-                }
-                env.sleep(Duration::from_millis(20)).await;
-            }
-        }
+        let this = self.clone();
+        self.coordinators.repair_all(move |driver| this.clone().renew_shard(driver)).await;
         self.set_restoring(false);
         self.loaded.notify_one();
     }
 
-    async fn renew_at(&self, index: PartitionIndex) -> Result<(), ShardError> {
-        let driver = self.coordinators.at(index)?;
+    async fn renew_shard(self: Arc<Self>, driver: Arc<Driver<E>>) -> Result<(), ShardError> {
         let Answer::Listed(known) = driver.ask(Request::List).await? else { return Ok(()) };
         let mut producers = BTreeMap::new();
         for (id, _) in known {

@@ -6,7 +6,6 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
 };
 
 use futures_util::future::join_all;
@@ -180,24 +179,11 @@ impl<E: Env> StateShards<E> {
         }
         let this = self.clone();
         self.common.env.spawn("fit-share-state", async move {
-            let Common { env, replicas, stopping, .. } = &this.common;
-            for index in 0..this.coordinators.count() {
-                while !stopping.is_cancelled() && replicas.find(STATE_TOPIC, PartitionIndex(index)).is_some()
-                {
-                    let asked = match this.coordinators.at(PartitionIndex(index)) {
-                        Ok(driver) => driver.ask(Request::FitToLogs(ends.clone())).await,
-                        Err(why) => Err(why),
-                    };
-                    // This broker leads nothing before the controller has let it in, and then the shard loads.
-                    if !matches!(
-                        asked,
-                        Err(ShardError::NotCoordinator | ShardError::Loading | ShardError::TooFewInSync)
-                    ) {
-                        break;
-                    }
-                    env.sleep(Duration::from_millis(20)).await;
-                }
-            }
+            let repair = move |driver: Driver<E>| {
+                let request = Request::FitToLogs(ends.clone());
+                async move { driver.ask(request).await.map(drop) }
+            };
+            this.coordinators.repair_all(repair).await;
             this.is_restoring.store(false, Ordering::Relaxed);
         });
     }
