@@ -10,22 +10,12 @@ use ottla_core::{
 use ottla_net::messages::{ApiKey, generated as m};
 
 use super::{Quorum, requests};
-use crate::common::peers::ConnectionPurpose;
 
 pub(super) async fn request_vote<E: Env>(quorum: Arc<Quorum<E>>, voter: ReplicaKey, ballot: Ballot) {
     let request = requests::vote(quorum.cluster_id(), voter, quorum.directory, &ballot);
     let Some(address) = quorum.members.address_of(voter.node) else { return };
     let within = quorum.state.lock().raft.election_timeout();
-    let asked = quorum
-        .peers
-        .ask::<_, m::vote::VoteResponse>(
-            &address,
-            ConnectionPurpose::Election,
-            ApiKey::Vote,
-            &request,
-            within,
-        )
-        .await;
+    let asked = quorum.ask::<_, m::vote::VoteResponse>(&address, ApiKey::Vote, &request, within).await;
     if let Ok(answer) = &asked {
         let changed = &mut quorum.state.lock().contact.changed_disks;
         if requests::is_for_another_directory(answer) {
@@ -65,9 +55,8 @@ pub(super) async fn announce<E: Env>(quorum: Arc<Quorum<E>>, epoch: LeaderEpoch)
                 let (leader, own) = (quorum.node, &quorum.members.own);
                 let request = requests::begin_epoch(quorum.cluster_id(), leader, own, voter, epoch);
                 let within = quorum.settings.timing.election_timeout;
-                let asked = quorum.peers.ask::<_, m::begin_quorum_epoch::BeginQuorumEpochResponse>(
+                let asked = quorum.ask::<_, m::begin_quorum_epoch::BeginQuorumEpochResponse>(
                     &address,
-                    ConnectionPurpose::Election,
                     ApiKey::BeginQuorumEpoch,
                     &request,
                     within,
@@ -118,9 +107,8 @@ pub(super) fn end_epoch<E: Env>(quorum: &Arc<Quorum<E>>, epoch: LeaderEpoch, suc
             tracing::debug!(%voter, %epoch, "the epoch ends");
             let request = requests::end_epoch(quorum.cluster_id(), quorum.node, epoch, &successors);
             let within = quorum.settings.timing.election_timeout;
-            let asked = quorum.peers.ask::<_, m::end_quorum_epoch::EndQuorumEpochResponse>(
+            let asked = quorum.ask::<_, m::end_quorum_epoch::EndQuorumEpochResponse>(
                 &address,
-                ConnectionPurpose::Election,
                 ApiKey::EndQuorumEpoch,
                 &request,
                 within,

@@ -23,7 +23,6 @@ use super::{ELECTION_FILE, Quorum, image::records_of};
 use crate::{
     common::{
         StartError,
-        peers::ConnectionPurpose,
         topology::{address, host_and_port},
     },
     storage::replicas::CLEAN_FILE,
@@ -125,16 +124,7 @@ impl<E: Env> Quorum<E> {
         while !self.stopping.is_cancelled() {
             let (mut heard, mut of_earlier_releases) = (BTreeSet::new(), 0);
             for contact in self.members.contacts() {
-                let asked = self
-                    .peers
-                    .ask(
-                        &contact,
-                        ConnectionPurpose::Election,
-                        ApiKey::DescribeCluster,
-                        &request,
-                        PROBE_TIMEOUT,
-                    )
-                    .await;
+                let asked = self.ask(&contact, ApiKey::DescribeCluster, &request, PROBE_TIMEOUT).await;
                 let Ok::<DescribeClusterResponse, _>(answer) = asked else { continue };
                 // The voters may have changed since this directory was used.
                 let is_voter = members.voters.get(NodeId(answer.node_id)).is_some()
@@ -367,10 +357,7 @@ impl<E: Env> Quorum<E> {
     /// Requests a controller's identity and the voter addresses that it knows.
     pub(crate) async fn describe(&self, place: &str) -> Option<DescribeClusterResponse> {
         let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
-        let asked = self
-            .peers
-            .ask(place, ConnectionPurpose::Election, ApiKey::DescribeCluster, &request, PROBE_TIMEOUT)
-            .await;
+        let asked = self.ask(place, ApiKey::DescribeCluster, &request, PROBE_TIMEOUT).await;
         asked.ok()
     }
 }

@@ -15,7 +15,6 @@ use ottla_net::messages::{
 };
 
 use super::{Quorum, voter_requests::VoterRequests};
-use crate::common::peers::ConnectionPurpose;
 
 /// The longest that a node waits to become a voter before its broker starts serving.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -170,10 +169,7 @@ async fn identify<E: Env>(quorum: &Quorum<E>, server: &str) -> Option<(NodeId, V
     }
     let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
     let within = quorum.settings.timing.election_timeout;
-    let asked = quorum
-        .peers
-        .ask(server, ConnectionPurpose::Election, ApiKey::DescribeCluster, &request, within)
-        .await;
+    let asked = quorum.ask(server, ApiKey::DescribeCluster, &request, within).await;
     let response: DescribeClusterResponse = asked.ok()?;
     if response.incarnation_id == quorum.incarnation {
         // The configured address is an alias of this node, such as `localhost`.

@@ -30,6 +30,7 @@ mod voter_requests;
 
 use std::{sync::Arc, time::Duration};
 
+use ottla_client::ClientError;
 pub(crate) use ottla_core::controller::METADATA_TOPIC;
 use ottla_core::{
     controller::{
@@ -41,6 +42,7 @@ use ottla_core::{
     raft::{Ballot, ElectionState, Input, Membership, Raft, ReplicaKey, Vote, VoterSet},
     types::{ClusterId, LeaderEpoch, NodeId, Offset, Uuid},
 };
+use ottla_net::{messages::ApiKey, wire::Message};
 use parking_lot::Mutex;
 pub(crate) use state::ReplicaProgress;
 use tokio::sync::{Notify, oneshot};
@@ -58,7 +60,7 @@ use crate::{
     common::{
         StartError,
         metrics::QuorumCounts,
-        peers::Peers,
+        peers::{ConnectionPurpose, Peers},
         published::Published,
         settings::{QuorumSettings, Settings},
         topology::Topology,
@@ -413,6 +415,17 @@ impl<E: Env> Quorum<E> {
         }
         self.state.lock().inbox.push(input);
         self.wake.notify_one();
+    }
+
+    /// Sends a request to a controller, on the connection for elections.
+    async fn ask<Q: Message, A: Message>(
+        &self,
+        address: &str,
+        key: ApiKey,
+        request: &Q,
+        within: Duration,
+    ) -> Result<A, ClientError> {
+        self.peers.ask(address, ConnectionPurpose::Election, key, request, within).await
     }
 
     /// Resigns if this node is the leader and there are other voters, and asks one of them to start an

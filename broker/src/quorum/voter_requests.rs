@@ -14,7 +14,7 @@ use ottla_net::{
         ApiKey,
         generated::{add_raft_voter, remove_raft_voter, update_raft_voter},
     },
-    wire::Str,
+    wire::{Message, Str},
 };
 
 use super::Quorum;
@@ -49,11 +49,8 @@ impl<'a, E: Env> VoterRequests<'a, E> {
                 max_supported_version: 1,
             },
         };
-        let response: update_raft_voter::UpdateRaftVoterResponse = self
-            .quorum
-            .peers
-            .ask(self.address, ConnectionPurpose::Forward, ApiKey::UpdateRaftVoter, &request, REQUEST_TIMEOUT)
-            .await?;
+        let response: update_raft_voter::UpdateRaftVoterResponse =
+            self.ask(ApiKey::UpdateRaftVoter, &request).await?;
         Ok(ErrorCode::from_code(response.error_code))
     }
 
@@ -63,11 +60,8 @@ impl<'a, E: Env> VoterRequests<'a, E> {
             voter_id: self.quorum.node.0,
             voter_directory_id: lost,
         };
-        let response: remove_raft_voter::RemoveRaftVoterResponse = self
-            .quorum
-            .peers
-            .ask(self.address, ConnectionPurpose::Forward, ApiKey::RemoveRaftVoter, &request, REQUEST_TIMEOUT)
-            .await?;
+        let response: remove_raft_voter::RemoveRaftVoterResponse =
+            self.ask(ApiKey::RemoveRaftVoter, &request).await?;
         Ok(ErrorCode::from_code(response.error_code))
     }
 
@@ -84,12 +78,12 @@ impl<'a, E: Env> VoterRequests<'a, E> {
             }),
             ack_when_committed: true,
         };
-        let response: add_raft_voter::AddRaftVoterResponse = self
-            .quorum
-            .peers
-            .ask(self.address, ConnectionPurpose::Forward, ApiKey::AddRaftVoter, &request, REQUEST_TIMEOUT)
-            .await?;
+        let response: add_raft_voter::AddRaftVoterResponse = self.ask(ApiKey::AddRaftVoter, &request).await?;
         Ok(ErrorCode::from_code(response.error_code))
+    }
+
+    async fn ask<Q: Message, A: Message>(&self, key: ApiKey, request: &Q) -> Result<A, ClientError> {
+        self.quorum.peers.ask(self.address, ConnectionPurpose::Forward, key, request, REQUEST_TIMEOUT).await
     }
 
     /// Converts this node's controller endpoints to a request's listener type.
