@@ -272,23 +272,15 @@ impl<E: Env> Broker<E> {
                 serve!(|q| QuorumApis::of(self).metadata_fetch(q, signal).await)
             }
             ApiKey::ListOffsets => serve!(|q| OffsetApis::of(self).list_offsets(q, v).await),
-            ApiKey::Metadata => {
-                serve!(|q| MetadataApis::of(self, caller).metadata(q, v, listener).await)
-            }
+            ApiKey::Metadata => serve!(|q| MetadataApis::of(self, caller).metadata(q, v, listener).await),
             ApiKey::OffsetCommit => serve!(|q| GroupApis::of(self).offset_commit(q, v).await),
             ApiKey::OffsetFetch => serve!(|q| GroupApis::of(self).offset_fetch(q, v).await),
-            ApiKey::FindCoordinator => {
-                serve!(|q| GroupApis::of(self).find_coordinator(q, v, listener).await)
-            }
-            ApiKey::JoinGroup => {
-                serve!(|q| GroupApis::of(self).join_group(q, &client, v).await)
-            }
+            ApiKey::FindCoordinator => serve!(|q| GroupApis::of(self).find_coordinator(q, v, listener).await),
+            ApiKey::JoinGroup => serve!(|q| GroupApis::of(self).join_group(q, &client, v).await),
             ApiKey::ConsumerGroupHeartbeat => {
                 serve!(|q| GroupApis::of(self).consumer_group_heartbeat(q, &client, v).await)
             }
-            ApiKey::ConsumerGroupDescribe => {
-                serve!(|q| GroupApis::of(self).consumer_group_describe(q).await)
-            }
+            ApiKey::ConsumerGroupDescribe => serve!(|q| GroupApis::of(self).consumer_group_describe(q).await),
             ApiKey::StreamsGroupHeartbeat => {
                 serve!(|q| GroupApis::of(self).streams_group_heartbeat(q, &client, caller).await)
             }
@@ -298,7 +290,7 @@ impl<E: Env> Broker<E> {
             ApiKey::ShareAcknowledge => serve!(|q| QueueApis::of(self, caller).acknowledge(q).await),
             ApiKey::CountQueues => serve!(|q| QueueApis::of(self, caller).count(q)),
             ApiKey::DescribeQueues => serve!(|q| Box::pin(QueueApis::of(self, caller).describe(q)).await),
-            ApiKey::DescribeTiers => serve!(|q| Box::pin(tiers::TierReport::of(self).describe(q)).await),
+            ApiKey::DescribeTiers => serve!(|q| Box::pin(tiers::describe(self, q)).await),
             ApiKey::ReportHealth => serve!(|q| Box::pin(health::report(self, q)).await),
             ApiKey::DescribeHealth => serve!(|q| Box::pin(health::describe(self, q)).await),
             ApiKey::AcknowledgeLoss => serve!(|q| Box::pin(health::acknowledge(self, q)).await),
@@ -321,9 +313,7 @@ impl<E: Env> Broker<E> {
             ApiKey::SyncGroup => serve!(|q| GroupApis::of(self).sync_group(q, v).await),
             ApiKey::Heartbeat => serve!(|q| GroupApis::of(self).heartbeat_group(q).await),
             ApiKey::LeaveGroup => serve!(|q| GroupApis::of(self).leave_group(q, v).await),
-            ApiKey::DescribeGroups => {
-                serve!(|q| GroupApis::of(self).describe_groups(q, v).await)
-            }
+            ApiKey::DescribeGroups => serve!(|q| GroupApis::of(self).describe_groups(q, v).await),
             ApiKey::ListGroups => serve!(|q| GroupApis::of(self).list_groups(q).await),
             ApiKey::DeleteGroups => serve!(|q| GroupApis::of(self).delete_groups(q).await),
             ApiKey::OffsetDelete => serve!(|q| GroupApis::of(self).offset_delete(q).await),
@@ -333,61 +323,39 @@ impl<E: Env> Broker<E> {
             ApiKey::CreateTopics => serve!(|q| TopicApis::of(self, caller).create_topics(q, v).await),
             ApiKey::DeleteTopics => serve!(|q| TopicApis::of(self, caller).delete_topics(q, v).await),
             ApiKey::DeleteRecords => serve!(|q| TopicApis::of(self, caller).delete_records(q).await),
-            ApiKey::InitProducerId => {
-                serve!(|q| TransactionApis::of(self).init_producer_id(q, v).await)
-            }
+            ApiKey::InitProducerId => serve!(|q| TransactionApis::of(self).init_producer_id(q, v).await),
             ApiKey::AddPartitionsToTxn => {
                 serve!(|q| TransactionApis::of(self).add_partitions_to_txn(q, caller).await)
             }
-            ApiKey::AddOffsetsToTxn => {
-                serve!(|q| TransactionApis::of(self).add_offsets_to_txn(q, v).await)
-            }
+            ApiKey::AddOffsetsToTxn => serve!(|q| TransactionApis::of(self).add_offsets_to_txn(q, v).await),
             ApiKey::EndTxn => serve!(|q| TransactionApis::of(self).end_txn(q, v).await),
-            ApiKey::WriteTxnMarkers => {
-                serve!(|q| TransactionApis::of(self).write_txn_markers(q).await)
-            }
-            ApiKey::TxnOffsetCommit => {
-                serve!(|q| GroupApis::of(self).txn_offset_commit(q, v).await)
-            }
-            ApiKey::DescribeProducers => {
-                serve!(|q| TransactionApis::of(self).describe_producers(q))
-            }
+            ApiKey::WriteTxnMarkers => serve!(|q| TransactionApis::of(self).write_txn_markers(q).await),
+            ApiKey::TxnOffsetCommit => serve!(|q| GroupApis::of(self).txn_offset_commit(q, v).await),
+            ApiKey::DescribeProducers => serve!(|q| TransactionApis::of(self).describe_producers(q)),
             ApiKey::DescribeTransactions => {
                 serve!(|q| TransactionApis::of(self).describe_transactions(q).await)
             }
-            ApiKey::ListTransactions => {
-                serve!(|q| TransactionApis::of(self).list_transactions(q).await)
-            }
-            ApiKey::OffsetForLeaderEpoch => {
-                serve!(|q| OffsetApis::of(self).offset_for_leader_epoch(q))
-            }
+            ApiKey::ListTransactions => serve!(|q| TransactionApis::of(self).list_transactions(q).await),
+            ApiKey::OffsetForLeaderEpoch => serve!(|q| OffsetApis::of(self).offset_for_leader_epoch(q)),
             ApiKey::DescribeTopicPartitions => {
                 serve!(|q| MetadataApis::of(self, caller).describe_topic_partitions(q, listener))
             }
-            ApiKey::ListConfigResources => {
-                serve!(|q| ConfigApis::of(self).list_config_resources(q, v))
-            }
+            ApiKey::ListConfigResources => serve!(|q| ConfigApis::of(self).list_config_resources(q, v)),
             ApiKey::DescribeConfigs => serve!(|q| ConfigApis::of(self).describe_configs(q)),
             ApiKey::AlterConfigs => serve!(|q| ConfigApis::of(self).alter_configs(caller, q).await),
             ApiKey::IncrementalAlterConfigs => {
                 serve!(|q| ConfigApis::of(self).incremental_alter_configs(caller, q).await)
             }
-            ApiKey::AlterReplicaLogDirs => {
-                serve!(|q| LogDirApis::of(self).alter_replica_log_dirs(q).await)
-            }
+            ApiKey::AlterReplicaLogDirs => serve!(|q| LogDirApis::of(self).alter_replica_log_dirs(q).await),
             ApiKey::DescribeLogDirs => serve!(|q| LogDirApis::of(self).describe_log_dirs(q)),
-            ApiKey::CreatePartitions => {
-                serve!(|q| TopicApis::of(self, caller).create_partitions(q).await)
-            }
+            ApiKey::CreatePartitions => serve!(|q| TopicApis::of(self, caller).create_partitions(q).await),
             ApiKey::DescribeCluster if is_for_controller => {
                 serve!(|q| QuorumApis::of(self).describe_controllers(q))
             }
             ApiKey::DescribeCluster => {
                 serve!(|q| MetadataApis::of(self, caller).describe_cluster(q, listener))
             }
-            ApiKey::ElectLeaders => {
-                serve!(|q| ControllerApis::of(self).elect_leaders(q, v).await)
-            }
+            ApiKey::ElectLeaders => serve!(|q| ControllerApis::of(self).elect_leaders(q, v).await),
             ApiKey::AlterPartitionReassignments => {
                 serve!(|q| ControllerApis::of(self).alter_partition_reassignments(q).await)
             }
@@ -396,31 +364,19 @@ impl<E: Env> Broker<E> {
             }
             ApiKey::DescribeQuorum => serve!(|q| QuorumApis::of(self).describe_quorum(q)),
             ApiKey::AddRaftVoter => serve!(|q| QuorumApis::of(self).add_raft_voter(q).await),
-            ApiKey::RemoveRaftVoter => {
-                serve!(|q| QuorumApis::of(self).remove_raft_voter(q).await)
-            }
-            ApiKey::UnregisterBroker => {
-                serve!(|q| ControllerApis::of(self).unregister_broker(q).await)
-            }
-            ApiKey::UpdateFeatures => {
-                serve!(|q| ControllerApis::of(self).update_features(q, v).await)
-            }
+            ApiKey::RemoveRaftVoter => serve!(|q| QuorumApis::of(self).remove_raft_voter(q).await),
+            ApiKey::UnregisterBroker => serve!(|q| ControllerApis::of(self).unregister_broker(q).await),
+            ApiKey::UpdateFeatures => serve!(|q| ControllerApis::of(self).update_features(q, v).await),
             ApiKey::Vote => serve!(|q| QuorumApis::of(self).vote(q).await),
             ApiKey::BeginQuorumEpoch => serve!(|q| QuorumApis::of(self).begin_quorum_epoch(q)),
             ApiKey::EndQuorumEpoch => serve!(|q| QuorumApis::of(self).end_quorum_epoch(q)),
             ApiKey::FetchSnapshot => serve!(|q| QuorumApis::of(self).fetch_snapshot(q)),
-            ApiKey::UpdateRaftVoter => {
-                serve!(|q| QuorumApis::of(self).update_raft_voter(q).await)
-            }
+            ApiKey::UpdateRaftVoter => serve!(|q| QuorumApis::of(self).update_raft_voter(q).await),
             ApiKey::BrokerRegistration => {
                 serve!(|q| ControllerApis::of(self).broker_registration(q, origin).await)
             }
-            ApiKey::BrokerHeartbeat => {
-                serve!(|q| ControllerApis::of(self).broker_heartbeat(q, origin).await)
-            }
-            ApiKey::AlterPartition => {
-                serve!(|q| ControllerApis::of(self).alter_partition(q, v).await)
-            }
+            ApiKey::BrokerHeartbeat => serve!(|q| ControllerApis::of(self).broker_heartbeat(q, origin).await),
+            ApiKey::AlterPartition => serve!(|q| ControllerApis::of(self).alter_partition(q, v).await),
             ApiKey::AssignReplicasToDirs => {
                 serve!(|q| ControllerApis::of(self).assign_replicas_to_dirs(q).await)
             }
@@ -459,21 +415,17 @@ impl<E: Env> Broker<E> {
         origin: &Origin,
         signal: &Arc<Notify>,
     ) -> EnvelopeResponse {
-        let mut response = EnvelopeResponse::default();
         if !self.quorum.controller.is_active() {
-            response.error_code = ErrorCode::NotController.code();
-            return response;
+            return request.refused(&ErrorCode::NotController.into());
         }
         let mut reply = Reply::default();
         let inner = request.request_data.clone();
         let api = ottla_net::header::peek(&inner).and_then(|(key, ..)| Api::of(key));
         if api.is_none_or(|api| api.decider != Decider::Controller) {
-            response.error_code = ErrorCode::InvalidRequest.code();
-            return response;
+            return request.refused(&ErrorCode::InvalidRequest.into());
         }
         let Some(mut client) = envelope::open(request, origin, &self.security) else {
-            response.error_code = ErrorCode::PrincipalDeserializationFailure.code();
-            return response;
+            return request.refused(&ErrorCode::PrincipalDeserializationFailure.into());
         };
         client.meters = self.usage.meters(
             Some(&client.requester.principal),
@@ -481,10 +433,12 @@ impl<E: Env> Broker<E> {
             self.env.now(),
         );
         match Box::pin(self.handle(inner, &client, signal, &mut reply)).await {
-            Ok(()) => response.response_data = Some(Bytes::copy_from_slice(&reply.out[4..])),
-            Err(_) => response.error_code = ErrorCode::InvalidRequest.code(),
+            Ok(()) => EnvelopeResponse {
+                response_data: Some(Bytes::copy_from_slice(&reply.out[4..])),
+                error_code: 0,
+            },
+            Err(_) => request.refused(&ErrorCode::InvalidRequest.into()),
         }
-        response
     }
 }
 

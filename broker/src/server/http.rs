@@ -20,7 +20,7 @@ use ottla_net::messages::ApiKey;
 use super::{
     http_users::HttpUsers,
     readiness::Readiness,
-    scrape::{Scraper, names::without_names},
+    scrape::{names::without_names, scrape},
 };
 use crate::{
     broker::{Broker, pages::HttpPages},
@@ -159,7 +159,7 @@ impl<E: Env> Endpoints<E> {
                 (None, false) => text(StatusCode::OK, "ready\n"),
             },
             "/metrics" => {
-                let all = Scraper::of(&self.broker).scrape().await;
+                let all = scrape(&self.broker).await;
                 let shown = if may_describe { all } else { without_names(&all).into() };
                 response(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", shown)
             }

@@ -4,14 +4,14 @@ use ottla_core::env::Env;
 use ottla_net::messages::generated::describe_tiers::{DescribeTiersRequest, response::DescribedTierTopic};
 
 use super::family::{Family, label};
-use crate::handlers::tiers::TierReport;
+use crate::handlers::tiers::describe;
 use crate::{broker::Broker, remote::bucket::Operation};
 
 pub(super) async fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
     let Some(delay) = broker.settings.latest().remote.as_ref().map(|remote| remote.upload_max_delay) else {
         return;
     };
-    let described = TierReport::of(broker).describe(&DescribeTiersRequest { topics: None }).await;
+    let described = describe(broker, &DescribeTiersRequest { topics: None }).await;
     let (now_ms, reads) = (broker.env.wall().0, broker.reads.figures());
     write_topics(&described.topics, now_ms, out);
     write_requests(broker, out);
