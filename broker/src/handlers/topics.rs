@@ -42,6 +42,7 @@ use super::{
     configs::{Keys, alter::warn_of_settings, topic_configs},
     message,
     offsets::find_here,
+    rules::{Error, Refusable, error_of},
     text,
 };
 use crate::remote::Remote;
@@ -129,14 +130,7 @@ impl<E: Env> TopicApis<'_, E> {
         let twice = repeated(request.topics.iter().map(|t| &t.name));
         // Kafka's controller is late for all of them, unless there is nothing for it to do.
         if request.timeout_ms <= 0 && request.topics.iter().any(|t| !twice.contains(&t.name)) {
-            let late = |topic: &CreatableTopic| CreatableTopicResult {
-                name: topic.name.clone(),
-                error_code: ErrorCode::RequestTimedOut.code(),
-                error_message: None,
-                ..CreatableTopicResult::default()
-            };
-            let topics = request.topics.iter().map(late).collect();
-            return CreateTopicsResponse { topics, ..Default::default() };
+            return request.refused(&ErrorCode::RequestTimedOut.into());
         }
         let mut topics = Vec::new();
         for name in &twice {
@@ -148,14 +142,10 @@ impl<E: Env> TopicApis<'_, E> {
         let asked = request.topics.iter().filter(|t| !twice.contains(&t.name));
         let asked: usize = asked.map(|topic| self.partitions_asked(topic)).sum();
         if PARTITIONS_PER_REQUEST_MAX < asked {
-            let excessive = |topic: &CreatableTopic| {
-                let message = format!(
-                    "Excessively large number of partitions per request: {asked}, at most {PARTITIONS_PER_REQUEST_MAX}"
-                );
-                refused(&topic.name, Refusal { code: ErrorCode::PolicyViolation, message })
-            };
-            let topics = request.topics.iter().map(excessive).collect();
-            return CreateTopicsResponse { topics, ..Default::default() };
+            let message = format!(
+                "Excessively large number of partitions per request: {asked}, at most {PARTITIONS_PER_REQUEST_MAX}"
+            );
+            return request.refused(&Refusal { code: ErrorCode::PolicyViolation, message }.into());
         }
         let (mut wanted, throttled): (Vec<&CreatableTopic>, Vec<_>) =
             request.topics.iter().filter(|t| !twice.contains(&t.name)).partition(|topic| {
@@ -242,14 +232,7 @@ impl<E: Env> TopicApis<'_, E> {
             |one: &(Option<Str>, Uuid)| one.0.is_some() == (one.1 == Uuid::ZERO) && count[one] == 1;
         // Kafka's controller is late for all of them, unless there is nothing for it to do.
         if request.timeout_ms <= 0 && asked.iter().any(is_legal) {
-            let late = |(name, id): (Option<Str>, Uuid)| DeletableTopicResult {
-                name,
-                topic_id: id,
-                error_code: ErrorCode::RequestTimedOut.code(),
-                error_message: None,
-            };
-            let responses = asked.iter().cloned().map(late).collect();
-            return DeleteTopicsResponse { responses, ..Default::default() };
+            return request.refused(&ErrorCode::RequestTimedOut.into());
         }
         let mut responses: Vec<DeletableTopicResult> = Vec::new();
         let mut answered = BTreeSet::new();
@@ -367,13 +350,7 @@ impl<E: Env> TopicApis<'_, E> {
         let twice = repeated(request.topics.iter().map(|t| &t.name));
         // Kafka's controller is late for all of them, unless there is nothing for it to do.
         if request.timeout_ms <= 0 && request.topics.iter().any(|t| !twice.contains(&t.name)) {
-            let late = |topic: &CreatePartitionsTopic| CreatePartitionsTopicResult {
-                name: topic.name.clone(),
-                error_code: ErrorCode::RequestTimedOut.code(),
-                error_message: None,
-            };
-            let results = request.topics.iter().map(late).collect();
-            return CreatePartitionsResponse { results, ..Default::default() };
+            return request.refused(&ErrorCode::RequestTimedOut.into());
         }
         let mut results = Vec::new();
         for name in &twice {
@@ -382,13 +359,11 @@ impl<E: Env> TopicApis<'_, E> {
             results.push(CreatePartitionsTopicResult { name: name.clone(), error_code, error_message });
         }
         for topic in request.topics.iter().filter(|t| !twice.contains(&t.name)) {
-            let refusal = self.grow(topic, request.validate_only).await.err();
-            let code = refusal.as_ref().map_or(ErrorCode::None, |r| r.code).code();
-            let why = refusal.map(|r| r.message).filter(|why| !why.is_empty());
+            let Error { code, message } = error_of(self.grow(topic, request.validate_only).await);
             results.push(CreatePartitionsTopicResult {
                 name: topic.name.clone(),
                 error_code: code,
-                error_message: why.and_then(message),
+                error_message: message,
             });
         }
         CreatePartitionsResponse { results, ..Default::default() }

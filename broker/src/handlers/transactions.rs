@@ -42,18 +42,14 @@ use ottla_net::{
                 ListTransactionsRequest, ListTransactionsResponse, response::TransactionState as Listed,
             },
             write_txn_markers::{
-                WriteTxnMarkersRequest, WriteTxnMarkersResponse,
-                request::WritableTxnMarker,
-                response::{
-                    WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
-                },
+                WriteTxnMarkersRequest, WriteTxnMarkersResponse, request::WritableTxnMarker,
             },
         },
     },
     wire::Str,
 };
 
-use super::{caller::Caller, codes::of_coordinator, message, offsets::find_here};
+use super::{caller::Caller, codes::of_coordinator, message, offsets::find_here, rules::Refusable};
 use crate::handlers::response_size::ResponseSize;
 use crate::{
     broker::Broker,
@@ -354,23 +350,14 @@ impl<E: Env> TransactionApis<'_, E> {
         let markers: Vec<(TransactionEnd, Vec<(String, PartitionIndex)>)> =
             request.markers.iter().map(marker).collect();
         let results = self.transactions.markers.write_local(&markers).await;
-        let answer = |(asked, results): (&WritableTxnMarker, Vec<Result<(), ErrorCode>>)| {
-            let mut results = results.into_iter();
-            let topics = asked.topics.iter().map(|topic| WritableTxnMarkerTopicResult {
-                name: topic.name.clone(),
-                partitions: topic
-                    .partition_indexes
-                    .iter()
-                    .zip(&mut results)
-                    .map(|(index, result)| WritableTxnMarkerPartitionResult {
-                        partition_index: *index,
-                        error_code: result.err().unwrap_or(ErrorCode::None).code(),
-                    })
-                    .collect(),
-            });
-            WritableTxnMarkerResult { producer_id: asked.producer_id, topics: topics.collect() }
-        };
-        WriteTxnMarkersResponse { markers: request.markers.iter().zip(results).map(answer).collect() }
+        let mut response = request.refused(&ErrorCode::None.into());
+        for (marker, results) in response.markers.iter_mut().zip(results) {
+            let partitions = marker.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+            for (partition, result) in partitions.zip(results) {
+                partition.error_code = result.err().map_or(0, ErrorCode::code);
+            }
+        }
+        response
     }
 
     pub(super) async fn describe_transactions(
@@ -418,12 +405,8 @@ impl<E: Env> TransactionApis<'_, E> {
     ) -> ListTransactionsResponse {
         let mut response = ListTransactionsResponse::default();
         let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
-        let pattern = match pattern.map(Pattern::new).transpose() {
-            Ok(pattern) => pattern,
-            Err(_) => {
-                response.error_code = ErrorCode::InvalidRegularExpression.code();
-                return response;
-            }
+        let Ok(pattern) = pattern.map(Pattern::new).transpose() else {
+            return request.refused(&ErrorCode::InvalidRegularExpression.into());
         };
         let is_state = |name: &&Str| Status::ALL.iter().any(|status| status.name() == &***name);
         let (states, unknown): (BTreeSet<&Str>, BTreeSet<&Str>) =

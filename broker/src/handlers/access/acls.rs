@@ -21,8 +21,8 @@ use ottla_net::messages::generated::{
     },
 };
 
-use super::{AccessApis, check_count, error_of};
-use crate::handlers::rules::{Error, Refusable};
+use super::{AccessApis, check_count};
+use crate::handlers::rules::{Error, Refusable, error_of};
 
 /// The most ACLs that the filters of one request may look at, together.
 const SCANNED_MAX: usize = 10_000_000;
@@ -121,23 +121,14 @@ impl<E: Env> AccessApis<'_, E> {
     }
 
     pub(in crate::handlers) fn describe_acls(&self, request: &DescribeAclsRequest) -> DescribeAclsResponse {
-        let DescribeAclsRequest {
-            resource_type_filter,
-            resource_name_filter,
-            pattern_type_filter,
-            principal_filter,
-            host_filter,
-            operation,
-            permission_type,
-        } = request.clone();
         let wire = DeleteAclsFilter {
-            resource_type_filter,
-            resource_name_filter,
-            pattern_type_filter,
-            principal_filter,
-            host_filter,
-            operation,
-            permission_type,
+            resource_type_filter: request.resource_type_filter,
+            resource_name_filter: request.resource_name_filter.clone(),
+            pattern_type_filter: request.pattern_type_filter,
+            principal_filter: request.principal_filter.clone(),
+            host_filter: request.host_filter.clone(),
+            operation: request.operation,
+            permission_type: request.permission_type,
         };
         let filter = match self.check_authorizer().and(filter(&wire)) {
             Ok(filter) => filter,

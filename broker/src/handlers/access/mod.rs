@@ -11,7 +11,7 @@ use ottla_core::{
     limits::ACCESS_CHANGES_MAX,
 };
 
-use super::{caller::Caller, message, rules::Error};
+use super::caller::Caller;
 use crate::{broker::Broker, controller::Controller};
 
 /// The parts of a broker that these APIs use.
@@ -24,16 +24,6 @@ impl<'a, E: Env> AccessApis<'a, E> {
     pub(super) fn of(broker: &'a Broker<E>, caller: &'a Caller<'a>) -> Self {
         AccessApis { controller: &broker.channel.local, caller }
     }
-}
-
-impl From<Refusal> for Error {
-    fn from(refusal: Refusal) -> Error {
-        Error { code: refusal.code.code(), message: message(refusal.message).filter(|why| !why.is_empty()) }
-    }
-}
-
-fn error_of(outcome: Result<(), Refusal>) -> Error {
-    outcome.map_or_else(Error::from, |()| ErrorCode::None.into())
 }
 
 /// One decision is one batch of the metadata log, and holds up the controller while it is made.

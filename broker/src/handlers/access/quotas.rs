@@ -18,8 +18,8 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::{AccessApis, check_count, error_of};
-use crate::handlers::rules::Refusable;
+use super::{AccessApis, check_count};
+use crate::handlers::rules::{Refusable, error_of};
 
 /// How a component of a filter matches.
 const EXACT: i8 = 0;

@@ -25,10 +25,10 @@ use ottla_net::{
 };
 use ottla_security::sasl::{Credential, ITERATIONS, Scram};
 
-use super::{AccessApis, check_count, error_of};
+use super::{AccessApis, check_count};
 use crate::handlers::{
     message,
-    rules::{Error, Refusable},
+    rules::{Error, Refusable, error_of},
     topics::repeated,
 };
 

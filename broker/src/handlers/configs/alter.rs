@@ -14,13 +14,10 @@ use ottla_net::{
     messages::{
         ApiKey,
         generated::{
-            alter_configs::{
-                self, AlterConfigsRequest, AlterConfigsResponse,
-                request::{AlterConfigsResource as Resource, AlterableConfig as Config},
-            },
+            alter_configs::{AlterConfigsRequest, AlterConfigsResponse, request::AlterableConfig as Config},
             incremental_alter_configs::{
-                self, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-                request::{AlterConfigsResource as EditedResource, AlterableConfig as Edit},
+                IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+                request::AlterableConfig as Edit,
             },
         },
     },
@@ -29,7 +26,10 @@ use ottla_net::{
 
 use super::{BROKER, CLIENT_METRICS, ConfigApis, DELETE, GROUP, LOGGER, TOPIC};
 use crate::handlers::caller::Caller;
-use crate::handlers::{message, request::Request};
+use crate::handlers::{
+    request::Request,
+    rules::{Refusable, error_of},
+};
 
 type Outcome = Result<(), Refusal>;
 /// The request for one resource: its type, its name, whether the request is well formed, and its changes.
@@ -41,7 +41,6 @@ impl<E: Env> ConfigApis<'_, E> {
         caller: &Caller<'_>,
         request: &AlterConfigsRequest,
     ) -> AlterConfigsResponse {
-        use alter_configs::response::AlterConfigsResourceResponse;
         let asked = request.resources.iter().map(|resource| {
             let values = resource.configs.iter().map(|config| (&config.name, config.value.is_none()));
             (resource.resource_type, &resource.resource_name, well_formed(values), &resource.configs[..])
@@ -53,12 +52,11 @@ impl<E: Env> ConfigApis<'_, E> {
         };
         let asked: Vec<_> = asked.collect();
         let outcomes = self.alter(caller, &asked, |config| &config.name, request.validate_only, decide).await;
-        let response = |(resource, (error_code, error_message)): (&Resource, (i16, Option<Str>))| {
-            let (resource_type, resource_name) = (resource.resource_type, resource.resource_name.clone());
-            AlterConfigsResourceResponse { error_code, error_message, resource_type, resource_name }
-        };
-        let responses = request.resources.iter().zip(outcomes.into_iter().map(told)).map(response).collect();
-        AlterConfigsResponse { responses, ..Default::default() }
+        let mut response = request.refused(&ErrorCode::None.into());
+        for (result, error) in response.responses.iter_mut().zip(outcomes.into_iter().map(error_of)) {
+            (result.error_code, result.error_message) = (error.code, error.message);
+        }
+        response
     }
 
     pub(in crate::handlers) async fn incremental_alter_configs(
@@ -66,7 +64,6 @@ impl<E: Env> ConfigApis<'_, E> {
         caller: &Caller<'_>,
         request: &IncrementalAlterConfigsRequest,
     ) -> IncrementalAlterConfigsResponse {
-        use incremental_alter_configs::response::AlterConfigsResourceResponse;
         let asked = request.resources.iter().map(|resource| {
             let lacks = |config: &Edit| config.config_operation != DELETE && config.value.is_none();
             let values = resource.configs.iter().map(|config| (&config.name, lacks(config)));
@@ -90,13 +87,11 @@ impl<E: Env> ConfigApis<'_, E> {
             LOGGER => self.alter_loggers(resource, request.validate_only),
             _ => decided.next().expect("one outcome each"),
         });
-        let outcomes: Vec<_> = outcomes.collect();
-        let response = |(resource, (error_code, error_message)): (&EditedResource, (i16, Option<Str>))| {
-            let (resource_type, resource_name) = (resource.resource_type, resource.resource_name.clone());
-            AlterConfigsResourceResponse { error_code, error_message, resource_type, resource_name }
-        };
-        let responses = request.resources.iter().zip(outcomes.into_iter().map(told)).map(response).collect();
-        IncrementalAlterConfigsResponse { responses, ..Default::default() }
+        let mut response = request.refused(&ErrorCode::None.into());
+        for (result, error) in response.responses.iter_mut().zip(outcomes.map(error_of)) {
+            (result.error_code, result.error_message) = (error.code, error.message);
+        }
+        response
     }
 
     /// Lets the controller decide about one resource after the other, each by itself.
@@ -214,14 +209,6 @@ fn change(config: &Edit) -> Result<(String, ConfigChange), Refusal> {
         _ => return refuse(ErrorCode::UnknownServerError, ""),
     };
     Ok((config.name.to_string(), change))
-}
-
-fn told(outcome: Outcome) -> (i16, Option<Str>) {
-    match outcome {
-        Ok(()) => (0, None),
-        Err(refusal) if refusal.message.is_empty() => (refusal.code.code(), None),
-        Err(refusal) => (refusal.code.code(), message(refusal.message)),
-    }
 }
 
 /// Logs those settings of a topic that do nothing.

@@ -72,6 +72,29 @@ pub(super) struct Entry {
     synonyms: Vec<(String, String, Source)>,
 }
 
+impl Entry {
+    /// A setting that has a value and an effect, and can be changed.
+    fn new(
+        name: &str,
+        value: String,
+        kind: Kind,
+        source: Source,
+        synonyms: Vec<(String, String, Source)>,
+    ) -> Entry {
+        Entry {
+            name: name.into(),
+            value,
+            source,
+            described_source: source,
+            is_null: false,
+            has_effect: true,
+            kind,
+            read_only: false,
+            synonyms,
+        }
+    }
+}
+
 /// The names of the settings that a request asks for. Without any, it asks for all.
 #[derive(Default)]
 pub(super) struct Keys<'a>(BTreeSet<&'a str>);
@@ -104,17 +127,7 @@ pub(super) fn topic_configs(
         let source = if own.is_some() { Source::Topic } else { default };
         let described_source = synonyms.first().map_or(Source::Default, |(_, _, source)| *source);
         let value = own.cloned().unwrap_or(fallback);
-        Entry {
-            name: setting.name.into(),
-            value,
-            source,
-            described_source,
-            is_null: false,
-            has_effect: true,
-            kind: setting.kind,
-            read_only: false,
-            synonyms,
-        }
+        Entry { described_source, ..Entry::new(setting.name, value, setting.kind, source, synonyms) }
     };
     let optional = config::keys::CONFLUENT_TOPIC
         .iter()
@@ -201,15 +214,10 @@ fn broker_configs(settings: &Settings, keys: &Keys<'_>) -> Vec<Entry> {
             synonyms = synonyms.into_iter().skip_while(|(.., from)| *from != source).collect();
         }
         Entry {
-            name: setting.name.into(),
-            value: value.unwrap_or_default().to_owned(),
-            source,
-            described_source: source,
             is_null: value.is_none(),
             has_effect: config::has_effect(setting.name),
-            kind: setting.kind,
             read_only: !config::changes_at_run_time(setting.name),
-            synonyms,
+            ..Entry::new(setting.name, value.unwrap_or_default().to_owned(), setting.kind, source, synonyms)
         }
     };
     let throttles = kafka::THROTTLES
@@ -233,17 +241,9 @@ fn cluster_configs(given: &BTreeMap<String, String>) -> Vec<Entry> {
 
 fn dynamic_entry(name: &str, value: &str, source: Source) -> Entry {
     let setting = config::broker_setting(name).or_else(|| Some(Override::parse(name)?.setting));
-    Entry {
-        name: name.into(),
-        value: value.into(),
-        source,
-        described_source: source,
-        is_null: false,
-        has_effect: config::has_effect(name),
-        kind: setting.map_or(Kind::String, |setting| setting.kind),
-        read_only: false,
-        synonyms: vec![(name.into(), value.into(), source)],
-    }
+    let kind = setting.map_or(Kind::String, |setting| setting.kind);
+    let synonyms = vec![(name.into(), value.into(), source)];
+    Entry { has_effect: config::has_effect(name), ..Entry::new(name, value.into(), kind, source, synonyms) }
 }
 
 /// A group's settings.
@@ -256,15 +256,8 @@ fn group_configs(settings: &Settings, own: &BTreeMap<String, String>, keys: &Key
         synonyms.extend(setting.synonyms.iter().flat_map(|name| broker_synonyms(settings, name)));
         let source = synonyms.first().map_or(Source::Default, |(_, _, source)| *source);
         Entry {
-            name: setting.name.into(),
-            value: given.cloned().unwrap_or(fallback),
-            source,
-            described_source: source,
             is_null: given.is_none() && setting.default.is_none(),
-            has_effect: true,
-            kind: setting.kind,
-            read_only: false,
-            synonyms,
+            ..Entry::new(setting.name, given.cloned().unwrap_or(fallback), setting.kind, source, synonyms)
         }
     };
     let optional = kafka::NEWER_GROUP.iter().chain(config::keys::OTTLA_GROUP);
@@ -277,17 +270,9 @@ fn client_metrics(own: &BTreeMap<String, String>) -> Vec<Entry> {
     let entry = |(name, default): (&str, &str)| {
         let given = own.get(name);
         let source = if given.is_some() { Source::ClientMetrics } else { Source::Default };
-        Entry {
-            name: name.to_owned(),
-            value: given.cloned().unwrap_or_else(|| default.to_owned()),
-            source,
-            described_source: source,
-            is_null: false,
-            has_effect: true,
-            kind: if default.is_empty() { Kind::List } else { Kind::Int },
-            read_only: false,
-            synonyms: given.map(|value| (name.to_owned(), value.clone(), source)).into_iter().collect(),
-        }
+        let kind = if default.is_empty() { Kind::List } else { Kind::Int };
+        let synonyms = given.map(|value| (name.to_owned(), value.clone(), source)).into_iter().collect();
+        Entry::new(name, given.cloned().unwrap_or_else(|| default.to_owned()), kind, source, synonyms)
     };
     controller::CLIENT_METRICS.into_iter().map(entry).collect()
 }

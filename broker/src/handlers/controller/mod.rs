@@ -31,7 +31,7 @@ use ottla_net::messages::generated::{
     },
 };
 
-use super::{message, text};
+use super::{message, rules::Refusable, text};
 use crate::{
     broker::Broker,
     controller::{Channel, METADATA_KINDS, channel::OUTAGES},
@@ -66,13 +66,11 @@ impl<E: Env> ControllerApis<'_, E> {
         let ours = self.quorum.cluster_id().map(|id| id.to_string());
         // A controller that does not know the cluster's id yet learns it from the log.
         if !request.cluster_id.is_empty() && ours.is_none() {
-            response.error_code = ErrorCode::NotController.code();
-            return response;
+            return request.refused(&ErrorCode::NotController.into());
         }
         let has_other_id = !request.cluster_id.is_empty() && ours.as_deref() != Some(&*request.cluster_id);
         if has_other_id || self.quorum.is_other_founder(request.founder) {
-            response.error_code = ErrorCode::InconsistentClusterId.code();
-            return response;
+            return request.refused(&ErrorCode::InconsistentClusterId.into());
         }
         let level = self.quorum.image().feature(Feature::VERSION);
         let reads = request.features.iter().find(|feature| *feature.name == *Feature::VERSION);
@@ -81,8 +79,7 @@ impl<E: Env> ControllerApis<'_, E> {
                 "broker {} is rejected: its release does not support ottla.version {level}",
                 request.broker_id
             );
-            response.error_code = ErrorCode::UnsupportedVersion.code();
-            return response;
+            return request.refused(&ErrorCode::UnsupportedVersion.into());
         }
         let endpoint =
             |l: &ottla_net::messages::generated::broker_registration::request::Listener| Endpoint {
@@ -164,10 +161,7 @@ impl<E: Env> ControllerApis<'_, E> {
         let (from, epoch) = (NodeId(request.broker_id), BrokerEpoch(request.broker_epoch));
         let mut outcomes = match self.channel.local.propose(from, epoch, &proposals).await {
             Ok(outcomes) => outcomes.into_iter(),
-            Err(code) => {
-                response.error_code = code.code();
-                return response;
-            }
+            Err(code) => return request.refused(&code.into()),
         };
         let mut answer = |asked: &request::PartitionData| {
             let mut answer =
@@ -283,12 +277,7 @@ impl<E: Env> ControllerApis<'_, E> {
                 response.results = request.feature_updates.iter().map(result).collect();
             }
             Ok(()) => {}
-            Err(refusal) => {
-                response.error_code = refusal.code.code();
-                if !refusal.message.is_empty() {
-                    response.error_message = message(refusal.message);
-                }
-            }
+            Err(refusal) => return request.refused(&refusal.into()),
         }
         response
     }

@@ -18,8 +18,6 @@ use ottla_net::{
         generated::{
             alter_partition_reassignments::{
                 AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
-                request::{ReassignablePartition, ReassignableTopic},
-                response::{ReassignablePartitionResponse, ReassignableTopicResponse},
             },
             elect_leaders::{
                 ElectLeadersRequest, ElectLeadersResponse,
@@ -43,7 +41,10 @@ use super::ControllerApis;
 use crate::{
     common::peers::ConnectionPurpose,
     controller::placement::PartitionRequest,
-    handlers::{message, offsets::DEBUGGING_REPLICA},
+    handlers::{
+        offsets::DEBUGGING_REPLICA,
+        rules::{Error, Refusable, error_of},
+    },
 };
 
 /// Kafka's kinds of elections.
@@ -72,14 +73,14 @@ impl<E: Env> ControllerApis<'_, E> {
         }
         let election = match election_of(request, version) {
             Ok(election) => election,
-            Err(refusal) => return no_election(given.unwrap_or_default(), &refusal),
+            Err(refusal) => return request.refused(&refusal.into()),
         };
         let is_all = given.is_none();
         let longest = match election {
             Election::Unclean => self.longest_copies(given.as_deref()).await,
             _ => BTreeMap::new(),
         };
-        let entries = given.clone().unwrap_or_else(|| all_entries(&self.quorum.image()));
+        let entries = given.unwrap_or_else(|| all_entries(&self.quorum.image()));
         let places = places(&entries);
         let wanted = places.iter().map(|place| {
             let wish = longest.get(place).map_or(election, |node| Election::UncleanBy(*node));
@@ -88,17 +89,14 @@ impl<E: Env> ControllerApis<'_, E> {
         let wanted: Vec<_> = wanted.collect();
         let outcomes = match self.channel.local.elect(&wanted).await {
             Ok(outcomes) => outcomes,
-            Err(code) => {
-                let refusal = Refusal { code, message: String::new() };
-                return no_election(given.unwrap_or_default(), &refusal);
-            }
+            Err(code) => return request.refused(&code.into()),
         };
         let mut outcomes = outcomes.into_iter();
         let mut result = |partition_id: i32| {
-            let refusal = outcomes.next()?.err();
+            let Error { code, message } = error_of(outcomes.next()?);
             // Of all partitions, those are told that something was to be done for.
-            let is_told = !is_all || refusal.as_ref().is_none_or(|r| r.code != ErrorCode::ElectionNotNeeded);
-            is_told.then(|| partition_result(partition_id, refusal.as_ref()))
+            let is_told = !is_all || code != ErrorCode::ElectionNotNeeded.code();
+            is_told.then_some(PartitionResult { partition_id, error_code: code, error_message: message })
         };
         let topic = |TopicPartitions { topic, partitions: indexes }| ReplicaElectionResult {
             topic,
@@ -184,11 +182,9 @@ impl<E: Env> ControllerApis<'_, E> {
         request: &AlterPartitionReassignmentsRequest,
     ) -> AlterPartitionReassignmentsResponse {
         let may_change = request.allow_replication_factor_change;
-        let mut response = AlterPartitionReassignmentsResponse::default();
         if request.topics.is_empty() {
-            return response;
+            return AlterPartitionReassignmentsResponse::default();
         }
-        response.error_message = None;
         let places = request.topics.iter().flat_map(|t| {
             t.partitions.iter().map(|p| PartitionRequest {
                 topic: &t.name,
@@ -202,27 +198,16 @@ impl<E: Env> ControllerApis<'_, E> {
         } else {
             self.channel.local.reassign(&places, may_change).await
         };
-        if decided.is_ok() {
-            response.allow_replication_factor_change = may_change;
+        let outcomes = match decided {
+            Ok(outcomes) => outcomes,
+            Err(code) => return request.refused(&code.into()),
+        };
+        let mut response = request.refused(&ErrorCode::None.into());
+        response.allow_replication_factor_change = may_change;
+        let results = response.responses.iter_mut().flat_map(|topic| &mut topic.partitions);
+        for (result, error) in results.zip(outcomes.into_iter().map(error_of)) {
+            (result.error_code, result.error_message) = (error.code, error.message);
         }
-        let outcomes = decided.unwrap_or_else(|code| {
-            response.error_code = code.code();
-            places.iter().map(|_| Err(Refusal { code, message: String::new() })).collect()
-        });
-        let mut outcomes = outcomes.into_iter().map(Result::err);
-        let mut partition = |p: &ReassignablePartition| {
-            let refusal = outcomes.next().flatten();
-            ReassignablePartitionResponse {
-                partition_index: p.partition_index,
-                error_code: refusal.as_ref().map_or(ErrorCode::None, |r| r.code).code(),
-                error_message: refusal.as_ref().and_then(why),
-            }
-        };
-        let topic = |t: &ReassignableTopic| ReassignableTopicResponse {
-            name: t.name.clone(),
-            partitions: t.partitions.iter().map(&mut partition).collect(),
-        };
-        response.responses = request.topics.iter().map(topic).collect();
         response
     }
 
@@ -284,31 +269,6 @@ fn election_of(request: &ElectLeadersRequest, version: i16) -> Result<Election, 
             Err(Refusal { code: ErrorCode::InvalidRequest, message })
         }
     }
-}
-
-/// Answers that no election was held: one refusal stands for the whole answer, and at every partition too.
-fn no_election(entries: Vec<TopicPartitions>, refusal: &Refusal) -> ElectLeadersResponse {
-    let result = |TopicPartitions { topic, partitions: indexes }| ReplicaElectionResult {
-        topic,
-        partition_result: indexes.into_iter().map(|index| partition_result(index, Some(refusal))).collect(),
-    };
-    ElectLeadersResponse {
-        error_code: refusal.code.code(),
-        replica_election_results: entries.into_iter().map(result).collect(),
-        ..Default::default()
-    }
-}
-
-fn partition_result(partition_id: i32, refusal: Option<&Refusal>) -> PartitionResult {
-    PartitionResult {
-        partition_id,
-        error_code: refusal.map_or(ErrorCode::None, |r| r.code).code(),
-        error_message: refusal.and_then(why),
-    }
-}
-
-fn why(refusal: &Refusal) -> Option<Str> {
-    if refusal.message.is_empty() { None } else { message(refusal.message.clone()) }
 }
 
 fn all_entries(image: &Image) -> Vec<TopicPartitions> {

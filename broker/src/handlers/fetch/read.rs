@@ -68,19 +68,12 @@ fn answered<E: Env>(
     diverging: Option<(LeaderEpoch, Offset)>,
 ) -> PartitionResponse<E> {
     PartitionResponse {
-        error: ErrorCode::None,
         high_watermark: positions.high_watermark.0,
         last_stable: positions.last_stable.0,
         log_start: positions.log_start.0,
         records,
-        arrived_at: None,
-        partition: None,
         diverging,
-        aborted_null: true,
-        is_batch_too_large: false,
-        aborted: Vec::new(),
-        leader: None,
-        preferred_read_replica: None,
+        ..PartitionResponse::error(ErrorCode::None)
     }
 }
 

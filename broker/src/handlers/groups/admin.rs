@@ -23,8 +23,8 @@ use ottla_net::{
 };
 
 use super::{GroupApis, unanswered};
-use crate::handlers::message;
 use crate::handlers::response_size::ResponseSize;
+use crate::handlers::{message, rules::Refusable};
 
 /// The first version that has an error for a group that is not there.
 const NOT_FOUND_SINCE: i16 = 6;
@@ -42,12 +42,7 @@ impl<E: Env> GroupApis<'_, E> {
                 Ok(Answer::Groups(listed)) => listed,
                 other => match unanswered(ApiKey::ListGroups, other) {
                     ErrorCode::None => continue,
-                    code => {
-                        return ListGroupsResponse {
-                            error_code: code.code(),
-                            ..ListGroupsResponse::default()
-                        };
-                    }
+                    code => return request.refused(&code.into()),
                 },
             };
             let wanted = |group: &Listed| {

@@ -27,6 +27,7 @@ use ottla_net::{
             },
             consumer_group_heartbeat::{
                 ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
+                request::TopicPartitions as OwnedTopic,
                 response::{Assignment, TopicPartitions},
             },
         },
@@ -34,9 +35,9 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::{Client, GroupApis, kept, unanswered};
-use crate::handlers::message;
+use super::{Client, GroupApis, kept, nameless_first, refuse_invalid, refused, unavailable};
 use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
+use crate::handlers::{message, rules::Error};
 
 /// The first version whose clients draw their members' ids (KIP-1082).
 const OWN_MEMBER_IDS: i16 = 1;
@@ -44,10 +45,6 @@ const OWN_MEMBER_IDS: i16 = 1;
 const CONSUMER: i8 = 1;
 /// The same, of a member of the classic protocol.
 const CLASSIC: i8 = 0;
-
-fn refused<T>(code: ErrorCode, why: &str) -> Result<T, Refused> {
-    Err(Refused { code, why: why.to_owned() })
-}
 
 impl<E: Env> GroupApis<'_, E> {
     pub(in crate::handlers) async fn consumer_group_heartbeat(
@@ -88,12 +85,14 @@ impl<E: Env> GroupApis<'_, E> {
             true => Uuid::from_random(|| self.env.random_u64()).to_string(),
             false => request.member_id.to_string(),
         };
-        let owned = |topic_partitions: &Vec<_>| -> Places {
-            let of = |topic: &ottla_net::messages::generated::consumer_group_heartbeat::request::TopicPartitions| {
-                let id = topic.topic_id;
-                topic.partitions.iter().map(move |&index| PartitionId { topic: id, index: PartitionIndex(index) }).collect::<Vec<_>>()
-            };
-            topic_partitions.iter().flat_map(of).collect_tree()
+        let owned = |topics: &Vec<OwnedTopic>| -> Places {
+            let partitions = topics.iter().flat_map(|topic| {
+                topic
+                    .partitions
+                    .iter()
+                    .map(|index| PartitionId { topic: topic.topic_id, index: PartitionIndex(*index) })
+            });
+            partitions.collect_tree()
         };
         let names = |names: &Vec<Str>| names.iter().map(Str::to_string).collect_tree::<BTreeSet<_>>();
         let mut beat = Box::new(Heartbeat {
@@ -119,10 +118,7 @@ impl<E: Env> GroupApis<'_, E> {
         };
         match self.ask_group_with(&request.group_id, make).await {
             Ok(Answer::Consumer(answer)) => answer,
-            other => refused(
-                unanswered(ApiKey::ConsumerGroupHeartbeat, other),
-                "The coordinator is temporarily unavailable.",
-            ),
+            other => unavailable(ApiKey::ConsumerGroupHeartbeat, other),
         }
     }
 
@@ -134,7 +130,7 @@ impl<E: Env> GroupApis<'_, E> {
         let is_empty = |text: &Option<Str>| text.as_deref() == Some("");
         let reads_nothing =
             request.subscribed_topic_names.is_none() && request.subscribed_topic_regex.is_none();
-        let wrong = [
+        refuse_invalid(&[
             (request.group_id.is_empty(), "GroupId can't be empty."),
             (needs_id && request.member_id.is_empty(), "MemberId can't be empty."),
             (is_empty(&request.instance_id), "InstanceId can't be empty."),
@@ -156,15 +152,12 @@ impl<E: Env> GroupApis<'_, E> {
                 is_join && reads_nothing,
                 "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.",
             ),
-        ];
-        if let Some((_, why)) = wrong.iter().find(|(is_wrong, _)| *is_wrong) {
-            return refused(ErrorCode::InvalidRequest, why);
-        }
+        ])?;
         let known = self.groups.assignors();
         match request.server_assignor.as_deref() {
             Some(name) if !known.contains(&name) => {
                 let why = format!("ServerAssignor {name} is not supported: use one of {}.", known.join(", "));
-                refused(ErrorCode::UnsupportedAssignor, &why)
+                refused(ErrorCode::UnsupportedAssignor, why)
             }
             _ => Ok(()),
         }
@@ -177,24 +170,20 @@ impl<E: Env> GroupApis<'_, E> {
         let mut response = ConsumerGroupDescribeResponse::default();
         let mut size = ResponseSize::default();
         // Groups without a name are refused, and come first.
-        let (nameless, named): (Vec<&Str>, Vec<&Str>) =
-            request.group_ids.iter().partition(|name| name.is_empty());
-        for name in nameless.into_iter().chain(named) {
+        for name in nameless_first(&request.group_ids) {
             let found = match size.is_full() {
-                _ if name.is_empty() => Err(Refused { code: ErrorCode::InvalidGroupId, why: String::new() }),
+                _ if name.is_empty() => refused(ErrorCode::InvalidGroupId, ""),
                 true => refused(ErrorCode::MessageTooLarge, TOO_LARGE),
                 false => self.describe_consumers(name).await,
             };
-            let mut group = match found {
+            let mut group = match found.map_err(Error::from) {
                 Ok(found) => {
                     size.add(size_of_description(&found));
                     described(*found, &self.quorum.image())
                 }
-                Err(Refused { code, why }) => DescribedGroup {
-                    error_code: code.code(),
-                    error_message: message(why).filter(|why| !why.is_empty()),
-                    ..DescribedGroup::default()
-                },
+                Err(Error { code, message }) => {
+                    DescribedGroup { error_code: code, error_message: message, ..Default::default() }
+                }
             };
             group.group_id = name.clone();
 
@@ -219,10 +208,7 @@ impl<E: Env> GroupApis<'_, E> {
         self.serves_consumers()?;
         match self.ask_group(name, Request::DescribeConsumers(name.to_string())).await {
             Ok(Answer::Consumers(found)) => found,
-            other => refused(
-                unanswered(ApiKey::ConsumerGroupDescribe, other),
-                "The coordinator is temporarily unavailable.",
-            ),
+            other => unavailable(ApiKey::ConsumerGroupDescribe, other),
         }
     }
 }

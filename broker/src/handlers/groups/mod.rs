@@ -14,7 +14,7 @@ use ottla_core::{
     env::Env,
     errors::ErrorCode,
     group::{
-        messages::{Answer, Identity, Join, Joined, Request, Sync, Synced},
+        messages::{Answer, Identity, Join, Joined, Refused, Request, Sync, Synced},
         partition_of,
     },
     limits::MEMBER_ID_NAME_MAX_BYTES,
@@ -36,7 +36,7 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::{codes, message, metadata::host};
+use super::{codes, message, metadata::host, rules::Refusable};
 use crate::{
     broker::Broker,
     common::{
@@ -279,8 +279,7 @@ impl<E: Env> GroupApis<'_, E> {
         // From version 5 on both must be said.
         let is_said = request.protocol_type.is_some() && request.protocol_name.is_some();
         if 5 <= version && !is_said {
-            let code = ErrorCode::InconsistentGroupProtocol.code();
-            return SyncGroupResponse { error_code: code, ..SyncGroupResponse::default() };
+            return request.refused(&ErrorCode::InconsistentGroupProtocol.into());
         }
         let mut sync = Sync {
             generation: request.generation_id,
@@ -341,14 +340,8 @@ impl<E: Env> GroupApis<'_, E> {
         let asked = Request::Leave(request.group_id.to_string(), members.clone());
         let codes = match self.ask_group(&request.group_id, asked).await {
             Ok(Answer::Leave(ErrorCode::None, codes)) => codes,
-            Ok(Answer::Leave(code, _)) => {
-                response.error_code = code.code();
-                return response;
-            }
-            other => {
-                response.error_code = unanswered(ApiKey::LeaveGroup, other).code();
-                return response;
-            }
+            Ok(Answer::Leave(code, _)) => return request.refused(&code.into()),
+            other => return request.refused(&unanswered(ApiKey::LeaveGroup, other).into()),
         };
         if version < 3 {
             response.error_code = codes.first().copied().unwrap_or(ErrorCode::None).code();
@@ -370,4 +363,26 @@ impl<E: Env> GroupApis<'_, E> {
 /// Returns the code for a client that asked `api`, if the coordinator gives no answer of the expected kind.
 pub(super) fn unanswered(api: ApiKey, answer: Result<Answer, ShardError>) -> ErrorCode {
     answer.err().map_or(ErrorCode::UnknownServerError, |why| codes::of_coordinator(api, why))
+}
+
+/// The refusal for a request that a coordinator did not answer as expected.
+fn unavailable<T>(api: ApiKey, answer: Result<Answer, ShardError>) -> Result<T, Refused> {
+    refused(unanswered(api, answer), "The coordinator is temporarily unavailable.")
+}
+
+pub(super) fn refused<T>(code: ErrorCode, why: impl Into<String>) -> Result<T, Refused> {
+    Err(Refused { code, why: why.into() })
+}
+
+/// Refuses a request with the message of the first condition that holds.
+pub(super) fn refuse_invalid(conditions: &[(bool, &str)]) -> Result<(), Refused> {
+    let wrong = conditions.iter().find(|(is_wrong, _)| *is_wrong);
+    wrong.map_or(Ok(()), |(_, why)| refused(ErrorCode::InvalidRequest, *why))
+}
+
+/// Orders group ids as a description lists them, with the empty ones first.
+pub(super) fn nameless_first(ids: &[Str]) -> Vec<&Str> {
+    let mut ids = Vec::from_iter(ids);
+    ids.sort_by_key(|id| !id.is_empty());
+    ids
 }

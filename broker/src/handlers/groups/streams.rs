@@ -33,16 +33,12 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::{Client, GroupApis, kept, unanswered};
+use super::{Client, GroupApis, kept, refuse_invalid, refused, unavailable};
 use crate::handlers::{caller::Caller, message};
 
 const SUBTOPOLOGY_ID_MAX_BYTES: usize = 64;
 /// Kafka's default. The offsets that members report serve only warm-up tasks, so they are ignored.
 const TASK_OFFSET_INTERVAL_MS: i32 = 60_000;
-
-pub(super) fn refused<T>(code: ErrorCode, why: impl Into<String>) -> Result<T, Refused> {
-    Err(Refused { code, why: why.into() })
-}
 
 /// Every topic that a topology names.
 pub(in crate::handlers) fn topics_of(topology: &request::Topology) -> impl Iterator<Item = &Str> {
@@ -74,10 +70,7 @@ impl<E: Env> GroupApis<'_, E> {
                 |image| Request::Streams(request.group_id.to_string(), Box::new(Heartbeat { image, ..beat }));
             match self.ask_group_with(&request.group_id, make).await {
                 Ok(Answer::Streams(answer)) => answer,
-                other => refused(
-                    unanswered(ApiKey::StreamsGroupHeartbeat, other),
-                    "The coordinator is temporarily unavailable.",
-                ),
+                other => unavailable(ApiKey::StreamsGroupHeartbeat, other),
             }
         };
         match beaten.await {
@@ -172,11 +165,7 @@ fn check(request: &StreamsGroupHeartbeatRequest) -> Result<(), Refused> {
     let roles = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
     let has_tasks = |role: &&Option<Vec<_>>| role.as_ref().is_none_or(|tasks| !tasks.is_empty());
     let parts = || request.topology.iter().flat_map(|topology| &topology.subtopologies);
-    let invalid = |wrong: &[(bool, &str)]| match wrong.iter().find(|(is_wrong, _)| *is_wrong) {
-        Some((_, why)) => refused(ErrorCode::InvalidRequest, *why),
-        None => Ok(()),
-    };
-    invalid(&[
+    refuse_invalid(&[
         (is_blank(&request.member_id), "MemberId can't be empty."),
         (is_blank(&request.group_id), "GroupId can't be empty."),
         (request.instance_id.as_ref().is_some_and(is_blank), "InstanceId can't be empty."),
@@ -200,7 +189,7 @@ fn check(request: &StreamsGroupHeartbeatRequest) -> Result<(), Refused> {
         );
         return refused(ErrorCode::StreamsInvalidTopology, why);
     }
-    invalid(&[
+    refuse_invalid(&[
         (epoch == -2 && request.instance_id.is_none(), "InstanceId can't be null."),
         (epoch < -2, "MemberEpoch is invalid: use 0 to join and -1 to leave."),
         (

@@ -26,13 +26,9 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::{
-    GroupApis,
-    streams::{by_subtopology, refused},
-    unanswered,
-};
-use crate::handlers::message;
+use super::{GroupApis, nameless_first, refused, streams::by_subtopology, unavailable};
 use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
+use crate::handlers::rules::Error;
 
 impl<E: Env> GroupApis<'_, E> {
     pub(in crate::handlers) async fn streams_group_describe(
@@ -42,24 +38,20 @@ impl<E: Env> GroupApis<'_, E> {
         let mut groups = Vec::new();
         let mut size = ResponseSize::default();
         // Groups without a name are refused, and come first.
-        let (nameless, named): (Vec<&Str>, Vec<&Str>) =
-            request.group_ids.iter().partition(|name| name.is_empty());
-        for name in nameless.into_iter().chain(named) {
+        for name in nameless_first(&request.group_ids) {
             let found = match size.is_full() {
                 _ if name.is_empty() => refused(ErrorCode::InvalidGroupId, ""),
                 true => refused(ErrorCode::MessageTooLarge, TOO_LARGE),
                 false => self.describe_streams(name).await,
             };
-            let group = match found {
+            let group = match found.map_err(Error::from) {
                 Ok(found) => {
                     size.add(found.bytes);
                     described(&found)
                 }
-                Err(Refused { code, why }) => DescribedGroup {
-                    error_code: code.code(),
-                    error_message: message(why).filter(|why| !why.is_empty()),
-                    ..DescribedGroup::default()
-                },
+                Err(Error { code, message }) => {
+                    DescribedGroup { error_code: code, error_message: message, ..Default::default() }
+                }
             };
             groups.push(DescribedGroup { group_id: name.clone(), ..group });
         }
@@ -70,10 +62,7 @@ impl<E: Env> GroupApis<'_, E> {
         self.serves_streams()?;
         match self.ask_group(name, Request::DescribeStreams(name.to_string())).await {
             Ok(Answer::StreamsGroup(found)) => found,
-            other => refused(
-                unanswered(ApiKey::StreamsGroupDescribe, other),
-                "The coordinator is temporarily unavailable.",
-            ),
+            other => unavailable(ApiKey::StreamsGroupDescribe, other),
         }
     }
 }

@@ -7,7 +7,8 @@ use std::{collections::BTreeSet, time::Duration};
 use ottla_core::{
     acl::{CLUSTER, Operation, ResourceType},
     controller::{
-        BrokerImage, Image, NewTopic, PartitionImage, TopicDefaults, TopicImage, supported_features,
+        BrokerImage, Image, NewTopic, PartitionImage, Refusal, TopicDefaults, TopicImage, refuse,
+        supported_features,
     },
     env::Env,
     errors::ErrorCode,
@@ -39,7 +40,8 @@ use super::{
     apis::{APIS, Api},
     caller::Caller,
     codes::known_to,
-    message, text,
+    rules::Refusable,
+    text,
 };
 use crate::{
     broker::Broker,
@@ -99,6 +101,27 @@ fn is_software_name(name: &str) -> bool {
     plain(bytes.first())
         && plain(bytes.last())
         && bytes.iter().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.'))
+}
+
+/// The endpoint types of DescribeCluster.
+const BROKER: i8 = 1;
+pub(super) const CONTROLLER: i8 = 2;
+
+/// Checks that a DescribeCluster request asks for the type of endpoint that it has reached.
+pub(super) fn check_endpoint_type(asked: i8, own: i8) -> Result<(), Refusal> {
+    let name = |kind| if kind == BROKER { "BROKER" } else { "CONTROLLER" };
+    match asked {
+        _ if asked == own => Ok(()),
+        BROKER | CONTROLLER => refuse(
+            ErrorCode::MismatchedEndpointType,
+            format!(
+                "The request was sent to an endpoint of type {}, but we wanted an endpoint of type {}",
+                name(own),
+                name(asked)
+            ),
+        ),
+        _ => refuse(ErrorCode::UnsupportedEndpointType, "Unsupported endpoint type"),
+    }
 }
 
 /// Where a broker's clients connect that use this listener.
@@ -171,22 +194,12 @@ impl<E: Env> MetadataApis<'_, E> {
         request: &DescribeClusterRequest,
         listener: &str,
     ) -> DescribeClusterResponse {
-        let mut response = DescribeClusterResponse::default();
-        let refusal = match request.endpoint_type {
-            1 => None,
-            2 => Some((
-                ErrorCode::MismatchedEndpointType,
-                "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER",
-            )),
-            _ => Some((ErrorCode::UnsupportedEndpointType, "Unsupported endpoint type")),
-        };
-        if let Some((code, why)) = refusal {
-            (response.error_code, response.error_message) = (code.code(), message(why));
-            return response;
+        if let Err(refusal) = check_endpoint_type(request.endpoint_type, BROKER) {
+            return request.refused(&refusal.into());
         }
-        response.cluster_id = Str::from(self.quorum.served_cluster_id().to_string());
+        let cluster_id = Str::from(self.quorum.served_cluster_id().to_string());
         let image = self.quorum.image();
-        response.controller_id = self.controller_told(&image);
+        let controller_id = self.controller_told(&image);
         let broker = |b: &BrokerImage| {
             let (host, port) = host(b, listener);
             DescribeClusterBroker {
@@ -198,8 +211,12 @@ impl<E: Env> MetadataApis<'_, E> {
             }
         };
         let told = image.brokers().filter(|b| !b.is_fenced || request.include_fenced_brokers);
-        response.brokers = told.map(broker).collect();
-        response
+        DescribeClusterResponse {
+            cluster_id,
+            controller_id,
+            brokers: told.map(broker).collect(),
+            ..Default::default()
+        }
     }
 
     /// The node that clients are to ask for what the controller decides: any active broker passes it on.
@@ -271,27 +288,10 @@ impl<E: Env> MetadataApis<'_, E> {
                 topic_id: t.topic_id,
                 ..Default::default()
             });
-            return MetadataResponse {
-                topics: refused.collect(),
-                cluster_id: None,
-                controller_id: -1,
-                ..Default::default()
-            };
+            return MetadataResponse { topics: refused.collect(), ..Default::default() };
         }
         if !by_id && asked.unwrap_or_default().iter().any(|t| t.name.is_none()) {
-            let failed = |t: &MetadataRequestTopic| MetadataResponseTopic {
-                error_code: ErrorCode::UnknownServerError.code(),
-                name: Some(t.name.clone().unwrap_or_default()),
-                topic_id: t.topic_id,
-                ..Default::default()
-            };
-            return MetadataResponse {
-                topics: asked.unwrap_or_default().iter().map(failed).collect(),
-                cluster_id: None,
-                controller_id: -1,
-                error_code: ErrorCode::UnknownServerError.code(),
-                ..Default::default()
-            };
+            return request.refused(&ErrorCode::UnknownServerError.into());
         }
         let mut missing: BTreeSet<Str> = BTreeSet::new();
         let creates = request.allow_auto_topic_creation && self.settings.latest().creates_topics_by_use;

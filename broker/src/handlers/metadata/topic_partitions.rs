@@ -22,7 +22,7 @@ use ottla_net::{
 };
 
 use super::{MetadataApis, View};
-use crate::handlers::text;
+use crate::handlers::{rules::Refusable, text};
 
 impl<E: Env> MetadataApis<'_, E> {
     pub(in crate::handlers) fn describe_topic_partitions(
@@ -42,9 +42,7 @@ impl<E: Env> MetadataApis<'_, E> {
             cursor.partition_index < 0 || !request.topics.is_empty() && !named.contains(&*cursor.topic_name)
         });
         if is_misplaced {
-            let refused = |name: &Str| failed(ErrorCode::InvalidRequest, name);
-            response.topics = request.topics.iter().map(|topic| refused(&topic.name)).collect();
-            return response;
+            return request.refused(&ErrorCode::InvalidRequest.into());
         }
         let largest = self.settings.latest().described_partitions_max;
         let mut room = i64::from(request.response_partition_limit).min(largest).max(1) as usize;

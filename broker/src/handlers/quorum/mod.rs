@@ -27,7 +27,7 @@ use ottla_net::{
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::message;
+use super::{message, rules::Refusable};
 use crate::{
     broker::Broker,
     quorum::{METADATA_TOPIC, METADATA_TOPIC_ID, Quorum, ReplicaProgress, requests::check_cluster},
@@ -56,10 +56,7 @@ impl<E: Env> QuorumApis<'_, E> {
         let asked = is_one.then(|| &request.topics[0].partitions[0]);
         let asked = match self.of_this_cluster(asked, request.cluster_id.as_ref()) {
             Ok(asked) => asked,
-            Err(code) => {
-                response.error_code = code.code();
-                return response;
-            }
+            Err(code) => return request.refused(&code.into()),
         };
         let mut answer = vote::PartitionData::default();
         // One that was lost has forgotten what it voted for: another disk of this node is not whom it asks.
@@ -115,10 +112,7 @@ impl<E: Env> QuorumApis<'_, E> {
         let told = request.topics.first().and_then(|topic| topic.partitions.first());
         let told = match self.of_this_cluster(told, request.cluster_id.as_ref()) {
             Ok(told) => told,
-            Err(code) => {
-                response.error_code = code.code();
-                return response;
-            }
+            Err(code) => return request.refused(&code.into()),
         };
         let (epoch, leader) = self.quorum.leader();
         let mut answer = begin::PartitionData::default();
@@ -145,10 +139,7 @@ impl<E: Env> QuorumApis<'_, E> {
         let told = request.topics.first().and_then(|topic| topic.partitions.first());
         let told = match self.of_this_cluster(told, request.cluster_id.as_ref()) {
             Ok(told) => told,
-            Err(code) => {
-                response.error_code = code.code();
-                return response;
-            }
+            Err(code) => return request.refused(&code.into()),
         };
         let (epoch, leader) = self.quorum.leader();
         let mut answer = end::PartitionData::default();
@@ -220,10 +211,7 @@ impl<E: Env> QuorumApis<'_, E> {
             request.topics.first().filter(|topic| request.topics.len() == 1 && topic.partitions.len() == 1);
         let asked = match self.of_this_cluster(asked, request.cluster_id.as_ref()) {
             Ok(asked) => asked,
-            Err(code) => {
-                response.error_code = code.code();
-                return response;
-            }
+            Err(code) => return request.refused(&code.into()),
         };
         let is_metadata = *asked.name == *METADATA_TOPIC;
         let asked = &asked.partitions[0];

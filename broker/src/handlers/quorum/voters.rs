@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use ottla_core::{
+    controller::{Refusal, refuse},
     env::{Env, until},
     errors::ErrorCode,
     raft::{Membership, ReplicaKey, Voter, VoterEndpoint},
@@ -22,12 +23,13 @@ use ottla_net::{
 
 use super::QuorumApis;
 use crate::{
-    handlers::message,
+    handlers::{
+        metadata::{CONTROLLER, check_endpoint_type},
+        rules::Refusable,
+    },
     quorum::{members::refusal, requests::check_cluster},
 };
 
-/// A refusal: the code and the sentence.
-type Refused = (ErrorCode, String);
 /// How often the leader looks whether a new voter has caught up.
 const LOOK: Duration = Duration::from_millis(10);
 /// Most endpoints of a voter.
@@ -38,14 +40,13 @@ impl<E: Env> QuorumApis<'_, E> {
         &self,
         request: &AddRaftVoterRequest,
     ) -> AddRaftVoterResponse {
-        let mut response = AddRaftVoterResponse::default();
-        if let Err((code, why)) = self.add_voter(request).await {
-            (response.error_code, response.error_message) = (code.code(), message(why));
+        match self.add_voter(request).await {
+            Ok(()) => AddRaftVoterResponse::default(),
+            Err(refusal) => request.refused(&refusal.into()),
         }
-        response
     }
 
-    async fn add_voter(&self, request: &AddRaftVoterRequest) -> Result<(), Refused> {
+    async fn add_voter(&self, request: &AddRaftVoterRequest) -> Result<(), Refusal> {
         let new = ReplicaKey { node: NodeId(request.voter_id), directory: request.voter_directory_id };
         let members = self.check_change(request.cluster_id.as_ref(), new)?;
         let endpoints = endpoints(&request.listeners, |l| (&l.name, &l.host, l.port))?;
@@ -54,7 +55,7 @@ impl<E: Env> QuorumApis<'_, E> {
                 "The voter id for ReplicaKey(id={}, directoryId={}) is already part of the set of voters [{}].",
                 new.node, new.directory, voter.directory
             );
-            return Err((ErrorCode::DuplicateVoter, why));
+            return refuse(ErrorCode::DuplicateVoter, why);
         }
         // A voter that lacks what was committed would be counted on for what it has not.
         let within = Duration::from_millis(request.timeout_ms.max(0) as u64);
@@ -72,7 +73,7 @@ impl<E: Env> QuorumApis<'_, E> {
                 new.directory,
                 within.as_millis()
             );
-            return Err((ErrorCode::RequestTimedOut, why));
+            return refuse(ErrorCode::RequestTimedOut, why);
         }
         // Brokers fetch the metadata too, and would never answer a candidate. The first release tells no directory.
         let address = endpoints.first().map(VoterEndpoint::address).unwrap_or_default();
@@ -85,7 +86,7 @@ impl<E: Env> QuorumApis<'_, E> {
                  specify the address of its controller listener.",
                 new.node
             );
-            return Err((ErrorCode::RequestTimedOut, why));
+            return refuse(ErrorCode::RequestTimedOut, why);
         }
         let to = self.quorum.members().voters.with(new.node, Voter { directory: new.directory, endpoints });
         self.change(to).await
@@ -95,14 +96,13 @@ impl<E: Env> QuorumApis<'_, E> {
         &self,
         request: &RemoveRaftVoterRequest,
     ) -> RemoveRaftVoterResponse {
-        let mut response = RemoveRaftVoterResponse::default();
-        if let Err((code, why)) = self.remove_voter(request).await {
-            (response.error_code, response.error_message) = (code.code(), message(why));
+        match self.remove_voter(request).await {
+            Ok(()) => RemoveRaftVoterResponse::default(),
+            Err(refusal) => request.refused(&refusal.into()),
         }
-        response
     }
 
-    async fn remove_voter(&self, request: &RemoveRaftVoterRequest) -> Result<(), Refused> {
+    async fn remove_voter(&self, request: &RemoveRaftVoterRequest) -> Result<(), Refusal> {
         let gone = ReplicaKey { node: NodeId(request.voter_id), directory: request.voter_directory_id };
         let members = self.check_change(request.cluster_id.as_ref(), gone)?;
         if members.voters.get(gone.node).is_none_or(|voter| voter.directory != gone.directory) {
@@ -110,7 +110,7 @@ impl<E: Env> QuorumApis<'_, E> {
                 "Cannot remove voter ReplicaKey(id={}, directoryId={}): it is not in the set of voters.",
                 gone.node, gone.directory
             );
-            return Err((ErrorCode::VoterNotFound, why));
+            return refuse(ErrorCode::VoterNotFound, why);
         }
         // A voter that was stopped just now must not count for the majority of those that stay.
         self.quorum.wait_for_fetches_to_expire().await;
@@ -131,17 +131,17 @@ impl<E: Env> QuorumApis<'_, E> {
             (response.current_leader.host, response.current_leader.port) =
                 (Str::from(at.host), at.port.into());
         }
-        if let Err((code, why)) = updated {
+        if let Err(Refusal { code, message: why }) = updated {
             tracing::debug!("cannot update a voter's endpoints: {why}");
             response.error_code = code.code();
         }
         response
     }
 
-    async fn update_voter(&self, request: &UpdateRaftVoterRequest) -> Result<(), Refused> {
+    async fn update_voter(&self, request: &UpdateRaftVoterRequest) -> Result<(), Refusal> {
         let voter = ReplicaKey { node: NodeId(request.voter_id), directory: request.voter_directory_id };
         let members = self.check_change(request.cluster_id.as_ref(), voter)?;
-        let refused = |code: ErrorCode| (code, code.to_string());
+        let refused = |code: ErrorCode| Refusal { code, message: code.to_string() };
         let epoch = self.quorum.leader().0.0;
         if request.current_leader_epoch != epoch {
             let is_older = request.current_leader_epoch < epoch;
@@ -159,24 +159,20 @@ impl<E: Env> QuorumApis<'_, E> {
     }
 
     /// Whether voters can be changed here at all.
-    fn check_change(&self, cluster: Option<&Str>, voter: ReplicaKey) -> Result<Arc<Membership>, Refused> {
-        let refused = |code: ErrorCode, why: &str| (code, why.to_owned());
+    fn check_change(&self, cluster: Option<&Str>, voter: ReplicaKey) -> Result<Arc<Membership>, Refusal> {
         check_cluster(cluster, self.quorum.cluster_id())
-            .map_err(|code| refused(code, "The request is for another cluster."))?;
+            .or_else(|code| refuse(code, "The request is for another cluster."))?;
         if !self.quorum.controller.is_active() {
-            return Err(refused(ErrorCode::NotLeaderOrFollower, "This node does not lead the quorum."));
+            return refuse(ErrorCode::NotLeaderOrFollower, "This node does not lead the quorum.");
         }
         if voter.node.0 < 0 || voter.directory == Uuid::ZERO {
-            return Err(refused(ErrorCode::InvalidRequest, "A voter must have an id and a directory id."));
+            return refuse(ErrorCode::InvalidRequest, "A voter must have an id and a directory id.");
         }
         Ok(self.quorum.members())
     }
 
-    async fn change(&self, to: ottla_core::raft::VoterSet) -> Result<(), Refused> {
-        self.quorum.change_voters(to).await.map_err(|why| {
-            let (code, why) = refusal(why);
-            (code, why.to_owned())
-        })
+    async fn change(&self, to: ottla_core::raft::VoterSet) -> Result<(), Refusal> {
+        self.quorum.change_voters(to).await.map_err(refusal).or_else(|(code, why)| refuse(code, why))
     }
 
     /// DescribeCluster on a controller's listener: the voters; until the quorum is formed, also who might become one.
@@ -184,21 +180,11 @@ impl<E: Env> QuorumApis<'_, E> {
         &self,
         request: &DescribeClusterRequest,
     ) -> DescribeClusterResponse {
-        let mut response = DescribeClusterResponse::default();
-        let refusal = match request.endpoint_type {
-            2 => None,
-            1 => Some((
-                ErrorCode::MismatchedEndpointType,
-                "The request was sent to an endpoint of type CONTROLLER, but we wanted an endpoint of type BROKER",
-            )),
-            _ => Some((ErrorCode::UnsupportedEndpointType, "Unsupported endpoint type")),
-        };
-        if let Some((code, why)) = refusal {
-            (response.error_code, response.error_message) = (code.code(), message(why));
-            return response;
+        if let Err(refusal) = check_endpoint_type(request.endpoint_type, CONTROLLER) {
+            return request.refused(&refusal.into());
         }
-        response.endpoint_type = 2;
         let me = self.quorum.replica();
+        let mut response = DescribeClusterResponse { endpoint_type: CONTROLLER, ..Default::default() };
         (response.node_id, response.directory_id) = (me.node.0, me.directory);
         response.incarnation_id = self.quorum.incarnation();
         if 0 <= request.about_node {
@@ -228,10 +214,10 @@ impl<E: Env> QuorumApis<'_, E> {
 fn endpoints<L>(
     listeners: &[L],
     parts: impl Fn(&L) -> (&Str, &Str, u16),
-) -> Result<Vec<VoterEndpoint>, Refused> {
+) -> Result<Vec<VoterEndpoint>, Refusal> {
     if listeners.is_empty() || ENDPOINTS_MAX < listeners.len() {
         let why = format!("A voter must have 1 to {ENDPOINTS_MAX} listeners, not {}.", listeners.len());
-        return Err((ErrorCode::InvalidRequest, why));
+        return refuse(ErrorCode::InvalidRequest, why);
     }
     let endpoint = |l: &L| {
         let (name, host, port) = parts(l);

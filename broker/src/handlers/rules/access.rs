@@ -26,7 +26,7 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::{Error, Refusable, each};
+use super::{Error, Refusable};
 use crate::handlers::caller::Caller;
 
 refusable! {
@@ -34,6 +34,12 @@ refusable! {
     describe_client_quotas: DescribeClientQuotasRequest => DescribeClientQuotasResponse { error_message; entries: None },
     sasl_authenticate: SaslAuthenticateRequest => SaslAuthenticateResponse { error_message },
     sasl_handshake: SaslHandshakeRequest => SaslHandshakeResponse {},
+}
+
+refusable_entries! {
+    CreateAclsRequest.creations => CreateAclsResponse.results: create_acls_error,
+    DeleteAclsRequest.filters => DeleteAclsResponse.filter_results: delete_acls_error,
+    AlterClientQuotasRequest.entries => AlterClientQuotasResponse.entries: alter_client_quotas_error,
 }
 
 whole! {
@@ -50,27 +56,11 @@ fn create_acls_error(_: &AclCreation, error: &Error) -> AclCreationResult {
     AclCreationResult { error_code: error.code, error_message: error.message.clone() }
 }
 
-impl Refusable for CreateAclsRequest {
-    type Response = CreateAclsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { results: each(&self.creations, error, create_acls_error), ..Default::default() }
-    }
-}
-
 fn delete_acls_error(_: &DeleteAclsFilter, error: &Error) -> DeleteAclsFilterResult {
     DeleteAclsFilterResult {
         error_code: error.code,
         error_message: error.message.clone(),
         ..Default::default()
-    }
-}
-
-impl Refusable for DeleteAclsRequest {
-    type Response = DeleteAclsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { filter_results: each(&self.filters, error, delete_acls_error), ..Default::default() }
     }
 }
 
@@ -90,17 +80,6 @@ fn alter_client_quotas_error(
         error_code: error.code,
         error_message: error.message.clone(),
         entity,
-    }
-}
-
-impl Refusable for AlterClientQuotasRequest {
-    type Response = AlterClientQuotasResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response {
-            entries: each(&self.entries, error, alter_client_quotas_error),
-            ..Default::default()
-        }
     }
 }
 

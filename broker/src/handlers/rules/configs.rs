@@ -15,7 +15,7 @@ use ottla_net::messages::generated::{
     incremental_alter_configs::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse},
 };
 
-use super::{Error, Refusable, Rule, each, sift};
+use super::{Error, Rule, sift};
 use crate::handlers::{
     caller::Caller,
     configs::{BROKER, GROUP, LOGGER, TOPIC},
@@ -23,6 +23,12 @@ use crate::handlers::{
 
 refusable! {
     list_config_resources: ListConfigResourcesRequest => ListConfigResourcesResponse {},
+}
+
+refusable_entries! {
+    DescribeConfigsRequest.resources => DescribeConfigsResponse.results: describe_configs_error,
+    AlterConfigsRequest.resources => AlterConfigsResponse.responses: alter_configs_error,
+    IncrementalAlterConfigsRequest.resources => IncrementalAlterConfigsResponse.responses: incremental_alter_configs_error,
 }
 
 whole! {
@@ -92,14 +98,6 @@ fn describe_configs_error(entry: &DescribeConfigsResource, error: &Error) -> Des
     }
 }
 
-impl Refusable for DescribeConfigsRequest {
-    type Response = DescribeConfigsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { results: each(&self.resources, error, describe_configs_error), ..Default::default() }
-    }
-}
-
 impl Rule for DescribeConfigsRequest {
     fn admit(&mut self, caller: &Caller<'_>, denied: &mut Self::Response) -> Result<(), ErrorCode> {
         denied.results = sift(
@@ -124,14 +122,6 @@ fn alter_configs_error(
         resource_name: entry.resource_name.clone(),
         error_code: error.code,
         error_message: error.message.clone(),
-    }
-}
-
-impl Refusable for AlterConfigsRequest {
-    type Response = AlterConfigsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { responses: each(&self.resources, error, alter_configs_error), ..Default::default() }
     }
 }
 
@@ -177,17 +167,6 @@ fn incremental_alter_configs_error(
         resource_name: entry.resource_name.clone(),
         error_code: error.code,
         error_message: error.message.clone(),
-    }
-}
-
-impl Refusable for IncrementalAlterConfigsRequest {
-    type Response = IncrementalAlterConfigsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response {
-            responses: each(&self.resources, error, incremental_alter_configs_error),
-            ..Default::default()
-        }
     }
 }
 

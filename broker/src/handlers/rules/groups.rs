@@ -9,17 +9,14 @@ use ottla_core::{
 use ottla_net::{
     messages::generated::{
         self as m,
-        consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse},
-        consumer_group_heartbeat::ConsumerGroupHeartbeatRequest,
         delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse, response::DeletableGroupResult},
-        describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse},
         find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse, response::Coordinator},
         list_groups::ListGroupsRequest,
     },
     wire::Str,
 };
 
-use super::{Error, Refusable, Rule, each, prepend, sift};
+use super::{Error, Refusable, Rule, each, sift};
 use crate::handlers::caller::Caller;
 
 refusable! {
@@ -28,24 +25,31 @@ refusable! {
     join_group: JoinGroupRequest => JoinGroupResponse {},
     leave_group: LeaveGroupRequest => LeaveGroupResponse {},
     list_groups: ListGroupsRequest => ListGroupsResponse {},
+    share_group_heartbeat: ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse { error_message },
     sync_group: SyncGroupRequest => SyncGroupResponse {},
 }
 
+refusable_entries! {
+    DeleteGroupsRequest.groups_names => DeleteGroupsResponse.results: delete_groups_error,
+}
+
 whole! {
+    consumer_group_heartbeat: ConsumerGroupHeartbeatRequest => |request, caller| {
+        may_subscribe(caller, &request.group_id, request.subscribed_topic_names.as_deref())
+    },
+    share_group_heartbeat: ShareGroupHeartbeatRequest => |request, caller| {
+        may_subscribe(caller, &request.group_id, request.subscribed_topic_names.as_deref())
+    },
     heartbeat: HeartbeatRequest => |request, caller| caller.require(Read, Group, &request.group_id),
     join_group: JoinGroupRequest => |request, caller| caller.require(Read, Group, &request.group_id),
     leave_group: LeaveGroupRequest => |request, caller| caller.require(Read, Group, &request.group_id),
     sync_group: SyncGroupRequest => |request, caller| caller.require(Read, Group, &request.group_id),
 }
 
-impl Rule for ConsumerGroupHeartbeatRequest {
-    fn admit(&mut self, caller: &Caller<'_>, _: &mut Self::Response) -> Result<(), ErrorCode> {
-        caller.require(Read, Group, &self.group_id)?;
-        self.subscribed_topic_names
-            .iter()
-            .flatten()
-            .try_for_each(|topic| caller.require(Describe, Topic, topic))
-    }
+/// Checks the heartbeat of a member of a consumer group or a share group.
+fn may_subscribe(caller: &Caller<'_>, group: &str, topics: Option<&[Str]>) -> Result<(), ErrorCode> {
+    caller.require(Read, Group, group)?;
+    topics.unwrap_or_default().iter().try_for_each(|topic| caller.require(Describe, Topic, topic))
 }
 
 impl Rule for ListGroupsRequest {
@@ -107,107 +111,8 @@ impl Rule for FindCoordinatorRequest {
     }
 }
 
-fn describe_groups_error(entry: &Str, error: &Error) -> m::describe_groups::response::DescribedGroup {
-    m::describe_groups::response::DescribedGroup {
-        group_id: entry.clone(),
-        error_code: error.code,
-        error_message: error.message.clone(),
-        ..Default::default()
-    }
-}
-
-impl Refusable for DescribeGroupsRequest {
-    type Response = DescribeGroupsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { groups: each(&self.groups, error, describe_groups_error), ..Default::default() }
-    }
-}
-
-impl Rule for DescribeGroupsRequest {
-    fn admit(&mut self, caller: &Caller<'_>, denied: &mut Self::Response) -> Result<(), ErrorCode> {
-        denied.groups =
-            sift(&mut self.groups, |entry| caller.require(Describe, Group, entry), describe_groups_error);
-        Ok(())
-    }
-
-    fn complete(&self, caller: &Caller<'_>, denied: Self::Response, response: &mut Self::Response) {
-        for group in response
-            .groups
-            .iter_mut()
-            .filter(|group| self.include_authorized_operations && group.error_code == 0)
-        {
-            group.authorized_operations = caller.operations(Group, &group.group_id);
-        }
-        prepend(&mut response.groups, denied.groups);
-    }
-}
-
-fn consumer_group_describe_error(
-    entry: &Str,
-    error: &Error,
-) -> m::consumer_group_describe::response::DescribedGroup {
-    m::consumer_group_describe::response::DescribedGroup {
-        group_id: entry.clone(),
-        error_code: error.code,
-        error_message: error.message.clone(),
-        ..Default::default()
-    }
-}
-
-impl Refusable for ConsumerGroupDescribeRequest {
-    type Response = ConsumerGroupDescribeResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response {
-            groups: each(&self.group_ids, error, consumer_group_describe_error),
-            ..Default::default()
-        }
-    }
-}
-
-impl Rule for ConsumerGroupDescribeRequest {
-    fn admit(&mut self, caller: &Caller<'_>, denied: &mut Self::Response) -> Result<(), ErrorCode> {
-        denied.groups = sift(
-            &mut self.group_ids,
-            |entry| caller.require(Describe, Group, entry),
-            consumer_group_describe_error,
-        );
-        Ok(())
-    }
-
-    fn complete(&self, caller: &Caller<'_>, denied: Self::Response, response: &mut Self::Response) {
-        for group in &mut response.groups {
-            let assignments =
-                group.members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
-            let visible = assignments
-                .flat_map(|assignment| &assignment.topic_partitions)
-                .try_for_each(|topic| caller.require(Describe, Topic, &topic.topic_name));
-            if let Err(code) = visible {
-                *group = consumer_group_describe_error(&group.group_id, &code.into());
-            }
-        }
-        for group in response
-            .groups
-            .iter_mut()
-            .filter(|group| self.include_authorized_operations && group.error_code == 0)
-        {
-            group.authorized_operations = caller.operations(Group, &group.group_id);
-        }
-        prepend(&mut response.groups, denied.groups);
-    }
-}
-
 fn delete_groups_error(entry: &Str, error: &Error) -> DeletableGroupResult {
     DeletableGroupResult { group_id: entry.clone(), error_code: error.code }
-}
-
-impl Refusable for DeleteGroupsRequest {
-    type Response = DeleteGroupsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { results: each(&self.groups_names, error, delete_groups_error), ..Default::default() }
-    }
 }
 
 impl Rule for DeleteGroupsRequest {

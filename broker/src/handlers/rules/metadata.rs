@@ -24,6 +24,10 @@ refusable! {
     describe_cluster: DescribeClusterRequest => DescribeClusterResponse { error_message },
 }
 
+refusable_entries! {
+    DescribeTopicPartitionsRequest.topics => DescribeTopicPartitionsResponse.topics: describe_topic_partitions_error,
+}
+
 whole! {
     api_versions: ApiVersionsRequest => |_, _| Ok(()),
     describe_topic_partitions: DescribeTopicPartitionsRequest => |_, _| Ok(()),
@@ -75,16 +79,5 @@ fn describe_topic_partitions_error(
         name: Some(entry.name.clone()),
         error_code: error.code,
         ..Default::default()
-    }
-}
-
-impl Refusable for DescribeTopicPartitionsRequest {
-    type Response = DescribeTopicPartitionsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response {
-            topics: each(&self.topics, error, describe_topic_partitions_error),
-            ..Default::default()
-        }
     }
 }

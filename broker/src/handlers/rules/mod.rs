@@ -18,6 +18,21 @@ macro_rules! refusable {
     )*};
 }
 
+/// Implements [`Refusable`] for requests whose responses have an error for each entry. A row names the request's list of
+/// entries, the response's list of results, and the function that makes one result.
+macro_rules! refusable_entries {
+    ($($request:ident.$entries:ident => $response:ident.$results:ident: $result:ident),* $(,)?) => {$(
+        impl $crate::handlers::rules::Refusable for $request {
+            type Response = $response;
+
+            fn refused(&self, error: &$crate::handlers::rules::Error) -> Self::Response {
+                let $results = $crate::handlers::rules::each(&self.$entries, error, $result);
+                Self::Response { $results, ..Default::default() }
+            }
+        }
+    )*};
+}
+
 /// Implements [`Rule`] for requests that are allowed or denied as a whole, and need nothing else.
 macro_rules! whole {
     ($($module:ident: $request:ident => |$asked:pat_param, $caller:pat_param| $check:expr),* $(,)?) => {$(
@@ -33,6 +48,7 @@ macro_rules! whole {
 mod access;
 mod cluster;
 mod configs;
+mod group_descriptions;
 mod groups;
 mod health;
 mod links;
@@ -47,11 +63,12 @@ mod tiers;
 mod topics;
 mod transactions;
 
-use ottla_core::errors::ErrorCode;
+use ottla_core::{controller::Refusal, errors::ErrorCode, group::messages::Refused};
 use ottla_net::wire::{Message, Str};
 
 use super::{
     caller::Caller,
+    message,
     request::{Close, Request},
 };
 
@@ -65,6 +82,23 @@ impl From<ErrorCode> for Error {
     fn from(code: ErrorCode) -> Error {
         Error { code: code.code(), message: None }
     }
+}
+
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Error {
+        Error { code: refusal.code.code(), message: message(refusal.message).filter(|why| !why.is_empty()) }
+    }
+}
+
+impl From<Refused> for Error {
+    fn from(Refused { code, why }: Refused) -> Error {
+        Refusal { code, message: why }.into()
+    }
+}
+
+/// The error of an entry's outcome, with the code 0 for a success.
+pub(super) fn error_of(outcome: Result<(), Refusal>) -> Error {
+    outcome.map_or_else(Error::from, |()| ErrorCode::None.into())
 }
 
 /// A request that can be answered without being handled.

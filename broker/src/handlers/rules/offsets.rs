@@ -41,6 +41,11 @@ refusable! {
     offset_delete: OffsetDeleteRequest => OffsetDeleteResponse {},
 }
 
+refusable_entries! {
+    OffsetCommitRequest.topics => OffsetCommitResponse.topics: offset_commit_error,
+    TxnOffsetCommitRequest.topics => TxnOffsetCommitResponse.topics: txn_offset_commit_error,
+}
+
 fn offset_commit_error(entry: &OffsetCommitRequestTopic, error: &Error) -> OffsetCommitResponseTopic {
     let partitions = entry
         .partitions
@@ -51,14 +56,6 @@ fn offset_commit_error(entry: &OffsetCommitRequestTopic, error: &Error) -> Offse
         })
         .collect();
     OffsetCommitResponseTopic { name: entry.name.clone(), partitions, topic_id: entry.topic_id }
-}
-
-impl Refusable for OffsetCommitRequest {
-    type Response = OffsetCommitResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { topics: each(&self.topics, error, offset_commit_error), ..Default::default() }
-    }
 }
 
 impl Rule for OffsetCommitRequest {
@@ -96,14 +93,6 @@ fn txn_offset_commit_error(
         })
         .collect();
     TxnOffsetCommitResponseTopic { name: entry.name.clone(), partitions }
-}
-
-impl Refusable for TxnOffsetCommitRequest {
-    type Response = TxnOffsetCommitResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { topics: each(&self.topics, error, txn_offset_commit_error), ..Default::default() }
-    }
 }
 
 impl Rule for TxnOffsetCommitRequest {

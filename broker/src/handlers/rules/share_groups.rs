@@ -1,18 +1,12 @@
-//! Rules for the members and the offsets of share groups.
+//! Rules for the offsets of share groups.
 
 use ottla_core::{
     acl::{Operation::*, ResourceType::*},
     errors::ErrorCode,
 };
-use ottla_net::{
-    messages::generated::{
-        self as m, alter_share_group_offsets as alter, delete_share_group_offsets as delete,
-        describe_share_group_offsets as offsets,
-        share_group_describe::{
-            ShareGroupDescribeRequest, ShareGroupDescribeResponse, response::DescribedGroup,
-        },
-    },
-    wire::Str,
+use ottla_net::messages::generated::{
+    self as m, alter_share_group_offsets as alter, delete_share_group_offsets as delete,
+    describe_share_group_offsets as offsets,
 };
 
 use super::{Error, Refusable, Rule, each, prepend, sift};
@@ -21,59 +15,6 @@ use crate::handlers::caller::Caller;
 refusable! {
     alter_share_group_offsets: AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse { error_message },
     delete_share_group_offsets: DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse { error_message },
-    share_group_heartbeat: ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse { error_message },
-}
-
-impl Rule for m::share_group_heartbeat::ShareGroupHeartbeatRequest {
-    fn admit(&mut self, caller: &Caller<'_>, _: &mut Self::Response) -> Result<(), ErrorCode> {
-        caller.require(Read, Group, &self.group_id)?;
-        self.subscribed_topic_names
-            .iter()
-            .flatten()
-            .try_for_each(|topic| caller.require(Describe, Topic, topic))
-    }
-}
-
-fn describe_error(entry: &Str, error: &Error) -> DescribedGroup {
-    DescribedGroup {
-        group_id: entry.clone(),
-        error_code: error.code,
-        error_message: error.message.clone(),
-        ..Default::default()
-    }
-}
-
-impl Refusable for ShareGroupDescribeRequest {
-    type Response = ShareGroupDescribeResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { groups: each(&self.group_ids, error, describe_error), ..Default::default() }
-    }
-}
-
-impl Rule for ShareGroupDescribeRequest {
-    fn admit(&mut self, caller: &Caller<'_>, denied: &mut Self::Response) -> Result<(), ErrorCode> {
-        denied.groups =
-            sift(&mut self.group_ids, |entry| caller.require(Describe, Group, entry), describe_error);
-        Ok(())
-    }
-
-    fn complete(&self, caller: &Caller<'_>, denied: Self::Response, response: &mut Self::Response) {
-        for group in &mut response.groups {
-            let visible = group
-                .members
-                .iter()
-                .flat_map(|member| &member.assignment.topic_partitions)
-                .try_for_each(|topic| caller.require(Describe, Topic, &topic.topic_name));
-            if let Err(code) = visible {
-                *group = describe_error(&group.group_id, &code.into());
-            }
-            if self.include_authorized_operations && group.error_code == 0 {
-                group.authorized_operations = caller.operations(Group, &group.group_id);
-            }
-        }
-        prepend(&mut response.groups, denied.groups);
-    }
 }
 
 fn offsets_group_error(

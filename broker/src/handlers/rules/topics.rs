@@ -49,20 +49,21 @@ use ottla_net::{
 use super::{Error, Refusable, Rule, each, prepend, sift};
 use crate::handlers::{caller::Caller, topics::repeated};
 
+refusable_entries! {
+    CreateTopicsRequest.topics => CreateTopicsResponse.topics: create_topics_error,
+    CreatePartitionsRequest.topics => CreatePartitionsResponse.results: create_partitions_error,
+    DeleteRecordsRequest.topics => DeleteRecordsResponse.topics: delete_records_error,
+    ListOffsetsRequest.topics => ListOffsetsResponse.topics: list_offsets_error,
+    OffsetForLeaderEpochRequest.topics => OffsetForLeaderEpochResponse.topics: offset_for_leader_epoch_error,
+    DescribeProducersRequest.topics => DescribeProducersResponse.topics: describe_producers_error,
+}
+
 fn create_topics_error(entry: &CreatableTopic, error: &Error) -> CreatableTopicResult {
     CreatableTopicResult {
         name: entry.name.clone(),
         error_code: error.code,
         error_message: error.message.clone(),
         ..Default::default()
-    }
-}
-
-impl Refusable for CreateTopicsRequest {
-    type Response = CreateTopicsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { topics: each(&self.topics, error, create_topics_error), ..Default::default() }
     }
 }
 
@@ -102,14 +103,6 @@ fn create_partitions_error(entry: &CreatePartitionsTopic, error: &Error) -> Crea
         name: entry.name.clone(),
         error_code: error.code,
         error_message: error.message.clone(),
-    }
-}
-
-impl Refusable for CreatePartitionsRequest {
-    type Response = CreatePartitionsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { results: each(&self.topics, error, create_partitions_error), ..Default::default() }
     }
 }
 
@@ -224,14 +217,6 @@ fn delete_records_error(entry: &DeleteRecordsTopic, error: &Error) -> DeleteReco
     DeleteRecordsTopicResult { name: entry.name.clone(), partitions }
 }
 
-impl Refusable for DeleteRecordsRequest {
-    type Response = DeleteRecordsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { topics: each(&self.topics, error, delete_records_error), ..Default::default() }
-    }
-}
-
 impl Rule for DeleteRecordsRequest {
     fn admit(&mut self, caller: &Caller<'_>, denied: &mut Self::Response) -> Result<(), ErrorCode> {
         self.topics.retain(|topic| !topic.partitions.is_empty());
@@ -268,14 +253,6 @@ fn list_offsets_error(entry: &ListOffsetsTopic, error: &Error) -> ListOffsetsTop
     ListOffsetsTopicResponse { name: entry.name.clone(), partitions }
 }
 
-impl Refusable for ListOffsetsRequest {
-    type Response = ListOffsetsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { topics: each(&self.topics, error, list_offsets_error), ..Default::default() }
-    }
-}
-
 impl Rule for ListOffsetsRequest {
     fn admit(&mut self, caller: &Caller<'_>, denied: &mut Self::Response) -> Result<(), ErrorCode> {
         if caller.is_node() {
@@ -302,17 +279,6 @@ fn offset_for_leader_epoch_error(entry: &OffsetForLeaderTopic, error: &Error) ->
         })
         .collect();
     OffsetForLeaderTopicResult { topic: entry.topic.clone(), partitions }
-}
-
-impl Refusable for OffsetForLeaderEpochRequest {
-    type Response = OffsetForLeaderEpochResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response {
-            topics: each(&self.topics, error, offset_for_leader_epoch_error),
-            ..Default::default()
-        }
-    }
 }
 
 impl Rule for OffsetForLeaderEpochRequest {
@@ -345,14 +311,6 @@ fn describe_producers_error(entry: &TopicRequest, error: &Error) -> TopicRespons
         })
         .collect();
     TopicResponse { name: entry.name.clone(), partitions }
-}
-
-impl Refusable for DescribeProducersRequest {
-    type Response = DescribeProducersResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response { topics: each(&self.topics, error, describe_producers_error), ..Default::default() }
-    }
 }
 
 impl Rule for DescribeProducersRequest {

@@ -38,6 +38,10 @@ refusable! {
     list_transactions: ListTransactionsRequest => ListTransactionsResponse {},
 }
 
+refusable_entries! {
+    DescribeTransactionsRequest.transactional_ids => DescribeTransactionsResponse.transaction_states: describe_transactions_error,
+}
+
 whole! {
     add_offsets_to_txn: AddOffsetsToTxnRequest => |request, caller| {
         caller.require(Write, TransactionalId, &request.transactional_id)?;
@@ -72,17 +76,6 @@ impl Rule for ListTransactionsRequest {
 
 fn describe_transactions_error(entry: &Str, error: &Error) -> TransactionState {
     TransactionState { transactional_id: entry.clone(), error_code: error.code, ..Default::default() }
-}
-
-impl Refusable for DescribeTransactionsRequest {
-    type Response = DescribeTransactionsResponse;
-
-    fn refused(&self, error: &Error) -> Self::Response {
-        Self::Response {
-            transaction_states: each(&self.transactional_ids, error, describe_transactions_error),
-            ..Default::default()
-        }
-    }
 }
 
 impl Rule for DescribeTransactionsRequest {

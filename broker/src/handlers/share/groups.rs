@@ -40,9 +40,9 @@ use crate::{
         groups::{
             Client,
             consumers::{grouped, size_of_description},
-            kept,
+            kept, nameless_first, refuse_invalid, refused,
         },
-        message,
+        rules::{Error, Refusable},
     },
     quorum::Quorum,
 };
@@ -55,20 +55,11 @@ pub(in crate::handlers) struct ShareGroupApis<'a, E: Env> {
     pub(super) share_groups: &'a Arc<ShareGroups<E>>,
 }
 
-pub(super) fn refused<T>(code: ErrorCode, why: &str) -> Result<T, Refused> {
-    Err(Refused { code, why: why.to_owned() })
-}
-
 fn unavailable(api: ApiKey, why: ShardError) -> Refused {
     Refused {
         code: codes::of_coordinator(api, why),
         why: format!("The group is temporarily unavailable: {why}."),
     }
-}
-
-/// The message of a response, unless the refusal has none.
-pub(super) fn reason(refused: Refused) -> Option<Str> {
-    message(refused.why).filter(|why| !why.is_empty())
 }
 
 impl<'a, E: Env> ShareGroupApis<'a, E> {
@@ -110,11 +101,7 @@ impl<'a, E: Env> ShareGroupApis<'a, E> {
                 }),
                 ..Default::default()
             },
-            Err(refused) => ShareGroupHeartbeatResponse {
-                error_code: refused.code.code(),
-                error_message: reason(refused),
-                ..Default::default()
-            },
+            Err(refused) => request.refused(&refused.into()),
         }
     }
 
@@ -160,23 +147,19 @@ impl<'a, E: Env> ShareGroupApis<'a, E> {
         let mut response = ShareGroupDescribeResponse::default();
         let mut size = ResponseSize::default();
         // Groups without a name are refused, and come first.
-        let (nameless, named): (Vec<&Str>, Vec<&Str>) =
-            request.group_ids.iter().partition(|name| name.is_empty());
-        for name in nameless.into_iter().chain(named) {
+        for name in nameless_first(&request.group_ids) {
             let found = match size.is_full() {
                 true => refused(ErrorCode::MessageTooLarge, TOO_LARGE),
                 false => self.describe_one(name).await,
             };
-            let group = match found {
+            let group = match found.map_err(Error::from) {
                 Ok(found) => {
                     size.add(size_of_description(&found));
                     described(*found, &self.quorum.image())
                 }
-                Err(refused) => DescribedGroup {
-                    error_code: refused.code.code(),
-                    error_message: reason(refused),
-                    ..Default::default()
-                },
+                Err(Error { code, message }) => {
+                    DescribedGroup { error_code: code, error_message: message, ..Default::default() }
+                }
             };
             response.groups.push(DescribedGroup { group_id: name.clone(), ..group });
         }
@@ -198,18 +181,14 @@ impl<'a, E: Env> ShareGroupApis<'a, E> {
 /// Checks a heartbeat for mistakes that do not depend on the group.
 fn check_heartbeat(request: &ShareGroupHeartbeatRequest) -> Result<(), Refused> {
     let has_no_topics = request.subscribed_topic_names.as_ref().is_none_or(Vec::is_empty);
-    let wrong = [
+    refuse_invalid(&[
         (request.member_id.is_empty(), "MemberId can't be empty."),
         (MEMBER_ID_MAX_BYTES < request.member_id.len(), "MemberId can't be longer than 1024 bytes."),
         (request.group_id.is_empty(), "GroupId can't be empty."),
         (request.rack_id.as_deref() == Some(""), "RackId can't be empty."),
         (request.member_epoch == 0 && has_no_topics, "SubscribedTopicNames must be set in first request."),
         (request.member_epoch < -1, "MemberEpoch is invalid: use 0 to join, -1 to leave."),
-    ];
-    match wrong.iter().find(|(is_wrong, _)| *is_wrong) {
-        Some((_, why)) => refused(ErrorCode::InvalidRequest, why),
-        None => Ok(()),
-    }
+    ])
 }
 
 fn described(found: ConsumerDescription, image: &Image) -> DescribedGroup {

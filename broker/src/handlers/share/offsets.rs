@@ -46,14 +46,18 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::groups::{ShareGroupApis, reason, refused};
+use super::groups::ShareGroupApis;
 use crate::handlers::response_size::{ResponseSize, TOO_LARGE};
 use crate::{
     coordinators::{
         share_groups::positions::Position,
         share_state::wire::{decode_start, encode_start},
     },
-    handlers::message,
+    handlers::{
+        groups::refused,
+        message,
+        rules::{Error, Refusable},
+    },
 };
 
 const UNKNOWN: &str = "This server does not host this topic-partition.";
@@ -73,11 +77,9 @@ impl<E: Env> ShareGroupApis<'_, E> {
                 false => self.offsets_of(asked).await,
             };
             let mut group = DescribedGroup { group_id: asked.group_id.clone(), ..Default::default() };
-            match found {
+            match found.map_err(Error::from) {
                 Ok(topics) => group.topics = topics,
-                Err(refused) => {
-                    (group.error_code, group.error_message) = (refused.code.code(), reason(refused))
-                }
+                Err(error) => (group.error_code, group.error_message) = (error.code, error.message),
             }
             for topic in &group.topics {
                 size.add(size_of_val(topic) + topic.topic_name.len() + size_of_val(&topic.partitions[..]));
@@ -181,11 +183,7 @@ impl<E: Env> ShareGroupApis<'_, E> {
             |work: &Work| !work.initialize.iter().any(|(partition, _)| starts.contains_key(partition));
         match self.change(ApiKey::AlterShareGroupOffsets, group, asked, &is_done).await {
             Ok(_) => AlterShareGroupOffsetsResponse { responses, ..Default::default() },
-            Err(refused) => AlterShareGroupOffsetsResponse {
-                error_code: refused.code.code(),
-                error_message: reason(refused),
-                ..Default::default()
-            },
+            Err(refused) => request.refused(&refused.into()),
         }
     }
 
@@ -201,10 +199,7 @@ impl<E: Env> ShareGroupApis<'_, E> {
         let mut response = DeleteShareGroupOffsetsResponse::default();
         let deleted = match self.change(ApiKey::DeleteShareGroupOffsets, group, asked, &is_done).await {
             Ok(deleted) => deleted,
-            Err(refused) => {
-                (response.error_code, response.error_message) = (refused.code.code(), reason(refused));
-                return response;
-            }
+            Err(refused) => return request.refused(&refused.into()),
         };
         for topic in &request.topics {
             let (topic_id, why) = match image.topic(&topic.topic_name) {
