@@ -27,8 +27,8 @@ impl RealConsole {
 impl Service for RealConsole {
     type User = Peer;
 
-    async fn authenticate(&self, head: &Parts, peer: &Peer) -> Result<Peer, Response> {
-        self.0.authenticate(head, peer).await
+    async fn authenticate(&self, _: &Parts, peer: &Peer) -> Result<Peer, Response> {
+        Ok(peer.clone())
     }
 
     async fn respond(&self, request: Request, peer: Peer) -> Response {

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use ottla_base::relay;
 use ottla_client::Env;
-use ottla_http::{Method, Parts, Peer, Request, Response, StatusCode, header, server::Service, text};
+use ottla_http::{Method, Peer, Request, Response, StatusCode, header, text};
 use ottla_security::sasl::Mechanism;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -91,7 +91,7 @@ impl<E: Env> Console<E> {
             None if ![Method::GET, Method::HEAD, Method::POST].contains(request.method()) => {
                 text(StatusCode::METHOD_NOT_ALLOWED, "only GET and POST are served here\n")
             }
-            None if !pages::exists(route(&request)) && !changes::exists::<E>(route(&request)) => {
+            None if !pages::exists(route(&request)) && changes::find::<E>(route(&request)).is_none() => {
                 text(StatusCode::NOT_FOUND, "there is no such page: the console is at /\n")
             }
             None => self.identify(&request, peer).await,
@@ -193,17 +193,5 @@ impl<E: Env> Console<E> {
             }
         }
         pages::sign_in(mechanisms, &params, failure.as_ref()).respond(&Frame::default())
-    }
-}
-
-impl<E: Env> Service for Console<E> {
-    type User = Peer;
-
-    async fn authenticate(&self, _: &Parts, peer: &Peer) -> Result<Peer, Response> {
-        Ok(peer.clone())
-    }
-
-    async fn respond(&self, request: Request, peer: Peer) -> Response {
-        self.handle(request, peer).await
     }
 }

@@ -111,10 +111,6 @@ changes! {
     "delete-quota" => Access, access::delete_quota_dialog, access::delete_quota;
 }
 
-pub(crate) fn exists<E: Env>(route: &str) -> bool {
-    find::<E>(route).is_some()
-}
-
 /// Names the cluster in a command. A cluster with credentials is named by the user's profile, which `-b` would override.
 fn addressed<E: Env>(visit: &Visit<E>, command: Command) -> Command {
     let (client, first) = (visit.client(), visit.client().config().bootstrap.first());

@@ -74,13 +74,8 @@ async fn consumer_blocks<E: Env>(
     let most = partitions.iter().filter_map(Progress::lag).max().unwrap_or(0).max(1);
     let columns = ["Partition", "Member", "Committed offset", "End offset", "Lag"];
     let table = Table::paged("Partitions", &columns, (&partitions, &visit.params), |partition| {
-        let ((topic, index), at) = (&partition.place, partition.committed.unwrap_or(0).to_string());
-        let next = url(
-            "records",
-            &[("topic", topic), ("partition", &index.to_string()), ("from", "offset"), ("at", &at)],
-        );
         vec![
-            Cell::link(format!("{topic}-{index}"), next),
+            queue::records_link(&partition.place, partition.committed),
             partition.member.clone().unwrap_or_default().into(),
             Cell::count(partition.committed),
             Cell::count(partition.end),

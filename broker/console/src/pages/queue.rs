@@ -4,7 +4,7 @@ use ottla_admin::{
     dead_letters,
     queues::{Queue, QueuePartition},
 };
-use ottla_client::{Env, group_admin::GroupDescription, share::admin::QueueTotals};
+use ottla_client::{Env, cluster_admin::Place, group_admin::GroupDescription, share::admin::QueueTotals};
 
 use super::{figures, groups::state_badge};
 use crate::{
@@ -47,14 +47,18 @@ fn verdict(queue: &Queue, members: usize) -> Notice {
     notice.lines(stuck).lines(warnings).lines(queue.why_unknown())
 }
 
+/// A partition's name, linked to its records from an offset on.
+pub(super) fn records_link((topic, index): &Place, offset: Option<i64>) -> Cell {
+    let partition = index.to_string();
+    let at = offset.unwrap_or(0).to_string();
+    let href =
+        url("records", &[("topic", topic), ("partition", &partition), ("from", "offset"), ("at", &at)]);
+    Cell::link(format!("{topic}-{index}"), href)
+}
+
 fn row(partition: &QueuePartition, now_ms: i64) -> Vec<Cell> {
-    let ((topic, index), at) = (&partition.place, partition.start().unwrap_or(0).to_string());
-    let first = url(
-        "records",
-        &[("topic", topic), ("partition", &index.to_string()), ("from", "offset"), ("at", &at)],
-    );
     vec![
-        Cell::link(partition.name(), first),
+        records_link(&partition.place, partition.start()),
         Cell::count(partition.start()),
         Cell::count(partition.offset.lag),
         Cell::count(partition.figure(|s| s.in_flight)),

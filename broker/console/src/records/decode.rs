@@ -177,16 +177,13 @@ impl<E: Env> Decoder<E> {
         }
         let record = ConsumerRecord {
             topic: self.topic.clone(),
-            partition: 0,
-            offset: 0,
-            leader_epoch: 0,
-            timestamp: 0,
             key: Some(bytes.clone()),
             value: Some(bytes),
             headers: header
                 .map(|id| (part.header().into(), Some(Bytes::copy_from_slice(id))))
                 .into_iter()
                 .collect(),
+            ..ConsumerRecord::default()
         };
         let decode = async {
             match self.services.schemas(&self.client).await?.1.json(&record, part).await {
