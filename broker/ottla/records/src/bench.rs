@@ -104,37 +104,19 @@ impl Tally {
             }
             Output::Text => {
                 let _ = writeln!(std::io::stderr());
-                writeln!(
-                    stdout(),
-                    "{:>12} {:>10} {:>12} {:>9} {:>9} {:>9} {:>9}",
-                    "records",
-                    "MB/s",
-                    "records/s",
-                    "p50 ms",
-                    "p99 ms",
-                    "p99.9 ms",
-                    "max ms"
-                )?;
-                if has_latency {
-                    writeln!(
-                        stdout(),
-                        "{:>12} {mb:>10.1} {records:>12.0} {:>9.3} {:>9.3} {:>9.3} {max:>9.3}",
-                        self.records,
-                        ms(0.5),
-                        ms(0.99),
-                        ms(0.999)
-                    )?;
-                } else {
-                    writeln!(
-                        stdout(),
-                        "{:>12} {mb:>10.1} {records:>12.0} {:>9} {:>9} {:>9} {:>9}",
-                        self.records,
-                        "-",
-                        "-",
-                        "-",
-                        "-"
-                    )?;
-                }
+                let latency = |ms: f64| if has_latency { format!("{ms:.3}") } else { "-".to_owned() };
+                let columns = [
+                    ("records", 12, self.records.to_string()),
+                    ("MB/s", 10, format!("{mb:.1}")),
+                    ("records/s", 12, format!("{records:.0}")),
+                    ("p50 ms", 9, latency(ms(0.5))),
+                    ("p99 ms", 9, latency(ms(0.99))),
+                    ("p99.9 ms", 9, latency(ms(0.999))),
+                    ("max ms", 9, latency(max)),
+                ];
+                let names = columns.each_ref().map(|&(name, width, _)| format!("{name:>width$}"));
+                let values = columns.map(|(_, width, value)| format!("{value:>width$}"));
+                writeln!(stdout(), "{}\n{}", names.join(" "), values.join(" "))?;
             }
         }
         Ok(())
