@@ -20,8 +20,6 @@ pub struct Mutant {
     pub plans: Plans,
     /// How many seeds a test gives it; `None` where chance finds it too rarely for a test.
     pub within: Option<usize>,
-    /// The first seed of the search: always 1.
-    pub near: u64,
     /// How the ids of what the test finds begin: the promise that the bug breaks.
     pub breaks: &'static [&'static str],
     /// How the ids begin of what a test passes over on its way there.
