@@ -64,30 +64,26 @@ pub fn build(said: &[(String, Value)]) -> Vec<u8> {
     if let Some(Value::Bytes(payload)) = find("payload") {
         bytes = with_payload(&bytes, payload);
     }
-    let mut set = |at: usize, field: &[u8]| bytes[at..at + field.len()].copy_from_slice(field);
-    if let Some(n) = int("base") {
-        set(0, &n.to_be_bytes());
-    }
-    if let Some(n) = int("leader_epoch") {
-        set(12, &(n as i32).to_be_bytes());
-    }
-    if let Some(n) = int("last_delta") {
-        set(23, &(n as i32).to_be_bytes());
-    }
-    if let Some(n) = int("max_time") {
-        set(35, &n.to_be_bytes());
-    }
-    if let Some(n) = int("count") {
-        set(57, &(n as i32).to_be_bytes());
-    }
+    // A field of the header is a parameter's name, its position and its size.
+    let overwrite = |bytes: &mut [u8], fields: &[(&str, usize, usize)]| {
+        for &(name, at, size) in fields {
+            if let Some(n) = int(name) {
+                bytes[at..at + size].copy_from_slice(&n.to_be_bytes()[8 - size..]);
+            }
+        }
+    };
+    overwrite(
+        &mut bytes,
+        &[
+            ("base", 0, 8),
+            ("leader_epoch", 12, 4),
+            ("last_delta", 23, 4),
+            ("max_time", 35, 8),
+            ("count", 57, 4),
+        ],
+    );
     builder::seal(&mut bytes);
-    let mut set = |at: usize, field: &[u8]| bytes[at..at + field.len()].copy_from_slice(field);
-    if let Some(n) = int("magic") {
-        set(16, &[n as u8]);
-    }
-    if let Some(n) = int("length") {
-        set(8, &(n as i32).to_be_bytes());
-    }
+    overwrite(&mut bytes, &[("magic", 16, 1), ("length", 8, 4)]);
     if let Some(n) = int("crc") {
         let crc = u32::from_be_bytes([bytes[17], bytes[18], bytes[19], bytes[20]]);
         bytes[17..21].copy_from_slice(&crc.wrapping_add(n as u32).to_be_bytes());

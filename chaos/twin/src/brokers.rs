@@ -6,12 +6,16 @@ use std::{
     net::TcpStream,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 pub use ottla_harness::kafka::KAFKA;
 use ottla_harness::kafka::{jars, java};
+
+use crate::wait::{SLOWLY, wait_until};
+
+/// How long a broker may take to start or to stop.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Settings that both get. Kafka's own defaults otherwise: where Ottla's differ on purpose, they are given.
 const SETTINGS: &[(&str, &str)] = &[
@@ -93,22 +97,17 @@ impl Broker {
         self.serves()
     }
 
-    /// The id of the process.
-    pub fn id(&self) -> u32 {
-        self.child.id()
-    }
-
     /// Waits until it accepts connections.
     fn serves(&mut self) -> Result<(), String> {
-        let until = Instant::now() + Duration::from_secs(60);
-        while TcpStream::connect(&self.address).is_err() {
-            let ended = self.child.try_wait().map_err(|e| e.to_string())?;
-            if ended.is_some() || until < Instant::now() {
-                let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
-                let last = log.lines().rev().take(5).collect::<Vec<_>>().join("\n  ");
-                return Err(format!("{} does not start; its log ends with\n  {last}", self.what));
-            }
-            thread::sleep(Duration::from_millis(50));
+        let mut has_ended = false;
+        let is_in_time = wait_until(TIMEOUT, SLOWLY, || {
+            has_ended = !matches!(self.child.try_wait(), Ok(None));
+            has_ended || TcpStream::connect(&self.address).is_ok()
+        });
+        if has_ended || !is_in_time {
+            let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
+            let last = log.lines().rev().take(5).collect::<Vec<_>>().join("\n  ");
+            return Err(format!("{} does not start; its log ends with\n  {last}", self.what));
         }
         Ok(())
     }
@@ -120,14 +119,8 @@ impl Broker {
     pub fn stop(&mut self) -> Result<(), String> {
         let id = rustix::process::Pid::from_child(&self.child);
         rustix::process::kill_process(id, rustix::process::Signal::TERM).map_err(|e| e.to_string())?;
-        let until = Instant::now() + Duration::from_secs(60);
-        while self.child.try_wait().map_err(|e| e.to_string())?.is_none() {
-            if until < Instant::now() {
-                return Err(format!("{} does not stop", self.what));
-            }
-            thread::sleep(Duration::from_millis(20));
-        }
-        Ok(())
+        let has_ended = wait_until(TIMEOUT, SLOWLY, || matches!(self.child.try_wait(), Ok(Some(_))));
+        if has_ended { Ok(()) } else { Err(format!("{} does not stop", self.what)) }
     }
 
     /// The end of its log, if it has died.
@@ -147,58 +140,23 @@ impl Broker {
     /// # Errors
     /// A program is missing; the sentence says what to install.
     pub fn kafka() -> Result<Broker, String> {
-        let jars = jars()?;
-        let dir = directory()?;
-        let (port, controller) = (ottla_harness::port(), ottla_harness::port());
-        let mut properties = format!(
-            "controller.quorum.voters=1@127.0.0.1:{controller}\n\
-             listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}\n\
-             advertised.listeners=PLAINTEXT://127.0.0.1:{port}\nlog.dirs={}\n",
-            dir.path().join("data").display()
-        );
-        for (name, value) in SETTINGS {
-            properties.push_str(&format!("{name}={value}\n"));
-        }
-        let file = dir.path().join("server.properties");
-        fs::write(&file, properties).map_err(|e| e.to_string())?;
-        ottla_harness::kafka::format(&jars, &file)?;
-        let mut command = java(&jars, "kafka.Kafka");
-        command.arg(&file);
-        Broker::new("Kafka", command, port, dir)
+        let port = ottla_harness::port();
+        let controller = ottla_harness::port();
+        let own = [
+            format!("controller.quorum.voters=1@127.0.0.1:{controller}"),
+            format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}"),
+            format!("advertised.listeners=PLAINTEXT://127.0.0.1:{port}"),
+        ];
+        Broker::from_properties(None, port, &own)
     }
 
-    /// Starts Ottla's binary, or Kafka, with an authorizer and the users `u0`, `u1` and so on. Also returns the SASL addresses of
-    /// the broker and of the controller. Clients of the plaintext listener are super users.
-    pub(crate) fn with_users(
-        ottla: Option<&Path>,
-        users: usize,
-        is_open: bool,
-    ) -> Result<(Broker, [String; 2]), String> {
-        let (dir, port) = (directory()?, ottla_harness::port());
-        let [controller, clients, operators] =
-            [(); 3].map(|()| format!("127.0.0.1:{}", ottla_harness::port()));
-        let users: String = (0..users).map(|n| format!(" user_u{n}=\"secret\"")).collect();
-        let mut lines: Vec<String> = SETTINGS
-            .iter()
-            .filter(|(name, _)| !name.contains("listener"))
-            .map(|(name, value)| format!("{name}={value}"))
-            .collect();
-        lines.extend([
-            format!("controller.quorum.voters=1@{controller}"),
-            format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://{controller},CLIENTS://{clients},OPERATORS://{operators}"),
-            format!("log.dirs={}", dir.path().join("data").display()),
-            format!("allow.everyone.if.no.acl.found={is_open}"),
-            "controller.listener.names=CONTROLLER,OPERATORS".into(),
-            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_PLAINTEXT,OPERATORS:SASL_PLAINTEXT".into(),
-            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer".into(),
-            "super.users=User:ANONYMOUS".into(),
-            "sasl.enabled.mechanisms=PLAIN".into(),
-        ]);
-        let module = "org.apache.kafka.common.security.plain.PlainLoginModule";
-        lines
-            .extend(["clients", "operators"].map(|name| {
-                format!("listener.name.{name}.plain.sasl.jaas.config={module} required{users};")
-            }));
+    /// Starts Ottla's binary, or Kafka, from a file with [`SETTINGS`]. The lines in `own` add to them or replace them.
+    fn from_properties(ottla: Option<&Path>, port: u16, own: &[String]) -> Result<Broker, String> {
+        let dir = directory()?;
+        let mut lines = Vec::from_iter(SETTINGS.iter().map(|(name, value)| format!("{name}={value}")));
+        lines.retain(|line| own.iter().all(|own| own.split('=').next() != line.split('=').next()));
+        lines.push(format!("log.dirs={}", dir.path().join("data").display()));
+        lines.extend_from_slice(own);
         let file = dir.path().join("server.properties");
         fs::write(&file, lines.join("\n")).map_err(|e| e.to_string())?;
         let (what, mut command) = if let Some(binary) = ottla {
@@ -211,7 +169,36 @@ impl Broker {
             ("Kafka", java(&jars, "kafka.Kafka"))
         };
         command.arg(&file);
-        Ok((Broker::new(what, command, port, dir)?, [clients, operators]))
+        Broker::new(what, command, port, dir)
+    }
+
+    /// Starts Ottla's binary, or Kafka, with an authorizer and the users `u0`, `u1` and so on. Also returns the SASL addresses of
+    /// the broker and of the controller. Clients of the plaintext listener are super users.
+    pub(crate) fn with_users(
+        ottla: Option<&Path>,
+        users: usize,
+        is_open: bool,
+    ) -> Result<(Broker, [String; 2]), String> {
+        let port = ottla_harness::port();
+        let [controller, clients, operators] =
+            [(); 3].map(|()| format!("127.0.0.1:{}", ottla_harness::port()));
+        let users: String = (0..users).map(|n| format!(" user_u{n}=\"secret\"")).collect();
+        let mut lines = vec![
+            format!("controller.quorum.voters=1@{controller}"),
+            format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://{controller},CLIENTS://{clients},OPERATORS://{operators}"),
+            format!("allow.everyone.if.no.acl.found={is_open}"),
+            "controller.listener.names=CONTROLLER,OPERATORS".into(),
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_PLAINTEXT,OPERATORS:SASL_PLAINTEXT".into(),
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer".into(),
+            "super.users=User:ANONYMOUS".into(),
+            "sasl.enabled.mechanisms=PLAIN".into(),
+        ];
+        let module = "org.apache.kafka.common.security.plain.PlainLoginModule";
+        lines
+            .extend(["clients", "operators"].map(|name| {
+                format!("listener.name.{name}.plain.sasl.jaas.config={module} required{users};")
+            }));
+        Ok((Broker::from_properties(ottla, port, &lines)?, [clients, operators]))
     }
 
     /// Starts Ottla, the binary that lies beside this one.

@@ -90,16 +90,12 @@ impl Names {
             ) if is_now(*time) => Value::Text("a time".into()),
             ("responses", Value::List(items)) if has_topic_twice(items) => {
                 // Kafka answers a topic that is asked for in many pieces in other pieces: what is said counts.
-                let of = |item: &Value| match item.get("partitions") {
-                    Some(Value::List(partitions)) => partitions.clone(),
-                    _ => Vec::new(),
-                };
                 let mut said: Vec<Value> = Vec::new();
                 for item in items {
                     let topic = ["topic", "topic_id"].map(|f| item.get(f).map(|v| self.normal(f, v, prefix)));
                     let topic = Value::Text(format!("{topic:?}"));
-                    for partition in of(item) {
-                        let partition = self.normal("partitions", &partition, prefix);
+                    for partition in item.items("partitions") {
+                        let partition = self.normal("partitions", partition, prefix);
                         said.push(Value::List(vec![topic.clone(), partition]));
                     }
                 }
@@ -336,12 +332,9 @@ fn mark_deleted_maxima(reference: &mut Value, other: &Value, request: &Value, de
 
 /// Returns an integer field of one partition in a ListOffsets or DeleteRecords message.
 fn partition_field(message: &Value, name: &Value, index: i64, field: &str) -> Option<i64> {
-    let Value::List(topics) = message.get("topics")? else { return None };
-    topics.iter().filter(|topic| topic.get("name") == Some(name)).find_map(|topic| {
-        let Value::List(partitions) = topic.get("partitions")? else { return None };
-        let partition = partitions
-            .iter()
-            .find(|p| p.get("partition_index").and_then(Value::int).unwrap_or(0) == index)?;
+    message.items("topics").iter().filter(|topic| topic.get("name") == Some(name)).find_map(|topic| {
+        let is_it = |p: &&Value| p.get("partition_index").and_then(Value::int).unwrap_or(0) == index;
+        let partition = topic.items("partitions").iter().find(is_it)?;
         partition.get(field)?.int()
     })
 }
@@ -398,17 +391,13 @@ fn difference(a: &Value, b: &Value, path: &str, add: &mut impl FnMut(String, Str
         (Value::List(a), Value::List(b))
             if [a, b].iter().all(|l| l.iter().all(|i| i.get("name").is_some())) =>
         {
-            let names =
-                |list: &[Value]| list.iter().filter_map(|i| i.get("name").cloned()).collect::<Vec<_>>();
-            let (a_names, b_names) = (names(a), names(b));
-            let lacks = |list: &[Value], other: &[Value]| {
-                list.iter().filter(|n| !other.contains(n)).cloned().collect::<Vec<_>>()
-            };
-            for name in lacks(&a_names, &b_names) {
-                add(format!("{path} {name}"), "listed".into(), "not listed".into());
-            }
-            for name in lacks(&b_names, &a_names) {
-                add(format!("{path} {name}"), "not listed".into(), "listed".into());
+            for (list, rest, [reference, other]) in
+                [(a, b, ["listed", "not listed"]), (b, a, ["not listed", "listed"])]
+            {
+                let names = list.iter().filter_map(|item| item.get("name"));
+                for name in names.filter(|name| rest.iter().all(|item| item.get("name") != Some(*name))) {
+                    add(format!("{path} {name}"), reference.into(), other.into());
+                }
             }
             for item in a {
                 if let Some(same) = b.iter().find(|i| i.get("name") == item.get("name")) {

@@ -11,7 +11,7 @@ use crate::{
     codec::{self, Codec},
     draw::Draw,
     groups, shares, streams,
-    value::{Parser, Value},
+    value::{Value, parse},
 };
 
 /// How many drawn requests a case has.
@@ -116,10 +116,6 @@ const CONFIGS: &[(&str, &str)] = &[
     ("nonsense", "1"),
     ("min.insync.replicas", "1"),
 ];
-
-fn parse(text: &str) -> Value {
-    Parser::new(text).value().expect("the tables are legal")
-}
 
 fn text(text: &str) -> Value {
     Value::Text(text.into())

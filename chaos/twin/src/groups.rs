@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use crate::{
     draw::Draw,
-    value::{Parser, Value},
+    value::{Value, parse},
 };
 
 /// The APIs of groups.
@@ -34,10 +34,6 @@ const REBALANCE_TIMEOUT_MS: i64 = 1_500;
 
 /// A consumer's subscription to a topic `t`, version 1 without data and partitions.
 const SUBSCRIPTION: &str = "x\"00010000000100017400000000 00000000\"";
-
-fn parse(text: &str) -> Value {
-    Parser::new(text).value().expect("the tables are legal")
-}
 
 fn join(group: &str, fields: &str, version: i16, take: &str) -> String {
     let metadata = SUBSCRIPTION.replace(' ', "");

@@ -30,3 +30,4 @@ mod shares;
 pub mod shrink;
 mod streams;
 pub mod value;
+mod wait;

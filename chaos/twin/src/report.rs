@@ -61,6 +61,12 @@ pub struct Report {
 }
 
 impl Report {
+    /// Prints a difference that is not meant, and keeps it for the summary.
+    pub(crate) fn add_unexplained(&mut self, line: String) {
+        eprintln!("DIFFERENT {line}");
+        self.unexplained.push(line);
+    }
+
     /// Entries of the list that did not occur.
     pub fn stale(&self) -> impl Iterator<Item = &'static Meant> {
         MEANT.iter().filter(|meant| !self.meant.contains_key(meant.id))

@@ -19,7 +19,6 @@ use crate::{
     report::Report,
     run::{Apis, Pace, Target, apis},
     shrink::shrink,
-    value::Value,
 };
 
 /// The options of a run.
@@ -44,6 +43,14 @@ impl Options {
     /// Whether everything is asked.
     pub fn is_whole(&self) -> bool {
         self.apis.is_empty() && self.scripts.is_empty() && self.minutes.is_none()
+    }
+
+    /// Writes a script, and returns its path.
+    fn save(&self, name: &str, script: &str) -> Result<PathBuf, String> {
+        let path = self.out.join(format!("{name}.twin"));
+        fs::create_dir_all(&self.out).map_err(|e| format!("{}: {e}", self.out.display()))?;
+        fs::write(&path, script).map_err(|e| format!("{}: {e}", path.display()))?;
+        Ok(path)
     }
 }
 
@@ -130,22 +137,8 @@ impl<'a> Session<'a> {
     /// One does not answer.
     pub fn new(reference: Target<'a>, ottla: Target<'a>, apis: &'a Apis) -> Result<Session<'a>, String> {
         let mut session = Session { reference, ottla, apis, runs: 0, kept: None };
-        let ask = Value::Struct(vec![
-            ("transactional_id".into(), Value::Null),
-            ("transaction_timeout_ms".into(), Value::Int(60_000)),
-        ]);
         for target in [&mut session.reference, &mut session.ottla] {
-            // Right after its start a broker has no producer ids yet.
-            let until = Instant::now() + Duration::from_secs(30);
-            loop {
-                match target.ask("InitProducerId", 0, &ask) {
-                    Answer::Reply(reply, _) if reply.get("error_code") == Some(&Value::Int(0)) => break,
-                    _ if until < Instant::now() => {
-                        return Err(format!("{} gives no producer ids", target.address));
-                    }
-                    _ => thread::sleep(Duration::from_millis(50)),
-                }
-            }
+            target.ready_for_producers()?;
             target.ready_for_groups()?;
             target.ready_for_transactions()?;
         }
@@ -180,9 +173,7 @@ impl<'a> Session<'a> {
         let there = there.map_err(|e| format!("ottla-client with Kafka: {e}"))?;
         let here = here.map_err(|e| format!("ottla-client with Ottla: {e}"))?;
         for (there, here) in there.iter().zip(&here).filter(|(there, here)| there != here) {
-            let line = format!("ottla-client sees '{there}' there and '{here}' here");
-            eprintln!("DIFFERENT {line}");
-            report.unexplained.push(line);
+            report.add_unexplained(format!("ottla-client sees '{there}' there and '{here}' here"));
         }
         let failures =
             client::failures(&[("Kafka", &self.reference.address), ("Ottla", &self.ottla.address)]);
@@ -215,9 +206,7 @@ impl<'a> Session<'a> {
                 Some(meant) => *report.meant.entry(meant.id).or_default() += 1,
                 None => {
                     let Difference { path, reference, other, .. } = difference;
-                    let line = format!("{path}: '{reference}' there and '{other}' here");
-                    eprintln!("DIFFERENT {line}");
-                    report.unexplained.push(line);
+                    report.add_unexplained(format!("{path}: '{reference}' there and '{other}' here"));
                 }
             }
         }
@@ -295,9 +284,7 @@ impl<'a> Session<'a> {
         differences.iter().for_each(|d| by_step.entry(d.step).or_default().push(d));
         let mut compared = 0;
         for (at, answer) in reference.iter().enumerate() {
-            let (Some(answer), crate::case::Action::Ask { api, version, .. }) =
-                (answer, &case.steps[at].action)
-            else {
+            let (Some(answer), Action::Ask { api, version, .. }) = (answer, &case.steps[at].action) else {
                 continue;
             };
             compared += 1;
@@ -314,9 +301,7 @@ impl<'a> Session<'a> {
             match explain(difference) {
                 Some(meant) => *report.meant.entry(meant.id).or_default() += 1,
                 None if known.insert(signature(difference)) => {
-                    let line = self.write_down(case, difference, options)?;
-                    eprintln!("DIFFERENT {line}");
-                    report.unexplained.push(line);
+                    report.add_unexplained(self.write_down(case, difference, options)?);
                 }
                 None => {}
             }
@@ -344,9 +329,7 @@ impl<'a> Session<'a> {
         options: &Options,
         report: &mut Report,
     ) -> Result<(), String> {
-        let path = options.out.join(format!("death-{}.twin", report.unexplained.len()));
-        fs::create_dir_all(&options.out).map_err(|e| format!("{}: {e}", options.out.display()))?;
-        fs::write(&path, case.to_string()).map_err(|e| format!("{}: {e}", path.display()))?;
+        let path = options.save(&format!("death-{}", report.unexplained.len()), &case.to_string())?;
         let mut lines = Vec::new();
         for (name, target) in [("the reference", &mut self.reference), ("Ottla", &mut self.ottla)] {
             let epitaph = target.revive()?;
@@ -358,8 +341,7 @@ impl<'a> Session<'a> {
         if lines.is_empty() {
             return Err(why.to_owned());
         }
-        lines.iter().for_each(|line| eprintln!("DIFFERENT {line}"));
-        report.unexplained.extend(lines);
+        lines.into_iter().for_each(|line| report.add_unexplained(line));
         Ok(())
     }
 
@@ -378,31 +360,15 @@ impl<'a> Session<'a> {
             .into_iter()
             .find(|d| signature(d) == wanted)
             .unwrap_or(difference.clone());
-        fs::create_dir_all(&options.out).map_err(|e| format!("{}: {e}", options.out.display()))?;
         let name: String =
             wanted.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).take(80).collect();
-        let path = options.out.join(format!("{name}.twin"));
-        let text = format!(
-            "# {}: {} is {} there and {} here.\n{}",
-            last.api,
-            last.path,
-            last.reference,
-            last.other,
-            {
-                let steps: Vec<String> = small.steps.iter().map(ToString::to_string).collect();
-                steps.concat()
-            }
-        );
-        fs::write(&path, text).map_err(|e| format!("{}: {e}", path.display()))?;
+        let Difference { api, version, path, reference, other, .. } = last;
+        let title = format!("{api}: {path} is {reference} there and {other} here.");
+        let steps = small.steps.len();
+        let file = options.save(&name, &Case { title, ..small }.to_string())?;
+        let file = file.display();
         Ok(format!(
-            "{} {}: {} is {:.60} there and {:.60} here; {} steps in {}",
-            last.api,
-            last.version,
-            last.path,
-            last.reference,
-            last.other,
-            small.steps.len(),
-            path.display()
+            "{api} {version}: {path} is {reference:.60} there and {other:.60} here; {steps} steps in {file}"
         ))
     }
 

@@ -62,6 +62,11 @@ impl Value {
         Some(value)
     }
 
+    /// The items of the list at a path. There are none if it is null or missing.
+    pub fn items(&self, path: &str) -> &[Value] {
+        if let Some(Value::List(items)) = self.at(path) { items } else { &[] }
+    }
+
     /// The text, if it is one.
     pub fn text(&self) -> Option<&str> {
         if let Value::Text(text) = self { Some(text) } else { None }
@@ -88,6 +93,11 @@ impl Value {
             | Value::Variable(_) => {}
         }
     }
+}
+
+/// Reads a value that this crate has written itself.
+pub(crate) fn parse(text: &str) -> Value {
+    Parser::new(text).value().expect("the text is valid")
 }
 
 fn hex(bytes: &[u8]) -> String {

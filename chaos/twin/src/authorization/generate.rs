@@ -3,12 +3,11 @@
 use ottla_codegen::schema::{Api, Field, Struct, Type};
 use ottla_core::acl::{Acl, CLUSTER, EVERYONE, Operation, PatternType, Permission, ResourceType};
 
-use super::parse;
 use crate::{
     codec::{self, Codec},
     draw::Draw,
     shares::is_share_api,
-    value::Value,
+    value::{Value, parse},
 };
 
 pub(super) const USERS: usize = 20;

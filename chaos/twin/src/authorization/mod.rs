@@ -12,10 +12,10 @@ use self::{
 use crate::{
     brokers::Broker,
     case::Case,
-    connection::{Answer, Connection},
+    connection::Connection,
     draw::Draw,
     run::{Apis, Pace, Target},
-    value::{Parser, Value},
+    value::{Value, parse},
 };
 
 /// Only nodes send these, to controllers. A generated one that was allowed could destroy the cluster.
@@ -32,10 +32,6 @@ const OF_NODES: [&str; 11] = [
     "UpdateRaftVoter",
     "Vote",
 ];
-
-fn parse(text: &str) -> Value {
-    Parser::new(text).value().expect("the text is valid")
-}
 
 /// One broker. Its plaintext listener is for the anonymous super user.
 struct Side<'a> {
@@ -98,18 +94,12 @@ impl<'a> Side<'a> {
             .join(", ");
         let commit = |name| format!("s OffsetCommit 8 {{group_id: \"{name}\", topics: [{topics}]}}\n");
         self.run(&(NAMES.map(create).concat() + &NAMES.map(commit).concat()))?;
-        let Answer::Reply(metadata, _) = self.admin.ask("Metadata", 12, &parse("{topics: null}")) else {
-            return Err("a broker lists no topics".into());
-        };
-        metadata.walk(&mut |topic| {
-            self.ids.extend(
-                topic
-                    .get("name")
-                    .and_then(Value::text)
-                    .map(str::to_owned)
-                    .zip(topic.get("topic_id").cloned()),
-            )
-        });
+        let metadata =
+            self.admin.request("Metadata", 12, "{topics: null}").ok_or("a broker lists no topics")?;
+        for topic in metadata.items("topics") {
+            let name = topic.get("name").and_then(Value::text).map(str::to_owned);
+            self.ids.extend(name.zip(topic.get("topic_id").cloned()));
+        }
         Ok(())
     }
 

@@ -6,8 +6,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
     sync::{Condvar, Mutex},
-    thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use ottla_codegen::schema::{self, Api};
@@ -15,10 +14,10 @@ use ottla_codegen::schema::{self, Api};
 use crate::{
     brokers::Broker,
     case::{Action, Case, Wait},
-    compare::error_codes,
     connection::{Answer, Connection},
     shares::is_share_api,
-    value::Value,
+    value::{Value, parse},
+    wait::{QUICKLY, SLOWLY, wait_until},
 };
 
 /// The schemas of all APIs, by name.
@@ -47,7 +46,7 @@ pub fn apis() -> Result<Apis, String> {
 const FIRST_OWN_KEY: i16 = 20_000;
 
 /// The error code for a group that does not exist.
-const GROUP_ID_NOT_FOUND: i16 = 69;
+const GROUP_ID_NOT_FOUND: i64 = 69;
 
 /// Longest wait for Kafka's metadata to reach every part of it.
 const SETTLED: Duration = Duration::from_secs(20);
@@ -150,15 +149,9 @@ impl<'a> Target<'a> {
     /// that no longer responds.
     pub fn has_died(&mut self) -> bool {
         let Some(broker) = &mut self.broker else { return false };
-        let until = Instant::now() + DYING;
-        while broker.epitaph().is_none() {
-            let responds = Connection::open(&self.address).is_ok_and(|mut new| new.probe() == Answer::Silent);
-            if responds || until < Instant::now() {
-                return false;
-            }
-            thread::sleep(Duration::from_millis(5));
-        }
-        true
+        let responds = || Connection::open(&self.address).is_ok_and(|mut new| new.probe() == Answer::Silent);
+        wait_until(DYING, QUICKLY, || broker.epitaph().is_some() || responds());
+        broker.epitaph().is_some()
     }
 
     /// The process, if it is ours.
@@ -178,14 +171,22 @@ impl<'a> Target<'a> {
         answer
     }
 
+    /// The same with a body in the notation of scripts. `None` if there is no response.
+    pub(crate) fn request(&mut self, api: &str, version: i16, body: &str) -> Option<Value> {
+        if let Answer::Reply(reply, _) = self.ask(api, version, &parse(body)) { Some(reply) } else { None }
+    }
+
+    fn succeeds(&mut self, api: &str, version: i16, body: &str) -> bool {
+        self.request(api, version, body).is_some_and(|reply| is_success(&reply))
+    }
+
     /// Returns the APIs that the broker advertises: first and last version of each, by its name.
     ///
     /// # Errors
     /// The broker does not answer.
     pub fn advertised(&mut self) -> Result<BTreeMap<String, (i16, i16)>, String> {
-        let Answer::Reply(reply, _) = self.ask("ApiVersions", 0, &Value::Struct(Vec::new())) else {
-            return Err(format!("{} does not respond to ApiVersions", self.address));
-        };
+        let reply = self.request("ApiVersions", 0, "{}");
+        let reply = reply.ok_or_else(|| format!("{} does not respond to ApiVersions", self.address))?;
         let Some(Value::List(rows)) = reply.get("api_keys") else { return Err("no table of APIs".into()) };
         let int = |row: &Value, name: &str| row.get(name).and_then(Value::int).unwrap_or(-1) as i16;
         let name = |key: i16| self.apis.values().find(|api| api.key == key).map(|api| api.name.clone());
@@ -232,8 +233,8 @@ impl<'a> Target<'a> {
                         }
                         introduced.extend(body.get("group_id").and_then(Value::text).map(str::to_owned));
                     } else if api.name.ends_with("GroupHeartbeat")
-                        && let Some(Value::Text(group)) = body.get("group_id")
-                        && introduced.insert(group.clone())
+                        && let Some(group @ Value::Text(id)) = body.get("group_id")
+                        && introduced.insert(id.clone())
                     {
                         self.introduce(group, name, &made);
                     }
@@ -267,127 +268,93 @@ impl<'a> Target<'a> {
         Ok(answers)
     }
 
-    /// Waits until the topic of committed offsets is there, and every coordinator.
-    ///
-    /// # Errors
-    /// The topic or a coordinator does not come.
-    pub fn ready_for_groups(&mut self) -> Result<(), String> {
-        let until = Instant::now() + SETTLED;
-        let find = fields(&[("key", Value::Text("twin".into()))]);
-        let list = Value::Struct(Vec::new());
-        loop {
-            let answers = [self.ask("FindCoordinator", 3, &find), self.ask("ListGroups", 0, &list)];
-            let is_ready = |answer: &Answer| matches!(answer, Answer::Reply(reply, _) if reply.get("error_code") == Some(&Value::Int(0)));
-            let groups = [fields(&[("group_id", Value::Text("twin".into()))])];
-            let fetch = fields(&[("groups", Value::List(groups.to_vec()))]);
-            let fetched = self.ask("OffsetFetch", 8, &fetch);
-            let is_loaded = !error_codes(&fetched).iter().any(|code| *code != 0);
-            if answers.iter().all(is_ready) && is_loaded {
-                return Ok(());
-            }
-            if until < Instant::now() {
-                return Err(format!("{} has no group coordinator", self.address));
-            }
-            thread::sleep(Duration::from_millis(50));
+    /// Waits until the broker is ready for something, or says what it `lacks`.
+    fn ready(
+        &mut self,
+        within: Duration,
+        lacks: &str,
+        is_ready: impl Fn(&mut Self) -> bool,
+    ) -> Result<(), String> {
+        if wait_until(within, SLOWLY, || is_ready(self)) {
+            Ok(())
+        } else {
+            Err(format!("{} {lacks}", self.address))
         }
     }
 
+    /// Right after its start a broker has no producer ids yet.
+    pub(crate) fn ready_for_producers(&mut self) -> Result<(), String> {
+        self.ready(Duration::from_secs(30), "gives no producer ids", |target| {
+            target.succeeds("InitProducerId", 0, "{transactional_id: null, transaction_timeout_ms: 60000}")
+        })
+    }
+
+    /// Waits until the topic of committed offsets is there, and every coordinator.
+    pub(crate) fn ready_for_groups(&mut self) -> Result<(), String> {
+        self.ready(SETTLED, "has no group coordinator", |target| {
+            let is_found = target.succeeds("FindCoordinator", 3, r#"{key: "twin"}"#);
+            let is_listed = target.succeeds("ListGroups", 0, "{}");
+            let fetched = target.request("OffsetFetch", 8, r#"{groups: [{group_id: "twin"}]}"#);
+            is_found && is_listed && fetched.is_none_or(|reply| has_no_error(&reply))
+        })
+    }
+
     /// Waits until the coordinators of transactions are there.
-    ///
-    /// # Errors
-    /// One does not come.
-    pub fn ready_for_transactions(&mut self) -> Result<(), String> {
-        let until = Instant::now() + SETTLED;
-        let find = fields(&[("key", Value::Text("twin".into())), ("key_type", Value::Int(1))]);
-        let begin = fields(&[
-            ("transactional_id", Value::Text("twin".into())),
-            ("transaction_timeout_ms", Value::Int(60_000)),
-        ]);
-        loop {
-            let answers = [
-                self.ask("FindCoordinator", 3, &find),
-                self.ask("ListTransactions", 0, &Value::Struct(Vec::new())),
-                self.ask("InitProducerId", 4, &begin),
-            ];
-            if answers.iter().all(|answer| matches!(answer, Answer::Reply(reply, _) if reply.get("error_code") == Some(&Value::Int(0)))) {
-                return Ok(());
-            }
-            if until < Instant::now() {
-                return Err(format!("{} has no transaction coordinator", self.address));
-            }
-            thread::sleep(Duration::from_millis(50));
-        }
+    pub(crate) fn ready_for_transactions(&mut self) -> Result<(), String> {
+        let begin = r#"{transactional_id: "twin", transaction_timeout_ms: 60000}"#;
+        self.ready(SETTLED, "has no transaction coordinator", |target| {
+            let is_found = target.succeeds("FindCoordinator", 3, r#"{key: "twin", key_type: 1}"#);
+            let is_listed = target.succeeds("ListTransactions", 0, "{}");
+            target.succeeds("InitProducerId", 4, begin) && is_found && is_listed
+        })
     }
 
     /// Ends the groups of a run and deletes its topics: what lists all of them stays short.
     pub fn clean_up(&mut self, name: &str) {
         self.clean_up_groups(name);
-        let all = Value::Struct(vec![("topics".into(), Value::Null)]);
-        let Answer::Reply(reply, _) = self.ask("Metadata", 4, &all) else { return };
-        let Some(Value::List(topics)) = reply.get("topics") else { return };
+        let Some(reply) = self.request("Metadata", 4, "{topics: null}") else { return };
         // Ottla creates a dead-letter topic for a share group whose records reach the delivery limit.
         let is_mine = |topic: &str| topic.trim_start_matches("dlq.").starts_with(name);
-        let mine = |t: &Value| t.get("name").cloned().filter(|n| n.text().is_some_and(is_mine));
-        let names: Vec<Value> = topics.iter().filter_map(mine).collect();
+        let mut names = column(reply.items("topics"), "name");
+        names.retain(|topic| topic.text().is_some_and(is_mine));
         if !names.is_empty() {
-            let body = Value::Struct(vec![
-                ("topic_names".into(), Value::List(names)),
-                ("timeout_ms".into(), Value::Int(30_000)),
-            ]);
-            self.ask("DeleteTopics", 5, &body);
+            let names = Value::List(names);
+            self.request("DeleteTopics", 5, &format!("{{topic_names: {names}, timeout_ms: 30000}}"));
         }
     }
 
     fn clean_up_groups(&mut self, name: &str) {
-        let text = |v: &Value, field: &str| v.get(field).and_then(Value::text).unwrap_or_default().to_owned();
-        let Answer::Reply(reply, _) = self.ask("ListGroups", 0, &Value::Struct(Vec::new())) else { return };
-        let Some(Value::List(groups)) = reply.get("groups") else { return };
-        let mine = groups.iter().map(|g| text(g, "group_id")).filter(|g| g.starts_with(name));
-        let mine: Vec<Value> = mine.map(Value::Text).collect();
+        let Some(reply) = self.request("ListGroups", 0, "{}") else { return };
+        let mut mine = column(reply.items("groups"), "group_id");
+        mine.retain(|group| group.text().is_some_and(|group| group.starts_with(name)));
         if mine.is_empty() {
             return;
         }
+        let mine = Value::List(mine);
         let mut described = Vec::new();
         for (api, field) in [("DescribeGroups", "groups"), ("ConsumerGroupDescribe", "group_ids")] {
-            let groups = fields(&[(field, Value::List(mine.clone()))]);
-            let Answer::Reply(reply, _) = self.ask(api, 0, &groups) else { return };
-            if let Some(Value::List(groups)) = reply.get("groups") {
-                described.extend(groups.iter().cloned());
-            }
+            let Some(reply) = self.request(api, 0, &format!("{{{field}: {mine}}}")) else { return };
+            described.extend_from_slice(reply.items("groups"));
         }
         for group in &described {
-            let Some(Value::List(members)) = group.get("members") else { continue };
-            let members = members.iter().map(|m| fields(&[("member_id", Value::Text(text(m, "member_id")))]));
-            let leave = fields(&[
-                ("group_id", Value::Text(text(group, "group_id"))),
-                ("members", Value::List(members.collect())),
-            ]);
-            self.ask("LeaveGroup", 3, &leave);
+            let Some(id) = group.get("group_id") else { continue };
+            let members = structs("member_id", column(group.items("members"), "member_id"));
+            self.request("LeaveGroup", 3, &format!("{{group_id: {id}, members: {members}}}"));
         }
         self.leave_groups("StreamsGroup", 0, &mine);
         self.leave_groups("ShareGroup", 1, &mine);
-        self.ask("DeleteGroups", 0, &fields(&[("groups_names", Value::List(mine))]));
+        self.request("DeleteGroups", 0, &format!("{{groups_names: {mine}}}"));
     }
 
     /// `kind` begins the names of the APIs that describe such groups and take their heartbeats.
-    fn leave_groups(&mut self, kind: &str, version: i16, names: &[Value]) {
-        let Answer::Reply(reply, _) = self.ask(
-            &format!("{kind}Describe"),
-            version,
-            &fields(&[("group_ids", Value::List(names.into()))]),
-        ) else {
-            return;
-        };
-        let Some(Value::List(groups)) = reply.get("groups") else { return };
-        for group in groups {
-            let (Some(name), Some(Value::List(members))) = (group.get("group_id"), group.get("members"))
-            else {
-                continue;
-            };
-            for id in members.iter().filter_map(|member| member.get("member_id")) {
-                let leave =
-                    [("group_id", name.clone()), ("member_id", id.clone()), ("member_epoch", Value::Int(-1))];
-                self.ask(&format!("{kind}Heartbeat"), version, &fields(&leave));
+    fn leave_groups(&mut self, kind: &str, version: i16, names: &Value) {
+        let describe = format!("{{group_ids: {names}}}");
+        let Some(reply) = self.request(&format!("{kind}Describe"), version, &describe) else { return };
+        for group in reply.items("groups") {
+            let Some(name) = group.get("group_id") else { continue };
+            for id in column(group.items("members"), "member_id") {
+                let leave = format!("{{group_id: {name}, member_id: {id}, member_epoch: -1}}");
+                self.request(&format!("{kind}Heartbeat"), version, &leave);
             }
         }
     }
@@ -396,25 +363,25 @@ impl<'a> Target<'a> {
     /// made are there with their leaders, topics that were deleted are not, and settings are as they were set. Returns the
     /// topics.
     fn settle(&mut self, api: &str, version: i16, body: &Value, reply: &Value) -> Vec<Value> {
-        let texts = |list: Option<&Value>, field: &str| -> Vec<Value> {
-            let Some(Value::List(items)) = list else { return Vec::new() };
-            items
+        let names_in = |list: &str| -> Vec<Value> {
+            reply
+                .items(list)
                 .iter()
                 .filter(|i| match i.get("error_code").and_then(Value::int) {
                     // A topic that Metadata has just made is not there yet.
                     Some(3 | 5) => api == "Metadata",
                     code => code.is_none_or(|code| code == 0),
                 })
-                .filter_map(|i| i.get(field).cloned())
+                .filter_map(|i| i.get("name").cloned())
                 .collect()
         };
         let validate = body.get("validate_only") == Some(&Value::Bool(true));
         let creates = body.get("allow_auto_topic_creation") != Some(&Value::Bool(false)) || version < 4;
         let (names, is_there) = match api {
-            "CreateTopics" if !validate => (texts(reply.get("topics"), "name"), true),
-            "CreatePartitions" if !validate => (texts(reply.get("results"), "name"), true),
-            "DeleteTopics" => (texts(reply.get("responses"), "name"), false),
-            "Metadata" if creates => (texts(reply.get("topics"), "name"), true),
+            "CreateTopics" if !validate => (names_in("topics"), true),
+            "CreatePartitions" if !validate => (names_in("results"), true),
+            "DeleteTopics" => (names_in("responses"), false),
+            "Metadata" if creates => (names_in("topics"), true),
             "AlterConfigs"
             | "IncrementalAlterConfigs"
             | "AlterClientQuotas"
@@ -424,7 +391,7 @@ impl<'a> Target<'a> {
                 self.pass();
                 return Vec::new();
             }
-            "EndTxn" if reply.get("error_code") == Some(&Value::Int(0)) => {
+            "EndTxn" if is_success(reply) => {
                 self.wait_for_markers(body.get("transactional_id").unwrap_or(&Value::Null));
                 return Vec::new();
             }
@@ -445,114 +412,100 @@ impl<'a> Target<'a> {
     /// it. It is gone again afterwards.
     pub(crate) fn pass(&mut self) {
         let name = Value::Text("twin-passes".into());
-        let topic = fields(&[
-            ("name", name.clone()),
-            ("num_partitions", Value::Int(1)),
-            ("replication_factor", Value::Int(1)),
-        ]);
-        let timeout = ("timeout_ms", Value::Int(30_000));
-        self.ask("CreateTopics", 4, &fields(&[("topics", Value::List(vec![topic])), timeout.clone()]));
+        let topic = format!("{{name: {name}, num_partitions: 1, replication_factor: 1}}");
+        self.request("CreateTopics", 4, &format!("{{topics: [{topic}], timeout_ms: 30000}}"));
         self.wait_for(&name, None, true);
-        self.ask("DeleteTopics", 4, &fields(&[("topic_names", Value::List(vec![name.clone()])), timeout]));
+        self.request("DeleteTopics", 4, &format!("{{topic_names: [{name}], timeout_ms: 30000}}"));
         self.wait_for(&name, None, false);
     }
 
     /// Kafka responds to EndTxn before it has written the markers, and refuses the next transaction until then.
     fn wait_for_markers(&mut self, transactional_id: &Value) {
-        let describe = fields(&[("transactional_ids", Value::List(vec![transactional_id.clone()]))]);
-        let until = Instant::now() + SETTLED;
-        while let Answer::Reply(reply, _) = self.ask("DescribeTransactions", 0, &describe)
-            && let Some(Value::Text(state)) = reply.at("transaction_states[0].transaction_state")
-            && state.starts_with("Prepare")
-            && Instant::now() < until
-        {
-            thread::sleep(Duration::from_millis(5));
-        }
+        let describe = format!("{{transactional_ids: [{transactional_id}]}}");
+        wait_until(SETTLED, QUICKLY, || {
+            let Some(reply) = self.request("DescribeTransactions", 0, &describe) else { return true };
+            let state = reply.at("transaction_states[0].transaction_state").and_then(Value::text);
+            state.is_none_or(|state| !state.starts_with("Prepare"))
+        });
     }
 
     fn wait_for(&mut self, topic: &Value, count: Option<i64>, is_there: bool) {
-        let until = Instant::now() + SETTLED;
-        while self.is_topic(topic, count) != is_there && Instant::now() < until {
-            thread::sleep(Duration::from_millis(5));
-        }
+        wait_until(SETTLED, QUICKLY, || self.is_topic(topic, count) == is_there);
     }
 
     /// The coordinator of a group hears of new topics later than all others: waits until it gives them to a member
     /// of ours, which then leaves no trace. A group that is there already stays as it is.
-    fn introduce(&mut self, group: &str, name: &str, topics: &[Value]) {
-        let groups = |field: &str| fields(&[(field, Value::List(vec![Value::Text(group.into())]))]);
-        let code = |reply: &Value, path: &str| reply.at(path).and_then(|g| g.get("error_code")?.int());
-        let is_classic = match self.ask("DescribeGroups", 6, &groups("groups")) {
-            Answer::Reply(reply, _) => code(&reply, "groups[0]") != Some(i64::from(GROUP_ID_NOT_FOUND)),
-            _ => true,
+    fn introduce(&mut self, group: &Value, name: &str, topics: &[Value]) {
+        let mut is_new = |api: &str, version: i16, field: &str| {
+            let reply = self.request(api, version, &format!("{{{field}: [{group}]}}"));
+            reply.and_then(|reply| reply.at("groups[0].error_code")?.int()) == Some(GROUP_ID_NOT_FOUND)
         };
-        let is_known = match self.ask("ConsumerGroupDescribe", 0, &groups("group_ids")) {
-            Answer::Reply(reply, _) => code(&reply, "groups[0]") != Some(i64::from(GROUP_ID_NOT_FOUND)),
-            _ => true,
-        };
-        if is_classic || is_known || topics.is_empty() {
+        let are_new =
+            [is_new("DescribeGroups", 6, "groups"), is_new("ConsumerGroupDescribe", 0, "group_ids")];
+        if are_new.contains(&false) || topics.is_empty() {
             return;
         }
-        let until = Instant::now() + SETTLED;
+        let subscribed = Value::List(topics.to_vec());
         let beat = |epoch: i64| {
-            fields(&[
-                ("group_id", Value::Text(group.into())),
-                ("member_id", Value::Text(format!("{name}-introduces"))),
-                ("member_epoch", Value::Int(epoch)),
-                ("rebalance_timeout_ms", Value::Int(60_000)),
-                ("subscribed_topic_names", Value::List(topics.to_vec())),
-                ("topic_partitions", Value::List(Vec::new())),
-            ])
+            format!(
+                "{{group_id: {group}, member_id: \"{name}-introduces\", member_epoch: {epoch}, \
+                 rebalance_timeout_ms: 60000, subscribed_topic_names: {subscribed}, topic_partitions: []}}"
+            )
         };
-        while Instant::now() < until {
-            let Answer::Reply(reply, _) = self.ask("ConsumerGroupHeartbeat", 1, &beat(0)) else { return };
-            match reply.at("assignment").and_then(|a| a.get("topic_partitions")) {
-                Some(Value::List(given)) if given.len() == topics.len() => break,
-                _ => thread::sleep(Duration::from_millis(5)),
-            }
+        let mut responds = true;
+        wait_until(SETTLED, QUICKLY, || {
+            let reply = self.request("ConsumerGroupHeartbeat", 1, &beat(0));
+            responds = reply.is_some();
+            reply.is_none_or(|reply| reply.items("assignment.topic_partitions").len() == topics.len())
+        });
+        if responds {
+            self.request("ConsumerGroupHeartbeat", 1, &beat(-1));
+            self.request("DeleteGroups", 0, &format!("{{groups_names: [{group}]}}"));
         }
-        self.ask("ConsumerGroupHeartbeat", 1, &beat(-1));
-        self.ask("DeleteGroups", 0, &groups("groups_names"));
     }
 
     /// Whether a topic is there, with so many partitions if they are given.
     fn is_topic(&mut self, name: &Value, count: Option<i64>) -> bool {
-        let topic = Value::Struct(vec![("name".into(), name.clone())]);
-        let body = Value::Struct(vec![
-            ("topics".into(), Value::List(vec![topic])),
-            ("allow_auto_topic_creation".into(), Value::Bool(false)),
-        ]);
-        let Answer::Reply(reply, _) = self.ask("Metadata", 4, &body) else { return false };
-        let is_zero = |v: &Value| v.get("error_code").and_then(Value::int) == Some(0);
-        let Some(topic) = reply.at("topics[0]").filter(|t| is_zero(t)) else { return false };
-        let Some(Value::List(partitions)) = topic.get("partitions") else { return false };
-        let is_grown = count.is_none_or(|count| partitions.len() as i64 == count);
-        is_grown && partitions.iter().all(is_zero) && self.is_led(name, partitions)
+        let body = format!("{{topics: [{{name: {name}}}], allow_auto_topic_creation: false}}");
+        let Some(reply) = self.request("Metadata", 4, &body) else { return false };
+        let Some(topic) = reply.at("topics[0]").filter(|topic| has_no_error(topic)) else { return false };
+        let partitions = topic.items("partitions");
+        count.is_none_or(|count| partitions.len() as i64 == count) && self.is_led(name, partitions)
     }
 
     /// Whether the broker serves as the leader of all partitions: that comes later than their metadata.
     fn is_led(&mut self, name: &Value, partitions: &[Value]) -> bool {
-        let index = |p: &Value| p.get("partition_index").cloned().unwrap_or(Value::Null);
-        let asked = partitions
-            .iter()
-            .map(|p| fields(&[("partition_index", index(p)), ("timestamp", Value::Int(-1))]));
-        let topic = fields(&[("name", name.clone()), ("partitions", Value::List(asked.collect()))]);
-        let body = fields(&[("replica_id", Value::Int(-1)), ("topics", Value::List(vec![topic]))]);
-        let Answer::Reply(reply, _) = self.ask("ListOffsets", 1, &body) else { return false };
-        let mut led = true;
-        reply.walk(&mut |v| led &= v.get("error_code").is_none_or(|code| *code == Value::Int(0)));
-        led
+        let latest = |index| format!("{{partition_index: {index}, timestamp: -1}}");
+        let asked = Vec::from_iter(column(partitions, "partition_index").into_iter().map(latest)).join(", ");
+        let body = format!("{{replica_id: -1, topics: [{{name: {name}, partitions: [{asked}]}}]}}");
+        self.request("ListOffsets", 1, &body).is_some_and(|reply| has_no_error(&reply))
     }
 }
 
-fn fields(fields: &[(&str, Value)]) -> Value {
-    Value::Struct(fields.iter().map(|(n, v)| ((*n).to_owned(), v.clone())).collect())
+fn is_success(reply: &Value) -> bool {
+    reply.get("error_code") == Some(&Value::Int(0))
+}
+
+/// Whether all error codes are 0, wherever they stand.
+fn has_no_error(reply: &Value) -> bool {
+    let mut has_none = true;
+    reply.walk(&mut |part| has_none &= part.get("error_code").is_none() || is_success(part));
+    has_none
+}
+
+/// One field of each item.
+fn column(items: &[Value], field: &str) -> Vec<Value> {
+    items.iter().filter_map(|item| item.get(field).cloned()).collect()
+}
+
+/// A list of structs, each with one of the values as its only field.
+fn structs(field: &str, values: impl IntoIterator<Item = Value>) -> Value {
+    Value::List(values.into_iter().map(|value| Value::Struct(vec![(field.to_owned(), value)])).collect())
 }
 
 /// How many partitions a request asks for.
 fn asked_count(body: &Value, name: &Value) -> Option<i64> {
-    let Some(Value::List(topics)) = body.get("topics") else { return None };
-    topics.iter().find(|t| t.get("name") == Some(name))?.get("count")?.int()
+    body.items("topics").iter().find(|t| t.get("name") == Some(name))?.get("count")?.int()
 }
 
 /// Puts names and variables in their places.
