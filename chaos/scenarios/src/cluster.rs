@@ -42,9 +42,20 @@ pub(crate) async fn create_topic(
     configs: &[(&str, &str)],
 ) -> Result<(), String> {
     let configs = Vec::from_iter(configs.iter().map(|(name, value)| (name.to_string(), value.to_string())));
-    insist(admin.env(), &format!("creating {name}"), || async {
-        match admin.create_topic(name, partitions, replicas as i16, &configs).await {
-            Err(ClientError::Broker(ErrorCode::TopicAlreadyExists, _)) => Ok(()),
+    let create = || admin.create_topic(name, partitions, replicas as i16, &configs);
+    insist_once(admin.env(), &format!("creating {name}"), ErrorCode::TopicAlreadyExists, create).await
+}
+
+/// Does what [`insist`] does, for a change that fails with `repeated` if an earlier attempt has made it.
+pub(crate) async fn insist_once<F: Future<Output = Result<(), ClientError>>>(
+    env: &SimEnv,
+    what: &str,
+    repeated: ErrorCode,
+    change: impl Fn() -> F,
+) -> Result<(), String> {
+    insist(env, what, || async {
+        match change().await {
+            Err(ClientError::Broker(code, _)) if code == repeated => Ok(()),
             result => result,
         }
     })

@@ -1,19 +1,13 @@
 //! Reads whole partitions with the ordinary consumer, which shares no code with what is checked.
 
 use ottla_client::{
-    Bytes, Client,
-    consumer::{Consumer, ConsumerConfig, Position},
+    Client,
+    consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
 };
 use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Record {
-    pub(crate) offset: i64,
-    pub(crate) timestamp: i64,
-    pub(crate) key: Option<Bytes>,
-    pub(crate) value: Option<Bytes>,
-}
+pub(crate) type Record = ConsumerRecord;
 
 /// The records up to the high watermark. With `read_committed`, it fails while a transaction is open.
 pub(crate) async fn read(
@@ -34,13 +28,7 @@ pub(crate) async fn read(
         if deadline < client.env().now() {
             return Err(format!("{topic}-{index} cannot be read from {position} to {end}"));
         }
-        let polled = consumer.poll().await.map_err(failed)?.into_iter();
-        records.extend(polled.map(|r| Record {
-            offset: r.offset,
-            timestamp: r.timestamp,
-            key: r.key,
-            value: r.value,
-        }));
+        records.extend(consumer.poll().await.map_err(failed)?);
     }
     Ok(records)
 }

@@ -17,7 +17,7 @@ use serde_json::Value as Json;
 
 use self::{
     operator::{CONNECTORS, meddle, restore},
-    systems::{DEAD_LETTERS, Progress, SHARDS, Shared, TOPIC, is_bad},
+    systems::{DEAD_LETTERS, Progress, SHARDS, Shared, Systems, TOPIC, is_bad},
     workers::Workers,
 };
 use crate::{
@@ -139,10 +139,7 @@ async fn check(
             in_topic.add(shard as usize, change).map_err(|why| format!("CONNECT-1: the topic {why}"))?;
         }
     }
-    let (written, stored) = {
-        let systems = systems.lock();
-        (systems.written, systems.stored)
-    };
+    let Systems { written, stored, .. } = *systems.lock();
     let missing = check_dead_letters(&workers.run, admin, written).await?;
     let missing =
         in_topic.missing("the topic", written).or(stored.missing("the target", written)).or(missing);

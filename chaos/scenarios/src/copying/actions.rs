@@ -1,6 +1,6 @@
 //! What an operator, or the passing of time, does to a source and its copy.
 
-use ottla_client::{ClientError, ErrorCode, group_admin::Offsets};
+use ottla_client::{ErrorCode, group_admin::Offsets};
 use ottla_core::collect::CollectTree;
 
 use super::{
@@ -10,7 +10,7 @@ use super::{
     pair::Pair,
     writers::{FILLER, KEYS, OpenTransaction, write},
 };
-use crate::cluster::{eventually, insist};
+use crate::cluster::{eventually, insist, insist_once};
 
 /// Compaction removes a tombstone within this time, if the topic is written to.
 const COMPACTION_MS: u64 = 6_000;
@@ -97,13 +97,7 @@ async fn trim(pair: &Pair, is_consumed: bool, is_missed: bool) -> Result<(), Str
     write(pair, FILLER, 500).await?;
     let ends = pair.source.ends(&pair.places_of(EVENTS)).await?;
     if is_consumed {
-        let mut offsets = ends.clone();
-        for (place, offset) in &mut offsets {
-            let mut ledger = pair.ledger.borrow_mut();
-            let last = ledger.offsets.entry(place.clone()).or_default();
-            *last = (*offset).max(*last);
-            *offset = *last;
-        }
+        let offsets = pair.ledger.borrow_mut().advance(ends.clone(), 0);
         for group in groups::selected(pair).await? {
             pair.source.commit(&group, &offsets).await?;
         }
@@ -157,13 +151,8 @@ async fn expire(pair: &Pair) -> Result<(), String> {
 async fn add_partition(pair: &Pair, topic: &str) -> Result<(), String> {
     let index = pair.places_of(topic).len() as i32;
     pair.note(format_args!("adds {topic}-{index}"));
-    let add = || async {
-        match pair.source.client.create_partitions(topic, index + 1).await {
-            Err(ClientError::Broker(ErrorCode::InvalidPartitions, _)) => Ok(()),
-            added => added,
-        }
-    };
-    insist(pair.env(), "adding a partition", add).await?;
+    let add = || pair.source.client.create_partitions(topic, index + 1);
+    insist_once(pair.env(), "adding a partition", ErrorCode::InvalidPartitions, add).await?;
     // A producer refuses a partition that its metadata lacks.
     pair.source.ends(&[(topic.to_owned(), index)]).await?;
     pair.ledger.borrow_mut().topics.insert(topic.to_owned(), index + 1);

@@ -62,6 +62,16 @@ impl Ledger {
         (id, record)
     }
 
+    /// Raises [`Ledger::offsets`] to `lag` below these ends, and returns those of their partitions.
+    pub(super) fn advance(&mut self, mut ends: Offsets, lag: i64) -> Offsets {
+        for (place, offset) in &mut ends {
+            let last = self.offsets.entry(place.clone()).or_default();
+            *last = (*offset - lag).max(*last);
+            *offset = *last;
+        }
+        ends
+    }
+
     /// Notes that a topic has to stop, or with `is_certain` false that it may.
     pub(super) fn expect_stop(&mut self, topic: &str, cause: &'static str, is_certain: bool) {
         self.may_stop.insert(topic.to_owned());

@@ -12,7 +12,7 @@ use ottla_client::{
 use ottla_core::{collect::CollectTree, env::Env};
 use ottla_sim::SimEnv;
 
-use crate::cluster::{client_of, eventually, insist};
+use crate::cluster::{client_of, eventually, insist, insist_once};
 
 /// A topic and a partition.
 pub(super) type Place = (String, i32);
@@ -38,13 +38,14 @@ impl Side {
     }
 
     pub(super) async fn delete(&self, topic: &str) -> Result<(), String> {
-        let delete = || async {
-            match self.client.delete_topic(topic).await {
-                Err(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, _)) => Ok(()),
-                deleted => deleted,
-            }
-        };
-        insist(self.client.env(), &format!("deleting {topic}"), delete).await?;
+        let delete = || self.client.delete_topic(topic);
+        insist_once(
+            self.client.env(),
+            &format!("deleting {topic}"),
+            ErrorCode::UnknownTopicOrPartition,
+            delete,
+        )
+        .await?;
         // All brokers learn of it.
         self.client.env().sleep(Duration::from_secs(1)).await;
         Ok(())

@@ -201,13 +201,8 @@ async fn advance_group(pair: &Pair, places: &[Place]) -> Result<(), String> {
     // A link has to cap an offset beyond the end.
     let lags = [0, 0, 1, 3, 8, if pair.promise.is_link { -4 } else { 0 }];
     let lag = lags[pair.env().random_u64() as usize % lags.len()];
-    let mut offsets = pair.source.ends(places).await?;
-    for (place, offset) in &mut offsets {
-        let mut ledger = pair.ledger.borrow_mut();
-        let last = ledger.offsets.entry(place.clone()).or_default();
-        *last = (*offset - lag).max(*last);
-        *offset = *last;
-    }
+    let ends = pair.source.ends(places).await?;
+    let offsets = pair.ledger.borrow_mut().advance(ends, lag);
     pair.source.commit(GROUP, &offsets).await
 }
 

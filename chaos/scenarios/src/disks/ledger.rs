@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
     sync::Arc,
     time::Duration,
 };
@@ -14,7 +13,10 @@ use ottla_client::{
     cluster_admin::Place,
     producer::{Producer, ProducerConfig, ProducerRecord},
 };
-use ottla_core::{collect::FromItems, env::Env};
+use ottla_core::{
+    collect::FromItems,
+    env::{Env, until},
+};
 use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 
@@ -44,6 +46,11 @@ fn value(number: u64) -> String {
     format!("{number:<300}")
 }
 
+fn producer(client: Client<SimEnv>, delivery_timeout: Duration) -> Producer<SimEnv> {
+    let config = ProducerConfig { delivery_timeout, ..Default::default() };
+    Producer::create(client, config).expect("the configuration is valid")
+}
+
 impl Ledger {
     pub(crate) fn new(run: &Control, client: &Client<SimEnv>) -> Ledger {
         Ledger { run: run.clone(), client: client.clone(), partitions: Arc::default() }
@@ -65,11 +72,6 @@ impl Ledger {
         Ok(())
     }
 
-    fn producer(&self, delivery_timeout: Duration) -> Producer<SimEnv> {
-        let config = ProducerConfig { delivery_timeout, ..Default::default() };
-        Producer::create(self.client.clone(), config).expect("the configuration is valid")
-    }
-
     async fn send(&self, producer: &Producer<SimEnv>, place: &Place) -> Result<(), String> {
         let ((topic, index), number) = (place, self.client.env().random_u64());
         let record = ProducerRecord { partition: Some(*index), ..ProducerRecord::new(topic, value(number)) };
@@ -87,9 +89,14 @@ impl Ledger {
         Ok(())
     }
 
-    /// Writes to any partition, with pauses of up to `pause_max`.
-    pub(crate) async fn produce(&self, pause_max: Duration) -> Infallible {
-        let (env, producer) = (self.client.env(), self.producer(Duration::from_secs(5)));
+    /// Does some `work`, and meanwhile writes to any partition, with pauses of up to `pause_max`.
+    pub(crate) async fn beside_writes<T>(&self, pause_max: Duration, work: impl Future<Output = T>) -> T {
+        until(Box::pin(self.produce(pause_max)), work).await.expect("the writes never end")
+    }
+
+    async fn produce(&self, pause_max: Duration) {
+        let env = self.client.env();
+        let producer = producer(self.client.clone(), Duration::from_secs(5));
         loop {
             let mut places = self.places();
             let place = places.swap_remove((env.random_u64() % places.len() as u64) as usize);
@@ -101,8 +108,11 @@ impl Ledger {
 
     /// Writes a record to each of these partitions, and fails unless all are acknowledged in time.
     pub(crate) async fn write_each(&self, places: &[Place], within: Duration) -> Result<(), String> {
-        let producer = self.producer(within);
-        join_all(places.iter().map(|place| self.send(&producer, place))).await.into_iter().collect()
+        self.send_each(&producer(self.client.clone(), within), places).await
+    }
+
+    async fn send_each(&self, producer: &Producer<SimEnv>, places: &[Place]) -> Result<(), String> {
+        join_all(places.iter().map(|place| self.send(producer, place))).await.into_iter().collect()
     }
 
     /// Returns the times of several rounds with a record for each of these partitions.
@@ -115,17 +125,12 @@ impl Ledger {
         within: Duration,
     ) -> Result<Vec<Duration>, String> {
         let env = self.client.env();
-        let client = self.client.reconfigured(self.client.config().clone());
-        let config = ProducerConfig { delivery_timeout: within, ..Default::default() };
-        let producer = Producer::create(client, config).expect("the configuration is valid");
+        let producer = producer(self.client.reconfigured(self.client.config().clone()), within);
         let mut times = Vec::new();
         for _ in 0..rounds {
             env.sleep(Duration::from_millis(230)).await;
             let began = env.now();
-            join_all(places.iter().map(|place| self.send(&producer, place)))
-                .await
-                .into_iter()
-                .collect::<Result<(), _>>()?;
+            self.send_each(&producer, places).await?;
             times.push(env.now().since(began));
         }
         Ok(times)

@@ -9,7 +9,6 @@ mod operator;
 
 use std::time::Duration;
 
-use futures_util::future::{Either, select};
 use ottla_chaos_plan::{
     Event, Fate, Fault, File, Flush, Harm, HoldPlan, LongOperation, Meanwhile, Plan, Step,
 };
@@ -179,10 +178,7 @@ async fn main(run: Control) -> Result<(), String> {
         }
         operator.settle().await
     };
-    match select(Box::pin(steps), Box::pin(ledger.produce(Duration::from_millis(150)))).await {
-        Either::Left((result, _)) => result?,
-        Either::Right((never, _)) => match never {},
-    };
+    ledger.beside_writes(Duration::from_millis(150), Box::pin(steps)).await?;
     run.heal().await;
     ledger.verify().await?;
     run.restart().await;

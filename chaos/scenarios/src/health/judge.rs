@@ -19,11 +19,7 @@ pub(super) struct Judge<'a> {
     pub(super) ledger: &'a Ledger,
 }
 
-impl<'a> Judge<'a> {
-    pub(super) fn new(run: &'a Control, ledger: &'a Ledger) -> Judge<'a> {
-        Judge { run, ledger }
-    }
-
+impl Judge<'_> {
     pub(super) async fn status(&self) -> Result<Status, String> {
         let (status, _) =
             insist(self.run.env(), "asking for the health", || Status::ask(&self.ledger.client)).await?;

@@ -8,7 +8,6 @@ mod sickness;
 
 use std::time::Duration;
 
-use futures_util::future::{Either, select};
 use ottla_chaos_plan::Plan;
 use ottla_chaos_run::run::scenario::Control;
 use ottla_client::messages::ApiKey;
@@ -100,7 +99,7 @@ async fn main(run: Control) -> Result<(), String> {
     run.calm().await;
     world.sleep(disks::last_delay(plan).saturating_sub(world.elapsed())).await;
     wait_for_brokers(&run, &ledger.client).await?;
-    let judge = Judge::new(&run, &ledger);
+    let judge = Judge { run: &run, ledger: &ledger };
     judge.passes_again().await?;
     for (topic, replicas) in [(REPLICATED, 3), (PAIRS, 2), (SINGLE, 1)] {
         ledger.create(topic, (plan.nodes as i32, replicas)).await?;
@@ -117,10 +116,7 @@ async fn main(run: Control) -> Result<(), String> {
         }
         judge.passes_again().await
     };
-    match select(Box::pin(step), Box::pin(ledger.produce(Duration::from_millis(300)))).await {
-        Either::Left((result, _)) => result?,
-        Either::Right((never, _)) => match never {},
-    }
+    ledger.beside_writes(Duration::from_millis(300), Box::pin(step)).await?;
     run.heal().await;
     ledger.verify().await.map(|records| run.count("records", records))
 }
