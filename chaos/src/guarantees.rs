@@ -68,14 +68,8 @@ impl Configuration {
 /// A configuration under a class of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cell {
-    /// The producers' `acks`.
-    pub acks: i16,
-    /// `min.insync.replicas`.
-    pub min_in_sync: usize,
-    /// `unclean.leader.election.enable`.
-    pub unclean: bool,
-    /// When a record is on disk.
-    pub flush: Flush,
+    /// The configuration.
+    pub configuration: Configuration,
     /// The class of faults.
     pub class: Class,
 }
@@ -105,7 +99,8 @@ impl Cell {
             for (unclean, flush) in
                 [false, true].into_iter().flat_map(|u| [(u, Flush::Each), (u, Flush::PageCache)])
             {
-                all.extend(Class::ALL.map(|class| Cell { acks, min_in_sync, unclean, flush, class }));
+                let configuration = Configuration { acks, min_in_sync, unclean, flush };
+                all.extend(Class::ALL.map(|class| Cell { configuration, class }));
             }
         }
         all
@@ -114,11 +109,12 @@ impl Cell {
     /// Whether acknowledged records can be lost: by whom nobody waited for, by an election of somebody who lacks them, or
     /// because too few had them on what survives.
     pub fn may_lose(&self) -> bool {
-        let loses_cache = self.flush == Flush::PageCache;
-        if self.acks != -1 || self.unclean {
+        let Configuration { acks, min_in_sync, unclean, flush } = self.configuration;
+        let loses_cache = flush == Flush::PageCache;
+        if acks != -1 || unclean {
             return true;
         }
-        match (self.class, self.min_in_sync) {
+        match (self.class, min_in_sync) {
             (Class::ProcessCrash | Class::Partition, _) => false,
             (Class::PowerOfAll, _) => loses_cache,
             (Class::PowerOfOne, min) => loses_cache && min < 2,
@@ -164,7 +160,6 @@ impl Cell {
             (_, Class::PowerOfOne | Class::DiskLoss) => vec![at(4_000, leader, harm, 3_000)],
             _ => (0..3).map(|n| at(3_000 + 3_200 * n, Who::Leader(n as i32), harm, 2_900)).collect(),
         };
-        let Cell { acks, min_in_sync, unclean, flush, .. } = *self;
-        Plan { events, ..Configuration { acks, min_in_sync, unclean, flush }.plan(seed) }
+        Plan { events, ..self.configuration.plan(seed) }
     }
 }

@@ -110,12 +110,8 @@ impl Corpus {
     }
 
     /// The next plan to run, with its number. Half of them are generated from that number as their seed, and half of those are
-    /// [plans of races](Plan::of_races). The others are variants of a plan that has reached a rare probe.
-    pub fn next_plan(&mut self) -> (u64, Plan) {
-        self.next_plan_of(None)
-    }
-
-    /// The same for the search of a scenario, if one is given.
+    /// [plans of races](Plan::of_races). The others are variants of a plan that has reached a rare probe. With a
+    /// `scenario`, they are its plans.
     pub fn next_plan_of(&mut self, scenario: Option<&Scenario>) -> (u64, Plan) {
         let seed = self.next_seed;
         self.next_seed = seed.wrapping_add(1);
@@ -182,11 +178,11 @@ mod tests {
         (0..1_000).for_each(|_| _ = corpus.learn(&Plan::short(1), &reaching("common")));
         assert_eq!(corpus.learn(&rare, &reaching("rare")), 1);
         let mut corpus = Corpus::from_json(&corpus.to_json()).unwrap();
-        let plans: Vec<Plan> = (0..60).map(|_| corpus.next_plan().1).collect();
+        let plans: Vec<Plan> = (0..60).map(|_| corpus.next_plan_of(None).1).collect();
         let count = |checkpoint_ms, seconds| {
             plans.iter().filter(|plan| (plan.checkpoint_ms, plan.seconds) == (checkpoint_ms, seconds)).count()
         };
         assert!(20 < count(12_345, 2) && count(12_345, 2) < 40 && count(300, 2) == 0, "{}", count(12_345, 2));
-        assert_eq!(Corpus::from_json(&corpus.to_json()).unwrap().next_plan().0, 60);
+        assert_eq!(Corpus::from_json(&corpus.to_json()).unwrap().next_plan_of(None).0, 60);
     }
 }

@@ -130,9 +130,9 @@ impl Shrinker {
         self.drop_events(&mut told);
         for (what, smaller) in simpler(&self.plan) {
             // Each begins with what the last one left.
-            if let Some(candidate) = smaller(&self.plan)
-                && self.accepts(&candidate)
-            {
+            let mut candidate = self.plan.clone();
+            smaller(&mut candidate);
+            if self.accepts(&candidate) {
                 told(what);
             }
         }
@@ -161,8 +161,8 @@ impl Shrinker {
                 break;
             }
         }
-        let workloads = simpler(&self.plan).into_iter().take(WORKLOADS);
-        let plain = workloads.fold(self.plan.clone(), |plan, (_, smaller)| smaller(&plan).unwrap_or(plan));
+        let mut plain = self.plan.clone();
+        simpler(&self.plan).iter().take(WORKLOADS).for_each(|(_, smaller)| smaller(&mut plain));
         if self.accepts(&plain) {
             report("only producers and readers");
         }
@@ -239,14 +239,10 @@ fn kind(id: &str) -> &str {
 }
 
 /// A way to make a plan simpler, where it is not so simple yet.
-type Simpler = Box<dyn Fn(&Plan) -> Option<Plan>>;
+type Simpler = Box<dyn Fn(&mut Plan)>;
 
 fn change(change: impl Fn(&mut Plan) + 'static) -> Simpler {
-    Box::new(move |plan| {
-        let mut plan = plan.clone();
-        change(&mut plan);
-        Some(plan)
-    })
+    Box::new(change)
 }
 
 /// Returns the ways to simplify a plan other than by its events, those that leave out most first.
@@ -269,26 +265,8 @@ fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
     for at in (0..plan.clients.len()).rev() {
         all.push(("a client less", change(move |plan| without_client(plan, at))));
     }
-    for seconds in [0, 5, 10] {
-        all.push((
-            "shorter",
-            change(move |plan| {
-                let last = plan.events.iter().map(|event| event.at_ms).max().unwrap_or(0);
-                plan.seconds = plan.seconds.min(seconds + last.div_ceil(1_000) + 1);
-            }),
-        ));
-    }
-    all.push((
-        "earlier",
-        Box::new(|plan| {
-            let first = plan.events.first()?.at_ms;
-            let by = first.checked_sub(2_000)?;
-            let mut plan = plan.clone();
-            plan.events.iter_mut().for_each(|event| event.at_ms -= by);
-            plan.seconds = plan.seconds.saturating_sub(by / 1_000).max(1);
-            Some(plan)
-        }),
-    ));
+    all.extend([0, 5, 10].map(|seconds| ("shorter", change(move |plan| end_after_faults(plan, seconds)))));
+    all.push(("earlier", change(begin_earlier)));
     let client = |at: usize, simplify: fn(&mut ClientPlan)| {
         change(move |plan| plan.clients.get_mut(at).into_iter().for_each(simplify))
     };
@@ -299,50 +277,56 @@ fn simpler(plan: &Plan) -> Vec<(&'static str, Simpler)> {
         all.push(("small values", client(at, |client| client.value_bytes = 20)));
         all.push(("fewer records", client(at, |client| client.every_ms = client.every_ms.max(50))));
     }
-    all.push((
-        "a plain quorum",
-        change(|plan| {
-            plan.quorum =
-                QuorumPlan { is_found: false, snapshot_bytes: 20_000_000, retention_bytes: 100_000_000 };
-        }),
-    ));
+    let quorum = QuorumPlan { is_found: false, snapshot_bytes: 20_000_000, retention_bytes: 100_000_000 };
+    all.push(("a plain quorum", change(move |plan| plan.quorum = quorum)));
     for _ in 1..plan.processes() {
         all.push(("a process less", change(without_process)));
     }
     // Without these, the other settings and the nodes of faults would mean something else.
     let is_structural = |name: &str| ["scenario", "scenario.peers", "scenario.processes"].contains(&name);
     for (name, _) in plan.listed_settings().into_iter().filter(|(name, _)| !is_structural(name)) {
-        all.push(("a setting less", Box::new(move |plan: &Plan| plan.without_setting(&name))));
+        all.push((
+            "a setting less",
+            change(move |plan| *plan = plan.without_setting(&name).unwrap_or_else(|| plan.clone())),
+        ));
     }
-    all.push(("one worker", change(|plan| plan.queue.iter_mut().for_each(|queue| queue.workers = 1))));
     let shared =
         |simplify: fn(&mut SharedPlan)| change(move |plan| plan.shared.iter_mut().for_each(simplify));
-    all.push(("no group on the shared topic", shared(|shared| shared.members = 0)));
-    all.push(("no transactions on the shared topic", shared(|shared| shared.transactional = 0)));
-    all.push((
-        "one producer on the shared topic",
-        shared(|shared| shared.producers = shared.producers.min(1)),
-    ));
-    all.push(("only voters, and three replicas", change(|plan| (plan.voters, plan.replicas) = (0, 3))));
-    all.push((
-        "plain clients",
-        change(|plan| {
-            let Plan { timeout_ms, fetch_bytes, group_session_ms, .. } = Plan::calm();
-            (plan.timeout_ms, plan.fetch_bytes, plan.group_session_ms) =
-                (timeout_ms, fetch_bytes, group_session_ms);
-        }),
-    ));
-    all.push(("no readers", change(|plan| plan.readers = 0)));
-    all.push(("no images", change(|plan| plan.images = 0)));
-    all.push(("no racks", change(|plan| plan.racks = 0)));
-    all.push((
-        "a plain topic",
-        change(|plan| (plan.segment_ms, plan.retained_bytes, plan.retained_ms) = (604_800_000, 0, 0)),
-    ));
-    all.push(("short links", change(|plan| (plan.latency_ms, plan.lost_one_in) = (1, 0))));
-    all.push(("no rebalancing", change(|plan| plan.rebalance_s = 300)));
-    all.push(("rare checkpoints", change(|plan| plan.checkpoint_ms = 10_000)));
+    all.extend([
+        ("one worker", change(|plan| plan.queue.iter_mut().for_each(|queue| queue.workers = 1))),
+        ("no group on the shared topic", shared(|shared| shared.members = 0)),
+        ("no transactions on the shared topic", shared(|shared| shared.transactional = 0)),
+        ("one producer on the shared topic", shared(|shared| shared.producers = shared.producers.min(1))),
+        ("only voters, and three replicas", change(|plan| (plan.voters, plan.replicas) = (0, 3))),
+        ("plain clients", change(with_plain_clients)),
+        ("no readers", change(|plan| plan.readers = 0)),
+        ("no images", change(|plan| plan.images = 0)),
+        ("no racks", change(|plan| plan.racks = 0)),
+        (
+            "a plain topic",
+            change(|plan| (plan.segment_ms, plan.retained_bytes, plan.retained_ms) = (604_800_000, 0, 0)),
+        ),
+        ("short links", change(|plan| (plan.latency_ms, plan.lost_one_in) = (1, 0))),
+        ("no rebalancing", change(|plan| plan.rebalance_s = 300)),
+        ("rare checkpoints", change(|plan| plan.checkpoint_ms = 10_000)),
+    ]);
     all
+}
+
+fn end_after_faults(plan: &mut Plan, seconds: u64) {
+    let last = plan.events.iter().map(|event| event.at_ms).max().unwrap_or(0);
+    plan.seconds = plan.seconds.min(seconds + last.div_ceil(1_000) + 1);
+}
+
+fn begin_earlier(plan: &mut Plan) {
+    let Some(by) = plan.events.first().and_then(|first| first.at_ms.checked_sub(2_000)) else { return };
+    plan.events.iter_mut().for_each(|event| event.at_ms -= by);
+    plan.seconds = plan.seconds.saturating_sub(by / 1_000).max(1);
+}
+
+fn with_plain_clients(plan: &mut Plan) {
+    let Plan { timeout_ms, fetch_bytes, group_session_ms, .. } = Plan::calm();
+    (plan.timeout_ms, plan.fetch_bytes, plan.group_session_ms) = (timeout_ms, fetch_bytes, group_session_ms);
 }
 
 /// Removes the brokers' settings, and all sections but the queue, tiering and the scenario.

@@ -71,14 +71,6 @@ pub fn models_for(bug: &str) -> Vec<&'static Model> {
     ALL.iter().filter(|model| names.contains(&model.name)).collect()
 }
 
-/// Does what [`find_in`] does, with all models.
-///
-/// # Errors
-/// The same.
-pub fn find(is_over: &mut dyn FnMut() -> bool) -> Result<Option<Counterexample>, String> {
-    find_in(&Vec::from_iter(ALL), is_over)
-}
-
 /// Tries `models` in turn until one finds a violation or `is_over` returns true.
 ///
 /// Each round runs more random schedules than the one before, and searches twice as many states exhaustively.

@@ -8,7 +8,6 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
-use indicatif::{ProgressBar, ProgressStyle};
 use ottla_chaos::{
     Plan, Verdict,
     ask::{Faults, Question, bound, interval},
@@ -18,7 +17,7 @@ use ottla_chaos::{
 };
 
 use super::{
-    COMMIT, VERSION, exit_code, explain::explain_plan, in_parallel, mutants::replay, read_text,
+    COMMIT, VERSION, exit_code, explain::explain_plan, in_parallel, mutants::replay, progress_bar, read_text,
     telling::saved, with_fields, write,
 };
 
@@ -224,10 +223,7 @@ impl Ask {
         }
         let example = self.output.join("ask.ron");
         write(&example, &saved(&first))?;
-        let bar = ProgressBar::new(self.runs);
-        bar.set_style(
-            ProgressStyle::with_template("{bar:30} {pos}/{len} runs, {eta} left").expect("a legal template"),
-        );
+        let bar = progress_bar(self.runs, "runs");
         let mut seen = Seen::default();
         let mut next = self.from;
         while seen.runs < self.runs && next < self.from.saturating_add(TRIES * self.runs) {

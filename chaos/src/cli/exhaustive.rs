@@ -3,7 +3,6 @@
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::{Args, ValueEnum};
-use indicatif::{ProgressBar, ProgressStyle};
 use ottla_chaos::{
     Plan, Verdict,
     plan::{Event, Fault, Harm, Mechanism},
@@ -12,8 +11,8 @@ use ottla_chaos::{
 use ottla_chaos_scenarios::{Scenario, find};
 
 use super::{
-    COMMIT, VERSION, exit_code, in_parallel, is_over_after, json, keep_failure, mutants::replay, read_of,
-    sentence, signals::stop_when_told, unlike_the_plan, with_fields,
+    COMMIT, VERSION, exit_code, in_parallel, is_over_after, json, keep_failure, mutants::replay,
+    progress_bar, read_of, sentence, signals::stop_when_told, unlike_the_plan, with_fields,
 };
 
 #[derive(Args)]
@@ -156,9 +155,7 @@ impl Exhaustive {
         }
         let in_time = events.clone().take_while(|_| !is_over());
         let all = in_time.flat_map(|event| self.kinds.iter().map(move |kind| with(event, kind.harm())));
-        let bar = ProgressBar::new((events.clone().count() * self.kinds.len()) as u64);
-        let style = ProgressStyle::with_template("{bar:30} {pos}/{len} runs, {per_sec}, {msg}, {eta} left");
-        bar.set_style(style.expect("a legal template"));
+        let bar = progress_bar((events.clone().count() * self.kinds.len()) as u64, "runs, {per_sec}, {msg}");
         let (mut total, mut wrong) = (Total::default(), None);
         in_parallel(
             self.jobs,

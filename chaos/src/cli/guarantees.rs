@@ -3,15 +3,14 @@
 use std::{fmt::Write as _, path::PathBuf, process::ExitCode};
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
 use ottla_chaos::{
     Plan,
-    guarantees::{Cell, Class},
+    guarantees::{Cell, Class, Configuration},
     plan::Flush,
     run,
 };
 
-use super::{COMMIT, exit_code, in_parallel, invocation, write};
+use super::{COMMIT, exit_code, in_parallel, invocation, progress_bar, write};
 
 #[derive(Args)]
 pub(super) struct Guarantees {
@@ -65,14 +64,18 @@ struct Seen {
     broken: Option<(u64, String)>,
 }
 
-fn acks(acks: i16) -> String {
-    if acks == -1 { "all".into() } else { acks.to_string() }
+/// The values of a configuration, as the tables show them.
+fn columns(configuration: Configuration) -> [String; 4] {
+    let Configuration { acks, min_in_sync, unclean, flush } = configuration;
+    let acks = if acks == -1 { "all".into() } else { acks.to_string() };
+    let unclean = if unclean { "on" } else { "off" };
+    let flush = if flush == Flush::Each { "each" } else { "page cache" };
+    [acks, min_in_sync.to_string(), unclean.into(), flush.into()]
 }
 
 fn configuration(cell: &Cell) -> String {
-    let flush = if cell.flush == Flush::Each { "each" } else { "page cache" };
-    let unclean = if cell.unclean { "on" } else { "off" };
-    format!("acks={} min.insync={} unclean={unclean} flush={flush}", acks(cell.acks), cell.min_in_sync)
+    let [acks, min_in_sync, unclean, flush] = columns(cell.configuration);
+    format!("acks={acks} min.insync={min_in_sync} unclean={unclean} flush={flush}")
 }
 
 impl Guarantees {
@@ -81,7 +84,9 @@ impl Guarantees {
         let mut cells = Cell::all();
         cells.retain(|cell| name(cell).contains(&self.only.replace(',', "")));
         // Transactions need acks=all, and promise nothing after an unclean election.
-        cells.retain(|cell| !self.transactions || cell.acks == -1 && !cell.unclean);
+        cells.retain(|cell| {
+            !self.transactions || cell.configuration.acks == -1 && !cell.configuration.unclean
+        });
         if cells.is_empty() {
             return Err(format!("no cell has {} in its name", self.only));
         }
@@ -89,9 +94,7 @@ impl Guarantees {
             print!("{}", self.plan(&cells[0], seed));
             return Ok(ExitCode::SUCCESS);
         }
-        let bar = ProgressBar::new(cells.len() as u64);
-        let style = ProgressStyle::with_template("{bar:30} {pos}/{len} cells, {eta} left");
-        bar.set_style(style.expect("a legal template"));
+        let bar = progress_bar(cells.len() as u64, "cells");
         let mut seen = Vec::new();
         let look = |(at, cell): (usize, &Cell)| (at, self.look(cell));
         in_parallel(self.jobs, cells.iter().enumerate(), look, |looked| {
@@ -194,7 +197,7 @@ fn part(rows: &[(Cell, Seen)]) -> String {
 /// The rows that a guarantee is about. The order of records is promised to idempotent producers, which have acks=all.
 fn promised(cells: &[(Cell, Seen)], guarantee: usize) -> Vec<&[(Cell, Seen)]> {
     let mut rows = by_configuration(cells);
-    rows.retain(|row| guarantee != 1 || row[0].0.acks == -1);
+    rows.retain(|row| guarantee != 1 || row[0].0.configuration.acks == -1);
     rows
 }
 
@@ -264,11 +267,11 @@ counts are from commit {commit}. To replay one seed of one cell:
         let mut rows = promised(rows, at);
         // Where nothing holds, one sentence tells it for all rows.
         let is_violated = |wanted: i16| {
-            let mut of = rows.iter().filter(|row| row[0].0.acks == wanted).peekable();
+            let mut of = rows.iter().filter(|row| row[0].0.configuration.acks == wanted).peekable();
             of.peek().is_some() && of.all(|row| violations(row, at) == row.len())
         };
         let violated: Vec<i16> = [0, 1].into_iter().filter(|acks| is_violated(*acks)).collect();
-        rows.retain(|row| !violated.contains(&row[0].0.acks) && 0 < violations(row, at));
+        rows.retain(|row| !violated.contains(&row[0].0.configuration.acks) && 0 < violations(row, at));
         if rows.is_empty() && violated.is_empty() {
             let _ = writeln!(page, "Holds in every configuration, under every fault class.");
         }
@@ -287,7 +290,7 @@ counts are from commit {commit}. To replay one seed of one cell:
 }
 
 fn by_configuration(cells: &[(Cell, Seen)]) -> Vec<&[(Cell, Seen)]> {
-    cells.chunk_by(|(a, _), (b, _)| configuration(a) == configuration(b)).collect()
+    cells.chunk_by(|(a, _), (b, _)| a.configuration == b.configuration).collect()
 }
 
 /// The table of a guarantee, with a column for each class of faults that was run.
@@ -297,10 +300,7 @@ fn table(rows: &[&[(Cell, Seen)]], guarantee: usize) -> String {
     let mut table =
         format!("| acks | min.insync | unclean | flush |{names}\n|{}\n", "---|".repeat(4 + classes.len()));
     for row in rows {
-        let cell = &row[0].0;
-        let flush = if cell.flush == Flush::Each { "each" } else { "page cache" };
-        let unclean = if cell.unclean { "on" } else { "off" };
-        let _ = write!(table, "| {} | {} | {unclean} | {flush} |", acks(cell.acks), cell.min_in_sync);
+        let _ = write!(table, "| {} |", columns(row[0].0.configuration).join(" | "));
         for (cell, seen) in *row {
             let told = match seen.violated[guarantee] {
                 Some((seed, count)) => format!("**violated**, seed {seed} ({count} of {})", seen.seeds),

@@ -9,7 +9,7 @@ use std::{
 };
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 use ottla_broker::GroupStats;
 use ottla_chaos::{
     Plan, Verdict,
@@ -26,7 +26,7 @@ use ottla_sim::world::Counts;
 
 use super::{
     COMMIT, Draw, VERSION, build, exit_code, explain, in_parallel, is_over_after, json, keep_failure,
-    mutants::replay, progress::Progress, read, sentence, signals::stop_when_told, tell_counts,
+    mutants::replay, progress::Progress, progress_bar, read, sentence, signals::stop_when_told, tell_counts,
     telling::replay_at_commit, unlike_the_plan, write,
 };
 
@@ -154,9 +154,8 @@ impl Hunt {
         }
         // A sweep that cannot keep its state would repeat the same seeds each night.
         self.write_state(&total)?;
-        let bar = if self.json { ProgressBar::hidden() } else { ProgressBar::new(count) };
-        let style = ProgressStyle::with_template("{bar:30} {pos}/{len} seeds, {per_sec}, {msg}, {eta} left");
-        bar.set_style(style.expect("a legal template"));
+        let bar =
+            if self.json { ProgressBar::hidden() } else { progress_bar(count, "seeds, {per_sec}, {msg}") };
         let began = Instant::now();
         let mut told = began;
         let is_told = stop_when_told();

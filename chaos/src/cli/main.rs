@@ -28,6 +28,7 @@ use std::{
 };
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use indicatif::{ProgressBar, ProgressStyle};
 use ottla_chaos::{Plan, report::report, run, shrink::Shrinker, validate};
 use ottla_chaos_scenarios::{Scenario, find};
 use ottla_core::config::decode_text;
@@ -402,6 +403,12 @@ fn in_parallel<I: Send, T: Send>(
         }
     };
     thread::scope(|scope| (0..jobs.max(1)).for_each(|_| drop(scope.spawn(one))));
+}
+
+/// A bar for `count` items. `counted` is the template of what follows their number.
+fn progress_bar(count: u64, counted: &str) -> ProgressBar {
+    let template = ["{bar:30} {pos}/{len} ", counted, ", {eta} left"].concat();
+    ProgressBar::new(count).with_style(ProgressStyle::with_template(&template).expect("a legal template"))
 }
 
 /// Returns whether the `--time` of a command is over, which counts from now.

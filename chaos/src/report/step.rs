@@ -19,10 +19,6 @@ pub enum Kind {
     Commit,
     /// The controller, a voter or a coordinator decides.
     Decision,
-    /// The leader asks for another in-sync set.
-    Proposal,
-    /// A controller changes the partition, and sees no commit of that.
-    Attempt,
     /// A node compacts the record away.
     Compaction,
     /// A power loss takes a file of the partition, or a part of one.
