@@ -3,7 +3,6 @@
 use std::{
     fs::{self, File},
     io::{self, Write},
-    net::TcpStream,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     process,
@@ -17,7 +16,7 @@ use rustix::fs::{Advice, fadvise, major, minor};
 
 use crate::{
     Options,
-    deployment::{Deployment, data_of},
+    deployment::{Deployment, Flushing, data_of},
     latency::{column, percentiles},
     partitions::create_topics,
     report::Report,
@@ -66,23 +65,18 @@ impl Drop for Limit {
 }
 
 pub(crate) fn load(options: &Options, all: &[Deployment], report: &mut Report) {
-    let _limits = match all
-        .iter()
-        .map(|deployment| Limit::on(&deployment.nodes[0]))
-        .collect::<io::Result<Vec<_>>>()
-    {
-        Ok(limits) => limits,
-        Err(e) => {
-            return eprintln!(
-                "compare: the backlog is not measured, because no cgroup can limit the disk: {e}. Run it as root"
-            );
-        }
-    };
-    BATCH_BYTES.into_iter().for_each(|bytes| measure(options, all, bytes, report));
+    let limits: io::Result<Vec<Limit>> =
+        all.iter().map(|deployment| Limit::on(&deployment.nodes[0])).collect();
+    match &limits {
+        Ok(_) => BATCH_BYTES.into_iter().for_each(|bytes| measure(options, all, bytes, report)),
+        Err(e) => eprintln!(
+            "compare: the backlog is not measured, because no cgroup can limit the disk: {e}. Run it as root"
+        ),
+    }
 }
 
 fn measure(options: &Options, all: &[Deployment], batch_bytes: usize, report: &mut Report) {
-    create_topics(all, READERS + 1, true);
+    create_topics(all, READERS + 1, Flushing::Default);
     let (large, records) = batch(1_000, batch_bytes);
     let records = records * (FETCH_BYTES / large.len());
     for deployment in all {
@@ -122,12 +116,6 @@ fn measure(options: &Options, all: &[Deployment], batch_bytes: usize, report: &m
     }
 }
 
-fn connect(node: &Server) -> TcpStream {
-    let stream = TcpStream::connect(&node.address).expect("the node listens");
-    stream.set_nodelay(true).expect("a socket");
-    stream
-}
-
 /// Drops the readers' segments from the page cache.
 fn evict(node: &Server) -> io::Result<()> {
     for partition in 0..READERS {
@@ -142,7 +130,7 @@ fn evict(node: &Server) -> io::Result<()> {
 
 /// Fetches so many `records` at a time, and returns the bytes.
 fn read(node: &Server, partition: i32, records: i64, is_done: &AtomicBool) -> usize {
-    let (mut stream, mut response) = (connect(node), vec![0; 64 * 1024]);
+    let (mut stream, mut response) = (node.connect(), vec![0; 64 * 1024]);
     let one = |number: usize| {
         // The partition begins with one small record.
         stream
@@ -155,7 +143,7 @@ fn read(node: &Server, partition: i32, records: i64, is_done: &AtomicBool) -> us
 
 /// Writes one record at a time to the partition without a consumer.
 fn producer_latency(node: &Server) -> [f64; 2] {
-    let (mut stream, request) = (connect(node), produce(READERS, &batch(1_000, 0).0));
+    let (mut stream, request) = (node.connect(), produce(READERS, &batch(1_000, 0).0));
     let (began, mut times) = (Instant::now(), Vec::new());
     while began.elapsed() < MEASURED {
         thread::sleep(PAUSE);

@@ -57,6 +57,15 @@ impl Product {
     }
 }
 
+/// When a topic acknowledges a write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Flushing {
+    /// Ottla syncs each write, and Kafka does not.
+    Default,
+    Synced,
+    PageCache,
+}
+
 pub(crate) struct Deployment {
     product: Product,
     /// The `ottla` that creates and deletes topics.
@@ -166,11 +175,12 @@ impl Deployment {
     }
 
     /// Creates the topic `bench` with one record in each partition, and returns the leader of the last partition.
-    pub(crate) fn create_topic(&self, partitions: i32, options: &[&str]) -> &Server {
+    pub(crate) fn create_topic(&self, partitions: i32, flushing: Flushing) -> &Server {
+        let syncs = flushing == Flushing::Synced || flushing == Flushing::Default && !self.is_kafka();
+        let options: &[&str] = if syncs { &["--config", "flush.messages=1"] } else { &[] };
         self.topic(&[&["create", "bench", "-p", &partitions.to_string()], options].concat());
         let record = batch(100, 0).0;
-        let connect = |node: &Server| TcpStream::connect(&node.address).expect("the node listens");
-        let mut streams: Vec<TcpStream> = self.nodes.iter().map(connect).collect();
+        let mut streams: Vec<TcpStream> = self.nodes.iter().map(Server::connect).collect();
         let mut leader = 0;
         for request in (0..partitions).map(|partition| produce(partition, &record)) {
             leader = wait_for("a leader", || {

@@ -14,7 +14,7 @@ use ottla_harness::{batch, directory, kafka, produce_each, read_answer};
 
 use crate::{
     Options,
-    deployment::Deployment,
+    deployment::{Deployment, Flushing},
     latency::{column, of_calls},
     machine::Cores,
     real_client,
@@ -28,10 +28,9 @@ const SECONDS: usize = 5;
 /// Ottla checkpoints new partitions a second after their first records.
 pub(crate) const SETTLE: Duration = Duration::from_secs(5);
 
-pub(crate) fn create_topics(all: &[Deployment], partitions: i32, has_defaults: bool) {
+pub(crate) fn create_topics(all: &[Deployment], partitions: i32, flushing: Flushing) {
     for deployment in all {
-        let syncs = has_defaults && !deployment.is_kafka();
-        deployment.create_topic(partitions, if syncs { &["--config", "flush.messages=1"] } else { &[] });
+        deployment.create_topic(partitions, flushing);
     }
     thread::sleep(SETTLE);
 }
@@ -43,10 +42,9 @@ pub(crate) fn wide_requests(options: &Options, all: &[Deployment], report: &mut 
         let (request, dir, mut syncs) =
             (produce_each(0..partitions, &batch(RECORD_BYTES, 0).0), directory(), Vec::new());
         let mut file = File::create(dir.path().join("synced")).expect("the directory is writable");
-        create_topics(all, partitions, true);
+        create_topics(all, partitions, Flushing::Default);
         let results = options.in_rounds(all, |deployment| {
-            let mut stream = TcpStream::connect(&deployment.nodes[0].address).expect("the node listens");
-            stream.set_nodelay(true).expect("a socket");
+            let mut stream = deployment.nodes[0].connect();
             let result = of_calls(calls, || {
                 assert!(ask_all(&mut stream, &request, partitions as usize), "the broker refused")
             });
@@ -104,7 +102,7 @@ pub(crate) fn steady_load(options: &Options, all: &[Deployment], jars: Option<&P
                 )
             }
         };
-        create_topics(all, partitions, true);
+        create_topics(all, partitions, Flushing::Default);
         measure("librdkafka", &librdkafka(false));
         measure("idempotent librdkafka", &librdkafka(true));
         if let Some(jars) = jars {
@@ -115,7 +113,7 @@ pub(crate) fn steady_load(options: &Options, all: &[Deployment], jars: Option<&P
             });
         }
         all.iter().for_each(Deployment::delete_topic);
-        create_topics(all, partitions, false);
+        create_topics(all, partitions, Flushing::PageCache);
         measure("librdkafka, page cache", &librdkafka(false));
         all.iter().for_each(Deployment::delete_topic);
     }

@@ -43,11 +43,7 @@ impl ProducerContext for Deliveries {
 struct Writer(ThreadedProducer<Deliveries>);
 
 impl Writer {
-    fn to(bootstrap: &str) -> Writer {
-        Writer::with(bootstrap, true)
-    }
-
-    fn with(bootstrap: &str, is_idempotent: bool) -> Writer {
+    fn to(bootstrap: &str, is_idempotent: bool) -> Writer {
         let mut config = ClientConfig::new();
         config.set("bootstrap.servers", bootstrap).set("enable.idempotence", is_idempotent.to_string());
         Writer(config.create_with_context(Deliveries::default()).expect("the configuration is valid"))
@@ -88,7 +84,7 @@ impl Writer {
 
 /// Produces the lines, consumes them, and checks that each comes back in its place.
 pub(crate) fn carry(bootstrap: &str, lines: &[&[u8]]) {
-    let writer = Writer::to(bootstrap);
+    let writer = Writer::to(bootstrap, true);
     lines.iter().enumerate().for_each(|(n, line)| writer.send(n, line));
     writer.flush();
     let mut config = ClientConfig::new();
@@ -122,7 +118,7 @@ pub(crate) fn steady(
     is_idempotent: bool,
 ) -> [f64; 4] {
     // With idempotence, librdkafka has only five requests, and so five partitions, in flight to a broker.
-    let writer = Writer::with(&deployment.bootstrap(), is_idempotent);
+    let writer = Writer::to(&deployment.bootstrap(), is_idempotent);
     let send = |count: usize| {
         let began = Instant::now();
         for n in 0..count {
@@ -143,7 +139,7 @@ pub(crate) fn steady(
 
 /// Kills the leader of partition 0 under load, and restarts it. Returns the longest wait for an acknowledgement, in seconds.
 pub(crate) fn failover(deployment: &mut Deployment) -> f64 {
-    let writer = Writer::to(&deployment.bootstrap());
+    let writer = Writer::to(&deployment.bootstrap(), true);
     let leader = wait_for("all replicas to be in sync", || {
         let metadata = writer.0.client().fetch_metadata(Some("bench"), TIMEOUT).ok()?;
         let partitions = metadata.topics().first()?.partitions();

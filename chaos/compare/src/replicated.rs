@@ -1,10 +1,16 @@
 //! The figures of three nodes, with three replicas and `acks=all`.
 
-use std::{fs::File, io::Write, net::TcpStream};
+use std::{fs::File, io::Write};
 
 use ottla_harness::{ask, assert_accepted, batch, directory, load::send, produce};
 
-use crate::{Options, Part, deployment::Deployment, latency::of_calls, real_client, report::Report};
+use crate::{
+    Options, Part,
+    deployment::{Deployment, Flushing},
+    latency::of_calls,
+    real_client,
+    report::Report,
+};
 
 pub(crate) fn load(options: &Options, all: Vec<Deployment>, lines: &[&[u8]], report: &mut Report) {
     if options.has(Part::Replicate) {
@@ -22,7 +28,7 @@ pub(crate) fn load(options: &Options, all: Vec<Deployment>, lines: &[&[u8]], rep
     }
     if options.has(Part::Failover) {
         let longest = all.into_iter().map(|mut deployment| {
-            deployment.create_topic(real_client::PARTITIONS, &[]);
+            deployment.create_topic(real_client::PARTITIONS, Flushing::PageCache);
             // Kafka waits for the same session timeout each time.
             let kills = if deployment.is_kafka() { 2 } else { 10 };
             let waits: Vec<f64> = (0..kills).map(|_| real_client::failover(&mut deployment)).collect();
@@ -33,39 +39,20 @@ pub(crate) fn load(options: &Options, all: Vec<Deployment>, lines: &[&[u8]], rep
     }
 }
 
-#[derive(Clone, Copy)]
-enum Flushing {
-    /// Ottla syncs each write, and Kafka does not.
-    Default,
-    PageCache,
-}
-
-impl Flushing {
-    fn arguments(self, deployment: &Deployment) -> &'static [&'static str] {
-        match self {
-            Flushing::Default if !deployment.is_kafka() => &["--config", "flush.messages=1"],
-            _ => &[],
-        }
-    }
-
-    fn label(self) -> &'static str {
-        match self {
-            Flushing::Default => "three nodes, default flushing",
-            Flushing::PageCache => "three nodes",
-        }
-    }
+fn label(flushing: Flushing) -> &'static str {
+    if flushing == Flushing::Default { "three nodes, default flushing" } else { "three nodes" }
 }
 
 fn replicate(options: &Options, all: &[Deployment], flushing: Flushing, report: &mut Report) {
     let request = produce(0, &batch(1_000, 1_000_000).0);
     let count = 250;
     let costs = options.in_rounds(all, |deployment| {
-        let leader = deployment.create_topic(1, flushing.arguments(deployment));
+        let leader = deployment.create_topic(1, flushing);
         let cost = deployment.cost(|| send(leader, &request, count, 1, 5));
         deployment.delete_topic();
         cost * 1e9 / (count as f64 * request.len() as f64)
     });
-    report.row(&format!("{}: CPU s of all per GB produced", flushing.label()), costs, Vec::new());
+    report.row(&format!("{}: CPU s of all per GB produced", label(flushing)), costs, Vec::new());
 }
 
 fn carry_lines(
@@ -76,12 +63,12 @@ fn carry_lines(
     report: &mut Report,
 ) {
     let costs = options.in_rounds(all, |deployment| {
-        deployment.create_topic(real_client::PARTITIONS, flushing.arguments(deployment));
+        deployment.create_topic(real_client::PARTITIONS, flushing);
         let cost = deployment.cost(|| real_client::carry(&deployment.bootstrap(), lines));
         deployment.delete_topic();
         cost
     });
-    let name = format!("{}: CPU s for {} lines in and out, librdkafka", flushing.label(), lines.len());
+    let name = format!("{}: CPU s for {} lines in and out, librdkafka", label(flushing), lines.len());
     report.row(&name, costs, Vec::new());
 }
 
@@ -90,9 +77,7 @@ fn synced_latency(options: &Options, all: &[Deployment], report: &mut Report) {
     let (request, dir, mut syncs) = (produce(0, &batch(1_000, 0).0), directory(), Vec::new());
     let mut file = File::create(dir.path().join("synced")).expect("the directory is writable");
     let results = options.in_rounds(all, |deployment| {
-        let leader = deployment.create_topic(1, &["--config", "flush.messages=1"]);
-        let mut stream = TcpStream::connect(&leader.address).expect("the leader listens");
-        stream.set_nodelay(true).expect("a socket");
+        let mut stream = deployment.create_topic(1, Flushing::Synced).connect();
         let result = of_calls(500, || assert_accepted(&ask(&mut stream, &request)));
         deployment.delete_topic();
         if !deployment.is_kafka() {

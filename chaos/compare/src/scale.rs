@@ -10,7 +10,11 @@ use std::{
 use ottla_harness::{batch, produce_each, wait_for};
 use rustix::process::Signal;
 
-use crate::{deployment::Deployment, partitions::ask_all, report::Report};
+use crate::{
+    deployment::{Deployment, Flushing},
+    partitions::ask_all,
+    report::Report,
+};
 
 const PARTITIONS: i32 = 100_000;
 /// The most that one request may create.
@@ -46,7 +50,7 @@ fn write_all(deployment: &Deployment) {
 }
 
 fn measure(mut deployment: Deployment) -> [f64; 4] {
-    deployment.create_topic(1, &["--config", "flush.messages=1"]);
+    deployment.create_topic(1, Flushing::Synced);
     for count in (CREATED_AT_ONCE..=PARTITIONS).step_by(CREATED_AT_ONCE as usize) {
         deployment.topic(&["alter", "bench", "--partitions", &count.to_string()]);
     }

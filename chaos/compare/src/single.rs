@@ -10,7 +10,7 @@ use ottla_harness::{
 
 use crate::{
     Options, Part,
-    deployment::{Deployment, data_of},
+    deployment::{Deployment, Flushing, data_of},
     report::Report,
 };
 
@@ -61,7 +61,7 @@ impl Produce {
     fn measure(&self, name: &str, options: &Options, all: &[Deployment], report: &mut Report) {
         let mut plains = Vec::new();
         let costs = options.in_rounds(all, |deployment| {
-            let cost = self.cost(deployment.create_topic(self.connections as i32, &[]));
+            let cost = self.cost(deployment.create_topic(self.connections as i32, Flushing::PageCache));
             deployment.delete_topic();
             if !deployment.is_kafka() {
                 plains.push(self.cost(&plain::writer(self.request.len())));
@@ -78,7 +78,7 @@ fn fetched(options: &Options, all: &[Deployment], report: &mut Report) {
     const POSITIONS: u64 = 100;
     let (batch, records) = batch(1_000, MEGABYTE / BATCHES);
     for deployment in all {
-        let leader = deployment.create_topic(CONNECTIONS as i32, &[]);
+        let leader = deployment.create_topic(CONNECTIONS as i32, Flushing::PageCache);
         send(leader, &produce(0, &batch), POSITIONS * BATCHES as u64, CONNECTIONS, 5);
     }
     let (bytes, count) = (BATCHES * batch.len(), (4 * ROUND_BYTES / MEGABYTE / CONNECTIONS) as u64);
@@ -99,7 +99,8 @@ fn fetched(options: &Options, all: &[Deployment], report: &mut Report) {
 }
 
 pub(crate) fn idle(all: &[Deployment], report: &mut Report) {
-    let nodes: Vec<&Server> = all.iter().map(|deployment| deployment.create_topic(1_000, &[])).collect();
+    let nodes: Vec<&Server> =
+        all.iter().map(|deployment| deployment.create_topic(1_000, Flushing::PageCache)).collect();
     // Both products write a checkpoint within a minute after the last record.
     thread::sleep(Duration::from_secs(70));
     let before: Vec<u64> = nodes.iter().map(|node| node.switches()).collect();

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use crate::{
     Options,
-    deployment::{Deployment, Product},
+    deployment::{Deployment, Flushing, Product},
     latency::column,
     machine::Cores,
     partitions::SETTLE,
@@ -54,8 +54,8 @@ impl Load {
 
     /// Returns the [`FIGURES`] and the machine's idle share, and prints the worst latency of each second.
     fn run(&self, options: &Options, to: &Deployment, shape: Shape) -> [f64; 6] {
-        let Shape { partitions, syncs, rate, seconds } = shape;
-        to.create_topic(partitions, if syncs { &["--config", "flush.messages=1"] } else { &[] });
+        let Shape { partitions, flushing, rate, seconds } = shape;
+        to.create_topic(partitions, flushing);
         thread::sleep(SETTLE);
         let (brokers, per_tick, warm_up) = (to.bootstrap(), rate / 100, options.warm_up.max(2));
         let arguments = format!(
@@ -85,14 +85,10 @@ impl Load {
     /// Three nodes with each product's default flushing.
     pub(crate) fn latency(&self, options: &Options, products: &[Product], tool: &Path, report: &mut Report) {
         for &partitions in &options.partitions {
+            let shape =
+                Shape { partitions, flushing: Flushing::Default, rate: RECORDS_PER_S, seconds: SECONDS };
             let measure = |product| {
                 let deployment = Deployment::start(product, 3, tool, None);
-                let shape = Shape {
-                    partitions,
-                    syncs: !deployment.is_kafka(),
-                    rate: RECORDS_PER_S,
-                    seconds: SECONDS,
-                };
                 vec![self.run(options, &deployment, shape)]
             };
             let results: Vec<_> = products.iter().map(measure).collect();
@@ -107,11 +103,14 @@ impl Load {
 
     /// Bisects [`RATES`] for each product, on one node and on three, with and without syncs.
     pub(crate) fn highest_rate(&self, options: &Options, products: &[Product], tool: &Path, report: &Report) {
-        for (nodes, syncs) in [(1, true), (1, false), (3, true), (3, false)] {
+        let flushings = [(Flushing::Synced, "synced"), (Flushing::PageCache, "page cache")];
+        for (nodes, (flushing, label)) in
+            [1, 3].into_iter().flat_map(|nodes| flushings.map(|each| (nodes, each)))
+        {
             let search = |product| {
                 let deployment = Deployment::start(product, nodes, tool, None);
                 let holds = |&rate: &usize| {
-                    let shape = Shape { partitions: RATE_PARTITIONS, syncs, rate, seconds: RATE_SECONDS };
+                    let shape = Shape { partitions: RATE_PARTITIONS, flushing, rate, seconds: RATE_SECONDS };
                     let [_, p99, ..] = self.run(options, &deployment, shape);
                     deployment.delete_topic();
                     p99 < RATE_P99_MS
@@ -122,8 +121,7 @@ impl Load {
                 }
                 RATES[..RATES.partition_point(holds)].last().map_or(0.0, |rate| *rate as f64)
             };
-            let flushing = if syncs { "synced" } else { "page cache" };
-            let name = format!("most records/s with a p99 under {RATE_P99_MS} ms, {nodes} nodes, {flushing}");
+            let name = format!("most records/s with a p99 under {RATE_P99_MS} ms, {nodes} nodes, {label}");
             report.row_without_ratio(&name, products.iter().map(search));
         }
     }
@@ -132,7 +130,7 @@ impl Load {
 #[derive(Clone, Copy)]
 struct Shape {
     partitions: i32,
-    syncs: bool,
+    flushing: Flushing,
     /// Records a second, a multiple of 100.
     rate: usize,
     seconds: usize,

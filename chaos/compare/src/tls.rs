@@ -19,7 +19,8 @@ use ottla_security::{
 
 use crate::{
     Options,
-    deployment::{Deployment, Product},
+    deployment::{Deployment, Flushing, Product},
+    latency::column,
     report::Report,
 };
 
@@ -45,7 +46,7 @@ pub(crate) fn load(options: &Options, products: &[Product], tool: &Path, report:
     let fetches: Vec<Bytes> =
         (0..REQUESTS).map(|n| fetch(0, 1 + (n * records) as i64, batch.len() as i32).into()).collect();
     let costs = options.in_rounds(&all, |deployment| {
-        deployment.create_topic(1, &[]);
+        deployment.create_topic(1, Flushing::PageCache);
         let address = deployment.tls_address.as_deref().expect("the node has a certificate");
         let produced = deployment.cost(|| exchange(&tls, address, &produces, IN_FLIGHT, &assert_accepted));
         let fetched = deployment
@@ -54,11 +55,7 @@ pub(crate) fn load(options: &Options, products: &[Product], tool: &Path, report:
         [produced, fetched].map(|cost| cost * 1e9 / (REQUESTS * batch.len()) as f64)
     });
     for (at, verb) in ["produced", "fetched"].into_iter().enumerate() {
-        report.row(
-            &format!("CPU s per GB {verb} over TLS"),
-            costs.iter().map(|rounds| rounds.iter().map(|cost| cost[at]).collect()),
-            Vec::new(),
-        );
+        report.row(&format!("CPU s per GB {verb} over TLS"), column(&costs, at), Vec::new());
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::{
     io::{BufReader, Write},
-    net::TcpStream,
     thread,
 };
 
@@ -19,8 +18,7 @@ pub fn send(server: &Server, frame: &[u8], frames: u64, connections: usize, wind
                 let mut frame = frame.to_vec();
                 let at = frame.windows(5).position(|w| w == b"bench").expect("the topic's name") + 9;
                 frame[at..at + 4].copy_from_slice(&partition.to_be_bytes());
-                let stream = TcpStream::connect(&server.address).expect("it listens");
-                stream.set_nodelay(true).expect("it is a socket");
+                let stream = server.connect();
                 let mut answers =
                     BufReader::with_capacity(64 * 1024, stream.try_clone().expect("a second handle"));
                 // Small frames go out several at a time, as a client's do.
@@ -50,8 +48,7 @@ pub fn fetch_cost(server: &Server, request: &(impl Fn(i32, u64) -> Vec<u8> + Syn
         let threads: Vec<_> = (0..CONNECTIONS as i32)
             .map(|partition| {
                 scope.spawn(move || {
-                    let mut stream = TcpStream::connect(&server.address).expect("it listens");
-                    stream.set_nodelay(true).expect("it is a socket");
+                    let mut stream = server.connect();
                     let mut answer = vec![0; 2 * 1024 * 1024];
                     let mut received = 0;
                     for n in 0..fetches {

@@ -4,7 +4,7 @@
 use std::{
     fs::File,
     io::{Read, Write},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     os::unix::fs::FileExt,
     thread,
 };
@@ -38,11 +38,7 @@ pub fn start(frame_bytes: usize) -> [Server; 3] {
 }
 
 fn accept() -> TcpStream {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    println!("{}", listener.local_addr().expect("it is bound"));
-    let (stream, _) = listener.accept().expect("somebody comes");
-    stream.set_nodelay(true).expect("it is a socket");
-    stream
+    crate::plain::connections().next().expect("connections never end")
 }
 
 fn follower(frame_bytes: usize) {

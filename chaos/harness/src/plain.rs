@@ -4,7 +4,7 @@ use ottla_net::platform;
 use std::{
     fs::File,
     io::{Read, Write},
-    net::TcpListener,
+    net::{TcpListener, TcpStream},
     os::unix::fs::FileExt,
     path::Path,
     thread,
@@ -44,13 +44,20 @@ pub fn sender(response_bytes: usize, step_bytes: usize, data: &Path) -> Server {
     Server::reference(SENDER, &format!("{response_bytes},{step_bytes},{}", data.display()))
 }
 
-/// The plain loop: what arrives is written as it is; an answer of 16 bytes for each frame's worth.
-fn write_frames(frame_bytes: usize) {
+/// Listens on a free port, prints its address, and returns the connections as they come.
+pub(crate) fn connections() -> impl Iterator<Item = TcpStream> {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     println!("{}", listener.local_addr().expect("it is bound"));
-    for (number, stream) in listener.incoming().enumerate() {
-        let mut stream = stream.expect("a connection");
-        stream.set_nodelay(true).expect("a socket");
+    std::iter::repeat_with(move || {
+        let (stream, _) = listener.accept().expect("a connection");
+        stream.set_nodelay(true).expect("it is a socket");
+        stream
+    })
+}
+
+/// The plain loop: what arrives is written as it is; an answer of 16 bytes for each frame's worth.
+fn write_frames(frame_bytes: usize) {
+    for (number, mut stream) in connections().enumerate() {
         thread::spawn(move || {
             let mut segment = 0;
             let mut file = File::create(format!("floor-{number}-0")).expect("a file");
@@ -82,11 +89,7 @@ fn write_frames(frame_bytes: usize) {
 /// The plain loop: a length, and as many bytes of a segment; the next answer begins `step` bytes further on.
 /// Each connection is served another partition.
 fn serve_files(answer_bytes: u64, step: u64, data: &str) {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    println!("{}", listener.local_addr().expect("it is bound"));
-    for (n, stream) in listener.incoming().enumerate() {
-        let mut stream = stream.expect("a connection");
-        stream.set_nodelay(true).expect("it is a socket");
+    for (n, mut stream) in connections().enumerate() {
         let segment = format!("{data}/bench-{}/{:020}.log", n % CONNECTIONS, 0);
         thread::spawn(move || {
             let file = File::open(&segment).unwrap_or_else(|e| panic!("{segment}: {e}"));
@@ -110,6 +113,6 @@ fn serve_files(answer_bytes: u64, step: u64, data: &str) {
 }
 
 /// Sends a part of a file without a copy, and returns how many bytes the socket took.
-pub(crate) fn send_file(socket: &std::net::TcpStream, file: &File, at: u64, len: usize) -> u64 {
+pub(crate) fn send_file(socket: &TcpStream, file: &File, at: u64, len: usize) -> u64 {
     platform::send_file(socket, file, at, len).expect("the peer reads").expect("benchmarks need Linux") as u64
 }

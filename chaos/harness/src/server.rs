@@ -2,6 +2,7 @@
 
 use std::{
     io::{BufRead, BufReader},
+    net::TcpStream,
     process::{Command, Stdio},
 };
 
@@ -68,6 +69,13 @@ impl Server {
         let mut command = Command::new(std::env::current_exe().expect("the program has a path"));
         command.args([argument, value]).current_dir(dir.path());
         Starting::spawn(command, dir).serving()
+    }
+
+    /// Opens a connection for requests that must not be delayed.
+    pub fn connect(&self) -> TcpStream {
+        let stream = TcpStream::connect(&self.address).expect("the server listens");
+        stream.set_nodelay(true).expect("it is a socket");
+        stream
     }
 
     /// The process id.

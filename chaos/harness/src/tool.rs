@@ -89,13 +89,6 @@ pub fn refused(command: &mut Command) -> (i32, String) {
     let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
     let mut process = crate::Node::of(child.expect("the program starts"));
     let said = process.refuses();
-    (
-        process
-            .0
-            .wait()
-            .ok()
-            .and_then(|status| status.code())
-            .unwrap_or_else(|| panic!("a signal ended it: {said}")),
-        said,
-    )
+    let code = process.0.wait().ok().and_then(|status| status.code());
+    (code.unwrap_or_else(|| panic!("a signal ended it: {said}")), said)
 }
