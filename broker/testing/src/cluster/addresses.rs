@@ -1,6 +1,7 @@
 //! Where a node listens, and where others reach it through the proxy.
 
 use std::{
+    collections::BTreeMap,
     io,
     net::{Ipv4Addr, SocketAddr},
 };
@@ -15,11 +16,7 @@ use crate::proxy::{Listener, Proxy};
 pub(super) const LISTENERS: [Listener; 3] = [Listener::Clients, Listener::Nodes, Listener::Controller];
 
 /// The addresses of one node. They stay the same when it restarts.
-pub(super) struct Addresses {
-    clients: Port,
-    nodes: Port,
-    controller: Port,
-}
+pub(super) struct Addresses(BTreeMap<Listener, Port>);
 
 struct Port {
     own: SocketAddr,
@@ -31,48 +28,36 @@ struct Port {
 
 impl Addresses {
     pub(super) fn take(proxy: &Proxy, node: i32, clients_port: u16) -> io::Result<Addresses> {
-        let take = |listener, port| -> io::Result<Port> {
+        let mut ports = BTreeMap::new();
+        for listener in LISTENERS {
             let socket = TcpSocket::new_v4()?;
             socket.set_reuseaddr(true)?;
             socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
-            Ok(Port {
-                own: socket.local_addr()?,
-                advertised: proxy.listen(node, listener, port)?,
-                reservation: Mutex::new(Some(socket)),
-            })
-        };
-        Ok(Addresses {
-            clients: take(Listener::Clients, clients_port)?,
-            nodes: take(Listener::Nodes, 0)?,
-            controller: take(Listener::Controller, 0)?,
-        })
+            let own = socket.local_addr()?;
+            let port = if listener == Listener::Clients { clients_port } else { 0 };
+            let advertised = proxy.listen(node, listener, port)?;
+            ports.insert(listener, Port { own, advertised, reservation: Mutex::new(Some(socket)) });
+        }
+        Ok(Addresses(ports))
     }
 
     /// Frees the node's own ports for its start, on a system where it cannot listen beside their
     /// reservations.
     pub(super) fn prepare_start(&self) {
         if !platform::can_reserve_ports() {
-            for listener in LISTENERS {
-                self.port(listener).reservation.lock().take();
+            for port in self.0.values() {
+                port.reservation.lock().take();
             }
         }
     }
 
     /// Where the node's process listens.
     pub(super) fn own(&self, listener: Listener) -> SocketAddr {
-        self.port(listener).own
+        self.0[&listener].own
     }
 
     /// Where the proxy listens for it.
     pub(super) fn advertised(&self, listener: Listener) -> SocketAddr {
-        self.port(listener).advertised
-    }
-
-    fn port(&self, listener: Listener) -> &Port {
-        match listener {
-            Listener::Clients => &self.clients,
-            Listener::Nodes => &self.nodes,
-            Listener::Controller => &self.controller,
-        }
+        self.0[&listener].advertised
     }
 }

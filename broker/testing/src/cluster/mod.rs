@@ -95,7 +95,7 @@ impl Cluster {
     /// # Errors
     /// The machine refuses a directory, a port or a process.
     pub fn create(env: &TokioEnv, options: Options) -> Result<Cluster, String> {
-        let proxy = Proxy::new();
+        let proxy = Proxy::default();
         let addresses = (1..=options.nodes())
             .map(|node| {
                 let port = options.port_of(node);
@@ -315,7 +315,7 @@ impl Cluster {
     fn ended(&self, node: i32, exit: Exit) {
         LISTENERS.into_iter().for_each(|listener| self.0.proxy.route(node, listener, None));
         self.change(node, |node| *node = Node { is_disk_full: node.is_disk_full, ..Node::default() });
-        if exit.is_expected() {
+        if exit.is_expected {
             return;
         }
         let mut state = self.0.state.lock();

@@ -50,7 +50,7 @@ pub(super) struct Process {
 /// How a process ended.
 pub(super) struct Exit {
     status: Option<ExitStatus>,
-    is_expected: bool,
+    pub(super) is_expected: bool,
     /// The last lines of the log, after an unexpected end.
     log: Vec<String>,
 }
@@ -167,10 +167,6 @@ impl Process {
 }
 
 impl Exit {
-    pub(super) fn is_expected(&self) -> bool {
-        self.is_expected
-    }
-
     pub(super) fn is_refusal(&self) -> bool {
         self.status.and_then(|status| status.code()) == Some(EXIT_USAGE)
     }

@@ -140,7 +140,8 @@ impl Engine {
         let (rule, cue) = match trigger {
             Trigger::Time(time) => (None, Cue::Time(reached_at + *time)),
             Trigger::Traffic { moment, nth, selector } => {
-                let (rule, held) = self.nodes.cluster().proxy().watch(selector.clone(), *moment, *nth);
+                let (rule, held) =
+                    self.nodes.cluster().proxy().rules().watch(selector.clone(), *moment, *nth);
                 (Some(rule), Cue::Traffic(held))
             }
         };
@@ -181,8 +182,10 @@ impl Engine {
                 self.apply_to_node(id, *action, target, *duration, due_at).await?
             }
             Fault::Requests { selector, effect, times, duration, .. } => {
-                self.record
-                    .advance(id, State::InForce(cluster.proxy().add(selector.clone(), *effect, *times)));
+                self.record.advance(
+                    id,
+                    State::InForce(cluster.proxy().rules().add(selector.clone(), *effect, *times)),
+                );
                 if let Some(duration) = *duration {
                     let engine = self.clone();
                     self.spawn(async move {
@@ -264,7 +267,7 @@ impl Engine {
 
     async fn heal(&self) -> Result<(), String> {
         self.record.cancel_all();
-        self.nodes.cluster().proxy().end_delays();
+        self.nodes.cluster().proxy().rules().end_delays();
         std::mem::take(&mut *self.healed.lock()).cancel();
         self.nodes.heal(&self.record).await?;
         self.nodes.cluster().until_serving().await

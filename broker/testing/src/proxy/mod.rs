@@ -26,7 +26,6 @@ use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc};
 use futures_util::FutureExt;
 use ottla_net::messages::ApiKey;
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
 
 pub(crate) use self::nodes::mark_of;
 pub(crate) use self::rules::{Effect, Held, Hit, Moment, Rule, Selector};
@@ -50,10 +49,6 @@ pub(crate) struct Proxy {
 }
 
 impl Proxy {
-    pub(crate) fn new() -> Proxy {
-        Proxy::default()
-    }
-
     /// Takes a loopback port for a listener, a free one for 0, and keeps it as long as the proxy lives.
     /// Connections to it wait until the first call of [`Proxy::route`], so that nodes which start together do
     /// not have to retry.
@@ -124,26 +119,9 @@ impl Proxy {
         }
     }
 
-    /// Applies `effect` to the next `times` matching requests, or to all of them until the rule is dropped. If a matching
-    /// request is being held by [`Proxy::watch`], it is the first.
-    pub(crate) fn add(&self, selector: Selector, effect: Effect, times: Option<u32>) -> Rule {
-        self.rules.add(selector, effect, times)
-    }
-
-    /// Holds the `nth` matching request or response from now on, counted from 1, until its [`Held`] is dropped. Other
-    /// matching requests come wholly before it or wait for that too.
-    pub(crate) fn watch(
-        &self,
-        selector: Selector,
-        moment: Moment,
-        nth: u32,
-    ) -> (Rule, oneshot::Receiver<Held>) {
-        self.rules.watch(selector, moment, nth)
-    }
-
-    /// Delivers the responses that are being delayed. Dropping a rule does not shorten the delays that it has begun.
-    pub(crate) fn end_delays(&self) {
-        self.rules.end_delays();
+    /// The rules for the requests of clients.
+    pub(crate) fn rules(&self) -> &Rules {
+        &self.rules
     }
 }
 

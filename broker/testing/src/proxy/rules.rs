@@ -122,7 +122,7 @@ pub(super) enum Verdict {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct Rules(Arc<Mutex<State>>);
+pub(crate) struct Rules(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
@@ -218,11 +218,15 @@ impl Entry {
 }
 
 impl Rules {
-    pub(super) fn add(&self, selector: Selector, effect: Effect, times: Option<u32>) -> Rule {
+    /// Applies `effect` to the next `times` matching requests, or to all of them until the rule is dropped. If a matching
+    /// request is being held by [`Rules::watch`], it is the first.
+    pub(crate) fn add(&self, selector: Selector, effect: Effect, times: Option<u32>) -> Rule {
         self.insert(selector, Action::Apply(effect), times)
     }
 
-    pub(super) fn watch(
+    /// Holds the `nth` matching request or response from now on, counted from 1, until its [`Held`] is dropped. Other
+    /// matching requests come wholly before it or wait for that too.
+    pub(crate) fn watch(
         &self,
         selector: Selector,
         moment: Moment,
@@ -248,7 +252,8 @@ impl Rules {
         Rule { rules: self.clone(), id }
     }
 
-    pub(super) fn end_delays(&self) {
+    /// Delivers the responses that are being delayed. Dropping a rule does not shorten the delays that it has begun.
+    pub(crate) fn end_delays(&self) {
         std::mem::take(&mut self.0.lock().delays).cancel();
     }
 
