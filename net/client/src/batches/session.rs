@@ -209,14 +209,14 @@ impl<E: Env> Session<E> {
         for topic in response.responses {
             for data in topic.partitions {
                 let place = (topic.topic.clone(), data.partition_index);
-                let Some(&(Route { topic_id, .. }, offset)) =
+                let Some(&(route, offset)) =
                     self.positions.get(&place).filter(|_| !self.added.contains(&place))
                 else {
                     continue;
                 };
                 let event = match ranges.remove(&place) {
-                    Some(range) => range.map(|(start, end)| Event::OutOfRange { topic_id, start, end }),
-                    None => fetched(topic_id, offset, data).map(Event::Fetched),
+                    Some(range) => range.map(|(start, end)| Event::OutOfRange { topic_id: route.topic_id, start, end }),
+                    None => fetched(route, offset, data).map(Event::Fetched),
                 };
                 events.push((place, event.unwrap_or_else(Event::Failed)));
             }
@@ -275,7 +275,7 @@ async fn exchange<E: Env>(
 }
 
 /// Checks what callers rely on, and leaves out the partial batch with which a response may end.
-fn fetched(topic_id: Uuid, offset: i64, data: PartitionData) -> Result<Fetched, ClientError> {
+fn fetched(route: Route, offset: i64, data: PartitionData) -> Result<Fetched, ClientError> {
     check(data.error_code, None)?;
     let records: Bytes = data.records.unwrap_or_default();
     if records.get(16).is_some_and(|magic| *magic < 2) {
@@ -295,7 +295,8 @@ fn fetched(topic_id: Uuid, offset: i64, data: PartitionData) -> Result<Fetched, 
     }
     Ok(Fetched {
         arrived_ms: Some(data.arrived_ms).filter(|ms| *ms >= 0),
-        topic_id,
+        topic_id: route.topic_id,
+        leader_epoch: route.epoch,
         offset,
         records: records.slice(..length),
         start: data.log_start_offset,
