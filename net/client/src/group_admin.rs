@@ -196,7 +196,8 @@ impl<E: Env> Client<E> {
         Ok(described)
     }
 
-    async fn describe_streams(&self, group: &str) -> Result<streams::DescribedGroup, ClientError> {
+    #[doc(hidden)]
+    pub async fn describe_streams(&self, group: &str) -> Result<streams::DescribedGroup, ClientError> {
         let request = StreamsGroupDescribeRequest { group_ids: vec![Str::from(group)], ..Default::default() };
         let mut response: StreamsGroupDescribeResponse =
             self.ask_coordinator(group, UpTo(ApiKey::StreamsGroupDescribe, 0), &request).await?;

@@ -103,7 +103,7 @@ impl Builder {
         let mut graph = self.graph.into_inner();
         self.mistake.into_inner().map_or(Ok(()), Err)?;
         graph.divide();
-        graph.flow = Flow::of(&graph);
+        graph.flow = Flow::of(&graph)?;
         graph.write_orders = graph.subtopologies.iter().map(|part| WriteOrder::of(&graph, part)).collect();
         Ok(Topology(Arc::new(graph)))
     }

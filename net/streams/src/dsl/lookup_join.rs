@@ -77,8 +77,12 @@ impl<'b, K: Data, V: Data> Stream<'b, K, V> {
             input.child_with(&table.changes, if is_left { "left join table" } else { "join table" }),
         );
         self.builder.require_keys(joined.partitioning.sources());
-        let lookup =
-            LookupJoin { stream: input.node, table: table.changes.node, stores: table.lineage.stores_read() };
+        let lookup = LookupJoin {
+            name: name.into(),
+            stream: input.node,
+            table: table.changes.node,
+            stores: table.lineage.stores_read(),
+        };
         self.builder.graph.borrow_mut().lookups.push(lookup);
         if is_left {
             self.builder.needs_null_keys(joined.node);

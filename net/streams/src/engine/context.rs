@@ -10,6 +10,9 @@ use crate::{OnBadRecord, Result};
 
 pub(super) type Header<'a> = (&'a [u8], Option<&'a [u8]>);
 
+/// The header with which the first record of a batch in a [merged](super::Flow::is_merged) repartition topic names its task.
+pub(crate) const WRITER_HEADER: &[u8] = b"__streams.writer";
+
 /// A record to be written.
 pub(crate) struct Outgoing<'a> {
     pub(crate) key: Option<&'a [u8]>,
@@ -86,8 +89,8 @@ impl Cx<'_> {
     ) {
         let mut headers = SmallVec::<[Header<'_>; 4]>::new();
         for header in self.input.iter().flat_map(|input| input.record.headers()) {
-            // These name the schemas of the input's bytes.
-            if !matches!(header.0, b"__key_schema_id" | b"__value_schema_id") {
+            // These describe the input's bytes and its batch.
+            if !matches!(header.0, b"__key_schema_id" | b"__value_schema_id" | WRITER_HEADER) {
                 headers.push(header);
             }
         }

@@ -10,7 +10,7 @@ use std::{
 
 use super::{
     Cx, Input, Outgoing, Output, SinkId,
-    context::{Header, is_logged},
+    context::{Header, WRITER_HEADER, is_logged},
 };
 use crate::{
     Error, OnBadRecord, Result,
@@ -130,7 +130,8 @@ impl Cx<'_> {
                 ("__streams.errors.timestamp", timestamp.to_string()),
             ];
             let added = texts.iter().map(|(name, text)| (name.as_bytes(), Some(text.as_bytes())));
-            let headers: Vec<Header<'_>> = record.headers().chain(added).collect();
+            let own = record.headers().filter(|(name, _)| *name != WRITER_HEADER);
+            let headers: Vec<Header<'_>> = own.chain(added).collect();
             // Its own timestamp may be what is wrong with it.
             let (key, value, time) = (record.key, record.value, self.wall);
             self.emit(sink, Outgoing { key, value, time, headers: &headers, routed_by: key });

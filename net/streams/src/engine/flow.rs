@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use ottla_base::collect::CollectTree;
 
-use super::{Graph, Layout, NodeId, SinkId, StoreId};
+use super::{Graph, Layout, LookupJoin, NodeId, SinkId, StoreId};
+use crate::{Error, Result};
 
 /// A repartition topic, as the task that writes it sees it.
 pub(crate) struct Link {
@@ -48,21 +49,23 @@ pub(crate) struct Flow {
     pub(crate) gates: Vec<Gate>,
     /// That of each subtopology's processors.
     pub(crate) task_gates: Vec<Gate>,
-    /// A stream's source, and a repartition topic that fills a table in which the stream looks records up.
+    /// A source, and a repartition topic whose earlier records have to come before its own, for the sake of a lookup.
     pub(crate) waits: BTreeSet<(usize, usize)>,
     /// A source of one side of such a lookup, and an asynchronous operator on the other side that its records must not overtake.
     pub(crate) waits_for_calls: BTreeSet<(usize, usize)>,
     /// The sources of those tables. At equal times, their records come first.
     pub(crate) tables: BTreeSet<usize>,
-    /// The sources on which the end of some wait depends. They go on while another input of their task waits.
-    pub(crate) suppliers: BTreeSet<usize>,
+    /// The sources on which the end of some wait depends.
+    suppliers: BTreeSet<usize>,
+    /// The repartition topics that fill a suppressed table in which a stream looks records up. Its rows depend on stream time.
+    pub(crate) suppressed: BTreeSet<usize>,
     /// Indexed by store. Only plain tables and [some windows](Self::has_window_history) that are joined across a repartitioning
     /// have a history.
     pub(crate) histories: Vec<Option<HistoryReaders>>,
 }
 
 impl Flow {
-    pub(crate) fn of(graph: &Graph) -> Flow {
+    pub(crate) fn of(graph: &Graph) -> Result<Flow> {
         let mut flow = Flow::default();
         for source in &graph.sources {
             let link = source.written_by.map(|sink| flow.link(graph, sink));
@@ -90,19 +93,92 @@ impl Flow {
                 );
             }
             for stream in streams.difference(&tables) {
-                for link in tables.iter().filter(|source| graph.sources[**source].written_by.is_some()) {
-                    // A table that depends on the stream could never catch up.
-                    if !flow.dependencies(*link).contains(stream) {
-                        flow.waits.insert((*stream, *link));
-                    }
-                }
                 flow.waits_for_calls
                     .extend(calls_among(graph, &table).into_iter().map(|calls| (*stream, calls)));
+            }
+            flow.order_lookup(graph, lookup, &streams, &tables)?;
+            if lookup.stores.iter().any(|store| graph.stores[*store].layout == Layout::Internal) {
+                flow.suppressed.extend(tables);
+            }
+        }
+        for lookup in &graph.lookups {
+            let tables = graph.sources_among(&graph.ancestors([lookup.table]));
+            flow.add_waits(&tables, &tables);
+        }
+        // A repartition topic comes after those that feed it.
+        for source in (0..graph.sources.len()).rev() {
+            if let Some(link) = flow.links[source].as_ref().filter(|_| flow.is_merged(source)) {
+                let feeders = link.feeders.clone();
+                flow.add_waits(&feeders, &feeders);
             }
         }
         flow.suppliers = flow.waits.iter().flat_map(|(_, link)| flow.dependencies(*link)).collect_tree();
         flow.histories = flow.histories(graph);
-        flow
+        Ok(flow)
+    }
+
+    /// Whether a repartition topic is read in the order of time, and not of offsets.
+    pub(crate) fn is_merged(&self, source: usize) -> bool {
+        self.waits.contains(&(source, source))
+    }
+
+    /// The repartition topics for which a source waits.
+    pub(crate) fn waits_of(&self, source: usize) -> impl Iterator<Item = usize> {
+        self.waits.range((source, 0)..(source + 1, 0)).map(|(_, link)| *link)
+    }
+
+    /// Whether a source goes on while an earlier record of another one waits. Otherwise some wait might never end.
+    pub(crate) fn may_overtake(&self, source: usize, waiting: usize) -> bool {
+        self.suppliers.contains(&source)
+            && self.waits_of(waiting).any(|link| !self.waits.contains(&(source, link)))
+    }
+
+    /// Has a lookup's stream wait for its table. A table that cannot show its earlier rows waits for the stream too.
+    fn order_lookup(
+        &mut self,
+        graph: &Graph,
+        lookup: &LookupJoin,
+        streams: &BTreeSet<usize>,
+        tables: &BTreeSet<usize>,
+    ) -> Result<()> {
+        let refusal = |late: &str, early: &str| {
+            Error::invalid(format!(
+                "in the join {}, the {late} derives from the input of the {early} through a repartition topic, and would fall behind \
+                 it: call {}::repartition before the join",
+                lookup.name,
+                if early == "stream" { "Stream" } else { "Table" },
+            ))
+        };
+        if !self.add_waits(streams, tables) {
+            return Err(refusal("table", "stream"));
+        }
+        let is_versioned = matches!(lookup.stores[..], [store] if matches!(graph.stores[store].layout, Layout::Versioned { .. }));
+        let has_past = is_versioned || self.may_have_history(graph, lookup) && streams.is_disjoint(tables);
+        if !has_past && !self.add_waits(&(streams | tables), streams) {
+            return Err(refusal("stream", "table"));
+        }
+        Ok(())
+    }
+
+    /// Has each source wait for the repartition topics among `others`, except those that depend on it and so could never catch up.
+    /// Returns whether there were no exceptions.
+    fn add_waits(&mut self, sources: &BTreeSet<usize>, others: &BTreeSet<usize>) -> bool {
+        let mut has_all = true;
+        for link in others {
+            if self.links[*link].is_some() {
+                let dependencies = self.dependencies(*link);
+                has_all &= sources.is_disjoint(&dependencies);
+                self.waits.extend(sources.difference(&dependencies).map(|source| (*source, *link)));
+            }
+        }
+        has_all
+    }
+
+    fn may_have_history(&self, graph: &Graph, lookup: &LookupJoin) -> bool {
+        let is_supported = |store: &StoreId| {
+            graph.stores[*store].layout == Layout::KeyValue || self.has_window_history(graph, *store)
+        };
+        lookup.stores.iter().all(is_supported)
     }
 
     fn histories(&self, graph: &Graph) -> Vec<Option<HistoryReaders>> {
@@ -112,11 +188,8 @@ impl Flow {
             let (streams, tables) = (graph.sources_among(&stream), graph.sources_among(&table));
             let can_be_ahead = streams.union(&tables).any(|source| self.links[*source].is_some())
                 || !tables.is_disjoint(&self.suppliers);
-            let is_supported = lookup.stores.iter().all(|store| {
-                graph.stores[*store].layout == Layout::KeyValue || self.has_window_history(graph, *store)
-            });
             // A table that derives from the stream's own source changes in step with it.
-            if can_be_ahead && is_supported && streams.is_disjoint(&tables) {
+            if can_be_ahead && self.may_have_history(graph, lookup) && streams.is_disjoint(&tables) {
                 for store in
                     lookup.stores.iter().filter(|store| table.contains(&graph.stores[**store].nodes[0]))
                 {
@@ -161,14 +234,16 @@ impl Flow {
         Link { sink, feeders, delays, calls: calls_among(graph, &upstream), delaying_stages }
     }
 
-    /// A source, and all that have to make progress for it to do so.
-    fn dependencies(&self, source: usize) -> BTreeSet<usize> {
-        let (mut found, mut waiting) = (BTreeSet::new(), vec![source]);
-        while let Some(source) = waiting.pop() {
-            if found.insert(source) {
-                waiting.extend(self.links[source].iter().flat_map(|link| &link.feeders));
-                waiting
-                    .extend(self.waits.iter().filter(|(stream, _)| *stream == source).map(|(_, link)| link));
+    /// The sources whose records have to be processed for a repartition topic to be written.
+    fn dependencies(&self, link: usize) -> BTreeSet<usize> {
+        let mut found = BTreeSet::new();
+        let mut links = vec![link];
+        while let Some(link) = links.pop() {
+            for feeder in self.links[link].iter().flat_map(|link| &link.feeders) {
+                if found.insert(*feeder) {
+                    links.push(*feeder);
+                    links.extend(self.waits_of(*feeder));
+                }
             }
         }
         found

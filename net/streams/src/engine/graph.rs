@@ -136,6 +136,7 @@ pub(crate) struct Closer {
 
 /// A join that looks the records of a stream up in a table.
 pub(crate) struct LookupJoin {
+    pub(crate) name: String,
     pub(crate) stream: NodeId,
     pub(crate) table: NodeId,
     /// The stores from which it reads the table's rows.

@@ -22,7 +22,7 @@ use std::pin::Pin;
 
 pub(crate) use buffer::Buffer;
 pub(crate) use calls::AsyncOperator;
-pub(crate) use context::{Counters, Outgoing, Output, Rules};
+pub(crate) use context::{Counters, Outgoing, Output, Rules, WRITER_HEADER};
 pub(crate) use deferred::{Deferred, Work};
 pub(crate) use failure::Staged;
 pub(crate) use flow::Flow;

@@ -251,6 +251,7 @@ impl<E: Env> Worker<E> {
             task.resume_changelogs(&progress);
             let graph = &self.shared.topology.0;
             task.resume_from(graph, &progress);
+            task.resume_merges(graph, &self.topics, &progress);
             self.is_definition_changed |= super::definitions::has_changed(graph, task.id, &progress);
             self.partitioning.take_over(graph, task.id, all.iter().flatten().next());
             task.phase = Phase::Restoring(progress);

@@ -123,8 +123,15 @@ impl Task {
             let end = ends.get(&feed.backlog.place).copied().unwrap_or(feed.backlog.position);
             (hash(feed.backlog.place.0.as_bytes()), (hash(&feed.topic_id.0), end))
         });
-        let mut progress =
-            Progress { stream_time: self.times.stream_time, is_exact, entries: changelogs.collect_tree() };
+        let writers = self.feeds.iter().filter_map(|feed| {
+            Some((hash(feed.backlog.place.0.as_bytes()), feed.merge.as_ref()?.positions()?))
+        });
+        let mut progress = Progress {
+            stream_time: self.times.stream_time,
+            is_exact,
+            entries: changelogs.collect_tree(),
+            writers: writers.collect_tree(),
+        };
         progress.set(Note::Task, definitions::summary(graph, self.id), self.times.latest);
         if !is_exact {
             progress.set(Note::Commit, 0, self.last_commit + 1);
@@ -168,7 +175,7 @@ impl<E: Env> Worker<E> {
             }
             ClientError::Broker(InvalidRecord, _) => "a compacted topic needs a key in each record",
             ClientError::Broker(OffsetMetadataTooLarge, _) => {
-                "the subtopology has too many stores: split it with Stream::repartition"
+                "the subtopology has too many stores or partitions: split it with Stream::repartition, or raise offset.metadata.max.bytes"
             }
             ClientError::Broker(
                 TopicAuthorizationFailed | GroupAuthorizationFailed | TransactionalIdAuthorizationFailed,

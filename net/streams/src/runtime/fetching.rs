@@ -6,6 +6,7 @@ use ottla_base::{env::Env, types::Uuid};
 use ottla_client::batches::{Event, Place};
 
 use super::{
+    merge::Merge,
     task::{Feed, Phase, Purpose},
     worker::{Setback, Worker},
 };
@@ -39,6 +40,9 @@ impl<E: Env> Worker<E> {
         let now = self.env.now();
         for task in self.tasks.values_mut() {
             for (at, feed) in task.feeds.iter_mut().enumerate() {
+                if let Some(offset) = feed.merge.as_ref().map(Merge::next_fetch) {
+                    feed.is_fetching &= std::mem::replace(&mut feed.backlog.fetched, offset) == offset;
+                }
                 let has_room = feed.backlog.bytes <= BACKLOG_MAX_BYTES / if feed.is_fetching { 1 } else { 2 };
                 let is_wanted = has_room
                     && feed.retry_at <= now
@@ -98,7 +102,7 @@ impl<E: Env> Worker<E> {
         let position = feed.backlog.fetched;
         match event {
             Event::Fetched(fetched) => {
-                feed.backlog.add(&fetched);
+                feed.add(&fetched)?;
                 (feed.end, feed.beyond_since) = (Some(fetched.last_stable), None);
                 feed.has_unstable = fetched.last_stable < fetched.high_watermark;
                 let next = feed.backlog.fetched;
@@ -119,7 +123,7 @@ impl<E: Env> Worker<E> {
                     )
                     .into());
                 }
-                feed.seek(start);
+                feed.skip_to(start);
             }
             Event::OutOfRange { end, .. } => {
                 if BEYOND_PATIENCE <= now.since(*feed.beyond_since.get_or_insert(now)) {

@@ -13,11 +13,8 @@ use super::{
     progress::{Note, Progress},
 };
 use crate::{
-    Result, TaskId,
-    engine::{
-        Graph, SinkId, Times,
-        flow::{Gate, Link},
-    },
+    Result,
+    engine::{Graph, SinkId, flow::Link},
     store::Store,
 };
 
@@ -60,19 +57,6 @@ impl Holding {
             released: links(graph, inputs).map(released).collect_tree(),
             upstream_limits: (vec![i64::MAX; graph.stores.len()], i64::MAX),
         }
-    }
-
-    /// Sets the limits of stream time: those from other tasks, and the time of each call that other records can overtake.
-    pub(super) fn limit_by_calls(&self, graph: &Graph, task: TaskId, calls: &[CallQueue], times: &mut Times) {
-        let TaskId::Of(part, _) = task else { return };
-        let limit = |gate: &Gate, upstream: i64| {
-            let queues = calls.iter().filter(|queue| gate.bypassed_calls.contains(&queue.operator));
-            queues.filter_map(CallQueue::oldest).fold(upstream, |limit, record| limit.min(record.time))
-        };
-        for store in &graph.subtopologies[part].stores {
-            times.limits[*store] = limit(&graph.flow.gates[*store], self.upstream_limits.0[*store]);
-        }
-        times.limit = limit(&graph.flow.task_gates[part], self.upstream_limits.1);
     }
 
     /// Adds the offsets from which results are held back to what the task commits.

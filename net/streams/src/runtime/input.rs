@@ -50,11 +50,16 @@ impl Backlog {
     }
 
     pub(super) fn add(&mut self, fetched: &Fetched) {
-        for (_, batch) in fetched.visible().filter(|(batch, _)| self.fetched <= batch.last_offset().0) {
-            self.bytes += batch.len();
-            self.batches.push_back(fetched.records.slice_ref(batch));
+        let from = self.fetched;
+        for (_, batch) in fetched.visible().filter(|(batch, _)| batch.last_offset().0 >= from) {
+            self.push(fetched.records.slice_ref(batch));
         }
         self.fetched = self.fetched.max(fetched.next_offset());
+    }
+
+    pub(super) fn push(&mut self, batch: Bytes) {
+        self.bytes += batch.len();
+        self.batches.push_back(batch);
     }
 
     #[cold]

@@ -6,6 +6,7 @@ use ottla_base::{collect::CollectTree, env::Env, planted};
 use ottla_client::{ClientError, ErrorCode, Str, check};
 
 use super::{
+    membership::MERGE_TAG,
     outbox::Outbox,
     topics::{Topics, matching},
     worker::{Setback, Worker},
@@ -119,6 +120,14 @@ impl<E: Env> Worker<E> {
                 Error::invalid(format!("two patterns match the topic {name}: narrow one of them")).into()
             );
         }
+        let merged = Vec::from_iter((0..graph.sources.len()).filter(|source| graph.flow.is_merged(*source)));
+        // An instance of release 0.3.0 that took over a merged input would process records twice.
+        if !self.can_all_merge && !merged.is_empty() {
+            let group = self.client.describe_streams(application).await;
+            let members = group.map_err(|error| self.judge(error, "the group cannot be described"))?.members;
+            self.can_all_merge =
+                members.iter().all(|member| member.client_tags.iter().any(|tag| &*tag.key == MERGE_TAG));
+        }
         (self.topics, self.missing_since) =
             (Topics { application: application.clone(), counts: found, matched }, None);
         let count = |topic: &TopicName| self.topics.counts[&topic.of(application)];
@@ -136,6 +145,9 @@ impl<E: Env> Worker<E> {
             }
         );
         self.outbox = Outbox::new(shared.config.codec, &counts);
+        for source in merged.into_iter().filter(|_| self.can_all_merge) {
+            graph.sources[source].written_by.into_iter().for_each(|sink| self.outbox.name_writers(sink));
+        }
         self.route_output();
         Ok(())
     }

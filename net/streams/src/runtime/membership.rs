@@ -21,6 +21,8 @@ use crate::{
     engine::{Graph, Subtopology, TopicName},
 };
 
+/// The client tag of instances that can [merge](super::merge) a repartition topic by writer.
+pub(super) const MERGE_TAG: &str = "ottla.merge";
 /// How long the worker may take to give a task back.
 const REBALANCE_TIMEOUT_MS: i32 = 300_000;
 /// How long a status may last that could be due to a broker's metadata being behind.
@@ -300,7 +302,8 @@ impl<E: Env> Member<E> {
                 .collect();
             request.topology = Some(request::Topology { epoch: 0, subtopologies });
             (request.member_epoch, request.rebalance_timeout_ms) = (0, REBALANCE_TIMEOUT_MS);
-            (request.process_id, request.client_tags) = (Some(self.id.clone()), Some(Vec::new()));
+            request.process_id = Some(self.id.clone());
+            request.client_tags = Some(vec![request::KeyValue { key: MERGE_TAG.into(), value: "1".into() }]);
         }
         let Tasks { active, standby } = owned.unwrap_or_default();
         (request.active_tasks, request.standby_tasks, request.warmup_tasks) =

@@ -17,6 +17,7 @@ mod holding;
 mod input;
 mod lookup;
 mod membership;
+mod merge;
 mod outbox;
 mod partitioning;
 mod processing;

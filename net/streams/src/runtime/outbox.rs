@@ -8,7 +8,7 @@ use ottla_client::{Str, batches::Place};
 
 use crate::{
     Partitioner,
-    engine::{Outgoing, Output, SinkId},
+    engine::{Outgoing, Output, SinkId, WRITER_HEADER},
 };
 
 /// Output is sent once there is this much of it, without waiting for the commit.
@@ -37,8 +37,12 @@ impl Batches {
         size
     }
 
-    /// Adds a record, with one more header if it is the first of its batch.
-    pub(super) fn push_with_batch_header(&mut self, record: &Outgoing<'_>, header: (&[u8], Option<&[u8]>)) {
+    /// The same, with one more header if the record is the first of its batch.
+    pub(super) fn push_with_batch_header(
+        &mut self,
+        record: &Outgoing<'_>,
+        header: (&[u8], Option<&[u8]>),
+    ) -> usize {
         let size = BatchBuilder::size_of(record.key, record.value, record.headers);
         if 0 < self.open.count() && self.open.size() + size <= BATCH_BYTES {
             self.open.push(record.time, record.key, record.value, record.headers);
@@ -48,6 +52,7 @@ impl Batches {
             headers.push(header);
             self.open.push(record.time, record.key, record.value, &headers);
         }
+        size
     }
 
     fn close(&mut self) {
@@ -62,6 +67,8 @@ impl Batches {
 struct Destination {
     name: Str,
     partitions: Vec<Batches>,
+    /// If its batches name their [writers](super::merge), those of each partition and task.
+    by_writer: Option<BTreeMap<(usize, i32), Batches>>,
 }
 
 pub(super) struct Outbox {
@@ -72,6 +79,8 @@ pub(super) struct Outbox {
     changelogs: BTreeMap<Place, Batches>,
     /// Chooses the partition of records without a key. It moves on with each write.
     turn: usize,
+    /// The number of the task that is writing, and the same as text.
+    writer: (i32, String),
     pub(super) bytes: usize,
 }
 
@@ -84,16 +93,34 @@ impl Outbox {
                 topics.push(Destination {
                     name: name.clone(),
                     partitions: (0..*count).map(|_| Batches::new(codec)).collect(),
+                    by_writer: None,
                 });
                 topics.len() - 1
             })
         };
         let topic_of = sinks.iter().map(position).map(|at| (at, Partitioner::Murmur2)).collect();
-        Outbox { codec, topics, topic_of, changelogs: BTreeMap::new(), turn: 0, bytes: 0 }
+        Outbox {
+            codec,
+            topics,
+            topic_of,
+            changelogs: BTreeMap::new(),
+            turn: 0,
+            writer: (0, "0".into()),
+            bytes: 0,
+        }
     }
 
     pub(super) fn route(&mut self, sink: SinkId, partitioner: Partitioner) {
         self.topic_of[sink].1 = partitioner;
+    }
+
+    /// Has a sink's batches name the tasks that write them.
+    pub(super) fn name_writers(&mut self, sink: SinkId) {
+        self.topics[self.topic_of[sink].0].by_writer.get_or_insert_default();
+    }
+
+    pub(super) fn set_writer(&mut self, task: i32) {
+        self.writer = (task, task.to_string());
     }
 
     pub(super) fn changelog(&mut self, place: &Place) -> &mut Batches {
@@ -110,7 +137,11 @@ impl Outbox {
                 taken.push(((name.clone(), partition), std::mem::take(&mut batches.full)));
             }
         };
-        for Destination { name, partitions } in &mut self.topics {
+        for Destination { name, partitions, by_writer } in &mut self.topics {
+            for ((partition, _), mut batches) in by_writer.iter_mut().flat_map(std::mem::take) {
+                batches.close();
+                partitions[partition].full.append(&mut batches.full);
+            }
             (0..).zip(partitions).for_each(|(partition, batches)| take(name, partition, batches));
         }
         std::mem::take(&mut self.changelogs)
@@ -123,9 +154,16 @@ impl Outbox {
 impl Output for Outbox {
     fn write(&mut self, sink: SinkId, record: Outgoing<'_>) {
         let (topic, partitioner) = self.topic_of[sink];
-        let partitions = &mut self.topics[topic].partitions;
+        let Destination { partitions, by_writer, .. } = &mut self.topics[topic];
         let chosen = record.routed_by.and_then(|key| partitioner.partition(key, partitions.len() as i32));
         let at = chosen.map_or(self.turn % partitions.len(), |partition| partition as usize);
-        self.bytes += partitions[at].push(&record);
+        let (task, label) = &self.writer;
+        self.bytes += match by_writer {
+            Some(batches) => batches
+                .entry((at, *task))
+                .or_insert_with(|| Batches::new(self.codec))
+                .push_with_batch_header(&record, (WRITER_HEADER, Some(label.as_bytes()))),
+            None => partitions[at].push(&record),
+        };
     }
 }

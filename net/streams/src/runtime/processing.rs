@@ -7,7 +7,7 @@ use ottla_base::types::Mono;
 use super::{
     calls::Executor,
     outbox::{OUTBOX_MAX_BYTES, Outbox},
-    task::Task,
+    task::{Feed, Task},
 };
 use crate::{
     BoxError, Error, Result, Schedule, TaskId,
@@ -48,7 +48,7 @@ pub(super) enum Pause {
     Idle,
     /// It has had its turn.
     Busy,
-    /// Its next record waits for a table that other tasks have yet to write.
+    /// Its next record waits for earlier ones that other tasks have yet to write.
     Blocked,
     /// A format has to fetch something for the next record of this feed.
     Pending(usize, Pin<Box<dyn Future<Output = Result<(), BoxError>> + Send>>),
@@ -82,7 +82,10 @@ impl Task {
         let (mut earliest, mut is_incomplete): (Option<(i64, bool, usize)>, _) = (None, false);
         for (at, feed) in self.feeds[..self.inputs].iter_mut().enumerate() {
             let Some(source) = feed.source() else { continue };
-            if feed.next.is_none() {
+            if let Some(merge) = &feed.merge {
+                is_incomplete |= !merge.is_complete()
+                    || feed.next.is_none() && feed.end.is_none_or(|end| merge.fetched() < end);
+            } else if feed.next.is_none() {
                 if !feed.backlog.fill()? {
                     is_incomplete |=
                         feed.end.is_none_or(|end| feed.backlog.fetched < end) && self.id != TaskId::Global;
@@ -109,22 +112,28 @@ impl Task {
             None => Err(Pause::Idle),
             Some((.., at)) if self.awaits_calls(graph, at) => Err(Pause::Idle),
             Some((.., at)) if !self.is_blocked(at) => Ok(at),
-            Some(_) => {
-                let supplies = |at: &usize| {
-                    self.feeds[*at].source().is_some_and(|source| graph.flow.suppliers.contains(&source))
-                };
-                let free = (0..self.inputs)
-                    .filter(supplies)
-                    .filter(|at| !self.is_blocked(*at) && !self.awaits_calls(graph, *at));
-                free.filter_map(|at| Some((self.feeds[at].next?, at)))
-                    .min()
-                    .map(|(_, at)| at)
-                    .ok_or(Pause::Blocked)
-            }
+            Some(_) => self.overtaking_input(graph).ok_or(Pause::Blocked),
         })
     }
 
-    /// Whether an input's next record has to wait for rows of a table that are still on their way.
+    /// While the earliest record is blocked, the earliest among the inputs that may overtake all before them.
+    fn overtaking_input(&self, graph: &Graph) -> Option<usize> {
+        let heads = || {
+            self.feeds[..self.inputs].iter().enumerate().filter_map(|(at, feed)| {
+                let source = feed.source()?;
+                Some((feed.next?.0, !graph.flow.tables.contains(&source), at, source))
+            })
+        };
+        let is_free = |head @ &(.., at, source): &(i64, bool, usize, usize)| {
+            let mut blocked = heads().filter(|other| other < head && self.is_blocked(other.2));
+            !self.is_blocked(at)
+                && !self.awaits_calls(graph, at)
+                && blocked.all(|(.., waiting)| graph.flow.may_overtake(source, waiting))
+        };
+        heads().filter(is_free).min().map(|(.., at, _)| at)
+    }
+
+    /// Whether an input's next record has to wait for earlier records that are still on their way.
     fn is_blocked(&self, at: usize) -> bool {
         let Some((time, offset)) = self.feeds[at].next else { return false };
         self.feeds[at].barriers.iter().any(|barrier| {
@@ -158,10 +167,11 @@ impl Task {
                     .atomically(|cx| cx.reject(format_args!("it cannot be decoded: {why}")));
                 (rejected.map_err(|error| error.at(input.topic, input.partition, input.offset)), input.offset)
             };
-            let ((rejected, offset), length) = self.feeds[at].backlog.with_next(reject)?;
+            let ((rejected, offset), length) = self.feeds[at].current().with_next(reject)?;
             rejected.map_err(|error| self.stop_at(at, offset, error, around.application))?;
-            self.pass(at, offset, length, around.now);
+            self.pass(at, offset, length, around.now)?;
         }
+        let has_merges = self.feeds.iter().any(|feed| feed.merge.is_some());
         for count in 1..=RECORDS_AT_ONCE {
             if !self.calls.is_empty() && !self.start_calls(around)? {
                 return Ok(Pause::Idle);
@@ -170,13 +180,16 @@ impl Task {
                 Ok(at) => at,
                 Err(pause) => return Ok(pause),
             };
+            if has_merges {
+                self.limit_times(graph);
+            }
             let feed = &self.feeds[at];
             let (source, partition) = (feed.source().expect("inputs come first"), feed.backlog.place.1);
-            let ((step, offset), length) = feed.backlog.with_next(|input| {
+            let ((step, offset), length) = feed.current().with_next(|input| {
                 (context!(self, around, Some(input)).process(source, punctuators), input.offset)
             })?;
             match step.map_err(|error| self.stop_at(at, offset, error, around.application))? {
-                Step::Done(()) => self.pass(at, offset, length, around.now),
+                Step::Done(()) => self.pass(at, offset, length, around.now)?,
                 Step::Pending(future) => return Ok(Pause::Pending(at, future)),
                 Step::Misplaced(key) => {
                     return Ok(Pause::Misplaced(Misplaced { source, partition, offset, key }));
@@ -192,15 +205,16 @@ impl Task {
         Ok(Pause::Busy)
     }
 
-    fn pass(&mut self, at: usize, offset: i64, length: usize, now: Mono) {
-        self.feeds[at].backlog.pass(offset, length);
-        (self.has_uncommitted, self.feeds[at].next, self.active_at) = (true, None, now);
+    fn pass(&mut self, at: usize, offset: i64, length: usize, now: Mono) -> Result<()> {
+        (self.has_uncommitted, self.active_at) = (true, now);
+        self.feeds[at].pass(offset, length)
     }
 
     /// Leaves an input exactly at a record that has failed, and adds the command that skips it.
     #[cold]
     fn stop_at(&mut self, at: usize, offset: i64, error: Error, application: &str) -> Error {
-        let backlog = &mut self.feeds[at].backlog;
+        // One offset cannot skip a record of one writer.
+        let Feed { backlog, merge: None, .. } = &mut self.feeds[at] else { return error };
         backlog.position = offset;
         if error.recourse() != Recourse::Skip || self.id == TaskId::Global {
             return error;
@@ -219,7 +233,7 @@ impl Task {
             has_room &= queue.start(graph, &self.stores, around.executor, &mut rows)?;
         }
         around.spare_rows.push(rows);
-        self.holding.limit_by_calls(graph, self.id, &self.calls, &mut self.times);
+        self.limit_times(graph);
         Ok(has_room)
     }
 

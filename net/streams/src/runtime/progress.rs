@@ -3,6 +3,7 @@
 //! With the ends, the task's next owner knows exactly how far to restore, and notices a changelog that has lost records. The text is
 //! `ottla1 TIME exact|loose` followed by entries of the form `NAME:TAG:NUMBER`. That of a changelog has hashes of its name and its
 //! topic id, and its end. A [`Note`] has the same form, so release 0.2.0 takes it for a changelog that it does not have.
+//! An entry `NAME=OFFSET,DISTANCE,...` has the committed offset of a [merged](super::merge) input, and how far each writer is past it.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -20,6 +21,8 @@ pub(super) struct Progress {
     pub(super) is_exact: bool,
     /// By the hash of their names.
     pub(super) entries: BTreeMap<u32, (u32, i64)>,
+    /// The positions of the writers of merged inputs, by the hash of the topic's name.
+    pub(super) writers: BTreeMap<u32, Vec<i64>>,
 }
 
 /// The entries other than changelogs. Their names contain a space, which no topic's does.
@@ -62,7 +65,7 @@ pub(super) fn hash(bytes: &[u8]) -> u32 {
 impl Progress {
     /// That of a task without offsets, or with offsets that a tool has set.
     pub(super) fn unknown() -> Progress {
-        Progress { stream_time: -1, is_exact: false, entries: BTreeMap::new() }
+        Progress { stream_time: -1, is_exact: false, entries: BTreeMap::new(), writers: BTreeMap::new() }
     }
 
     pub(super) fn parse(text: &str) -> Option<Progress> {
@@ -75,7 +78,20 @@ impl Progress {
                 (u32::from_str_radix(tag, 16).ok()?, number.parse().ok()?),
             ))
         };
-        Some(Progress { stream_time, is_exact, entries: words.map(entry).collect::<Option<_>>()? })
+        let positions = |word: &str| {
+            let (name, numbers) = word.split_once('=')?;
+            let mut numbers = numbers.split(',').map(|number| i64::from_str_radix(number, 16).ok());
+            let offset = numbers.next()??;
+            let positions = numbers.map(|distance| offset.checked_add(distance?)).collect::<Option<_>>()?;
+            Some((u32::from_str_radix(name, 16).ok()?, positions))
+        };
+        let (lists, entries): (Vec<&str>, Vec<&str>) = words.partition(|word| word.contains('='));
+        Some(Progress {
+            stream_time,
+            is_exact,
+            entries: entries.into_iter().map(entry).collect::<Option<_>>()?,
+            writers: lists.into_iter().map(positions).collect::<Option<_>>()?,
+        })
     }
 
     /// The hash of a changelog's topic id, and its end.
@@ -99,6 +115,12 @@ impl Progress {
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{VERSION} {} {}", self.stream_time, if self.is_exact { "exact" } else { "loose" })?;
-        self.entries.iter().try_for_each(|(name, (tag, number))| write!(f, " {name:x}:{tag:x}:{number}"))
+        self.entries.iter().try_for_each(|(name, (tag, number))| write!(f, " {name:x}:{tag:x}:{number}"))?;
+        for (name, positions) in &self.writers {
+            let offset = positions.iter().min().unwrap_or(&0);
+            write!(f, " {name:x}={offset:x}")?;
+            positions.iter().try_for_each(|position| write!(f, ",{:x}", position - offset))?;
+        }
+        Ok(())
     }
 }

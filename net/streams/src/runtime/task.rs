@@ -1,14 +1,16 @@
 //! One task: its stores, its partitions, and how far it has come.
 
 use ottla_base::types::{Mono, Uuid};
-use ottla_client::batches::Place;
+use ottla_client::batches::{Fetched, Place};
 
 use super::{
     calls::CallQueue,
     holding::Holding,
     input::Backlog,
-    progress::{Note, Progress},
+    merge::Merge,
+    progress::{Note, Progress, hash},
     tail::Tail,
+    topics::Topics,
 };
 use crate::{
     Result, TaskId, TaskMetrics, TaskState,
@@ -36,11 +38,11 @@ pub(super) enum Purpose {
     Global(usize, StoreId),
 }
 
-/// How far a stream may go, given what has arrived of a table that it looks up. A record passes if it is below either bound.
+/// How far an input may go, given what has arrived of a repartition topic for which it waits. A record passes if it is below either bound.
 pub(super) struct Barrier {
     pub(super) time: i64,
     pub(super) offset: i64,
-    /// The table's feed, if its records are in the order in which they were read. Its next record then replaces the barrier.
+    /// That topic's feed, if its records are in the order in which they were read. Its next record then replaces the barrier.
     pub(super) ordered_feed: Option<usize>,
 }
 
@@ -48,6 +50,8 @@ pub(super) struct Barrier {
 pub(super) struct Feed {
     pub(super) purpose: Purpose,
     pub(super) backlog: Backlog,
+    /// For a repartition topic that is read in the order of time. It has the records, and `backlog` only the offsets.
+    pub(super) merge: Option<Merge>,
     /// The topic that the position refers to, or zero if that is not known yet.
     pub(super) topic_id: Uuid,
     /// The last stable offset as of the last fetch, unless the position has been set since.
@@ -85,6 +89,7 @@ impl Feed {
         Feed {
             purpose,
             backlog: Backlog::new(place, 0),
+            merge: None,
             topic_id: Uuid::ZERO,
             end: None,
             has_unstable: false,
@@ -121,6 +126,50 @@ impl Feed {
     pub(super) fn seek(&mut self, position: i64) {
         self.backlog.seek(position);
         (self.end, self.next, self.is_fetching) = (None, None, false);
+        self.merge = None;
+    }
+
+    /// Skips to the start of the partition, before anything has been read.
+    pub(super) fn skip_to(&mut self, start: i64) {
+        let merge = self.merge.take();
+        self.seek(start);
+        self.merge = merge.map(|merge| Merge::new(&self.backlog.place, &vec![start; merge.len()]));
+    }
+
+    pub(super) fn add(&mut self, fetched: &Fetched) -> Result<()> {
+        let Some(merge) = &mut self.merge else {
+            self.backlog.add(fetched);
+            return Ok(());
+        };
+        let batches = fetched.visible().map(|(_, batch)| fetched.records.slice_ref(batch));
+        merge.add(fetched.offset..fetched.next_offset(), batches)?;
+        self.backlog.position = merge.position();
+        self.backlog.fetched = merge.next_fetch();
+        self.next = merge.next();
+        Ok(())
+    }
+
+    /// The backlog that begins with the next record.
+    pub(super) fn current(&self) -> &Backlog {
+        self.merge.as_ref().map_or(&self.backlog, Merge::current)
+    }
+
+    /// Takes the next record, which has this offset and length.
+    pub(super) fn pass(&mut self, offset: i64, length: usize) -> Result<()> {
+        self.next = None;
+        let Some(merge) = &mut self.merge else {
+            self.backlog.pass(offset, length);
+            return Ok(());
+        };
+        merge.pass(length)?;
+        self.backlog.position = merge.position();
+        self.next = merge.next();
+        Ok(())
+    }
+
+    /// The offset before which each record has been taken, or is merged by its time.
+    pub(super) fn seen(&self) -> i64 {
+        self.merge.as_ref().map_or(self.backlog.position, Merge::fetched)
     }
 
     /// For a store, the offset from which it lacks the records.
@@ -222,6 +271,19 @@ impl Task {
         }
         self.times = times;
         self.holding = Holding::resume(graph, &self.positions(), progress);
+    }
+
+    /// Sets up its merged inputs. One that was merged at the last commit stays so, because its writers' positions differ.
+    pub(super) fn resume_merges(&mut self, graph: &Graph, topics: &Topics, progress: &Progress) {
+        for feed in &mut self.feeds {
+            let Some(source) = feed.source() else { continue };
+            let Backlog { place, position, .. } = &feed.backlog;
+            let committed = progress.writers.get(&hash(place.0.as_bytes()));
+            let committed = committed.filter(|positions| positions.iter().min() == Some(position));
+            let is_merged = graph.flow.is_merged(source) && !topics.is_ordered(graph, source);
+            let new = || is_merged.then(|| vec![*position; topics.writers(graph, source) as usize + 1]);
+            feed.merge = committed.cloned().or_else(new).map(|positions| Merge::new(place, &positions));
+        }
     }
 
     /// Has its changelogs read from where the stores are, or from the committed ends if the stores may have applied stale records.

@@ -23,34 +23,31 @@ use crate::{
 /// The steps in which the clock closes windows. Each takes a commit.
 const IDLE_STEP_MS: i64 = 1_000;
 
-/// Whether a source has its records in the order in which one task has read them from the input.
-fn is_ordered(graph: &Graph, topics: &Topics, source: usize) -> bool {
-    let Some(link) = &graph.flow.links[source] else { return true };
-    link.feeders.iter().all(|feeder| {
-        let is_merged_link = 1 < link.feeders.len() && graph.flow.links[*feeder].is_some();
-        topics.width(&graph.sources[*feeder]) == 1 && !is_merged_link && is_ordered(graph, topics, *feeder)
-    })
-}
-
 impl Task {
     /// The position of the input of a source that is no pattern.
     fn feed_of(&self, source: usize) -> Option<usize> {
         self.feeds.iter().position(|feed| feed.source() == Some(source))
     }
 
+    /// The mark of the records that a source has not [seen](Feed::seen).
     fn mark(&self, upstream: &Upstream, source: usize) -> Mark {
-        let backlog = self.feed_of(source).map(|at| &self.feeds[at].backlog);
-        backlog.map_or(Mark::COMPLETE, |backlog| upstream.mark(source, &backlog.place, backlog.position))
+        let feed = self.feed_of(source).map(|at| &self.feeds[at]);
+        feed.map_or(Mark::COMPLETE, |feed| upstream.mark(source, &feed.backlog.place, feed.seen()))
     }
 
-    /// The mark behind some asynchronous operators. A record that waits for its call has not passed them yet.
-    fn mark_after_calls(&self, graph: &Graph, upstream: &Upstream, source: usize, calls: &[usize]) -> Mark {
-        let Some(backlog) = self.feed_of(source).map(|at| &self.feeds[at].backlog) else {
-            return Mark::COMPLETE;
-        };
+    /// The mark at a source's `position`, behind some asynchronous operators. A record that waits for its call has not passed them yet.
+    fn mark_after_calls(
+        &self,
+        graph: &Graph,
+        upstream: &Upstream,
+        source: usize,
+        position: fn(&Feed) -> i64,
+        calls: &[usize],
+    ) -> Mark {
+        let Some(feed) = self.feed_of(source).map(|at| &self.feeds[at]) else { return Mark::COMPLETE };
         let queues = self.calls.iter().filter(|queue| calls.contains(&queue.operator));
-        let held = queues.map(|queue| queue.held_from(graph, &backlog.place, backlog.position));
-        upstream.mark(source, &backlog.place, held.fold(backlog.position, i64::min))
+        let held = queues.map(|queue| queue.held_from(graph, &feed.backlog.place, position(feed)));
+        upstream.mark(source, &feed.backlog.place, held.fold(position(feed), i64::min))
     }
 
     /// The time up to which no record that is still to come needs the history of a table.
@@ -58,8 +55,11 @@ impl Task {
         let of_feed = |feed: &Feed| {
             let source = feed.source().filter(|source| readers.sources.contains(source))?;
             Some(match graph.flow.links[source] {
-                Some(_) => upstream
-                    .changes_seen(self.mark_after_calls(graph, upstream, source, &readers.calls), self.id),
+                Some(_) => {
+                    let taken = |feed: &Feed| feed.backlog.position;
+                    let mark = self.mark_after_calls(graph, upstream, source, taken, &readers.calls);
+                    upstream.changes_seen(mark, self.id)
+                }
                 None if feed.end.is_some() && feed.behind() == 0 => i64::MAX,
                 None => feed.next.map_or(-1, |(time, _)| time),
             })
@@ -73,8 +73,8 @@ impl Task {
     pub(super) fn follow_upstream(&mut self, graph: &Graph, topics: &Topics, upstream: &Upstream) {
         let TaskId::Of(part, _) = self.id else { return };
         let limit = |task: &Task, gate: &Gate, store: Option<StoreId>| {
-            let links = gate.links.iter().filter(|link| gate.is_merged || !is_ordered(graph, topics, **link));
-            let mark = |link: &usize| task.mark_after_calls(graph, upstream, *link, &gate.calls);
+            let links = gate.links.iter().filter(|link| gate.is_merged || !topics.is_ordered(graph, **link));
+            let mark = |link: &usize| task.mark_after_calls(graph, upstream, *link, Feed::seen, &gate.calls);
             links.map(|link| upstream.limit(mark(link), task.id, store)).min().unwrap_or(i64::MAX)
         };
         for store in graph.subtopologies[part].timers.iter().map(|timer| graph.timers[*timer].store) {
@@ -86,21 +86,40 @@ impl Task {
             }
         }
         self.holding.upstream_limits.1 = limit(self, &graph.flow.task_gates[part], None);
-        self.holding.limit_by_calls(graph, self.id, &self.calls, &mut self.times);
+        self.limit_times(graph);
         for at in 0..self.inputs {
-            let tables =
-                graph.flow.waits.iter().filter(|(stream, _)| self.feeds[at].source() == Some(*stream));
-            let barrier = |(_, table): &(usize, usize)| {
-                let mark = self.mark(upstream, *table);
-                let offset = upstream.end_when_settled(mark, &self.feeds[at].backlog.place);
+            let links = self.feeds[at].source().into_iter().flat_map(|source| graph.flow.waits_of(source));
+            let barrier = |link: usize| {
+                let mark = self.mark(upstream, link);
+                let after_skew = graph.flow.suppressed.contains(&link);
                 Barrier {
                     time: mark.time,
-                    offset,
-                    ordered_feed: self.feed_of(*table).filter(|_| is_ordered(graph, topics, *table)),
+                    offset: upstream.end_when_settled(mark, &self.feeds[at].backlog.place, after_skew),
+                    ordered_feed: self.feed_of(link).filter(|_| topics.is_ordered(graph, link)),
                 }
             };
-            self.feeds[at].barriers = tables.map(barrier).collect();
+            self.feeds[at].barriers = links.map(barrier).collect();
         }
+    }
+
+    /// Sets the limits of stream time: those from other tasks, the time of each call that other records can overtake, and that of the
+    /// next record of each merged input.
+    pub(super) fn limit_times(&mut self, graph: &Graph) {
+        let TaskId::Of(part, _) = self.id else { return };
+        let limit = |gate: &Gate, upstream: i64| {
+            let queues = self.calls.iter().filter(|queue| gate.bypassed_calls.contains(&queue.operator));
+            let called = queues.filter_map(CallQueue::oldest).map(|record| record.time);
+            let merged = self.feeds[..self.inputs].iter().filter_map(|feed| {
+                let merge = feed.merge.as_ref()?;
+                gate.links.contains(&feed.source()?).then(|| merge.earliest())
+            });
+            called.chain(merged).fold(upstream, i64::min)
+        };
+        let (of_stores, of_task) = &self.holding.upstream_limits;
+        for store in &graph.subtopologies[part].stores {
+            self.times.limits[*store] = limit(&graph.flow.gates[*store], of_stores[*store]);
+        }
+        self.times.limit = limit(&graph.flow.task_gates[part], *of_task);
     }
 
     /// The time up to which the clock closes its windows, if it is idle.
@@ -146,6 +165,7 @@ impl Task {
         }
         latest.insert((self.id, None), self.times.latest);
         let mut is_held = self.times.stream_time < self.times.latest
+            || self.feeds.iter().any(|feed| feed.merge.is_some() && feed.behind() > 0)
             || part.stores.iter().any(|store| self.times.history_from[*store].is_some());
         for timer in part.timers.iter().map(|at| &graph.timers[*at]) {
             let (time, last) = self.stores[timer.store].times()?;

@@ -80,6 +80,21 @@ impl Topics {
         self.counts[&self.name(source)]
     }
 
+    /// How many tasks write a source, if it is a repartition topic.
+    pub(super) fn writers(&self, graph: &Graph, source: usize) -> i32 {
+        let feeders = graph.flow.links[source].iter().flat_map(|link| &link.feeders);
+        feeders.map(|feeder| self.width(&graph.sources[*feeder])).max().unwrap_or(0)
+    }
+
+    /// Whether a source has its records in the order in which one task has read them from the input.
+    pub(super) fn is_ordered(&self, graph: &Graph, source: usize) -> bool {
+        let Some(link) = &graph.flow.links[source] else { return true };
+        link.feeders.iter().all(|feeder| {
+            let is_merged_link = link.feeders.len() > 1 && graph.flow.links[*feeder].is_some();
+            self.width(&graph.sources[*feeder]) == 1 && !is_merged_link && self.is_ordered(graph, *feeder)
+        })
+    }
+
     /// The partitions of a source that the task with this number reads.
     pub(super) fn places(&self, graph: &Graph, source: usize, task: i32) -> Vec<Place> {
         let width = self.width(&graph.sources[source]);

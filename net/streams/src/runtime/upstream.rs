@@ -2,7 +2,7 @@
 //!
 //! An instance takes *snapshots*: it reads the group's committed offsets, and then the ends of the partitions. Whatever was
 //! committed in the first step is before those ends. So once a task has read a repartition topic up to its end in a snapshot, it
-//! knows a [`Mark`] for the records that are still to come. Nothing is added to the topics themselves.
+//! knows a [`Mark`] for the records that are still to come.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -129,9 +129,10 @@ impl Upstream {
         self.snapshots.iter().rfind(|snapshot| Some(snapshot.at) <= mark.settled_at)
     }
 
-    /// Where a partition ended when a mark was settled.
-    pub(super) fn end_when_settled(&self, mark: Mark, place: &Place) -> i64 {
-        self.when_settled(mark).and_then(|snapshot| snapshot.ends.get(place)).copied().unwrap_or(0)
+    /// Where a partition ended when a mark was settled. With `after_skew`, that is the skew earlier, so that stream time has followed.
+    pub(super) fn end_when_settled(&self, mark: Mark, place: &Place, after_skew: bool) -> i64 {
+        let snapshot = if after_skew { self.before(mark) } else { self.when_settled(mark) };
+        snapshot.and_then(|snapshot| snapshot.ends.get(place)).copied().unwrap_or(0)
     }
 
     /// The time up to which the records after a mark see all changes of a task's tables: they are later, or were written later.
@@ -151,7 +152,7 @@ impl Upstream {
         // A repartition topic comes after those that feed it.
         for (source, link) in graph.flow.links.iter().enumerate() {
             let Some(link) = link else { continue };
-            let state = self.state_of(graph, topics, link, &committed);
+            let state = self.state_of(graph, topics, source, link, &committed);
             self.snapshots.last_mut().expect("it was just added").links.insert(source, state);
         }
         if SNAPSHOTS_MAX < self.snapshots.len() {
@@ -170,13 +171,12 @@ impl Upstream {
         &self,
         graph: &Graph,
         topics: &Topics,
+        source: usize,
         link: &Link,
         committed: &BTreeMap<Place, (i64, Progress)>,
     ) -> (Mark, i64) {
         let (topic, mut all, mut latest) = (&graph.sinks[link.sink].topic, Mark::COMPLETE, -1);
-        let tasks =
-            link.feeders.iter().map(|source| topics.width(&graph.sources[*source])).max().unwrap_or(0);
-        for task in 0..tasks {
+        for task in 0..topics.writers(graph, source) {
             let (mut read, mut written) = (Mark::COMPLETE, -1);
             for source in &link.feeders {
                 for place in topics.places(graph, *source, task) {
@@ -190,13 +190,7 @@ impl Upstream {
                     read = read.and(Mark { time, ..mark });
                 }
             }
-            let others = self.before(read).and_then(|snapshot| {
-                let own = snapshot
-                    .links
-                    .iter()
-                    .find(|(source, _)| graph.sources[**source].written_by == Some(link.sink));
-                own.map(|(_, (_, latest))| *latest)
-            });
+            let others = self.before(read).and_then(|snapshot| Some(snapshot.links.get(&source)?.1));
             all = all.and(Mark { time: written.min(read.time).max(others.unwrap_or(-1)), ..read });
             latest = latest.max(written);
         }

@@ -83,6 +83,8 @@ pub(super) struct Worker<E: Env> {
     pub(super) observer: Observer,
     /// Whether a task was last committed with other store definitions. Nothing is processed until all have been checked.
     pub(super) is_definition_changed: bool,
+    /// Whether all members of the group have been seen to merge by writer.
+    pub(super) can_all_merge: bool,
     pub(super) pending: Vec<Fetching>,
     /// When the open transaction is committed.
     pub(super) commit_at: Option<Mono>,
@@ -145,6 +147,7 @@ impl<E: Env> Worker<E> {
             upstream: Upstream::new(config.max_partition_skew),
             observer: Observer::default(),
             is_definition_changed: false,
+            can_all_merge: false,
             executor: Executor::new(&shared),
             careful_until: Mono(0),
             bad_records: 0,
@@ -277,6 +280,9 @@ impl<E: Env> Worker<E> {
         let may_run = self.partitioning.is_ready(graph) && !self.is_definition_changed;
         let (mut is_busy, mut is_blocked, mut misplaced) = (false, false, None);
         let mut turn = |task: &mut Task, rules: &Rules, globals: &[Store]| -> Result<()> {
+            if let TaskId::Of(_, number) = task.id {
+                self.outbox.set_writer(number);
+            }
             let around = &mut Surroundings {
                 graph,
                 application: &shared.config.application_id,

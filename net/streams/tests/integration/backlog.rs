@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, time::Duration};
 
-use ottla_streams::{Builder, Calls, JoinWindow, Streams, Topology, Windowed, Windows};
+use ottla_streams::{Builder, Calls, JoinWindow, Stream, Streams, Table, Topology, Windowed, Windows};
 
 use crate::site::{Placed, Site, await_processed, murmur2, sorted, total};
 
@@ -233,4 +233,75 @@ fn a_record_sees_the_row_with_its_own_time_even_through_a_call() {
     called.left_join_table(&rows, "j", |own, row| format!("{own}/{row:?}")).to("out");
     let output = site.run_until(&builder.build().unwrap(), site.config("a"), 50);
     assert_eq!(output, Vec::from_iter((0..50).map(|n| format!("k={n}/Some(\"{n}\")"))));
+}
+
+/// Makes a table from `rows`, a stream of the keys `C0` and `C1` in which each has a record in each partition every second.
+type TableOf = for<'b> fn(Stream<'b, String, String>) -> Table<'b, String, i64>;
+
+/// Looks both keys up every 10 s, from the partition of the other one. `expected` has the row of each second.
+fn assert_joins_an_aggregate(table: TableOf, expected: fn(i64) -> Option<i64>) {
+    let site = Site::start(&[]);
+    site.create("rows", 4);
+    let seconds = |partition| (0..JOINED_LENGTH).map(move |second| (partition, second));
+    let rows = (0..4).flat_map(seconds).flat_map(|(partition, second)| {
+        ["C0", "C1"].map(|key| (partition, "-".to_owned(), key.to_owned(), second * 1_000))
+    });
+    site.produce("rows", rows);
+    site.create("in", 4);
+    let lookups = || (0..JOINED_LENGTH).step_by(10).flat_map(|second| [(0, second), (1, second)]);
+    site.produce(
+        "in",
+        lookups().map(|(key, second)| (key, "-".into(), format!("C{key}/{second}"), second * 1_000)),
+    );
+
+    let builder = Builder::new();
+    let table = table(builder.stream::<String, String>("rows").key_by(|_, key| key.clone()));
+    builder
+        .stream::<String, String>("in")
+        .key_by(|_, value| value[..2].to_owned())
+        .left_join_table(&table, "j", |value, row| (value.clone(), row.copied()))
+        .map(|_, (value, row)| (value.clone(), format!("{row:?}")))
+        .to("out");
+    let topology = builder.build().unwrap();
+    let first = site.instance(&topology, site.config("a"));
+    site.output(&first, 1);
+    site.stop(first);
+    let output = site.run_until(&topology, site.config("b"), lookups().count());
+    let expected = lookups().map(|(key, second)| format!("C{key}/{second}={:?}", expected(second)));
+    assert_eq!(sorted(output), sorted(expected));
+}
+
+#[test]
+fn a_backlog_sees_an_aggregate_of_several_tasks_as_it_was_at_its_time() {
+    assert_joins_an_aggregate(|rows| rows.count("n"), |second| Some(4 * (second + 1)));
+}
+
+#[test]
+fn a_backlog_sees_an_aggregate_behind_two_repartitionings_as_it_was_at_its_time() {
+    assert_joins_an_aggregate(
+        |rows| rows.repartition("r", None).key_by(|key, _| key.clone()).count("n"),
+        |second| Some(4 * (second + 1)),
+    );
+}
+
+#[test]
+fn a_backlog_sees_no_later_row_of_a_suppressed_table() {
+    assert_joins_an_aggregate(
+        |rows| rows.count("n").suppress_for("held", Duration::ZERO),
+        |second| Some(4 * (second + 1)),
+    );
+}
+
+#[test]
+fn a_stream_cannot_look_up_a_repartitioned_aggregate_of_itself() {
+    let build = |is_repartitioned: bool| {
+        let builder = Builder::new();
+        let staff = builder.stream::<String, String>("staff");
+        let reports = staff.key_by(|_, manager| manager.clone()).count("reports");
+        let staff = if is_repartitioned { staff.repartition("again", None) } else { staff };
+        staff.join_table(&reports, "managers", |_, count| count.to_string()).to("out");
+        builder.build().map(drop).map_err(|error| error.to_string())
+    };
+    assert!(build(false).unwrap_err().contains("call Stream::repartition before the join"));
+    assert_eq!(build(true), Ok(()));
 }
