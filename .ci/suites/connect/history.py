@@ -198,7 +198,10 @@ def other_system(copy: Copy, server: Postgres, other_server: Postgres) -> None:
 
 
 def restored_target(worker: Worker, origin_server: Postgres) -> None:
-    """The sink has no offsets table. A crash and a promotion lose nothing, but the backup lacks a row."""
+    """The sink has no offsets table. A crash and a promotion lose nothing, but the backup lacks a row.
+
+    Its log has grown past that row, and a checkpoint has followed.
+    """
     with postgres.started(worker.processes) as server:
         copy, backup = Copy(worker, "restored_target", origin_server, server), server.data.with_name("backup")
 
@@ -225,6 +228,8 @@ def restored_target(worker: Worker, origin_server: Postgres) -> None:
         backup.rename(server.data)
         server.start()
         write_past(copy.target, lost_end)
+        server.stop(signal.SIGINT)
+        server.start()
         copy.resume(copy.sink)
         worker.wait_for_trace(copy.sink, "FAILED", "restored or has failed over", '"items"')
         copy.repair()

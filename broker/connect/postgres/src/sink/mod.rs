@@ -105,7 +105,7 @@ impl PostgresSink {
             None => Offsets::open_default(&session, &context, keeps_copy, options.creates_tables).await?,
         };
         Ok(PostgresSink {
-            notes_log_position: offsets.is_none() && restores::check(&session, &context).await,
+            notes_log_position: offsets.is_none() && restores::check(&session, &context).await?,
             signals: Signals::open(&session, &options, &context, options.creates_tables).await?,
             needs_single_origins: options.keeps_copy()
                 && options.table_format.contains("${")
@@ -206,7 +206,7 @@ impl PostgresSink {
             batch.rejections.reject(index, self.class.in_own_terms(&why)).await?;
         }
         let position = match self.notes_log_position {
-            true => Some(LogPosition::read(&writer.session).await?),
+            true => Some(LogPosition::after_writing(&writer.session, &names).await?),
             false => None,
         };
         writer.session.end("COMMIT").await?;

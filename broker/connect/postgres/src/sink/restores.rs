@@ -2,6 +2,7 @@
 
 use ottla_connect::{Context, Result, comparison::Note};
 use serde::{Deserialize, Serialize};
+use tokio_postgres::types::Type;
 
 use super::columns::Identity;
 use crate::connection::Session;
@@ -15,6 +16,16 @@ const POSITION: &str = "SELECT (extract(epoch FROM pg_catalog.pg_postmaster_star
     (pg_catalog.pg_current_wal_insert_lsn() - '0/0')::int8,
     (pg_catalog.pg_last_wal_replay_lsn() - '0/0')::int8";
 const CHECKPOINT: &str = "SELECT (checkpoint_lsn - '0/0')::int8 FROM pg_catalog.pg_control_checkpoint()";
+/// A table that this transaction has changed, among the given ones and their partitions, and how often its rows have ever changed.
+const CHANGED_TABLE: &str = "WITH RECURSIVE tree (id) AS (
+        SELECT pg_catalog.to_regclass(name)::oid FROM unnest($1) AS name
+        UNION SELECT inhrelid FROM pg_catalog.pg_inherits JOIN tree ON inhparent = id)
+    SELECT id, own + pg_stat_get_tuples_inserted(id) + pg_stat_get_tuples_updated(id) + pg_stat_get_tuples_deleted(id)
+    FROM tree, LATERAL (SELECT pg_stat_get_xact_tuples_inserted(id) + pg_stat_get_xact_tuples_updated(id)
+        + pg_stat_get_xact_tuples_deleted(id) AS own) AS counts
+    WHERE own > 0 LIMIT 1";
+const CHANGES: &str =
+    "SELECT n_tup_ins + n_tup_upd + n_tup_del FROM pg_catalog.pg_stat_all_tables WHERE relid = $1";
 
 /// A position in the target's write-ahead log. The note has that of a task's last transaction.
 #[derive(Clone, Serialize, Deserialize)]
@@ -26,6 +37,9 @@ pub(super) struct LogPosition {
     /// Where its recovery ended, if it began with one, as after a crash or a promotion.
     #[serde(skip)]
     recovered_to: Option<i64>,
+    /// A table of the transaction, and the server's count of its changed rows. A shutdown saves that count, and recovery resets it.
+    #[serde(default)]
+    changes: Option<(u32, i64)>,
 }
 
 impl Note for LogPosition {
@@ -33,20 +47,29 @@ impl Note for LogPosition {
 }
 
 impl LogPosition {
-    /// Is called in a transaction, after its last write.
-    pub(super) async fn read(session: &Session) -> Result<LogPosition> {
+    /// Is called in a transaction, after its last write to these tables.
+    pub(super) async fn after_writing(session: &Session, tables: &[&str]) -> Result<LogPosition> {
+        let changed = session.query_typed(CHANGED_TABLE, &[(&tables, Type::TEXT_ARRAY)]).await?.pop();
+        let changes = changed.map(|row| (row.get(0), row.get(1)));
+        Ok(LogPosition { changes, ..LogPosition::read(session).await? })
+    }
+
+    async fn read(session: &Session) -> Result<LogPosition> {
         let row = session.query_typed(POSITION, &[]).await?.remove(0);
         Ok(LogPosition {
             started_at: row.get(0),
             timeline: row.get(1),
             end: row.get(2),
             recovered_to: row.get(3),
+            changes: None,
         })
     }
 
     /// Is called once that transaction is committed.
     pub(super) fn store(&self, context: &Context) {
-        context.notes().set(&context.task.to_string(), Some(self));
+        let task = context.task.to_string();
+        let changes = self.changes.or_else(|| context.notes().get::<LogPosition>(&task)?.changes);
+        context.notes().set(&task, Some(&LogPosition { changes, ..self.clone() }));
     }
 
     /// Whether the log continues from a position before the server's start. Where a new timeline began is unknown after a further
@@ -62,21 +85,27 @@ impl LogPosition {
 }
 
 /// Stops the sink if the target lacks a transaction of one of its tasks. Returns whether the server reports its position.
-pub(super) async fn check(session: &Session, context: &Context) -> bool {
+pub(super) async fn check(session: &Session, context: &Context) -> Result<bool> {
     let now = LogPosition::read(session).await;
     context.warn("restores", now.as_ref().err().map(|error| format!("{UNCHECKED} ({error})")));
-    let (Ok(now), notes) = (now, context.notes()) else { return false };
+    let (Ok(now), notes) = (now, context.notes()) else { return Ok(false) };
     // The role may not be allowed to read it.
     let checkpoint = session.number(CHECKPOINT).await.ok().map(|position| position as i64);
     for (task, earlier) in notes.all::<LogPosition>() {
         if earlier.started_at == now.started_at {
             continue;
         }
-        let is_included = now.includes(&earlier, checkpoint);
+        let mut is_included = now.includes(&earlier, checkpoint);
+        // Other work can take a restored server's log past the position, but not the count of the sink's own table.
+        let changes = earlier.changes.filter(|_| now.recovered_to.is_none());
+        if let Some((table, count)) = changes {
+            let found = session.query_typed(CHANGES, &[(&table, Type::OID)]).await?.pop();
+            is_included &= found.is_none_or(|row| row.get::<_, i64>(0) >= count);
+        }
         if !is_included {
             notes.all::<Identity>().keys().for_each(|table| notes.add_stop(RESTORED, table, table));
         }
-        notes.set(&task, is_included.then_some(&LogPosition { end: earlier.end, ..now.clone() }));
+        notes.set(&task, is_included.then_some(&LogPosition { end: earlier.end, changes, ..now.clone() }));
     }
-    true
+    Ok(true)
 }
