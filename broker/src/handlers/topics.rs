@@ -42,7 +42,7 @@ use super::{
     configs::{Keys, alter::warn_of_settings, topic_configs},
     message,
     offsets::find_here,
-    rules::{Error, Refusable, error_of},
+    rules::{Error, Refusable, error_of, topics::repeated},
     text,
 };
 use crate::remote::Remote;
@@ -74,12 +74,6 @@ fn new_topic(topic: &CreatableTopic) -> NewTopic {
             .map(|c| (c.name.to_string(), c.value.as_ref().map(Str::to_string)))
             .collect(),
     }
-}
-
-/// Names that stand more than once.
-pub(super) fn repeated<'a>(names: impl Iterator<Item = &'a Str>) -> BTreeSet<Str> {
-    let mut seen = BTreeSet::new();
-    names.filter(|name| !seen.insert((*name).clone())).cloned().collect_tree()
 }
 
 /// The parts of a broker that the handlers of topics use.

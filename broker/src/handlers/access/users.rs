@@ -28,8 +28,7 @@ use ottla_security::sasl::{Credential, ITERATIONS, Scram};
 use super::{AccessApis, check_count};
 use crate::handlers::{
     message,
-    rules::{Error, Refusable, error_of},
-    topics::repeated,
+    rules::{Error, Refusable, error_of, topics::repeated},
 };
 
 /// The mechanism and its new credential. `None` deletes it.

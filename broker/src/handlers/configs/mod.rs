@@ -34,6 +34,7 @@ use ottla_net::{
 use super::{
     message,
     response_size::{ResponseSize, TOO_LARGE},
+    rules::configs::{BROKER, CLIENT_METRICS, GROUP, LOGGER, TOPIC},
     text,
 };
 use crate::{
@@ -277,12 +278,6 @@ fn client_metrics(own: &BTreeMap<String, String>) -> Vec<Entry> {
     controller::CLIENT_METRICS.into_iter().map(entry).collect()
 }
 
-/// Kafka's types of what has settings.
-pub(super) const TOPIC: i8 = 2;
-pub(super) const BROKER: i8 = 4;
-pub(super) const LOGGER: i8 = 8;
-pub(super) const CLIENT_METRICS: i8 = 16;
-pub(super) const GROUP: i8 = 32;
 /// The operation of IncrementalAlterConfigs that deletes a setting.
 const DELETE: i8 = 1;
 const KINDS: [i8; 5] = [TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP];

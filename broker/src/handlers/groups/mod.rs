@@ -3,7 +3,7 @@
 mod admin;
 pub(super) mod consumers;
 mod offsets;
-pub(super) mod streams;
+mod streams;
 mod streams_describe;
 
 use std::sync::Arc;

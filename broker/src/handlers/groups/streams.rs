@@ -21,7 +21,7 @@ use ottla_core::{
     },
     limits::{PARTITIONS_PER_REQUEST_MAX, STREAMS_SUBTOPOLOGIES_MAX, STREAMS_TOPOLOGY_MAX_BYTES},
     quota::QuotaKind,
-    types::{TopicName, Uuid, is_internal},
+    types::{Uuid, is_internal},
 };
 use ottla_net::{
     messages::{
@@ -34,27 +34,15 @@ use ottla_net::{
 };
 
 use super::{Client, GroupApis, kept, refuse_invalid, refused, unavailable};
-use crate::handlers::{caller::Caller, message};
+use crate::handlers::{
+    caller::Caller,
+    message,
+    rules::streams::{is_usable, topics_of},
+};
 
 const SUBTOPOLOGY_ID_MAX_BYTES: usize = 64;
 /// Kafka's default. The offsets that members report serve only warm-up tasks, so they are ignored.
 const TASK_OFFSET_INTERVAL_MS: i32 = 60_000;
-
-/// Every topic that a topology names.
-pub(in crate::handlers) fn topics_of(topology: &request::Topology) -> impl Iterator<Item = &Str> {
-    topology.subtopologies.iter().flat_map(|part| {
-        let internal = part.repartition_source_topics.iter().chain(&part.state_changelog_topics);
-        part.source_topics
-            .iter()
-            .chain(&part.repartition_sink_topics)
-            .chain(internal.map(|topic| &topic.name))
-    })
-}
-
-/// Whether a topology may name this topic.
-pub(in crate::handlers) fn is_usable(topic: &str) -> bool {
-    !is_internal(topic) && TopicName::new(topic).is_ok()
-}
 
 impl<E: Env> GroupApis<'_, E> {
     pub(in crate::handlers) async fn streams_group_heartbeat(

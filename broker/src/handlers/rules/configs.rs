@@ -16,10 +16,14 @@ use ottla_net::messages::generated::{
 };
 
 use super::{Error, Rule, sift};
-use crate::handlers::{
-    caller::Caller,
-    configs::{BROKER, GROUP, LOGGER, TOPIC},
-};
+use crate::handlers::caller::Caller;
+
+/// Kafka's types of what has settings.
+pub(in crate::handlers) const TOPIC: i8 = 2;
+pub(in crate::handlers) const BROKER: i8 = 4;
+pub(in crate::handlers) const LOGGER: i8 = 8;
+pub(in crate::handlers) const CLIENT_METRICS: i8 = 16;
+pub(in crate::handlers) const GROUP: i8 = 32;
 
 refusable! {
     list_config_resources: ListConfigResourcesRequest => ListConfigResourcesResponse {},

@@ -47,7 +47,7 @@ macro_rules! whole {
 
 mod access;
 mod cluster;
-mod configs;
+pub(super) mod configs;
 mod group_descriptions;
 mod groups;
 mod health;
@@ -58,9 +58,9 @@ mod offsets;
 mod queues;
 mod share_groups;
 mod share_state;
-mod streams;
+pub(super) mod streams;
 mod tiers;
-mod topics;
+pub(super) mod topics;
 mod transactions;
 
 use ottla_core::{controller::Refusal, errors::ErrorCode, group::messages::Refused};

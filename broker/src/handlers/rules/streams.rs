@@ -3,14 +3,34 @@
 use ottla_core::{
     acl::{Operation::*, ResourceType::*},
     errors::ErrorCode,
+    types::{TopicName, is_internal},
 };
-use ottla_net::messages::generated::{self as m, streams_group_heartbeat::StreamsGroupHeartbeatRequest};
+use ottla_net::{
+    messages::generated::{
+        self as m,
+        streams_group_heartbeat::{StreamsGroupHeartbeatRequest, request::Topology},
+    },
+    wire::Str,
+};
 
 use super::Rule;
-use crate::handlers::{
-    caller::Caller,
-    groups::streams::{is_usable, topics_of},
-};
+use crate::handlers::caller::Caller;
+
+/// Every topic that a topology names.
+pub(in crate::handlers) fn topics_of(topology: &Topology) -> impl Iterator<Item = &Str> {
+    topology.subtopologies.iter().flat_map(|part| {
+        let internal = part.repartition_source_topics.iter().chain(&part.state_changelog_topics);
+        part.source_topics
+            .iter()
+            .chain(&part.repartition_sink_topics)
+            .chain(internal.map(|topic| &topic.name))
+    })
+}
+
+/// Whether a topology may name this topic.
+pub(in crate::handlers) fn is_usable(topic: &str) -> bool {
+    !is_internal(topic) && TopicName::new(topic).is_ok()
+}
 
 refusable! {
     streams_group_heartbeat: StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse { error_message },

@@ -1,6 +1,6 @@
 //! Rules for the administration of topics, and for questions about their logs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_core::{
     acl::{Operation::*, ResourceType::*},
@@ -47,7 +47,13 @@ use ottla_net::{
 };
 
 use super::{Error, Refusable, Rule, each, prepend, sift};
-use crate::handlers::{caller::Caller, topics::repeated};
+use crate::handlers::caller::Caller;
+
+/// Names that stand more than once.
+pub(in crate::handlers) fn repeated<'a>(names: impl Iterator<Item = &'a Str>) -> BTreeSet<Str> {
+    let mut seen = BTreeSet::new();
+    names.filter(|name| !seen.insert((*name).clone())).cloned().collect_tree()
+}
 
 refusable_entries! {
     CreateTopicsRequest.topics => CreateTopicsResponse.topics: create_topics_error,
