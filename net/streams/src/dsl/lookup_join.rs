@@ -79,6 +79,7 @@ impl<'b, K: Data, V: Data> Stream<'b, K, V> {
         self.builder.require_keys(joined.partitioning.sources());
         let lookup = LookupJoin {
             name: name.into(),
+            node: joined.node,
             stream: input.node,
             table: table.changes.node,
             stores: table.lineage.stores_read(),

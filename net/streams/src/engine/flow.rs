@@ -78,7 +78,7 @@ impl Flow {
             flow.task_gates.push(gate(graph, if processors.is_empty() { &[] } else { &part.nodes }));
         }
         for lookup in &graph.lookups {
-            let (stream, table) = (graph.ancestors([lookup.stream]), graph.ancestors([lookup.table]));
+            let (stream, table) = (graph.stream_ancestors(lookup.stream), graph.ancestors([lookup.table]));
             let (streams, tables) = (graph.sources_among(&stream), graph.sources_among(&table));
             let mut stores = graph.stores.iter().filter(|store| table.contains(&store.nodes[0])).peekable();
             let is_versioned = stores.peek().is_some()
@@ -112,6 +112,11 @@ impl Flow {
                 flow.add_waits(&feeders, &feeders);
             }
         }
+        // A source also waits for whatever holds up the records that it waits for.
+        for (source, link) in flow.waits.clone() {
+            let others = flow.waits_of(link).collect_tree();
+            flow.add_waits(&[source].into(), &others);
+        }
         flow.suppliers = flow.waits.iter().flat_map(|(_, link)| flow.dependencies(*link)).collect_tree();
         flow.histories = flow.histories(graph);
         Ok(flow)
@@ -120,6 +125,11 @@ impl Flow {
     /// Whether a repartition topic is read in the order of time, and not of offsets.
     pub(crate) fn is_merged(&self, source: usize) -> bool {
         self.waits.contains(&(source, source))
+    }
+
+    /// Whether a repartition topic's writers hold results back, and so write some after later ones.
+    pub(crate) fn is_held_back(&self, source: usize) -> bool {
+        self.links[source].as_ref().is_some_and(|link| link.delaying_stages > 0 || !link.calls.is_empty())
     }
 
     /// The repartition topics for which a source waits.
@@ -154,8 +164,11 @@ impl Flow {
         }
         let is_versioned = matches!(lookup.stores[..], [store] if matches!(graph.stores[store].layout, Layout::Versioned { .. }));
         let has_past = is_versioned || self.may_have_history(graph, lookup) && streams.is_disjoint(tables);
-        if !has_past && !self.add_waits(&(streams | tables), streams) {
-            return Err(refusal("stream", "table"));
+        if !has_past {
+            if !self.add_waits(tables, streams) {
+                return Err(refusal("stream", "table"));
+            }
+            self.add_waits(streams, streams);
         }
         Ok(())
     }
@@ -184,7 +197,7 @@ impl Flow {
     fn histories(&self, graph: &Graph) -> Vec<Option<HistoryReaders>> {
         let mut histories = vec![None::<HistoryReaders>; graph.stores.len()];
         for lookup in &graph.lookups {
-            let (stream, table) = (graph.ancestors([lookup.stream]), graph.ancestors([lookup.table]));
+            let (stream, table) = (graph.stream_ancestors(lookup.stream), graph.ancestors([lookup.table]));
             let (streams, tables) = (graph.sources_among(&stream), graph.sources_among(&table));
             let can_be_ahead = streams.union(&tables).any(|source| self.links[*source].is_some())
                 || !tables.is_disjoint(&self.suppliers);

@@ -137,6 +137,7 @@ pub(crate) struct Closer {
 /// A join that looks the records of a stream up in a table.
 pub(crate) struct LookupJoin {
     pub(crate) name: String,
+    pub(crate) node: NodeId,
     pub(crate) stream: NodeId,
     pub(crate) table: NodeId,
     /// The stores from which it reads the table's rows.
@@ -204,6 +205,19 @@ impl Graph {
         for (id, node) in self.nodes.iter().enumerate().rev() {
             if upstream.contains(&id) && Some(id) != avoided {
                 upstream.extend(&node.parents);
+            }
+        }
+        upstream
+    }
+
+    /// The ancestors of a stream, without the tables in which it has only looked records up.
+    pub(super) fn stream_ancestors(&self, node: NodeId) -> BTreeSet<NodeId> {
+        let mut upstream = BTreeSet::from([node]);
+        for (id, node) in self.nodes.iter().enumerate().rev() {
+            match self.lookups.iter().find(|lookup| lookup.node == id) {
+                _ if !upstream.contains(&id) => {}
+                Some(lookup) => _ = upstream.insert(lookup.stream),
+                None => upstream.extend(&node.parents),
             }
         }
         upstream

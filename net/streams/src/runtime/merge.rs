@@ -38,6 +38,8 @@ pub(super) struct Merge {
     fetched: i64,
     /// The lowest position of a writer.
     position: i64,
+    /// The offset from which no record has been taken.
+    untouched_from: i64,
     /// Whether each writer has a head, or no record before `fetched`.
     is_complete: bool,
 }
@@ -51,6 +53,7 @@ impl Merge {
             has_head: vec![false; positions.len()],
             fetched: 0,
             position: 0,
+            untouched_from: positions.iter().copied().max().unwrap_or(0),
             is_complete: false,
         };
         merge.summarize();
@@ -67,10 +70,20 @@ impl Merge {
         self.position
     }
 
-    /// The position of each writer, unless they are all the same.
+    /// The offset from which no record has been taken, if that is beyond the position.
+    pub(super) fn ahead_until(&self) -> Option<i64> {
+        (self.untouched_from > self.position).then_some(self.untouched_from)
+    }
+
+    /// The position of each writer, unless [one offset](Self::position) describes them all.
     pub(super) fn positions(&self) -> Option<Vec<i64>> {
-        let positions = self.writers.iter().map(|writer| writer.position);
-        positions.clone().any(|position| position != self.position).then(|| positions.collect())
+        self.ahead_until().map(|_| self.writers.iter().map(|writer| writer.position).collect())
+    }
+
+    /// Whether its records come in the order of time. A record without a known writer may be from any, so only the order of offsets
+    /// is safe while there is one.
+    pub(super) fn is_by_time(&self) -> bool {
+        !self.has_head[UNKNOWN]
     }
 
     pub(super) fn fetched(&self) -> i64 {
@@ -144,11 +157,10 @@ impl Merge {
         self.is_complete = writers.all(|(writer, has_head)| *has_head || writer.fetched == self.fetched);
     }
 
-    /// A record without a known writer may be from any, so only the order of offsets is safe while there is one.
     fn head(&self) -> Option<Head> {
-        match self.has_head[UNKNOWN] {
-            true => self.heads.iter().min_by_key(|head| head.offset).copied(),
-            false => self.heads.first().copied(),
+        match self.is_by_time() {
+            true => self.heads.first().copied(),
+            false => self.heads.iter().min_by_key(|head| head.offset).copied(),
         }
     }
 
@@ -172,6 +184,7 @@ impl Merge {
         let head = self.head().expect("there is a next record");
         let was_lowest = self.writers[head.writer].position == self.position;
         self.heads.remove(&head);
+        self.untouched_from = self.untouched_from.max(head.offset + 1);
         self.writers[head.writer].pass(head.offset, length);
         self.find_head(head.writer)?;
         if was_lowest || !self.has_head[head.writer] {

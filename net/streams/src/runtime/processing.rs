@@ -126,9 +126,10 @@ impl Task {
         };
         let is_free = |head @ &(.., at, source): &(i64, bool, usize, usize)| {
             let mut blocked = heads().filter(|other| other < head && self.is_blocked(other.2));
+            let may_hide_earlier = self.feeds[at].merge.as_ref().is_some_and(|merge| !merge.is_by_time());
             !self.is_blocked(at)
                 && !self.awaits_calls(graph, at)
-                && blocked.all(|(.., waiting)| graph.flow.may_overtake(source, waiting))
+                && (may_hide_earlier || blocked.all(|(.., waiting)| graph.flow.may_overtake(source, waiting)))
         };
         heads().filter(is_free).min().map(|(.., at, _)| at)
     }

@@ -168,8 +168,9 @@ impl Feed {
     }
 
     /// The offset before which each record has been taken, or is merged by its time.
-    pub(super) fn seen(&self) -> i64 {
-        self.merge.as_ref().map_or(self.backlog.position, Merge::fetched)
+    pub(super) fn sorted_until(&self) -> i64 {
+        let merge = self.merge.as_ref().filter(|merge| merge.is_by_time());
+        merge.map_or(self.backlog.position, Merge::fetched)
     }
 
     /// For a store, the offset from which it lacks the records.

@@ -7,6 +7,7 @@ use ottla_base::types::Mono;
 
 use super::{
     calls::CallQueue,
+    merge::Merge,
     task::{Barrier, Feed, Task},
     topics::Topics,
     upstream::{LatestTimes, Mark, SNAPSHOT_EVERY, Upstream},
@@ -23,16 +24,21 @@ use crate::{
 /// The steps in which the clock closes windows. Each takes a commit.
 const IDLE_STEP_MS: i64 = 1_000;
 
+/// The offset of a feed at which a mark is taken.
+type Position = fn(&Feed) -> i64;
+
+const TAKEN: Position = |feed| feed.backlog.position;
+const FETCHED: Position = |feed| feed.merge.as_ref().map_or(feed.backlog.position, Merge::fetched);
+
 impl Task {
     /// The position of the input of a source that is no pattern.
     fn feed_of(&self, source: usize) -> Option<usize> {
         self.feeds.iter().position(|feed| feed.source() == Some(source))
     }
 
-    /// The mark of the records that a source has not [seen](Feed::seen).
-    fn mark(&self, upstream: &Upstream, source: usize) -> Mark {
+    fn mark(&self, upstream: &Upstream, source: usize, position: Position) -> Mark {
         let feed = self.feed_of(source).map(|at| &self.feeds[at]);
-        feed.map_or(Mark::COMPLETE, |feed| upstream.mark(source, &feed.backlog.place, feed.seen()))
+        feed.map_or(Mark::COMPLETE, |feed| upstream.mark(source, &feed.backlog.place, position(feed)))
     }
 
     /// The mark at a source's `position`, behind some asynchronous operators. A record that waits for its call has not passed them yet.
@@ -41,7 +47,7 @@ impl Task {
         graph: &Graph,
         upstream: &Upstream,
         source: usize,
-        position: fn(&Feed) -> i64,
+        position: Position,
         calls: &[usize],
     ) -> Mark {
         let Some(feed) = self.feed_of(source).map(|at| &self.feeds[at]) else { return Mark::COMPLETE };
@@ -56,8 +62,7 @@ impl Task {
             let source = feed.source().filter(|source| readers.sources.contains(source))?;
             Some(match graph.flow.links[source] {
                 Some(_) => {
-                    let taken = |feed: &Feed| feed.backlog.position;
-                    let mark = self.mark_after_calls(graph, upstream, source, taken, &readers.calls);
+                    let mark = self.mark_after_calls(graph, upstream, source, TAKEN, &readers.calls);
                     upstream.changes_seen(mark, self.id)
                 }
                 None if feed.end.is_some() && feed.behind() == 0 => i64::MAX,
@@ -74,7 +79,12 @@ impl Task {
         let TaskId::Of(part, _) = self.id else { return };
         let limit = |task: &Task, gate: &Gate, store: Option<StoreId>| {
             let links = gate.links.iter().filter(|link| gate.is_merged || !topics.is_ordered(graph, **link));
-            let mark = |link: &usize| task.mark_after_calls(graph, upstream, *link, Feed::seen, &gate.calls);
+            let mark = |link: &usize| {
+                // The rows of a suppressed table are right only if its stream time follows each record at once.
+                let is_prompt = graph.flow.suppressed.contains(link) && !graph.flow.is_held_back(*link);
+                let position: Position = if is_prompt { Feed::sorted_until } else { TAKEN };
+                task.mark_after_calls(graph, upstream, *link, position, &gate.calls)
+            };
             links.map(|link| upstream.limit(mark(link), task.id, store)).min().unwrap_or(i64::MAX)
         };
         for store in graph.subtopologies[part].timers.iter().map(|timer| graph.timers[*timer].store) {
@@ -90,7 +100,9 @@ impl Task {
         for at in 0..self.inputs {
             let links = self.feeds[at].source().into_iter().flat_map(|source| graph.flow.waits_of(source));
             let barrier = |link: usize| {
-                let mark = self.mark(upstream, link);
+                // Merged inputs that waited for each other's records to be taken would do so for ever.
+                let position = if self.feeds[at].merge.is_some() { FETCHED } else { Feed::sorted_until };
+                let mark = self.mark(upstream, link, position);
                 let after_skew = graph.flow.suppressed.contains(&link);
                 Barrier {
                     time: mark.time,
@@ -144,7 +156,7 @@ impl Task {
             && inputs.iter().all(|feed| feed.end.is_some() && feed.behind() == 0 && !feed.has_unstable)
             && self.calls.iter().all(|queue| queue.len() == 0)
             && links().all(|(source, _)| {
-                let settled_at = self.mark(upstream, source).settled_at;
+                let settled_at = self.mark(upstream, source, TAKEN).settled_at;
                 Some(self.active_at + wait) <= settled_at
                     && Some(now) <= settled_at.map(|at| at + SNAPSHOT_EVERY * 5)
             });

@@ -305,3 +305,16 @@ fn a_stream_cannot_look_up_a_repartitioned_aggregate_of_itself() {
     assert!(build(false).unwrap_err().contains("call Stream::repartition before the join"));
     assert_eq!(build(true), Ok(()));
 }
+
+#[test]
+fn a_stream_can_look_up_a_table_and_then_its_rekeyed_aggregate() {
+    let builder = Builder::new();
+    let managers = builder.table::<String, String>("managers");
+    let reports = managers.updates().key_by(|_, manager| manager.clone()).count("reports");
+    builder
+        .stream::<String, String>("in")
+        .join_table(&managers, "manager", |_, manager| manager.clone())
+        .join_table(&reports, "size", |manager, count| format!("{manager}/{count}"))
+        .to("out");
+    assert_eq!(builder.build().map(drop).map_err(|error| error.to_string()), Ok(()));
+}

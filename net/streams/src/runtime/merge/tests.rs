@@ -76,3 +76,18 @@ proptest! {
         prop_assert_eq!(taken, Vec::from_iter(records.iter().map(|(.., offset)| *offset)));
     }
 }
+
+#[test]
+fn records_without_a_known_writer_keep_their_order_and_need_only_one_position() {
+    let (log, records) = write(&[(0, vec![9, 1]), (1, vec![1, 1])]);
+    let mut merge = Merge::new(&("t".into(), 0), &[0]);
+    fetch(&mut merge, &log, records.len() as i64);
+    for (time, _, offset) in records {
+        assert_eq!(
+            (merge.next(), merge.is_by_time(), merge.positions()),
+            (Some((time, offset)), false, None)
+        );
+        let ((), length) = merge.current().with_next(|_| ()).unwrap();
+        merge.pass(length).unwrap();
+    }
+}
