@@ -198,9 +198,9 @@ def other_system(copy: Copy, server: Postgres, other_server: Postgres) -> None:
 
 
 def restored_target(worker: Worker, origin_server: Postgres) -> None:
-    """The sink has no offsets table. A crash and a promotion lose nothing, but the backup lacks a row.
+    """The sink has no offsets table. A crash, a promotion and reset statistics lose nothing.
 
-    Its log has grown past that row, and a checkpoint has followed.
+    The backup lacks a row. Its log has grown past that row, and a checkpoint has followed.
     """
     with postgres.started(worker.processes) as server:
         copy, backup = Copy(worker, "restored_target", origin_server, server), server.data.with_name("backup")
@@ -216,6 +216,7 @@ def restored_target(worker: Worker, origin_server: Postgres) -> None:
         start_as_standby(server)
         promote(server)
         write(3)
+        copy.target.run("select pg_stat_reset()")
         server.stop(signal.SIGINT)
         copy.processes.output("cp", "-a", server.data, backup)
         server.start()

@@ -14,7 +14,9 @@ const UNCHECKED: &str = "the server does not report its write-ahead log, so the 
 const POSITION: &str = "SELECT (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::int8,
     left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8),
     (pg_catalog.pg_current_wal_insert_lsn() - '0/0')::int8,
-    (pg_catalog.pg_last_wal_replay_lsn() - '0/0')::int8";
+    (pg_catalog.pg_last_wal_replay_lsn() - '0/0')::int8,
+    (SELECT (extract(epoch FROM greatest(own.stats_reset, server.stats_reset)) * 1000000)::int8
+        FROM pg_catalog.pg_stat_database AS own, pg_catalog.pg_stat_archiver AS server WHERE datname = current_database())";
 const CHECKPOINT: &str = "SELECT (checkpoint_lsn - '0/0')::int8 FROM pg_catalog.pg_control_checkpoint()";
 /// A table that this transaction has changed, among the given ones and their partitions, and how often its rows have ever changed.
 const CHANGED_TABLE: &str = "WITH RECURSIVE tree (id) AS (
@@ -37,9 +39,10 @@ pub(super) struct LogPosition {
     /// Where its recovery ended, if it began with one, as after a crash or a promotion.
     #[serde(skip)]
     recovered_to: Option<i64>,
-    /// A table of the transaction, and the server's count of its changed rows. A shutdown saves that count, and recovery resets it.
-    #[serde(default)]
+    /// A table of the transaction, and the server's count of its changed rows. A shutdown saves that count.
     changes: Option<(u32, i64)>,
+    /// When the counts were last reset, by a user, a crash or an upgrade.
+    counted_since: Option<i64>,
 }
 
 impl Note for LogPosition {
@@ -62,14 +65,20 @@ impl LogPosition {
             end: row.get(2),
             recovered_to: row.get(3),
             changes: None,
+            counted_since: row.get(4),
         })
     }
 
     /// Is called once that transaction is committed.
     pub(super) fn store(&self, context: &Context) {
         let task = context.task.to_string();
-        let changes = self.changes.or_else(|| context.notes().get::<LogPosition>(&task)?.changes);
+        let changes = self.changes.or_else(|| self.comparable_changes(&context.notes().get(&task)?));
         context.notes().set(&task, Some(&LogPosition { changes, ..self.clone() }));
+    }
+
+    /// An earlier count of changed rows, unless the counts have been reset since.
+    fn comparable_changes(&self, earlier: &LogPosition) -> Option<(u32, i64)> {
+        earlier.changes.filter(|_| self.counted_since <= earlier.counted_since)
     }
 
     /// Whether the log continues from a position before the server's start. Where a new timeline began is unknown after a further
@@ -97,7 +106,7 @@ pub(super) async fn check(session: &Session, context: &Context) -> Result<bool> 
         }
         let mut is_included = now.includes(&earlier, checkpoint);
         // Other work can take a restored server's log past the position, but not the count of the sink's own table.
-        let changes = earlier.changes.filter(|_| now.recovered_to.is_none());
+        let changes = now.comparable_changes(&earlier);
         if let Some((table, count)) = changes {
             let found = session.query_typed(CHANGES, &[(&table, Type::OID)]).await?.pop();
             is_included &= found.is_none_or(|row| row.get::<_, i64>(0) >= count);
