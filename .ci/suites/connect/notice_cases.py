@@ -46,6 +46,16 @@ def reattached_partition(copy: Copy) -> None:
     copy.worker.wait_until_healthy(copy.sink)
 
 
+def truncated_and_migrated_partition(copy: Copy) -> None:
+    """Both give the partition a new file, and under its root the server sends no TRUNCATE."""
+    copy.start(PARTITIONED, {"table.include.list": "public.items", "publish.via.partition.root": "true"})
+    copy.wait_until_equal()
+    copy.origin.run("truncate low; alter table items add column w int default 1")
+    copy.worker.wait_for_trace(copy.sink, "FAILED", "without events", copy.topic())
+    copy.repair("--delete")
+    copy.wait_until_equal()
+
+
 def lost_key(copy: Copy) -> None:
     """The table leaves the publication, so its copy misses a delete."""
     copy.start(f"{ITEMS}; insert into items values (2, 'two')", sink=QUICK_COMPARISONS)
@@ -108,6 +118,7 @@ def ignored_truncate(copy: Copy) -> None:
 CASES = (
     added_topic_partitions,
     reattached_partition,
+    truncated_and_migrated_partition,
     lost_key,
     unpublished_deletes,
     large_value_without_row,

@@ -374,10 +374,9 @@ impl Tracker {
         {
             return self.repair_gap(topic);
         }
-        // The server sends nothing for the TRUNCATE of a single partition that it publishes under its root.
-
-        let may_be_truncated =
-            !captured.is_sent_by_partition && !effect.changes_rows && 0 < old.rewritten_partitions(new);
+        // The server sends nothing for the TRUNCATE of a single partition that it publishes under its root. A migration that has
+        // rewritten the table does not rule one out.
+        let may_be_truncated = !captured.is_sent_by_partition && old.rewritten_partitions(new) > 0;
         if effect.removes_rows || may_be_truncated {
             self.notify(topic, Notice::Removed);
         }
