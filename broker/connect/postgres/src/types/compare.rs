@@ -21,6 +21,8 @@ pub(crate) fn is_same(form: &Form, original: &str, copy: &str) -> bool {
             Form::Bool => are_equal(both, |text| {
                 [["f", "0", "false"], ["t", "1", "true"]].iter().position(|names| names.contains(&text))
             }),
+            // The copy's column stays a boolean when the source's becomes an integer.
+            Form::Int if matches!(both, ["0", "f"] | ["1", "t"]) => true,
             Form::Int
             | Form::Float32
             | Form::Float64
