@@ -11,6 +11,7 @@ mod creation;
 mod descriptors;
 mod disk;
 mod file;
+mod holds;
 mod home;
 mod names;
 mod network;
@@ -47,7 +48,10 @@ use ottla_base::{
 };
 use tokio::{runtime::Handle, sync::oneshot};
 
-use self::descriptors::Reserve;
+use self::{
+    descriptors::Reserve,
+    holds::{Holds, Turn},
+};
 use crate::platform;
 
 /// The duration that tokio takes for never: thirty years.
@@ -74,6 +78,7 @@ pub struct TokioEnv {
     boot: Uuid,
     /// The longest turn of a task since the last look, in nanoseconds.
     held_ns: Arc<AtomicU64>,
+    holds: Arc<Holds>,
 }
 
 /// The main task of a program.
@@ -102,6 +107,8 @@ impl TokioEnv {
             runtime
         };
         let own = runtime();
+        let holds = Holds::new(cores.max(1));
+        holds.attach(0);
         let mut handles = vec![own.handle().clone()];
         let mut stops = Vec::new();
         for core in 1..cores.max(1) {
@@ -115,7 +122,11 @@ impl TokioEnv {
             let other = runtime();
             handles.push(other.handle().clone());
             let (stop, stopped) = oneshot::channel::<()>();
-            let run = move || other.block_on(async { stopped.await.unwrap_or(()) });
+            let holds = holds.clone();
+            let run = move || {
+                holds.attach(core);
+                other.block_on(async { stopped.await.unwrap_or(()) });
+            };
             let thread = thread::Builder::new().name(format!("ottla-{core}")).spawn(run).expect("a thread");
             stops.push((stop, thread));
         }
@@ -123,7 +134,8 @@ impl TokioEnv {
         let network = TokioNetwork::new(reserve.clone());
         let (start, boot) =
             (Instant::now(), platform::boot_id().unwrap_or_else(|| Uuid::from_random(random)));
-        let env = TokioEnv { start, cores: handles.into(), reserve, network, boot, held_ns: Arc::default() };
+        let env =
+            TokioEnv { start, cores: handles.into(), reserve, network, boot, held_ns: Arc::default(), holds };
         own.block_on(main(env));
         for (stop, thread) in stops {
             drop(stop);
@@ -138,7 +150,15 @@ impl TokioEnv {
         let reserve = Reserve::none();
         let network = TokioNetwork::new(reserve.clone());
         let boot = platform::boot_id().unwrap_or_else(|| Uuid::from_random(random));
-        Some(TokioEnv { start: Instant::now(), cores, reserve, network, boot, held_ns: Arc::default() })
+        Some(TokioEnv {
+            start: Instant::now(),
+            cores,
+            reserve,
+            network,
+            boot,
+            held_ns: Arc::default(),
+            holds: Holds::new(0),
+        })
     }
 }
 
@@ -170,6 +190,7 @@ fn timed(
 ) -> impl Future<Output = ()> {
     std::future::poll_fn(move |cx| {
         let began = Instant::now();
+        let _turn = Turn::begin(began);
         let polled = task.as_mut().poll(cx);
         let took_ns = began.elapsed().as_nanos() as u64;
         // Cores share the value, so it is written only when it grows.
@@ -243,6 +264,10 @@ impl Env for TokioEnv {
 
     fn cores(&self) -> usize {
         self.cores.len()
+    }
+
+    fn longest_hold(&self) -> Duration {
+        self.holds.longest()
     }
 
     fn spawn_on(&self, core: usize, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {

@@ -73,6 +73,12 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// How many cores run tasks.
     fn cores(&self) -> usize;
 
+    /// Returns the longest time for which a task that is running right now has held its core, for example in a call that
+    /// blocks. It is zero if the environment does not know.
+    fn longest_hold(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Starts a task on a core, where it stays.
     fn spawn_on(&self, core: usize, name: &'static str, task: impl Future<Output = ()> + Send + 'static);
 
