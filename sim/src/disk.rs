@@ -30,6 +30,7 @@ use ottla_base::{
 
 use crate::{
     cache::Thread,
+    cores,
     image::{DiskState, Entry, Inode, NameChange, PendingWrite, SECTOR},
     trace::{hash, mix},
     world::{
@@ -175,11 +176,14 @@ fn failing(what: &str) -> io::Error {
     io::Error::other(format!("simulated input/output error while {what}"))
 }
 
-/// Counts an operation.
+/// Counts an operation. One that changes a frozen disk blocks its thread.
 ///
 /// # Errors
 /// The operation is the one that is to fail.
 fn count(disk: &mut DiskState, is_read: bool) -> io::Result<()> {
+    if !is_read && disk.faults.blocks_until_ns > 0 {
+        cores::block_until(disk.faults.blocks_until_ns);
+    }
     let DiskFaults { fails_at, fails_reading, .. } = &mut disk.faults;
     if *fails_at == 0 || *fails_reading && !is_read {
         return Ok(());
@@ -473,14 +477,19 @@ impl Disk for SimDisk {
         path: &str,
         first: impl FnOnce(&Self) -> io::Result<()> + Send + 'static,
     ) -> io::Result<SimFile> {
-        Thread::Background.run(|| first(self).and_then(|()| Disk::open(self, path, OpenMode::Truncate)))
+        let create = || first(self).and_then(|()| Disk::open(self, path, OpenMode::Truncate));
+        cores::run_on(None, || Thread::Background.run(create)).0
     }
 
     async fn run_blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         if let Some(wait_us) = self.draw_for_cache(COLD_READ_MAX_US) {
             SimSleep::until(&self.env_world, self.env_world.now_ns() + 1_000 * wait_us).await;
         }
-        Thread::Background.run(work)
+        let (result, blocked) = cores::run_on(None, || Thread::Background.run(work));
+        if let Some(until_ns) = blocked {
+            SimSleep::until(&self.env_world, until_ns).await;
+        }
+        result
     }
 
     fn create_dir(&self, path: &str) -> io::Result<()> {
@@ -653,7 +662,7 @@ impl Disk for SimDisk {
     }
 
     fn remove_beside(&self, path: &str) -> impl Future<Output = io::Result<()>> + Send {
-        std::future::ready(self.remove(path))
+        std::future::ready(cores::run_on(None, || self.remove(path)).0)
     }
 
     // Free space is always known exactly, work takes no time, and changes from outside are durable at once.

@@ -1,6 +1,13 @@
 //! The environment of a simulated node.
 
-use std::{fmt, future::Future, io, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    future::{Future, poll_fn},
+    io,
+    sync::Arc,
+    task::Poll,
+    time::Duration,
+};
 
 use ottla_base::{
     env::{
@@ -11,12 +18,17 @@ use ottla_base::{
 };
 
 use crate::{
-    cache::Thread,
+    cache::{Task, Thread},
+    cores::{self, Hold},
     disk::{SimDisk, SimRegion},
     net::SimNetwork,
     objects::SimStore,
     trace::fnv,
-    world::{Life, World, observer::Step, timers::SimSleep},
+    world::{
+        Life, World,
+        observer::Step,
+        timers::{IoWaiter, SimSleep},
+    },
 };
 
 const MILLION: i64 = 1_000_000;
@@ -48,6 +60,28 @@ impl SimEnv {
     /// The world that it lives in.
     pub fn world(&self) -> &World {
         &self.world
+    }
+
+    /// Starts a task on a core, or else on a thread of its own. It does not run while a disk blocks that thread.
+    fn start(&self, core: Option<usize>, thread: Thread, task: Task) {
+        let world = self.world.clone();
+        let life = self.life.clone();
+        let own = Hold::default();
+        let mut task = thread.host(task);
+        let mut waiter = IoWaiter::default();
+        let hosted = poll_fn(move |context| {
+            let hold = core.map_or(&own, |core| life.cores.get(core));
+            if let Some(until_ns) = hold.end_ns().filter(|until_ns| world.now_ns() < *until_ns) {
+                waiter.wait(&world, context.waker(), until_ns);
+                return Poll::Pending;
+            }
+            let (polled, blocked) = cores::run_on(core, || task.as_mut().poll(context));
+            if let Some(until_ns) = blocked {
+                hold.set(world.now_ns(), until_ns);
+            }
+            polled
+        });
+        self.world.spawn_of(&self.life, Box::pin(hosted));
     }
 }
 
@@ -88,22 +122,27 @@ impl Env for SimEnv {
 
     fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         // A task stays on the thread that has spawned it.
-        let thread =
-            if Thread::current() == Thread::Background { Thread::Background } else { Thread::Serving(name) };
-        self.world.spawn_of(&self.life, thread.host(Box::pin(task)));
+        if Thread::current() == Thread::Background {
+            self.start(None, Thread::Background, Box::pin(task));
+        } else {
+            self.start(Some(cores::current()), Thread::Serving(name), Box::pin(task));
+        }
     }
 
     fn spawn_beside(&self, _: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        self.world.spawn_of(&self.life, Thread::Background.host(Box::pin(task)));
+        self.start(None, Thread::Background, Box::pin(task));
     }
 
     fn cores(&self) -> usize {
-        1
+        self.life.cores.count()
+    }
+
+    fn longest_hold(&self) -> Duration {
+        self.life.cores.longest_hold(self.world.now_ns())
     }
 
     fn spawn_on(&self, core: usize, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        let _ = core;
-        self.world.spawn_of(&self.life, Thread::Serving(name).host(Box::pin(task)));
+        self.start(Some(core), Thread::Serving(name), Box::pin(task));
     }
 
     fn keep_descriptors(&self, files: usize) -> bool {

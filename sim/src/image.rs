@@ -41,6 +41,8 @@ pub struct DiskFaults {
     pub sync_hangs: u64,
     /// The simulated time before which no sync completes, in nanoseconds.
     pub syncs_from_ns: u64,
+    /// The simulated time until which a call that changes the disk blocks its thread, in nanoseconds.
+    pub blocks_until_ns: u64,
     /// The disk's capacity in bytes.
     pub capacity_bytes: u64,
 }
@@ -58,6 +60,7 @@ impl Default for DiskFaults {
             sync_max_us: 2_000,
             sync_hangs: 1_000,
             syncs_from_ns: 0,
+            blocks_until_ns: 0,
             capacity_bytes: u64::MAX,
         }
     }

@@ -11,6 +11,7 @@ compile_error!(
 
 mod bucket;
 mod cache;
+mod cores;
 mod crash;
 pub mod disk;
 pub mod draw;

@@ -33,6 +33,7 @@ use self::{
 use crate::{
     bucket::Bucket,
     cache::Task,
+    cores::Cores,
     draw::{Draws, Stream},
     image::{DiskFaults, DiskState, is_of},
     trace::{Lines, Trace},
@@ -49,6 +50,7 @@ pub(crate) struct Life {
     pub(crate) kernel: u64,
     pub(crate) boot_ns: u64,
     pub(crate) machine: Arc<Machine>,
+    pub(crate) cores: Cores,
     ended: AtomicBool,
 }
 
@@ -95,6 +97,8 @@ pub(crate) struct State {
     /// The largest size of a file, and the files for which a process can reserve descriptors.
     pub(crate) file_max_bytes: u64,
     pub(crate) descriptors: usize,
+    /// The number of cores of each process that boots.
+    cores: usize,
     /// How often crash images were drawn.
     pub(crate) images: u64,
     /// The trap that is called right after the event of this number, or after a later one.
@@ -200,6 +204,7 @@ impl World {
             cold_reads: None,
             file_max_bytes: u64::MAX,
             descriptors: usize::MAX,
+            cores: 1,
             images: 0,
             trap: None,
         };
@@ -358,6 +363,7 @@ impl World {
         let now = self.now_ns();
         let mut state = self.state();
         let draws = state.draws;
+        let cores = Cores::new(state.cores);
         let entity = crate::trace::fnv(name.as_bytes());
         let node = state.nodes.entry(name.to_owned()).or_insert_with(|| NodeState {
             incarnation: 0,
@@ -381,6 +387,7 @@ impl World {
             kernel: node.kernel,
             boot_ns: now,
             machine: node.machine.clone(),
+            cores,
             ended: AtomicBool::new(false),
         });
         node.life = Some(life.clone());
@@ -538,6 +545,17 @@ impl World {
     pub fn enable_cold_reads(&self) {
         let mut state = self.state();
         state.cold_reads = Some(state.draws.long_stream("cold reads", 0));
+    }
+
+    /// Gives so many cores, but at least one, to each process that boots from now on.
+    pub fn set_cores(&self, cores: usize) {
+        self.state().cores = cores.max(1);
+    }
+
+    /// Returns the longest time for which a disk has been blocking one of a node's cores, or zero if none is blocked.
+    pub fn blocked_for(&self, name: &str) -> Duration {
+        let life = self.state().nodes.get(name).and_then(|node| node.life.clone());
+        life.map_or(Duration::ZERO, |life| life.cores.longest_hold(self.now_ns()))
     }
 
     /// From now on no file may grow beyond this size, as with `ulimit -f`.
