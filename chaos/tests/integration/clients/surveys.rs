@@ -137,7 +137,7 @@ fn replicas_that_are_being_added_do_not_count_for_min_insync_replicas() {
         }
         let (status, _) = Status::ask(&client).await.expect("a broker responds");
         assert_eq!(status.below_min_in_sync, ["short-0 (led by 4)"]);
-        assert!(status.too_few_replicas.keys().eq(["moved"]), "{:?}", status.too_few_replicas);
+        assert!(status.too_few_replicas.keys().eq(["grown", "moved"]), "{:?}", status.too_few_replicas);
 
         let shape = shape(&client).await;
         assert_eq!(shape.reassigning, ["grown-0", "moved-0"]);

@@ -60,10 +60,11 @@ impl Ongoing {
         partition.replica_nodes.len().saturating_sub(adding)
     }
 
-    /// The number of replicas that a partition will have after its reassignment, if it has one.
-    pub(crate) fn replicas_after(&self, topic: &str, partition: &MetadataResponsePartition) -> usize {
-        let removing = self.of(topic, partition).map_or(0, |found| found.removing_replicas.len());
-        partition.replica_nodes.len().saturating_sub(removing)
+    /// The brokers that a partition can rely on. A reassignment may never end, so those that it is adding are left out.
+    pub(crate) fn existing(&self, topic: &str, partition: &MetadataResponsePartition) -> Vec<i32> {
+        let adding = self.of(topic, partition).map_or(&[][..], |found| &found.adding_replicas[..]);
+        ottla_core::planted!("health/counts-new-replicas", return partition.replica_nodes.clone(););
+        partition.replica_nodes.iter().copied().filter(|node| !adding.contains(node)).collect()
     }
 }
 

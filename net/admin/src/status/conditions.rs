@@ -152,12 +152,23 @@ impl Status {
         (self.under_replicated > 0).then(|| of_cluster("under-replicated", cause, remedy))
     }
 
+    /// The remedy for badly placed replicas. A reassignment that is under way may already be that remedy.
+    fn after_reassignments(&self, remedy: &str) -> String {
+        let first = if self.being_reassigned > 0 {
+            "wait for `ottla reassign list` to be empty. If this remains, "
+        } else {
+            ""
+        };
+        format!("{first}{remedy}")
+    }
+
     /// A warning and not a failure, because one replica may have been asked for.
     fn single_replicas(&self) -> Option<Condition> {
         let (count, factor) = (self.unreplicated.len(), self.brokers.len().min(3));
         let names = Vec::from_iter(self.unreplicated.iter().take(NAMED_MAX).map(String::as_str)).join(" ");
         let cause = format!("{} with one replica, so losing a disk loses records", counted(count, "topic"));
-        let remedy = format!("run `ottla topic alter {names} --replication-factor {factor}`");
+        let remedy = self
+            .after_reassignments(&format!("run `ottla topic alter {names} --replication-factor {factor}`"));
         (count > 0 && factor > 1)
             .then(|| of_cluster("single-replica", cause, remedy).with_severity(Severity::Warning))
     }
@@ -175,7 +186,9 @@ impl Status {
             return Some(of_cluster(
                 "too-few-replicas",
                 cause,
-                format!("{first}run `ottla topic alter {names} --replication-factor {factor}`"),
+                self.after_reassignments(&format!(
+                    "{first}run `ottla topic alter {names} --replication-factor {factor}`"
+                )),
             ));
         }
         let cause = match self.voters {
@@ -194,7 +207,9 @@ impl Status {
                 return Some(of_cluster(
                     "too-few-replicas",
                     cause,
-                    "add replicas with `ottla topic alter NAME --replication-factor 3`",
+                    self.after_reassignments(
+                        "add replicas with `ottla topic alter NAME --replication-factor 3`",
+                    ),
                 ));
             }
             _ => return None,

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_client::{
-    Client, Env,
+    Client, ClientError, Env,
     messages::generated::metadata::{MetadataResponse, response::MetadataResponseTopic},
 };
 use ottla_core::types::Mono;
@@ -33,7 +33,11 @@ fn name(topic: &MetadataResponseTopic) -> &str {
 
 impl Minimums {
     /// Asks about the topics that are new or under-replicated, and about all of them if that is due or cheap.
-    pub(super) async fn update<E: Env>(&self, client: &Client<E>, metadata: &MetadataResponse) {
+    pub(super) async fn update<E: Env>(
+        &self,
+        client: &Client<E>,
+        metadata: &MetadataResponse,
+    ) -> Result<(), ClientError> {
         let now = client.env().now();
         let (mut asked, is_due) = (
             MetadataResponse::default(),
@@ -45,7 +49,7 @@ impl Minimums {
                 asked.topics.push(topic.clone());
             }
         }
-        let Ok(found) = configuration::of_topics(client, &asked, "min.insync.replicas").await else { return };
+        let found = configuration::of_topics(client, &asked, "min.insync.replicas").await?;
         let mut known = self.0.lock();
         if is_due {
             *known = Known { values: BTreeMap::new(), all_due_at: now + ALL_EVERY };
@@ -53,6 +57,7 @@ impl Minimums {
         let value =
             |topic| (name(topic).to_owned(), found.get(name(topic)).and_then(|least| least.parse().ok()));
         known.values.extend(asked.topics.iter().map(value));
+        Ok(())
     }
 
     /// The value, or 0 if it is not known.

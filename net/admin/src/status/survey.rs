@@ -82,7 +82,9 @@ impl Survey {
         };
         let metadata = client.describe_topics(None).await?;
         status.count(&metadata);
-        minimums.update(client, &metadata).await;
+        if let Err(e) = minimums.update(client, &metadata).await {
+            status.reported.push(unknown(format!("the topics' min.insync.replicas are not known ({e})")));
+        }
 
         let (active, mut reports) = (status.responding(), Vec::new());
         for (node, address) in &active {
@@ -176,6 +178,10 @@ async fn own_report<E: Env>(nodes: &Nodes<E>, node: i32, address: &str) -> Resul
     Ok(OwnReport { version: release(nodes, node, address).await, offline, dirs, health })
 }
 
+fn unknown(cause: String) -> Condition {
+    Condition::new("health-unknown", "cluster", cause, "check again")
+}
+
 fn unknown_health(node: i32, e: &ClientError) -> Condition {
     let cause = format!("the conditions of broker {node} are not known ({e})");
     let condition = |remedy| Condition::new("health-unknown", format!("broker {node}"), cause, remedy);
@@ -226,8 +232,9 @@ impl Status {
 
     fn add_health(&mut self, health: &Description) {
         self.reported.splice(..0, health.all_conditions());
-        let seen = self.without_leader.len() + self.under_replicated;
-        if health.partitions > self.partitions as u64 && health.degraded > 0 && seen == 0 {
+        let seen = self.without_leader.len() + self.under_replicated - self.being_reassigned;
+        let has_unseen = health.degraded > 0 && seen == 0;
+        if has_unseen && health.partitions > self.partitions as u64 {
             let cause = "partitions that this user may not describe lack a leader or replicas";
             self.reported.push(Condition::new(
                 "hidden-partitions",
@@ -235,6 +242,9 @@ impl Status {
                 cause,
                 "check again with Describe on all topics",
             ));
+        } else if has_unseen {
+            let cause = "a broker with newer metadata knows of partitions that lack a leader or replicas";
+            self.reported.push(unknown(cause.to_owned()));
         }
         for (node, broker) in &mut self.brokers {
             broker.is_demoted = health.demoted.contains(node);
@@ -245,7 +255,7 @@ impl Status {
         }
     }
 
-    /// Compares each topic's replicas with its `min.insync.replicas` and its reassignments.
+    /// Compares the replicas that each topic has now with its `min.insync.replicas`.
     fn compare(&mut self, metadata: &MetadataResponse, minimums: &Minimums, ongoing: &Ongoing) {
         for topic in &metadata.topics {
             let name = topic.name.as_deref().unwrap_or_default();
@@ -253,13 +263,17 @@ impl Status {
             self.below_min_in_sync.extend(below_min_in_sync(topic, least, ongoing));
             self.being_reassigned +=
                 topic.partitions.iter().filter(|p| ongoing.lacks_only_new(name, p)).count();
-            if !topic.is_internal && topic.partitions.iter().any(|p| ongoing.replicas_after(name, p) == 1) {
+            let existing = Vec::from_iter(topic.partitions.iter().map(|p| ongoing.existing(name, p)));
+            let single = existing.iter().filter(|replicas| replicas.len() == 1).count();
+            if topic.is_internal {
+                self.single += single;
+            } else if single > 0 {
                 self.unreplicated.push(name.to_owned());
             }
             // Kafka's default for these topics is 2, which a single broker did not ask for.
             let is_default =
                 matches!(name, "__transaction_state" | "__share_group_state") && self.brokers.len() == 1;
-            if !is_default && topic.partitions.iter().any(|p| ongoing.replicas_after(name, p) < least) {
+            if !is_default && existing.iter().any(|replicas| replicas.len() < least) {
                 self.too_few_replicas.insert(name.to_owned(), least);
             }
         }
@@ -269,8 +283,6 @@ impl Status {
         self.topics = metadata.topics.len();
         self.has_offsets =
             metadata.topics.iter().any(|topic| topic.name.as_deref() == Some("__consumer_offsets"));
-        let internal = metadata.topics.iter().filter(|topic| topic.is_internal).flat_map(|t| &t.partitions);
-        self.single = internal.filter(|p| p.replica_nodes.len() == 1).count();
         for topic in &metadata.topics {
             let name = topic.name.as_deref().unwrap_or_default();
             let unled = topic.partitions.iter().filter(|p| p.leader_id < 0);
@@ -353,8 +365,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn degraded_partitions_that_the_user_cannot_see_are_reported() {
-        for (partitions, degraded, expected) in [(5, 1, &["hidden-partitions"][..]), (5, 0, &[]), (2, 1, &[])]
+    fn degraded_partitions_that_the_survey_has_not_seen_are_reported() {
+        for (partitions, degraded, expected) in
+            [(5, 1, &["hidden-partitions"][..]), (5, 0, &[]), (2, 1, &["health-unknown"])]
         {
             let mut status = Status { partitions: 2, ..Status::default() };
             status.add_health(&Description { partitions, degraded, ..Description::default() });
