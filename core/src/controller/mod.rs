@@ -25,6 +25,7 @@ pub mod links;
 pub mod partitions;
 pub mod placement;
 pub mod planner;
+mod racks;
 pub mod reassign;
 pub mod records;
 pub mod restore;

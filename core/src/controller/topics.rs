@@ -115,7 +115,9 @@ fn create_topic(
     let given: BTreeMap<String, String> = given.collect_tree();
     config::check_together(&given).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
     let replicas = if new.assignments.is_empty() {
-        computed_assignment(image, new, defaults, id)?
+        let mut placed = computed_assignment(image, new, defaults, id)?;
+        super::racks::even_out(image, &given, &mut placed);
+        placed
     } else {
         given_assignment(image, new)?
     };
@@ -351,7 +353,11 @@ pub(super) fn add_partitions(
     // During a reassignment, `replicas` includes both the old and the new replicas.
     let factor = topic.partitions.first().map_or(1, |p| p.replicas.len().saturating_sub(p.removing.len()));
     let replicas: Vec<Vec<i32>> = match assignments {
-        None => place(image, start_of(topic.id).wrapping_add(have as u64), added, factor)?,
+        None => {
+            let mut placed = place(image, start_of(topic.id).wrapping_add(have as u64), added, factor)?;
+            super::racks::even_out(image, &topic.configs, &mut placed);
+            placed
+        }
         Some(given) => {
             if given.len() != added {
                 let why = format!(

@@ -150,6 +150,33 @@ proptest! {
     }
 }
 
+/// Creates a topic while rack `c` is down. Returns how many replicas each of its two brokers gets.
+fn placed_in_missing_rack(min_in_sync: &str) -> [usize; 2] {
+    let mut cluster = Cluster::new("abcabc", &[&[1]]);
+    for node in [3, 6] {
+        cluster.write(brokers::fence(&cluster.image, NodeId(node), false));
+    }
+    let topic = NewTopic {
+        name: "new".into(),
+        partitions: 12,
+        replication_factor: 3,
+        assignments: Default::default(),
+        configs: vec![("min.insync.replicas".into(), Some(min_in_sync.into()))],
+    };
+    let defaults = TopicDefaults { partitions: 1, replication_factor: None };
+    cluster.write(
+        create_topics(&cluster.image, &[(topic, Uuid([8; 16]))], defaults, &BrokerConfig::default()).0,
+    );
+    let partitions = &cluster.image.topic("new").unwrap().partitions;
+    [3, 6].map(|node| partitions.iter().filter(|partition| partition.replicas.contains(&node)).count())
+}
+
+#[test]
+fn a_rack_that_is_down_gets_its_share_unless_that_stops_writes() {
+    assert_eq!(placed_in_missing_rack("2"), [6, 6]);
+    assert_eq!(placed_in_missing_rack("3"), [0, 0]);
+}
+
 /// Broker 1 is away, and the others have so many free bytes of 1,000. Returns the first decision about its replica of 100 bytes.
 fn rebuild(free_bytes: [u64; 3], is_paused: bool) -> Option<(u64, Result<Vec<i32>, String>)> {
     let mut cluster = Cluster::new("abba", &[&[2, 1]]);
