@@ -28,6 +28,7 @@ impl Status {
             self.refusing(),
             self.lacking(),
             self.exposure(),
+            self.crowding(),
             self.single_replicas(),
         ];
         let mut all = Vec::from_iter(
@@ -80,7 +81,8 @@ impl Status {
 
     /// What the next failure would lose or stop, if anything.
     pub fn risk(&self) -> Option<String> {
-        self.exposure().map(|condition| condition.to_string())
+        let crowding = self.crowding().filter(|condition| condition.severity() == Severity::Failure);
+        self.exposure().or(crowding).map(|condition| condition.to_string())
     }
 
     fn failures(&self) -> impl Iterator<Item = Condition> {
@@ -171,6 +173,24 @@ impl Status {
             .after_reassignments(&format!("run `ottla topic alter {names} --replication-factor {factor}`"));
         (count > 0 && factor > 1)
             .then(|| of_cluster("single-replica", cause, remedy).with_severity(Severity::Warning))
+    }
+
+    /// Names only the topics for which it matters most.
+    fn crowding(&self) -> Option<Condition> {
+        let severity = *self.crowded.values().min()?;
+        let topics = self.crowded.iter().filter(|(_, own)| **own == severity);
+        let topics = Vec::from_iter(topics.map(|(name, _)| name.as_str()));
+        let harm = if severity == Severity::Failure {
+            ", so losing that rack stops writes or loses records"
+        } else {
+            ""
+        };
+        let cause =
+            format!("{} with more replicas in one rack than necessary{harm}", counted(topics.len(), "topic"));
+        let names = topics[..topics.len().min(NAMED_MAX)].join(" ");
+        let remedy =
+            self.after_reassignments(&format!("run `ottla reassign balance {names}` while all racks are up"));
+        Some(of_cluster("rack-spread", cause, remedy).with_severity(severity))
     }
 
     fn exposure(&self) -> Option<Condition> {

@@ -2,6 +2,7 @@
 
 mod conditions;
 mod minimums;
+mod racks;
 mod survey;
 
 use std::collections::BTreeMap;
@@ -10,7 +11,7 @@ pub(crate) use self::survey::missing as missing_voters;
 pub use self::{minimums::Minimums, survey::Survey};
 use ottla_core::collect::CollectTree;
 
-use crate::health::Condition;
+use crate::health::{Condition, Severity};
 
 /// Topics or partitions that a sentence names.
 pub const NAMED_MAX: usize = 10;
@@ -69,6 +70,8 @@ pub struct Status {
     pub below_min_in_sync: Vec<String>,
     /// Topics with fewer replicas than their `min.insync.replicas`, and that value.
     pub too_few_replicas: BTreeMap<String, usize>,
+    /// Topics with more replicas of a partition in one rack than the racks require, and how much that matters.
+    pub crowded: BTreeMap<String, Severity>,
     /// The version of each node that reports one.
     pub versions: BTreeMap<i32, String>,
     /// Brokers whose disk is full.

@@ -27,7 +27,7 @@ use ottla_core::{
     collect::CollectTree, config::RELEASE, env::net::join_address, health::report::Description,
 };
 
-use super::{BrokerStatus, Minimums, Status};
+use super::{BrokerStatus, Minimums, Status, racks::Racks};
 use crate::{
     configuration,
     health::{self, Condition, Severity},
@@ -255,8 +255,9 @@ impl Status {
         }
     }
 
-    /// Compares the replicas that each topic has now with its `min.insync.replicas`.
+    /// Compares the replicas that each topic has now with its `min.insync.replicas` and with the racks.
     fn compare(&mut self, metadata: &MetadataResponse, minimums: &Minimums, ongoing: &Ongoing) {
+        let racks = Racks::of(&self.brokers);
         for topic in &metadata.topics {
             let name = topic.name.as_deref().unwrap_or_default();
             let least = minimums.of(name);
@@ -270,6 +271,9 @@ impl Status {
             } else if single > 0 {
                 self.unreplicated.push(name.to_owned());
             }
+            let crowding =
+                existing.iter().filter_map(|replicas| racks.as_ref()?.crowding(replicas, least)).min();
+            self.crowded.extend(crowding.map(|severity| (name.to_owned(), severity)));
             // Kafka's default for these topics is 2, which a single broker did not ask for.
             let is_default =
                 matches!(name, "__transaction_state" | "__share_group_state") && self.brokers.len() == 1;
