@@ -7,7 +7,10 @@ use ottla_core::{
     controller::{Refusal, health::clear, health_changes::losses, refuse},
     env::{Env, until},
     errors::ErrorCode,
-    health::report::{Message, Report},
+    health::{
+        Condition,
+        report::{Message, Report},
+    },
     types::{NodeId, is_internal},
 };
 use ottla_net::messages::generated::{
@@ -41,6 +44,12 @@ pub(super) async fn describe<E: Env>(
     request: &DescribeHealthRequest,
 ) -> DescribeHealthResponse {
     let mut description = broker.health.describe();
+    if let Some(why) = broker.format_wait.reason() {
+        let subject = format!("broker {}", broker.node);
+        let cause = format!("{subject} is {}", why.trim_end_matches('.'));
+        let condition = Condition::new("format-too-old", subject, cause, "see docs/operations/upgrade.md");
+        description.brokers.entry(broker.node.0).or_default().conditions.push(condition);
+    }
     for partition in broker.quorum.image().topics().flat_map(|topic| &topic.partitions) {
         let lacks_replicas = partition.in_sync.len() + partition.adding.len() < partition.replicas.len();
         description.partitions += 1;
