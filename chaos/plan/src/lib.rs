@@ -333,6 +333,8 @@ pub enum Fault {
     BadSector { node: usize, partition: i32 },
     /// No sync of a node completes for so long.
     SlowSyncs { node: usize, for_ms: u64 },
+    /// No sync of a node completes, and each call that changes its disk blocks its thread. Node 0 is the active controller.
+    FrozenDisk { node: usize, for_ms: u64 },
     /// A node's disk is full until an operator makes room; the process goes on.
     NoRoom { node: usize, for_ms: u64 },
     /// Another program takes the room that was there for one in so many writes of records; the process goes on.
@@ -389,6 +391,7 @@ impl Fault {
             | Fault::Copy { for_ms, .. }
             | Fault::WrongClock { for_ms, .. }
             | Fault::SlowSyncs { for_ms, .. }
+            | Fault::FrozenDisk { for_ms, .. }
             | Fault::NoRoom { for_ms, .. }
             | Fault::TakenRoom { for_ms, .. }
             | Fault::NoReads { for_ms }

@@ -8,6 +8,9 @@ use super::{Plan, faults::pick, section::Section};
 /// A smaller limit would not hold one large record.
 const FILE_BYTES_MIN: u64 = 256 << 10;
 
+/// More cores reach no further states.
+const CORES_MAX: usize = 4;
+
 /// The machines of a plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MachinePlan {
@@ -22,6 +25,9 @@ pub struct MachinePlan {
     /// The fault `Corrupt` removes or empties a segment or the journal half a second before the process ends.
     #[serde(default)]
     pub loses_open_files: bool,
+    /// The cores of each process; 0 counts as one.
+    #[serde(default)]
+    pub cores: usize,
 }
 
 impl Section for MachinePlan {
@@ -34,6 +40,9 @@ impl MachinePlan {
     pub(super) fn validate(self) -> Result<(), String> {
         if (1..FILE_BYTES_MIN).contains(&self.file_bytes) {
             return Err(format!("machine.file_bytes is 0, or at least {FILE_BYTES_MIN}"));
+        }
+        if self.cores > CORES_MAX {
+            return Err(format!("machine.cores is {CORES_MAX} at most"));
         }
         Ok(())
     }
@@ -48,6 +57,7 @@ impl Plan {
             descriptors: pick(draw, &[0, 0, 0, 4]),
             copies_files: draw.below(2) == 0,
             loses_open_files: draw.below(2) == 0,
+            cores: self.machine.cores,
         };
         self
     }

@@ -201,6 +201,7 @@ impl Plan {
             | Fault::NoRoom { node, .. }
             | Fault::FailedOnce { node, .. }
             | Fault::FullDisk { node } => nodes.contains(&node),
+            Fault::FrozenDisk { node, .. } => node <= self.nodes,
             Fault::At { who, harm, .. } => {
                 let is_there = match who {
                     Who::Leader(index) | Who::LastInSync(index) => partitions.contains(&index),

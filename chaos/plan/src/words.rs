@@ -166,6 +166,10 @@ impl fmt::Display for Fault {
             Fault::BadSector { node, partition } => {
                 write!(f, "a sector of partition {partition} cannot be read any more on b{node}")
             }
+            Fault::FrozenDisk { node: 0, for_ms } => {
+                write!(f, "the disk of the controller is frozen for {for_ms} ms")
+            }
+            Fault::FrozenDisk { node, for_ms } => write!(f, "the disk of b{node} is frozen for {for_ms} ms"),
             Fault::SlowSyncs { node, for_ms } => write!(f, "no sync of b{node} completes for {for_ms} ms"),
             Fault::NoRoom { node, for_ms } => write!(f, "the disk of b{node} is full for {for_ms} ms"),
             Fault::TakenRoom { node, one_in, for_ms } => {

@@ -6,6 +6,7 @@ pub(crate) mod changes;
 pub(crate) mod deadlines;
 pub(crate) mod decisions;
 pub(crate) mod ending;
+pub(crate) mod frozen;
 pub(crate) mod health;
 pub(crate) mod images;
 pub(crate) mod invariants;
@@ -107,6 +108,7 @@ impl<'a> Checker<'a> {
         if !self.watch.lock().scope.is_off {
             self.check_deadlines(cluster);
         }
+        self.check_frozen_disk(cluster)?;
         self.check_service(cluster)
     }
 

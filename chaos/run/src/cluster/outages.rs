@@ -35,6 +35,8 @@ pub(crate) struct Outages {
     pub(crate) split: Option<Split>,
     /// When the last `SlowSyncs` fault ends. Healing does not complete the syncs that have begun.
     pub(crate) slow_syncs_end: Duration,
+    /// When the last `FrozenDisk` fault ends.
+    pub(crate) freezes_end: Duration,
     /// Aimed faults may hold up messages or tasks.
     pub(crate) is_hindered: bool,
     /// The same, or they may repeat a message.

@@ -42,6 +42,8 @@ pub(crate) enum Action {
     FillDisk(usize),
     /// No sync of a node completes for so many milliseconds.
     SlowSyncs(usize, u64),
+    /// The same, and calls that change the disk block their thread. Node 0 is the active controller.
+    FreezeDisk(usize, u64),
     /// A byte of an old batch changes, if nothing is lost by that.
     Rot {
         node: usize,
@@ -92,6 +94,7 @@ impl Action {
             | Action::MemberHold(_)
             | Action::MemberRelease(_)
             | Action::MemberReset(_) => return None,
+            Action::FreezeDisk(0, _) => (1..=plan.nodes).collect(),
             Action::Down(node, _)
             | Action::Up(node)
             | Action::Hold(node)
@@ -103,6 +106,7 @@ impl Action {
             | Action::LoseDisk(node)
             | Action::FillDisk(node)
             | Action::SlowSyncs(node, _)
+            | Action::FreezeDisk(node, _)
             | Action::Rot { node, .. }
             | Action::Stop(node)
             | Action::StaleDisks(node)
@@ -149,7 +153,7 @@ pub(crate) fn kind(action: &Action) -> Option<(usize, bool)> {
         Action::SwapDisks(..) | Action::StaleDisks(_) | Action::Corrupt(..) => (1, true),
         Action::Arm(Fault::Message { .. } | Fault::Stall { .. }) => (10, true),
         Action::Arm(_) => (11, true),
-        Action::FailDisk(..) => (5, true),
+        Action::FailDisk(..) | Action::FreezeDisk(..) => (5, true),
         Action::SwapBack(..) => (1, false),
         Action::Up(_) => (1, false),
         Action::Hold(_) => (2, true),

@@ -13,7 +13,7 @@ use crate::{
     common::hosts::{OPERATOR, member_name, name},
     excuses::Ailment,
     journal::Fact,
-    plan::{Flush, Oracle},
+    plan::{Flush, Oracle, Who},
     workloads::{
         operator::{Operation, operate},
         target::Target,
@@ -140,6 +140,7 @@ impl Nemesis<'_, '_> {
                 self.cluster.outages.slow_syncs_end = self.cluster.outages.slow_syncs_end.max(until);
                 self.set_disk_faults(node, faults);
             }
+            Action::FreezeDisk(node, for_ms) => self.freeze_disk(node, for_ms),
             Action::Rot { node, partition, is_readable } => self.rot(node, partition, is_readable),
             Action::StartCopy(node) => self.start_copies(&[node]).await,
             Action::EndCopies => self.end_copies().await,
@@ -217,6 +218,19 @@ impl Nemesis<'_, '_> {
                 );
             }
         }
+    }
+
+    fn freeze_disk(&mut self, node: usize, for_ms: u64) {
+        let node = if node == 0 { self.cluster.find(Who::Controller) } else { Some(node) };
+        let Some(node) = node else { return self.miss() };
+        let until = self.world.elapsed() + Duration::from_millis(for_ms);
+        let until_ns = until.as_nanos() as u64;
+        let outages = &mut self.cluster.outages;
+        outages.slow_syncs_end = outages.slow_syncs_end.max(until);
+        outages.freezes_end = outages.freezes_end.max(until);
+        let faults =
+            DiskFaults { syncs_from_ns: until_ns, blocks_until_ns: until_ns, ..DiskFaults::default() };
+        self.set_disk_faults(node, faults);
     }
 
     /// Sets how a node's disk fails, and notes what that excuses.

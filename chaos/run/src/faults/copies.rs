@@ -57,6 +57,7 @@ impl Nemesis<'_, '_> {
             && self.cluster.outages.copied.is_empty()
             && !self.faults.aims.lock().is_armed(self.world.elapsed())
             && self.faults.losses.failing.is_empty()
+            && self.world.elapsed() >= self.cluster.outages.freezes_end
             && SESSION_MIN_MS <= self.plan.session_ms
             && self.plan.lost_one_in == 0
     }

@@ -200,6 +200,7 @@ pub(crate) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
             add(at, Action::Rot { node, partition, is_readable });
             add(at, Action::Operate(Operation::Read(partition)));
         }
+        Fault::FrozenDisk { node, for_ms } => add(at, Action::FreezeDisk(node, for_ms)),
         Fault::SlowSyncs { node, for_ms } => add(at, Action::SlowSyncs(node, for_ms)),
         Fault::NoRoom { node, for_ms } => {
             add(at, Action::FillDisk(node));

@@ -247,6 +247,7 @@ impl<'a> Run<'a> {
         let (world, plan) = (self.world, self.plan);
         self.nemesis().set_trap();
         world.set_link_faults(links(plan));
+        world.set_cores(plan.machine.cores);
         if plan.machine.cold_reads {
             world.enable_cold_reads();
         }
