@@ -199,7 +199,7 @@ fn is_unreplicated(topic: &TopicImage) -> bool {
 /// Handles a broker's heartbeat. `end` is the metadata log's end offset.
 ///
 /// # Errors
-/// The broker is not registered, or not in this epoch.
+/// The broker is not registered in this epoch, or has abandoned the heartbeat's connection.
 pub fn heartbeat(
     image: &Image,
     sessions: &mut Sessions,
@@ -211,6 +211,11 @@ pub fn heartbeat(
     let broker = image.broker(beat.node).ok_or(ErrorCode::BrokerIdNotRegistered)?;
     if broker.epoch != beat.epoch {
         return Err(ErrorCode::StaleBrokerEpoch);
+    }
+    let is_abandoned = sessions.is_abandoned(beat, now);
+    planted!("controller/counts-abandoned-connections": is_abandoned = false);
+    if is_abandoned {
+        return Err(ErrorCode::RequestTimedOut);
     }
     let session = sessions.record_heartbeat(beat, now);
     let is_caught_up = beat.epoch.0 <= beat.metadata_offset;

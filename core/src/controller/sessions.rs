@@ -61,6 +61,8 @@ pub(super) struct Session {
     heard_at: Option<Mono>,
     /// The connection of the last heartbeat or registration.
     connection: u64,
+    /// The connection of the last heartbeat, until it ends.
+    open_connection: Option<u64>,
     round_trip: Duration,
     metadata_offset: i64,
     /// The offset up to which all other active brokers must have the metadata before this one may stop.
@@ -80,6 +82,7 @@ impl Session {
             deadline,
             heard_at: None,
             connection: 0,
+            open_connection: None,
             round_trip: ROUND_TRIP_DEFAULT,
             metadata_offset: -1,
             stops_after: None,
@@ -128,7 +131,9 @@ impl Sessions {
     /// Only the connection of the last heartbeat counts. After a reconnect, the broker may close the old
     /// connection, or the network may drop it late.
     pub fn lost(&mut self, node: NodeId, connection: u64, now: Mono) {
-        if let Some(session) = self.brokers.get_mut(&node).filter(|s| s.connection == connection) {
+        let Some(session) = self.brokers.get_mut(&node) else { return };
+        session.open_connection.take_if(|open| *open == connection);
+        if session.connection == connection {
             let grace = LOST_CONNECTION_GRACE + session.round_trip * GRACE_ROUND_TRIPS;
             session.deadline = session.deadline.min(now + grace.min(self.timeout / GRACE_DIVISOR));
         }
@@ -161,6 +166,17 @@ impl Sessions {
         is_overtaken
     }
 
+    /// Whether the broker has abandoned a heartbeat's connection: it keeps its session alive on a newer one.
+    ///
+    /// TCP delivers the rest of a closed connection long after a network partition has ended. Such a heartbeat
+    /// may ask for what the broker no longer wants, and the end of its connection follows it at once.
+    pub(super) fn is_abandoned(&self, beat: &Heartbeat, now: Mono) -> bool {
+        // Connections are numbered as they are accepted. A broker in the controller's process needs none.
+        let order = |connection: u64| if connection == 0 { u64::MAX } else { connection };
+        let session = self.brokers.get(&beat.node).filter(|s| s.epoch == beat.epoch && now < s.deadline);
+        session.and_then(|s| s.open_connection).is_some_and(|open| order(beat.connection) < order(open))
+    }
+
     /// The brokers whose registered process has sent nothing to this controller yet, and may have ended.
     pub fn unconfirmed(&self) -> BTreeSet<NodeId> {
         self.brokers
@@ -179,6 +195,7 @@ impl Sessions {
         session.deadline = now + self.timeout;
         session.heard_at = Some(now);
         session.connection = beat.connection;
+        session.open_connection = Some(beat.connection);
         session.round_trip = beat.round_trip.unwrap_or(ROUND_TRIP_DEFAULT);
         session.metadata_offset = session.metadata_offset.max(beat.metadata_offset);
         session.wall_ahead_ms = beat.wall.map(|wall| wall.0.saturating_sub((now.0 / 1_000_000) as i64));

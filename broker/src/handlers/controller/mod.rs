@@ -132,11 +132,12 @@ impl<E: Env> ControllerApis<'_, E> {
             newest_kind: request.newest_kind,
             connection: origin.connection,
         };
+        // The session refers to this connection even if the response is never sent.
+        origin.note_broker(beat.node);
         let mut response = BrokerHeartbeatResponse::default();
         let retention = request.retention.as_deref().map(RetentionValues::parse);
         match self.channel.local.heartbeat(&beat, retention.as_ref()).await {
             Ok(HeartbeatReply { is_caught_up, is_fenced, should_shut_down, clock_skew_ms, doubted_ms }) => {
-                origin.note_broker(beat.node);
                 (response.is_caught_up, response.is_fenced) = (is_caught_up, is_fenced);
                 response.should_shut_down = should_shut_down;
                 response.clock_skew_ms = clock_skew_ms.unwrap_or(i64::MIN);
