@@ -8,11 +8,7 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::join_all;
 use ottla_core::types::NodeId;
 use ottla_core::{
-    controller::{Image, PartitionImage},
-    env::until,
-    log::unsynced::cache_id,
-    remote::Manifest,
-    types::Mono,
+    controller::PartitionImage, env::until, log::unsynced::cache_id, remote::Manifest, types::Mono,
 };
 use ottla_core::{env::Env, remote::keys, types::Uuid};
 use tokio_util::sync::CancellationToken;
@@ -32,20 +28,6 @@ const RETRY_PAUSE: Duration = Duration::from_secs(5);
 const COMPARISON_MAX: Duration = Duration::from_secs(2);
 const MANIFESTS_AT_ONCE: usize = 32;
 const APPLY_PAUSE: Duration = Duration::from_millis(10);
-
-fn has_keys<E: Env>(partition: &Partition<E>) -> bool {
-    partition.size_bytes() > 0 && partition.config().is_some_and(|config| config.compact)
-}
-
-/// Has a follower rebuilt if it ends within the compacted part of the uploads. Its leader may have continued from those, and then
-/// lacks the tombstones that it would have kept for this replica.
-fn discard_if_overtaken<E: Env>(partition: &Partition<E>, manifest: &Manifest) {
-    ottla_core::planted!("replica/keeps-old-compacted", return;);
-    let compacted_to = manifest.annotations.compacted_to.min(manifest.end().0);
-    if has_keys(partition) && partition.tier_state().is_some_and(|log| log.log_end.0 < compacted_to) {
-        partition.discard("it ends before records that were compacted in the backup, and may have keys that were deleted since");
-    }
-}
 
 /// Compares the replicas of a starting node with the object store.
 #[derive(Clone)]
@@ -153,37 +135,12 @@ impl<E: Env> StoreCatchUp<E> {
         }
     }
 
-    /// Has the compacted replicas of an old directory rebuilt. They were in sync while their leaders removed later tombstones, so
-    /// fetching would leave deleted keys here.
-    pub(super) fn discard_old_compacted(&self, image: &Image) {
-        ottla_core::planted!("replica/keeps-old-compacted", return;);
-        for partition in self.replicas.all() {
-            let leader =
-                image.partition(partition.topic_id, partition.index).and_then(|listed| listed.leader);
-            if has_keys(&partition) && leader.is_some_and(|leader| leader != self.node) {
-                partition.discard("it comes from an old copy of the log directory, and may have keys that were deleted since");
-            }
-        }
-    }
-
-    /// An image that was taken since the last start cannot be told from a crash, so its replicas are judged by what they fetch.
-    pub(super) fn watch_crashed_compacted(&self, checkpoints: &[Checkpoints]) {
-        for (dir, _) in self.replicas.dirs.iter().zip(checkpoints).filter(|(_, found)| !found.clean) {
-            self.replicas
-                .all_in(dir)
-                .iter()
-                .filter(|partition| has_keys(partition))
-                .for_each(|partition| partition.watch_for_missed_tombstones(true));
-        }
-    }
-
     async fn try_to_catch_up(&self, deadline: Option<Mono>) -> Result<(), String> {
         let image = self.quorum.image();
         // A replica with a leader gets its records from there.
         let is_candidate = |partition: &Arc<Partition<E>>| {
             let listed = image.partition(partition.topic_id, partition.index);
-            partition.is_uploaded()
-                && listed.is_some_and(|p| p.replicas.len() == 1 || p.leader.is_none() || has_keys(partition))
+            partition.is_uploaded() && listed.is_some_and(|p| p.replicas.len() == 1 || p.leader.is_none())
         };
         for some in self
             .replicas
@@ -218,15 +175,6 @@ impl<E: Env> StoreCatchUp<E> {
                 || p.leader.is_none()
                     && (manifest.annotations.is_adopted || p.eligible.contains(&self.node.0))
         };
-        let follows =
-            |p: &PartitionImage| p.leader.map_or(!p.eligible.is_empty(), |leader| leader != self.node);
-        if listed().is_some_and(|p| follows(&p) && !is_first_leader(&p)) {
-            discard_if_overtaken(partition, manifest);
-            if partition.is_damaged() {
-                // The registration is over, so the controller needs a report of its own.
-                self.replicas.node_wide().alerts.needs_repair.notify_one();
-            }
-        }
         let (Some(mut image), Some(log)) = (listed().filter(is_first_leader), partition.tier_state()) else {
             return Ok(());
         };

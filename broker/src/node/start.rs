@@ -550,7 +550,6 @@ impl<E: Env> Broker<E> {
         let endpoints = topology.endpoints(&self.settings.latest().config, entrance.ports)?;
         let incarnation = self.quorum.incarnation();
         let mut identity = Identity { incarnation, endpoints, directory, in_doubt: BTreeMap::new() };
-        let last_epoch = read_epoch(&self.disk)?;
         self.lifecycle.register(&identity).await?;
         self.quorum.wait_for_vote().await;
         if !topology.is_controller && self.quorum.members().voters.has(self.quorum.replica()) {
@@ -564,11 +563,6 @@ impl<E: Env> Broker<E> {
         self.check_secondaries(owners)?;
         self.await_format(topology, entrance).await?;
         let (opened, report) = self.open_replicas(checkpoints).await?;
-        let served_epoch = opened.broker(self.node).map_or(BrokerEpoch::NONE, |broker| broker.active_epoch);
-        if checkpoints[0].is_copy || last_epoch != BrokerEpoch::NONE && last_epoch < served_epoch {
-            StoreCatchUp::of(self).discard_old_compacted(&opened);
-        }
-        StoreCatchUp::of(self).watch_crashed_compacted(checkpoints);
         // Before a damaged copy is begun from scratch: an empty one looks sound.
         identity.in_doubt = self.replicas.in_doubt(checkpoints);
         if !identity.in_doubt.is_empty() {

@@ -214,7 +214,6 @@ impl<E: Env> History<'_, E> {
             marked.annotations.is_adopted = true;
             bucket.commit(marked).await?;
         }
-        partition.watch_for_missed_tombstones(false);
         // A log that ends within the compacted part could keep a key whose tombstone is gone.
         let mut must_reset = log.log_end <= start || log.log_end.0 < manifest.annotations.compacted_to;
         let from = if must_reset { start } else { log.log_end };

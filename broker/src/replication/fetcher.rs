@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use hashlink::{LinkedHashMap, LinkedHashSet};
+use hashlink::LinkedHashMap;
 use ottla_client::{ClientError, connection::Connection};
 use ottla_core::{
     controller::PartitionImage,
@@ -53,9 +53,6 @@ use crate::{
         replicas::ReplicaManager,
     },
 };
-
-/// A fetch round that takes at least this long counts as an interruption.
-const SLOW_FETCH: Duration = Duration::from_secs(1);
 
 /// A partition's position, as last sent to the leader in this fetch session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -369,18 +366,8 @@ impl<E: Env> Fetcher<E> {
     ) -> Result<(), ClientError> {
         let version = connection.version(ApiKey::Fetch)?;
         let (mut session, mut order) = (Session::default(), ottla_client::FetchOrder::default());
-        let mut asked_at = all.env.now();
         self.mark_all_dirty();
         while !self.is_stopped(all) {
-            let took = all.env.now().since(std::mem::replace(&mut asked_at, all.env.now()));
-            // If every round is this slow, repeated truncations may keep a replica from catching up. That is
-            // the safer failure: lag is visible, whereas a lost transaction marker is not.
-            if took >= SLOW_FETCH {
-                self.partitions
-                    .lock()
-                    .values()
-                    .for_each(|partition| partition.as_follower().resume_after(took));
-            }
             let mut request = self.request(all, &mut session);
             order.apply(&mut request);
             let ReplicationSettings { contact_gap_max, fetch_timeout, .. } = all.settings();
@@ -422,7 +409,7 @@ impl<E: Env> Fetcher<E> {
                     );
                     if is_forgotten { Ok(()) } else { Err(e) }
                 })?;
-                session = Session { followed: session.followed, ..Session::default() };
+                session = Session::default();
                 self.mark_all_dirty();
                 continue;
             }
@@ -454,19 +441,11 @@ impl<E: Env> Fetcher<E> {
         for key in dirty {
             let wanted = partitions.get(&key).filter(|_| !paused.contains(&key));
             let Some(at) = wanted.and_then(|partition| partition.as_follower().position(self.leader)) else {
-                // A throttled partition still counts as followed. Its pauses are short and frequent, and
-                // resuming after each would truncate the log at an open transaction.
-                if !self.throttled.lock().contains(&key) {
-                    session.followed.remove(&key);
-                }
                 if session.sent.remove(&key).is_some() {
                     forgotten.entry(key.topic).or_default().push(key.index.0);
                 }
                 continue;
             };
-            if session.followed.replace(key).is_none() {
-                partitions[&key].as_follower().resume_following();
-            }
             let sent = SentPosition::of(at);
             if session.sent.replace(key, sent) == Some(sent) {
                 continue;
@@ -744,6 +723,28 @@ impl<E: Env> Fetcher<E> {
         all.replicas.truncate(partition, at.epoch, to, false).await
     }
 
+    /// Empties a replica that may have missed a tombstone or a transaction marker, by a truncation to `to`.
+    async fn copy_again(
+        &self,
+        all: &Fetchers<E>,
+        partition: &Arc<Partition<E>>,
+        at: FollowerPosition,
+        to: Offset,
+    ) -> Result<(), ErrorCode> {
+        const WHY: &str = "its leader may have removed a tombstone or transaction marker that it lacks";
+        let node = all.channel.node.0;
+        let is_electable =
+            |known: &PartitionImage| known.in_sync.contains(&node) || known.eligible.contains(&node);
+        if all.quorum.image().partition(partition.topic_id, partition.index).is_some_and(is_electable) {
+            // The controller must hear of it first, or it could elect the emptied replica.
+            partition.discard(WHY);
+            all.replicas.node_wide().alerts.needs_repair.notify_one();
+            return Err(ErrorCode::KafkaStorageError);
+        }
+        tracing::info!("{}-{} is copied again from offset {to}: {WHY}", partition.topic, partition.index);
+        all.replicas.truncate(partition, at.epoch, to, false).await
+    }
+
     /// Processes one partition of a fetch response. Returns the new log end offset if records were appended.
     async fn process_partition(
         self: &Arc<Self>,
@@ -788,13 +789,8 @@ impl<E: Env> Fetcher<E> {
             tracing::info!("{}-{} restarts at offset {base}", partition.topic, partition.index);
             all.replicas.truncate(partition, at.epoch, base, true).await?;
         }
-        if let Some(open) = partition.as_follower().misses_markers(&records) {
-            let (topic, index) = (&partition.topic, partition.index);
-            tracing::info!(
-                "truncating {topic}-{index} to offset {open}: its leader may have removed the end of a \
-                 transaction that is open here (delete.retention.ms)"
-            );
-            return all.replicas.truncate(partition, at.epoch, open, false).await.map(|()| None);
+        if let Some(to) = partition.as_follower().missed_deletion(&records, at.epoch, high_watermark) {
+            return self.copy_again(all, partition, at, to).await.map(|()| None);
         }
         let arrived_at = (data.arrived_ms >= 0).then_some(Timestamp(data.arrived_ms));
         let appended = partition.as_follower().append_fetched(
@@ -819,8 +815,6 @@ struct Session {
     id: i32,
     epoch: i32,
     sent: LinkedHashMap<PartitionId, SentPosition>,
-    /// The partitions that have been fetched without interruption on this connection.
-    followed: LinkedHashSet<PartitionId>,
 }
 
 impl Session {

@@ -249,7 +249,6 @@ pub const ALL: &[Mutant] = &[
         "replica/keeps-high-watermark-above-cut",
         "a crash after an unclean election looks like corruption",
     ),
-    mutant("replica/overlooks-its-pause", "a suspended follower misses a marker that was compacted away"),
     mutant(
         "client/reuses-sequence-after-failure",
         "a record is acknowledged as the duplicate of a failed one",

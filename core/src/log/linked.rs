@@ -65,7 +65,11 @@ impl<D: Disk> Log<D> {
         }
         while self.log_end < to {
             let (first, last) = (self.log_end, to.min(self.log_end + FILLER_MAX) + -1);
-            self.place(Gap { first, last, epoch, hides_marker: false, begins_untimed: false }.filler(), now)?;
+            self.place(
+                Gap { first, last, epoch, hides_marker: false, hides_deletion: false, begins_untimed: false }
+                    .filler(),
+                now,
+            )?;
         }
         Ok(Ok(()))
     }

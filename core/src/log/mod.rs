@@ -23,6 +23,7 @@ mod contents;
 pub mod contiguity;
 mod dirty_files;
 mod durability;
+mod fresh_copy;
 pub mod index;
 pub mod journal;
 pub mod late_arrivals;
@@ -35,7 +36,6 @@ mod open_error;
 mod placed;
 pub mod producer_state;
 pub mod recovery;
-mod resumption;
 pub mod retention;
 pub mod retention_clock;
 pub mod scrub;
@@ -68,7 +68,7 @@ use self::{
     segment::{Placed, RollLimits, Segment},
 };
 use self::{
-    dirty_files::DirtyFiles, durability::Durability, resumption::Resumption,
+    dirty_files::DirtyFiles, durability::Durability, fresh_copy::FreshCopy,
     unreplicated::UnreplicatedTransactions,
 };
 use crate::{
@@ -179,7 +179,8 @@ pub struct Log<D: Disk> {
     /// The offset in the log's [`local_start`] file, if it has one.
     stored_local_start: Option<Offset>,
     log_end: Offset,
-    resumption: Resumption,
+    /// Set while a follower copies the log from its start.
+    fresh_copy: Option<FreshCopy>,
     completed_end: Offset,
     durability: Durability,
     /// The offset up to which the log is compacted.
@@ -257,7 +258,7 @@ impl<D: Disk> Log<D> {
             log_start: start,
             stored_local_start: None,
             log_end: end,
-            resumption: Resumption::at(end),
+            fresh_copy: None,
             completed_end: end,
             durability: Durability::new(start),
             compacted_to: Offset(0),

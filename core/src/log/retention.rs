@@ -112,11 +112,6 @@ pub fn segments_to_delete(
 }
 
 impl<D: Disk> Log<D> {
-    /// The largest timestamp of the last segment that has one.
-    pub fn newest_timestamp(&self) -> Option<Timestamp> {
-        self.segments.iter().rev().find_map(|segment| segment.max_timestamp).map(|(ms, _)| Timestamp(ms))
-    }
-
     /// Returns the records that retention removes now. Without a `time`, none are removed for their age.
     pub fn expired(&self, high_watermark: Offset, time: Option<RetentionTime>) -> Option<Removal> {
         let (end, reason) = self.expired_end(&self.config, high_watermark, time)?;

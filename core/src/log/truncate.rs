@@ -13,7 +13,6 @@ use std::io;
 
 use bytes::Bytes;
 
-use super::resumption::Resumption;
 use super::{
     LeaderEpochs, Log, SyncSet,
     aborted::AbortedIndex,
@@ -24,8 +23,7 @@ use crate::{
     planted,
     record::{
         BatchView,
-        batch::batches,
-        retain::{Gap, hides_marker, is_filler},
+        retain::{Gap, is_filler},
     },
     types::{LeaderEpoch, Offset, Timestamp},
 };
@@ -87,21 +85,6 @@ impl<D: Disk> Log<D> {
             return Ok(Err(RejectedBatch::Epoch));
         }
         self.place(batch, now).map(Ok)
-    }
-
-    /// Records that the replica follows again after an interruption, during which the leader may have
-    /// compacted markers away.
-    pub fn resume_following(&mut self) {
-        self.resumption = Resumption::at(self.log_end);
-    }
-
-    /// Returns the offset to truncate to if `fetched` may be missing the marker of a transaction that was
-    /// open when this log was opened or resumed following. Without its marker, the transaction would stay
-    /// open forever on this replica, or end with the producer's next transaction.
-    pub fn misses_markers(&mut self, fetched: &[u8]) -> Option<Offset> {
-        let first = self.producers.first_open().filter(|first| self.resumption.is_after(*first))?;
-        batches(fetched).find(|(_, batch)| hides_marker(batch))?;
-        Some(self.resumption.next_truncation(first, self.log_start))
     }
 
     /// Whether writes are staged or in flight.
@@ -188,7 +171,6 @@ impl<D: Disk> Log<D> {
         let end = self.log_end;
 
         self.completed_end = end;
-        self.resumption.truncate(end);
         self.durability.truncate(end);
         self.compacted_to = self.compacted_to.min(end);
         self.epochs.truncate_from_end(end);

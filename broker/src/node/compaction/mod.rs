@@ -277,7 +277,8 @@ impl<E: Env> Cleaner<E> {
         }
     }
 
-    /// A replica that is out of sync may have a key without its tombstone, and would serve it as a later leader.
+    /// A replica that is out of sync may lack a tombstone or marker. It would be rebuilt if that were removed, and one that is
+    /// being rebuilt relies on it staying.
     fn are_all_in_sync(&self, partition: &Partition<E>) -> bool {
         let image = self.quorum.image();
         image
@@ -293,9 +294,6 @@ impl<E: Env> Cleaner<E> {
             return Ok(());
         };
         let (topic, index) = (&partition.topic, partition.index);
-        if !self.are_all_in_sync(partition) {
-            run.keep_tombstones();
-        }
         tracing::info!(target: "ottla::compaction", "{topic}-{index}: compacting {before} bytes");
         if self.carry_out(partition, &mut run).await? {
             let (to, after) = (run.compacted_to(), partition.size_and_lag().map_or(0, |(bytes, _)| bytes));
@@ -313,6 +311,9 @@ impl<E: Env> Cleaner<E> {
     async fn carry_out(&self, partition: &Partition<E>, run: &mut Compaction<E::Disk>) -> io::Result<bool> {
         let mut pieces = Pieces { due: self.env.now(), fastest: PIECE_MAX };
         loop {
+            if !self.are_all_in_sync(partition) {
+                run.keep_deletions();
+            }
             let step = run.step().await;
             // A segment that was cut meanwhile would look damaged.
             if step.is_err() && partition.compaction().was_truncated(run.generation()) {

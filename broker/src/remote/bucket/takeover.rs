@@ -187,7 +187,14 @@ impl<E: Env> Bucket<E> {
             };
             let epoch_end = epochs.end_of(epoch, end).map_or(end, |(_, epoch_end)| epoch_end);
             let after = epoch_end.min(end).min(first + EMPTY_BATCH_OFFSETS);
-            let gap = Gap { first, last: after + -1, epoch, hides_marker: false, begins_untimed: true };
+            let gap = Gap {
+                first,
+                last: after + -1,
+                epoch,
+                hides_marker: false,
+                hides_deletion: false,
+                begins_untimed: true,
+            };
             batches.extend_from_slice(&gap.filler());
             first = after;
         }

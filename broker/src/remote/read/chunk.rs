@@ -96,8 +96,15 @@ pub(super) mod tests {
     fn segment(start: i64) -> (Vec<u8>, Vec<Block>) {
         let batch = |number: i64| {
             let first = Offset(start + 10 * number);
-            Gap { first, last: first + 9, epoch: LeaderEpoch(0), hides_marker: false, begins_untimed: false }
-                .filler()
+            Gap {
+                first,
+                last: first + 9,
+                epoch: LeaderEpoch(0),
+                hides_marker: false,
+                hides_deletion: false,
+                begins_untimed: false,
+            }
+            .filler()
         };
         let bytes = Vec::from_iter((0..6).map(batch)).concat();
         let mut builder = IndexBuilder::new(2 * HEADER_BYTES);

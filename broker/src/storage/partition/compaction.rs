@@ -2,7 +2,6 @@
 
 use std::{io, time::Duration};
 
-use ottla_core::record::batch::batches;
 use ottla_core::{
     env::{Env, disk::Trouble},
     log::{
@@ -21,18 +20,6 @@ use super::{Inner, Partition};
 const LINKED_DELAY: Duration = Duration::from_secs(60);
 
 impl<E: Env> Inner<E> {
-    /// Whether the leader has compacted records that this replica lacks, and has had time to remove their
-    /// tombstones. The leader retains tombstones while a replica is out of sync, but a replica restored from
-    /// an old volume image counted as in sync at the time.
-    pub(super) fn may_miss_tombstones(&self, fetched: &[u8], high_watermark: Offset, now: Timestamp) -> bool {
-        planted!("replica/keeps-old-compacted", return false;);
-        let Ok(log) = &self.log else { return false };
-        let recent = 0..log.config().delete_retention_ms / 2;
-        batches(fetched).any(|(_, batch)| {
-            batch.is_sparse() && (log.log_end()..high_watermark).contains(&batch.last_offset())
-        }) && !log.newest_timestamp().is_some_and(|newest| recent.contains(&now.0.saturating_sub(newest.0)))
-    }
-
     /// Returns the last stable offset, or an earlier one in a partition that is linked or waits for uploads
     /// or queues.
     fn settled_end(&self, log: &Log<E::Disk>, now: Mono) -> Offset {
@@ -60,12 +47,6 @@ impl<E: Env> Partition<E> {
     /// Returns the steps of a compaction.
     pub(crate) fn compaction(&self) -> CompactionSteps<'_, E> {
         CompactionSteps { partition: self }
-    }
-
-    /// Sets whether to rebuild this replica if it finds, while catching up, that it may have missed
-    /// tombstones.
-    pub(crate) fn watch_for_missed_tombstones(&self, watches: bool) {
-        self.lock().may_be_outdated = watches;
     }
 }
 

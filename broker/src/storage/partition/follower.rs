@@ -1,6 +1,6 @@
 //! The follower's side of replication: where it fetches from, and how it appends the leader's response.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use ottla_core::{
@@ -99,15 +99,6 @@ impl<E: Env> FollowerReplica<'_, E> {
             }
             return Err(full);
         }
-        if inner.may_be_outdated && inner.may_miss_tombstones(records, high_watermark, now) {
-            inner.may_be_outdated = false;
-            drop(inner);
-            self.partition.discard(
-                "its leader has compacted later records, so it may have keys that were deleted since",
-            );
-            self.partition.shared.node.alerts.needs_repair.notify_one();
-            return Err(ErrorCode::KafkaStorageError);
-        }
         let mut refused = None;
         for (at, view) in batches(records) {
             let Some(size) = view.size().filter(|size| at + size <= records.len()) else { break };
@@ -164,7 +155,6 @@ impl<E: Env> FollowerReplica<'_, E> {
             inner.raise_high_watermark(high_watermark.min(end));
             if high_watermark <= end {
                 inner.completeness.note_caught_up();
-                inner.may_be_outdated = false;
             }
             if before < inner.high_watermark {
                 self.partition.shared.queues.high_watermark_advanced();
@@ -193,29 +183,14 @@ impl<E: Env> FollowerReplica<'_, E> {
             .then(|| first.base_offset())
     }
 
-    /// Returns the offset to truncate to if compaction may have removed from `records` the marker of a
-    /// transaction that is still open here.
-    pub(crate) fn misses_markers(&self, records: &Bytes) -> Option<Offset> {
-        self.partition.lock().log.as_mut().ok()?.misses_markers(records)
-    }
-
-    /// Resumes following after a pause, during which the leader's compaction may have removed transaction
-    /// markers.
-    pub(crate) fn resume_following(&self) {
-        if let Ok(log) = &mut self.partition.lock().log {
-            log.resume_following();
-        }
-    }
-
-    /// Resumes following after a slow fetch, for example because the process was suspended. Does nothing if
-    /// `pause` was too short for the leader to have removed a transaction marker.
-    pub(crate) fn resume_after(&self, pause: Duration) {
-        planted!("replica/overlooks-its-pause", return;);
-        if let Ok(log) = &mut self.partition.lock().log
-            && log.config().delete_retention_ms <= 2 * pause.as_millis() as i64
-        {
-            log.resume_following();
-        }
+    /// See [`Log::missed_deletion`](ottla_core::log::Log::missed_deletion).
+    pub(crate) fn missed_deletion(
+        &self,
+        records: &Bytes,
+        epoch: LeaderEpoch,
+        high_watermark: Offset,
+    ) -> Option<Offset> {
+        self.partition.lock().log.as_mut().ok()?.missed_deletion(records, epoch, high_watermark)
     }
 
     /// Adopts the leader's log start offset, capped at the local high watermark.

@@ -130,8 +130,6 @@ struct Inner<E: Env> {
     truncation: truncation::Truncation,
     /// How often the high watermark was lowered ahead of a truncation.
     uncommits: u32,
-    /// Set from a start after a crash until a compacted replica has caught up. An old image of a volume looks like a crash.
-    may_be_outdated: bool,
     queue_hold: queue_hold::QueueHold,
     /// Whether the directory lists this partition as one that acknowledges unsynced records.
     is_listed_unsynced: bool,
@@ -254,7 +252,6 @@ impl<E: Env> Partition<E> {
             suspensions: Default::default(),
             truncation: Default::default(),
             uncommits: 0,
-            may_be_outdated: false,
             queue_hold: queue_hold::QueueHold::default(),
             is_listed_unsynced: false,
             checkpointed: Checkpointed::default(),

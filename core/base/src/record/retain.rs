@@ -77,9 +77,24 @@ pub fn retain(
 /// `batch` is shorter than a header.
 pub fn emptied(batch: &[u8]) -> Bytes {
     let view = BatchView::new(batch).expect("it has a header");
-    let attributes = view.attributes() & attributes::TRANSACTIONAL;
+    let attributes = view.attributes() & (attributes::TRANSACTIONAL | attributes::LACKS_TOMBSTONE);
     let (base_timestamp, max_timestamp) = (view.base_timestamp(), view.max_timestamp());
     rebuild(batch, &[], Header { attributes, base_timestamp, max_timestamp, count: 0 })
+}
+
+/// Returns the batch with the mark that an expired tombstone was removed from it.
+///
+/// # Panics
+/// `batch` is shorter than a header.
+pub fn mark_removed_tombstone(batch: &[u8]) -> Bytes {
+    let view = BatchView::new(batch).expect("it has a header");
+    let header = Header {
+        attributes: view.attributes() | attributes::LACKS_TOMBSTONE,
+        base_timestamp: view.base_timestamp(),
+        max_timestamp: view.max_timestamp(),
+        count: view.record_count(),
+    };
+    rebuild(batch, &batch[HEADER_BYTES..], header)
 }
 
 /// The offset of a batch's first record, or the offset after the batch if it has none.
@@ -110,6 +125,10 @@ pub fn trimmed(batch: &[u8], start: Offset) -> Option<Bytes> {
     rest.or_else(|| (dropped == view.record_count()).then(|| emptied(batch)))
 }
 
+/// The base timestamp of a filler that stands for no marker and no expired tombstone. Release 0.3.0 writes -1 whether or
+/// not it has removed a tombstone, so that value means that it may have.
+const HIDES_NOTHING: i64 = -2;
+
 /// Offsets of one leader epoch whose records are gone.
 #[derive(Clone, Copy, Debug)]
 pub struct Gap {
@@ -121,6 +140,8 @@ pub struct Gap {
     pub epoch: LeaderEpoch,
     /// One of them may have been the end of a transaction.
     pub hides_marker: bool,
+    /// One of them may have been a marker, or a tombstone that no later record of its key had superseded.
+    pub hides_deletion: bool,
     /// The first one had no timestamp: at a segment's start that says how the segment ages.
     pub begins_untimed: bool,
 }
@@ -133,13 +154,14 @@ impl Gap {
             last: batch.last_offset(),
             epoch: batch.leader_epoch(),
             hides_marker: batch.is_control() || hides_marker(batch),
+            hides_deletion: batch.is_control() || hides_deletion(batch),
             begins_untimed: batch.max_timestamp() < 0,
         }
     }
 
     /// A batch that stands for the offsets, so that they are not taken for lost.
     pub fn filler(self) -> Bytes {
-        let Gap { first, last, epoch, hides_marker, begins_untimed } = self;
+        let Gap { first, last, epoch, hides_marker, hides_deletion, begins_untimed } = self;
         let mut header = [0; HEADER_BYTES];
         header[..8].copy_from_slice(&first.0.to_be_bytes());
         header[12..16].copy_from_slice(&epoch.0.to_be_bytes());
@@ -147,7 +169,11 @@ impl Gap {
         header[23..27].copy_from_slice(&((last - first) as i32).to_be_bytes());
         // No producer, no epoch, no sequence number. Its time is that of nothing: any record is newer.
         header[43..57].fill(0xff);
-        let base_timestamp = if hides_marker { 0 } else { -1 };
+        let base_timestamp = match (hides_marker, hides_deletion) {
+            (true, _) => 0,
+            (false, true) => -1,
+            (false, false) => HIDES_NOTHING,
+        };
         let max_timestamp = if begins_untimed { -1 } else { 0 };
         rebuild(&header, &[], Header { attributes: 0, base_timestamp, max_timestamp, count: 0 })
     }
@@ -161,6 +187,14 @@ pub fn is_filler(batch: &BatchView<'_>) -> bool {
 /// Whether a batch is a filler that may stand for a marker. All fillers of earlier releases may.
 pub fn hides_marker(batch: &BatchView<'_>) -> bool {
     is_filler(batch) && batch.base_timestamp() == 0
+}
+
+/// Whether compaction may have removed a marker or an expired tombstone from the offsets of a batch.
+pub fn hides_deletion(batch: &BatchView<'_>) -> bool {
+    if is_filler(batch) {
+        return batch.base_timestamp() != HIDES_NOTHING;
+    }
+    batch.is_sparse() && batch.attributes() & attributes::LACKS_TOMBSTONE != 0
 }
 
 /// The fields of a header that change with its records.
@@ -251,6 +285,7 @@ mod tests {
             last: Offset(90),
             epoch: LeaderEpoch(3),
             hides_marker: false,
+            hides_deletion: false,
             begins_untimed: false,
         }
         .filler();

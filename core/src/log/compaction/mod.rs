@@ -15,8 +15,10 @@
 //! marker while that file exists, and the file's removal is synced before a segment without the marker is
 //! swapped in.
 //!
-//! A filler's base timestamp is 0 if its range may have contained a transaction marker, and -1 otherwise. Its
-//! maximum timestamp is -1 if the first removed record had no timestamp, and 0 otherwise.
+//! The removal of a marker or an expired tombstone leaves a mark, so that a follower notices what it has
+//! missed. A filler's base timestamp is 0 if its range may have contained a marker, else -1 if it may have
+//! contained such a tombstone, and -2 otherwise. Any other batch gets an attribute bit. A filler's maximum
+//! timestamp is -1 if the first removed record had no timestamp, and 0 otherwise.
 
 mod erasure;
 mod latest;

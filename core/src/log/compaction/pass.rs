@@ -25,7 +25,7 @@ use crate::{
         BatchView,
         batch::{batches, records},
         marker::Marker,
-        retain::{Gap, delete_horizon, emptied, is_filler, plain, retain, trimmed},
+        retain::{Gap, delete_horizon, emptied, is_filler, mark_removed_tombstone, plain, retain, trimmed},
     },
     types::{Offset, ProducerId, Timestamp},
 };
@@ -96,6 +96,8 @@ enum Action {
     Keep,
     Rewrite(Bytes),
     Remove,
+    /// Removes a batch that has an expired tombstone.
+    Expire,
 }
 
 impl Action {
@@ -104,6 +106,7 @@ impl Action {
             Action::Keep => false,
             Action::Rewrite(new) => **new != *batch,
             Action::Remove => !is_filler(view),
+            Action::Expire => true,
         }
     }
 }
@@ -134,14 +137,18 @@ impl<D: Disk> Output<D> {
         self.pending.push(batch);
     }
 
-    fn skip_batch(&mut self, batch: &BatchView<'_>, interval_bytes: u64) {
-        let next = Gap::of(batch);
+    /// Adds `next` to the current gap, or starts another. With `is_exact`, offsets that hide no deletion are
+    /// not merged with those that do, because a follower that ends between them would be rebuilt for nothing.
+    fn skip(&mut self, next: Gap, is_exact: bool, interval_bytes: u64) {
         let is_same_epoch = self.gap.as_ref().is_some_and(|gap| gap.epoch == next.epoch);
         planted!("compaction/fills-across-epochs": is_same_epoch = true);
+        let is_alike = !is_exact || self.gap.is_some_and(|gap| gap.hides_deletion == next.hides_deletion);
         match &mut self.gap {
-            Some(gap) if is_same_epoch && next.last - gap.first <= i32::MAX.into() => {
-                (gap.last, gap.hides_marker) = (next.last, gap.hides_marker || next.hides_marker);
-                planted!("compaction/filler-forgets-its-marker", gap.hides_marker = next.hides_marker;);
+            Some(gap) if is_same_epoch && is_alike && next.last - gap.first <= i32::MAX.into() => {
+                gap.last = next.last;
+                gap.hides_marker |= next.hides_marker;
+                gap.hides_deletion |= next.hides_deletion;
+                planted!("compaction/filler-forgets-its-marker", *gap = Gap { first: gap.first, begins_untimed: gap.begins_untimed, ..next };);
             }
             _ => {
                 self.close_gap(interval_bytes);
@@ -205,11 +212,14 @@ pub struct Compaction<D: Disk> {
     /// Whether tombstones are retained for the rest of the run. This is also set once a batch with unreadable
     /// keys has been retained, because any later tombstone may delete one of those keys.
     keeps_tombstones: bool,
+    /// See [`Compaction::keep_deletions`].
+    has_lagging_replica: bool,
 }
 
 impl<D: Disk> Compaction<D> {
-    /// Prevents tombstones from expiring in this run.
-    pub fn keep_tombstones(&mut self) {
+    /// Retains tombstones and markers for the rest of this run, for a replica that may not have them yet.
+    pub fn keep_deletions(&mut self) {
+        self.has_lagging_replica = true;
         self.keeps_tombstones = true;
     }
 
@@ -251,6 +261,7 @@ impl<D: Disk> Compaction<D> {
             epochs: known.epochs,
             output: None,
             keeps_tombstones: false,
+            has_lagging_replica: false,
         }
     }
 
@@ -412,7 +423,11 @@ impl<D: Disk> Compaction<D> {
                 Action::Rewrite(new) => output.add(new, interval_bytes),
                 Action::Remove => {
                     output.lacks_abort_marker |= is_abort_marker(&view);
-                    output.skip_batch(&view, interval_bytes);
+                    output.skip(Gap::of(&view), self.has_lagging_replica, interval_bytes);
+                }
+                Action::Expire => {
+                    let gap = Gap { hides_deletion: true, ..Gap::of(&view) };
+                    output.skip(gap, self.has_lagging_replica, interval_bytes);
                 }
             }
         }
@@ -495,11 +510,14 @@ impl<D: Disk> Compaction<D> {
         if view.is_control() {
             return self.filter_marker(batch, view);
         }
-        let action = if self.is_aborted(view) { None } else { self.filter_records(batch, view) };
+        let action = if self.is_aborted(view) { Action::Remove } else { self.filter_records(batch, view) };
         let is_last = self.is_last_of_producer(view);
-        let action =
-            action.unwrap_or_else(|| if is_last { Action::Rewrite(emptied(batch)) } else { Action::Remove });
-        if view.is_transactional() && !matches!(action, Action::Remove) {
+        let action = match action {
+            Action::Remove if is_last => Action::Rewrite(emptied(batch)),
+            Action::Expire if is_last => Action::Rewrite(mark_removed_tombstone(&emptied(batch))),
+            action => action,
+        };
+        if view.is_transactional() && !matches!(action, Action::Remove | Action::Expire) {
             self.open.extend(view.producer_id());
         }
         action
@@ -529,6 +547,7 @@ impl<D: Disk> Compaction<D> {
             return Action::Keep;
         }
         match delete_horizon(view) {
+            Some(_) if self.has_lagging_replica => Action::Keep,
             Some(horizon) if self.has_expired(horizon) && !self.is_indexed(view) => Action::Remove,
             Some(_) => Action::Keep,
             None => {
@@ -553,14 +572,14 @@ impl<D: Disk> Compaction<D> {
         has_expired(&self.expiry, horizon_ms, self.config.delete_retention_ms)
     }
 
-    /// Decides what to do with a data batch. Returns `None` if none of its records is retained.
-    fn filter_records(&mut self, batch: &[u8], view: &BatchView<'_>) -> Option<Action> {
+    /// Decides what to do with a data batch.
+    fn filter_records(&mut self, batch: &[u8], view: &BatchView<'_>) -> Action {
         if self.until <= view.base_offset() {
-            return Some(Action::Keep);
+            return Action::Keep;
         }
         let Ok(plain) = plain(view) else {
             self.keeps_tombstones |= 0 < view.record_count();
-            return Some(Action::Keep);
+            return Action::Keep;
         };
         let horizon = delete_horizon(view);
         let is_over = !self.keeps_tombstones && horizon.is_some_and(|horizon| self.has_expired(horizon));
@@ -576,21 +595,23 @@ impl<D: Disk> Compaction<D> {
         }
         if is_retained.len() != view.record_count().max(0) as usize {
             self.keeps_tombstones = true;
-            return Some(Action::Keep);
+            return Action::Keep;
         }
+        let removes_tombstone = has_tombstones && is_over;
         if !is_retained.contains(&true) {
-            return None;
+            return if removes_tombstone { Action::Expire } else { Action::Remove };
         }
         if has_tombstones && !is_over {
             self.first_horizon_ms = self.first_horizon_ms.min(horizon.unwrap_or(self.horizon_ms));
         }
         let horizon = Some(self.horizon_ms).filter(|_| has_tombstones && horizon.is_none());
         if horizon.is_none() && !is_retained.contains(&false) {
-            return Some(Action::Keep);
+            return Action::Keep;
         }
         let mut is_retained = is_retained.into_iter();
         let less = retain(batch, &plain, horizon, |_| is_retained.next() == Some(true));
-        Some(less.map_or(Action::Keep, Action::Rewrite))
+        let less = less.map(|less| if removes_tombstone { mark_removed_tombstone(&less) } else { less });
+        less.map_or(Action::Keep, Action::Rewrite)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests compaction against a key-value map, across transactions, restarts and power losses.
 
 mod failures;
+mod followers;
 mod trimming;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -22,7 +23,7 @@ use crate::{
         batch::{attributes, batches, records},
         builder::seal,
         marker::Marker,
-        retain::{hides_marker, is_filler, plain},
+        retain::plain,
     },
     types::{LeaderEpoch, Mono, ProducerId},
 };
@@ -674,39 +675,4 @@ fn a_reset_log_drops_its_aborted_transactions() {
     harness.act(Act::End(false));
     harness.checkpoint();
     assert!(harness.log.aborted.has_abort_from(Offset(102)));
-}
-
-/// Regression test: a follower that was disconnected, but not restarted, kept a transaction open after the
-/// leader had compacted its marker away. `read_committed` consumers could not read past that transaction.
-#[test]
-fn a_follower_that_was_away_asks_for_markers_again() {
-    let (mut leader, mut follower) = (Harness::new(), Harness::new());
-    leader.act(Act::WriteTransactional(vec![(1, 5)]));
-    let fetch = |leader: &Harness, from: Offset| {
-        let slice = leader.log.read(from, 1, true, leader.log.log_end()).unwrap().unwrap();
-        slice.region().read().unwrap()
-    };
-    let first = fetch(&leader, Offset(0));
-    assert_eq!(follower.log.stage_fetched(first, LeaderEpoch(0), Timestamp(0)).unwrap(), Ok(()));
-    complete(&mut follower.log);
-    leader.act(Act::End(true));
-    for round in 0..3 {
-        leader.act(Act::WriteTransactional(vec![(1, 6)]));
-        leader.act(Act::End(true));
-        (0..40).for_each(|n| leader.act(Act::Write(vec![(11, n + 1)], false)));
-        leader.checkpoint();
-        leader.compact(100, None);
-        if round == 0 {
-            // While the leader still has the marker, the follower has no reason to truncate.
-            let all = leader.log.read(Offset(0), 100_000, true, leader.log.log_end()).unwrap().unwrap();
-            let all = all.region().read().unwrap();
-            assert!(batches(&all).any(|(_, batch)| is_filler(&batch)));
-            assert!(!batches(&all).any(|(_, batch)| hides_marker(&batch)));
-        }
-        leader.now += round * COMPACTED.delete_retention_ms;
-    }
-    let next = fetch(&leader, follower.log.log_end());
-    assert_eq!(follower.log.misses_markers(&next), None, "the follower has seen no interruption");
-    follower.log.resume_following();
-    assert_eq!(follower.log.misses_markers(&next), Some(Offset(0)));
 }
