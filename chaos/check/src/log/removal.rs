@@ -140,8 +140,8 @@ impl CommittedLog {
         Ok(present)
     }
 
-    /// Checks what compaction has left of a replica that starts at `start`, and returns the offsets of its records. `had` says
-    /// whether the replica ever had an offset: one that was away for long may have missed a tombstone.
+    /// Checks what compaction has left of a replica that starts at `start`, and returns the offsets of its records. It must not
+    /// have a record without the tombstone or marker that applies to it, whether it has removed that or never fetched it.
     ///
     /// # Errors
     /// The violation.
@@ -151,13 +151,12 @@ impl CommittedLog {
         bytes: &[u8],
         start: i64,
         clock: Clock,
-        had: impl Fn(i64) -> bool,
     ) -> Result<BTreeSet<i64>, String> {
         let all = || batches(bytes).map(|(_, batch)| batch);
         let present =
             self.compare(all(), start, clock).map_err(|what| format!("LOG-9: node {node} {what}"))?;
         let end = all().last().map_or(0, |last| last.last_offset().0 + 1);
-        let is_removed = |offset: i64| offset < end && !present.contains(&offset) && had(offset);
+        let is_removed = |offset: i64| offset < end && !present.contains(&offset);
         for entry in present.iter().filter_map(|offset| self.entry(*offset)) {
             let last = entry.record.key.and_then(|key| self.latest.get(&key)).filter(|_| entry.is_visible());
             let (offset, what) = match (entry.role, last) {
@@ -236,18 +235,6 @@ impl CommittedLog {
             obsolete.extend(is_obsolete.then_some(entry.record.offset));
         }
         obsolete
-    }
-
-    /// Whether a replica can know that an [obsolete](CommittedLog::obsolete) record is so. `had` says whether it ever had an offset: one
-    /// that was away for longer than `delete.retention.ms` may have missed the tombstone of a key.
-    pub fn is_known_obsolete(&self, offset: i64, had: impl Fn(i64) -> bool) -> bool {
-        let Some(entry) = self.entry(offset) else { return false };
-        let replaces = |later: &Entry| {
-            later.is_visible() && later.record.key == entry.record.key && had(later.record.offset)
-        };
-        !entry.is_visible()
-            || entry.record.is_tombstone
-            || self.entries[offset as usize + 1..].iter().any(replaces)
     }
 
     /// The offset that retention must pass in the end, for reasons that existed at the time `since`. It is 0 for a compacted log,

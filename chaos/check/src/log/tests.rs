@@ -65,7 +65,7 @@ fn compaction_may_remove_only_what_no_reader_needs() {
         (&[0, 1, 5], 10, Some("removed the tombstone at offset 4")),
         (&[0, 2, 5], 10, Some("removed the marker at offset 3")),
     ] {
-        let found = log.check_replica(1, &only(&batches, kept), 0, after(seconds), |_| true).err();
+        let found = log.check_replica(1, &only(&batches, kept), 0, after(seconds)).err();
         assert_eq!(found.is_some(), wrong.is_some(), "{kept:?}: {found:?}");
         assert!(found.iter().zip(wrong).all(|(found, wrong)| found.contains(wrong)), "{kept:?}: {found:?}");
     }

@@ -177,12 +177,13 @@ impl Checker<'_> {
         }
         let may_rest = watch.excuses.disks.may_delay_compaction(node);
         let (obsolete, _) = overdue.filter(|(obsolete, _)| !obsolete.is_empty() && !may_rest)?;
-        let present =
-            self.models.check_files(self.world, &watch.writes, node, &partition.name).unwrap_or_default();
-        let chain = watch.writes.chain(&partition.name, node)?;
+        let present = match self.models.check_files(self.world, &watch.writes, node, &partition.name) {
+            Ok(present) => present,
+            Err(violation) => return Some(format!("files that differ from the committed log ({violation})")),
+        };
         present
             .intersection(obsolete)
-            .find(|offset| log.is_known_obsolete(**offset, |later| chain.had(later)))
+            .next()
             .map(|offset| format!("offset {offset}, which compaction should remove"))
     }
 }

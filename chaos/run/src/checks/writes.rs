@@ -8,7 +8,6 @@ use std::{
 };
 
 use bytes::Bytes;
-use ottla_chaos_check::log::has_record;
 use ottla_core::{
     env::disk::parent,
     log::{checkpoint::RECOVERY_POINT_FILE, local_start::LOCAL_START_FILE},
@@ -65,11 +64,6 @@ impl Chain {
     /// The disk to which the node has last written.
     pub(crate) fn disk(&self) -> Option<&Arc<str>> {
         self.batches.values().next_back().map(|last| &last.place.disk)
-    }
-
-    /// Whether the node has written the record at an offset. It has not if compaction had removed it from its leader.
-    pub(crate) fn had(&self, offset: i64) -> bool {
-        self.covering(offset).is_some_and(|written| has_record(&written.batch(), offset))
     }
 
     /// The batch that covers an offset.

@@ -238,10 +238,8 @@ impl Models {
         partition: &str,
     ) -> Result<BTreeSet<i64>, String> {
         let found = self.find(partition).filter(|found| !found.misled.contains(&node));
-        let chain = writes.chain(partition, node);
-        let (Some(found @ Partition { log: Some(log), .. }), Some(chain), Some(disk)) =
-            (found, chain, chain.and_then(Chain::disk))
-        else {
+        let disk = writes.chain(partition, node).and_then(Chain::disk);
+        let (Some(found @ Partition { log: Some(log), .. }), Some(disk)) = (found, disk) else {
             return Ok(BTreeSet::new());
         };
         let mut bytes = read_files(world, disk, partition);
@@ -250,8 +248,7 @@ impl Models {
             .find(|(_, batch)| log.has_other_epoch(batch.base_offset().0, batch.leader_epoch().0));
         bytes.truncate(diverges.map_or(bytes.len(), |(at, _)| at));
         let first = batches(&bytes).next().map_or(0, |(_, batch)| batch.base_offset().0);
-        let had = |offset| chain.had(offset);
-        log.check_replica(node, &bytes, first.max(log.start()), found.clock(world), had)
+        log.check_replica(node, &bytes, first.max(log.start()), found.clock(world))
     }
 
     pub(super) fn check_readings(&mut self, context: &Context<'_>) -> Result<(), String> {
