@@ -3,6 +3,7 @@
 
 pub(crate) mod clock;
 pub(crate) mod connections;
+pub(crate) mod cores;
 pub(crate) mod error;
 pub(crate) mod files;
 pub(crate) mod loggers;

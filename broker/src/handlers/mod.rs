@@ -72,7 +72,7 @@ use self::{
 };
 use crate::{
     broker::Broker,
-    common::{metrics::Refusal, topology::ListenerType},
+    common::{cores, metrics::Refusal, topology::ListenerType},
 };
 
 /// A request whose API and version were judged.
@@ -164,6 +164,12 @@ impl<E: Env> Broker<E> {
         let Decoded::Known(api, request) = decode(&frame, origin.listener_type)? else {
             return self.api_versions(&frame, origin, reply).map(drop);
         };
+        // Pings and leader lookups must not make a node seem healthy that cannot act.
+        if matches!(api.key, ApiKey::ApiVersions | ApiKey::Metadata | ApiKey::FindCoordinator)
+            && cores::is_any_blocked(&self.env)
+        {
+            Box::pin(cores::wait_until_all_run(&self.env)).await;
+        }
         // A controller listens before it has caught up, when its ACLs may be stale.
         if !origin.requester.is_unrestricted && !self.quorum.has_caught_up() {
             return Err(Close::Refused(Refusal::AclsNotLoaded));

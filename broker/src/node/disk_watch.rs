@@ -13,7 +13,7 @@ use ottla_core::env::{Disk, Env, OpenMode, until};
 
 use crate::{
     broker::Broker,
-    common::files::META_FILE,
+    common::{cores, files::META_FILE},
     storage::log_dir::{Health, LogDir},
 };
 
@@ -73,7 +73,9 @@ impl<E: Env> Broker<E> {
                 );
             }
             if paused < EVERY + LATE {
-                return stall <= dir.overdue();
+                // Serving threads write to the primary disk, and a write that blocks never gets as far as a sync.
+                let held = if dir.is_primary() { cores::longest_hold(&self.env) } else { Duration::ZERO };
+                return dir.overdue().max(held) >= stall;
             }
             // The tick that follows may come at once.
             self.env.sleep(LATE).await;

@@ -243,6 +243,10 @@ pub const ALL: &[Mutant] = &[
     local("log/rolls-on-the-serving-thread", "a serving thread creates a segment"),
     mutant("quorum/truncates-twice", "a late truncation cuts what the next follower task has appended"),
     mutant("quorum/long-poll-outlasts-timeout", "a short fetch timeout ends every long poll"),
+    mutant(
+        "node/ignores-blocked-cores",
+        "a controller whose disk blocks a core still responds as the leader",
+    ),
     mutant("client/asks-one-broker", "a client asks only a broker whose metadata is outdated"),
     local("log/removes-merged-segment", "recovery takes a compacted segment for a removed one"),
     mutant(

@@ -30,6 +30,7 @@ use tokio_util::sync::CancellationToken;
 use super::{message, rules::Refusable};
 use crate::{
     broker::Broker,
+    common::cores,
     quorum::{METADATA_TOPIC, METADATA_TOPIC_ID, Quorum, ReplicaProgress, requests::check_cluster},
     storage::partition::replication::{Fetched, FollowerFetch},
 };
@@ -186,6 +187,11 @@ impl<E: Env> QuorumApis<'_, E> {
             }
             let stop = self.stopping.run_until_cancelled(signal.notified());
             until(self.env.sleep_until(deadline), stop).await;
+            answer = self.look_at_metadata(asked, node, request.max_bytes, false);
+        }
+        // A response keeps the voter from electing another leader, so only a node that can act may send one.
+        if cores::is_any_blocked(self.env) {
+            cores::wait_until_all_run(self.env).await;
             answer = self.look_at_metadata(asked, node, request.max_bytes, false);
         }
         let (epoch, leader) = self.quorum.leader();
