@@ -187,9 +187,10 @@ impl Status {
         };
         let cause =
             format!("{} with more replicas in one rack than necessary{harm}", counted(topics.len(), "topic"));
-        let names = topics[..topics.len().min(NAMED_MAX)].join(" ");
-        let remedy =
-            self.after_reassignments(&format!("run `ottla reassign balance {names}` while all racks are up"));
+        let names = topics[..topics.len().min(NAMED_MAX)].join(" --topic ");
+        let remedy = self.after_reassignments(&format!(
+            "run `ottla reassign balance --topic {names}` while all racks are up"
+        ));
         Some(of_cluster("rack-spread", cause, remedy).with_severity(severity))
     }
 
