@@ -253,6 +253,8 @@ pub const ALL: &[Mutant] = &[
         "replica/keeps-high-watermark-above-cut",
         "a crash after an unclean election looks like corruption",
     ),
+    mutant("replica/passes-removed-tombstones", "an old replica keeps a key that was deleted")
+        .breaking(&["LOG-9", "WRONG FETCH"]),
     mutant(
         "client/reuses-sequence-after-failure",
         "a record is acknowledged as the duplicate of a failed one",

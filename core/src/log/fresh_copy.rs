@@ -31,6 +31,7 @@ impl<D: Disk> Log<D> {
         high_watermark: Offset,
     ) -> Option<Offset> {
         planted!("replica/keeps-old-compacted", return None;);
+        planted!("replica/passes-removed-tombstones", return None;);
         if self.local_start() == self.log_end {
             self.fresh_copy = Some(FreshCopy { epoch, from: self.log_end });
         } else if fetched.is_empty() && high_watermark <= self.log_end {
