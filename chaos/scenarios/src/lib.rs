@@ -107,6 +107,7 @@ pub static ALL: &[Scenario] = &[
     health::SCENARIO,
     backup::SCENARIO,
     queues::SCENARIO,
+    health::placement::SCENARIO,
 ];
 
 /// The result of one seed.

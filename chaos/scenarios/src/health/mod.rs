@@ -4,6 +4,7 @@
 
 mod disasters;
 mod judge;
+pub(crate) mod placement;
 mod sickness;
 
 use std::time::Duration;
