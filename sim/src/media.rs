@@ -33,6 +33,10 @@ impl World {
     /// Generates `count` independent random images of a node's disks, as a power loss at this moment could
     /// leave them. The disks themselves are unchanged. [`crate::image`] defines which images are legal.
     pub fn crash_images(&self, name: &str, count: u64) -> Vec<Disks> {
+        self.images_after(Crash::Power, name, count)
+    }
+
+    fn images_after(&self, how: Crash, name: &str, count: u64) -> Vec<Disks> {
         let now = self.now_ns();
         let mut state = self.state();
         let prefix = format!("{name}:");
@@ -52,7 +56,9 @@ impl World {
                 // Disable faults, so that they do not affect the inspection of the image.
                 (disk.faults, disk.failed_for) = (DiskFaults::default(), None);
                 disk.inodes.iter_mut().for_each(|inode| inode.unreadable.clear());
-                disk.crash(Crash::Power, now, &mut Counts::default());
+                disk.crash(how, now, &mut Counts::default());
+                // Every copy is another mount, which a power loss has counted already.
+                disk.mounts += u64::from(how == Crash::Process);
             }
             Disks { disks }
         };
@@ -74,9 +80,9 @@ impl World {
     }
 
     /// Returns a file-level copy, like `cp -a`. Unlike in a block-level image, each file has a new creation
-    /// time.
+    /// time, and includes what is only in the page cache.
     pub fn copy_files(&self, name: &str) -> Disks {
-        let mut copy = self.copy_disks(name);
+        let mut copy = self.images_after(Crash::Process, name, 1).swap_remove(0);
         let now = self.now_ns();
         copy.disks.iter_mut().flat_map(|(_, disk)| &mut disk.inodes).for_each(|inode| inode.made_at += now);
         copy
