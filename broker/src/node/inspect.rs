@@ -21,7 +21,7 @@ use crate::{
     node::{Running, survey::configured},
     storage::{
         partition::Partition,
-        replicas::{Checkpoints, directory, stored_id},
+        replicas::{Checkpoints, directory},
         sync_state::SyncState,
     },
 };
@@ -37,7 +37,7 @@ pub struct RecoveredLog {
     pub batches: Vec<Bytes>,
 }
 
-/// Recovers the logs of some partitions, by topic and number, as a start does, whatever the cluster is; those that have no
+/// Recovers the logs of some partitions, by topic name and id, as a start does, whatever the cluster is; those that have no
 /// directory are left out. What recovery cuts is cut.
 ///
 /// # Errors
@@ -46,7 +46,7 @@ pub struct RecoveredLog {
 pub async fn recover<E: Env>(
     env: &E,
     config: &BrokerConfig,
-    partitions: &[(String, PartitionIndex)],
+    partitions: &[(String, PartitionId)],
 ) -> Result<BTreeMap<(String, PartitionIndex), RecoveredLog>, String> {
     let mut recovered = BTreeMap::new();
     for dir in configured(config).map_err(|refused| refused.to_string())? {
@@ -59,7 +59,7 @@ async fn recover_dir<E: Env>(
     env: &E,
     config: &BrokerConfig,
     dir: &str,
-    partitions: &[(String, PartitionIndex)],
+    partitions: &[(String, PartitionId)],
 ) -> Result<BTreeMap<(String, PartitionIndex), RecoveredLog>, String> {
     let failed = |doing: &str| {
         let doing = doing.to_owned();
@@ -74,27 +74,24 @@ async fn recover_dir<E: Env>(
         return Err(damage.to_owned());
     }
     let mut recovered = BTreeMap::new();
-    for (topic, index) in partitions {
-        let dir = directory(topic, *index);
+    for (topic, id) in partitions {
+        let dir = directory(topic, id.index);
         if disk.list(&dir).is_err() {
             continue;
         }
-        let known = checkpoints.known(topic, *index);
+        let known = checkpoints.known(topic, id.index);
         let config = config.log_config(&BTreeMap::new());
         let opened = Log::open(disk.clone(), &dir, config, known, env.wall());
         let (mut log, mut report) = opened.map_err(|e| format!("{dir} is offline: {e}"))?;
-        if let Some(topic) = stored_id(&disk, &dir).map_err(failed("reading a topic's id"))? {
-            let entries = journal.entries(PartitionId { topic, index: *index });
-            log.replay(entries, known.log_start, &mut report, env.wall())
-                .await
-                .map_err(failed("replaying the journal"))?;
-        }
+        log.replay(journal.entries(*id), known.log_start, &mut report, env.wall())
+            .await
+            .map_err(failed("replaying the journal"))?;
         let set = log.sync_set().map_err(failed("opening a segment"))?;
         let dirs: Vec<&str> = set.dirs.iter().map(String::as_str).collect();
         disk.sync(&set.files, &dirs).await.map_err(failed("syncing what was recovered"))?;
         let batches = read(&log).map_err(failed("reading what was recovered"))?;
         let (start, end) = (log.log_start(), log.log_end());
-        recovered.insert((topic.clone(), *index), RecoveredLog { start, end, batches });
+        recovered.insert((topic.clone(), id.index), RecoveredLog { start, end, batches });
     }
     Ok(recovered)
 }

@@ -4,7 +4,10 @@
 use std::time::Duration;
 
 use ottla_broker::inspect::{RecoveredLog, recover};
-use ottla_core::{record::BatchView, types::Offset};
+use ottla_core::{
+    record::BatchView,
+    types::{Offset, PartitionId},
+};
 use ottla_sim::{Crash, media::Disks};
 
 use super::{Checker, invariants::Kept, units::units};
@@ -50,8 +53,9 @@ impl Checker<'_> {
         kept: &[Kept],
         loses_power: Option<Duration>,
     ) -> Result<(), String> {
-        let (world, partitions) =
-            (self.world, kept.iter().map(|kept| kept.partition.clone()).collect::<Vec<_>>());
+        let world = self.world;
+        let id = |kept: &Kept| PartitionId { topic: kept.topic_id, index: kept.partition.1 };
+        let partitions: Vec<_> = kept.iter().map(|kept| (kept.partition.0.clone(), id(kept))).collect();
         if !world.nodes().contains(IMAGE) {
             world.boot(IMAGE);
             world.crash(IMAGE, Crash::Power).await;

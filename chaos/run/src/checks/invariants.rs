@@ -35,6 +35,7 @@ type Place = (Uuid, PartitionIndex);
 pub(crate) struct Kept {
     /// Topic and number.
     pub(crate) partition: (String, PartitionIndex),
+    pub(crate) topic_id: Uuid,
     /// Where its log starts.
     pub(crate) start: Offset,
     /// Where what is on disk ends.
@@ -126,6 +127,7 @@ impl Invariants {
             let (end, is_compacted) = (state.kept_end.min(seen), is_compacted(topic));
             is_same.then(|| Kept {
                 partition,
+                topic_id: state.topic_id,
                 start: state.log_start,
                 end,
                 is_compacted,
