@@ -45,6 +45,8 @@ pub(crate) struct Target {
     pub(crate) has_late_markers: bool,
     /// A partition remembers an idle producer, and with it the epoch of its coordinator, for the whole run.
     pub(crate) remembers_producers: bool,
+    /// An idle transactional id may expire during the run.
+    pub(crate) expires_transactional_ids: bool,
     pub(crate) tiering: Option<TieringPlan>,
     /// The topics that are tiered at some time, with their numbers of partitions.
     pub(crate) tiered: Vec<(Topic, i32)>,
@@ -108,6 +110,9 @@ impl Target {
             fetch_bytes: plan.fetch_bytes,
             latency: Duration::from_millis(plan.latency_ms),
             remembers_producers: remembers_producers(plan),
+            expires_transactional_ids: plan
+                .setting("transactional.id.expiration.ms")
+                .is_some_and(|ms| ms < 3_600_000),
             has_late_markers: plan.events.iter().any(|event| delays_markers(&event.fault)),
             tiering,
             tiered: tiered.into_iter().flatten().filter(|_| tiering.is_some()).collect(),

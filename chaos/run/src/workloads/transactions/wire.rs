@@ -52,7 +52,7 @@ pub(super) enum Version {
 /// A producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
-    id: ProducerId,
+    pub(super) id: ProducerId,
     epoch: i16,
 }
 

@@ -92,6 +92,7 @@ struct Zombie<E: Env> {
     sequences: [i32; PARTITIONS as usize],
     late: Option<Late>,
     remembers_producers: bool,
+    may_expire: bool,
     /// It also renews its epoch, and asks for that after it was replaced.
     renews: bool,
 }
@@ -116,6 +117,7 @@ pub(crate) async fn write<E: Env>(
         sequences: Default::default(),
         late: None,
         remembers_producers: to.remembers_producers,
+        may_expire: to.expires_transactional_ids,
         renews,
     };
     let mut known = None;
@@ -182,8 +184,15 @@ impl<E: Env> Zombie<E> {
                     replaced.push(self.wire.renew(next).await?);
                 }
                 next = self.wire.init().await?;
-                // An outdated coordinator may repeat its earlier response, whose epoch is fenced too.
-                let is_new = |renewed: Identity| !replaced.contains(&renewed);
+                let may_expire = self.may_expire;
+                let is_new = |renewed: Identity| {
+                    // Once the transactional id has expired, anybody may register it, and gets another producer id.
+                    let has_expired = may_expire
+                        && renewed.id != next.id
+                        && replaced.iter().all(|old| old.id != renewed.id);
+                    // An outdated coordinator may repeat its earlier response, whose epoch is fenced too.
+                    !has_expired && !replaced.contains(&renewed)
+                };
                 for &old in &replaced {
                     if self.wire.end(old, false).await.is_ok() {
                         self.note_zombie(number, format!("an abort after {}", second.value));
