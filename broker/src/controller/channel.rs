@@ -58,7 +58,7 @@ use ottla_net::{
     wire::{Message, Str},
 };
 
-use super::{Controller, reach::Connectivity};
+use super::{Controller, isolation::Isolation, reach::Connectivity};
 use crate::{
     common::{
         peers::{ConnectionPurpose, Peers},
@@ -96,6 +96,7 @@ pub(crate) struct Channel<E: Env> {
     /// The broker epoch, -1 before this broker is registered.
     epoch: AtomicI64,
     pub(crate) reach: Connectivity,
+    pub(crate) isolation: Isolation,
 }
 
 impl<E: Env> Channel<E> {
@@ -110,7 +111,8 @@ impl<E: Env> Channel<E> {
         let [peers, brokers] =
             [&security.to_controllers, &security.to_brokers].map(|to| Peers::new(env.clone(), to.clone()));
         let (epoch, reach) = ((-1).into(), Connectivity::default());
-        Arc::new(Channel { env, node, quorum, local, peers, brokers, inter_broker, epoch, reach })
+        let isolation = Isolation::default();
+        Arc::new(Channel { env, node, quorum, local, peers, brokers, inter_broker, epoch, reach, isolation })
     }
 
     /// The broker epoch, -1 before this broker is registered.

@@ -6,6 +6,7 @@
 pub(crate) mod channel;
 mod common;
 mod deposed;
+pub(crate) mod isolation;
 pub(crate) mod placement;
 pub(crate) mod reach;
 mod supervisor;

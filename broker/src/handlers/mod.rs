@@ -22,6 +22,7 @@ mod metadata;
 mod offsets;
 pub(crate) mod produce;
 mod quorum;
+mod redirect;
 pub(crate) mod request;
 mod response_size;
 mod rules;
@@ -278,7 +279,15 @@ impl<E: Env> Broker<E> {
                 serve!(|q| QuorumApis::of(self).metadata_fetch(q, signal).await)
             }
             ApiKey::ListOffsets => serve!(|q| OffsetApis::of(self).list_offsets(q, v).await),
-            ApiKey::Metadata => serve!(|q| MetadataApis::of(self, caller).metadata(q, v, listener).await),
+            ApiKey::Metadata => {
+                let is_cut_off = self.channel.reach.is_deposed() || self.channel.isolation.is_isolated();
+                let step = origin.redirect.next_step(is_cut_off);
+                if step == redirect::Step::Close {
+                    return Err(Close::Done);
+                }
+                let omits_self = step == redirect::Step::OmitSelf;
+                serve!(|q| MetadataApis::of(self, caller).metadata(q, v, listener, omits_self).await)
+            }
             ApiKey::OffsetCommit => serve!(|q| GroupApis::of(self).offset_commit(q, v).await),
             ApiKey::OffsetFetch => serve!(|q| GroupApis::of(self).offset_fetch(q, v).await),
             ApiKey::FindCoordinator => serve!(|q| GroupApis::of(self).find_coordinator(q, v, listener).await),

@@ -23,7 +23,7 @@ use ottla_net::{
     wire::{Message, Reader, Writer},
 };
 
-use super::fetch_buffers::FetchBuffers;
+use super::{fetch_buffers::FetchBuffers, redirect::Redirect};
 use crate::{
     common::{metrics::Refusal, topology::ListenerType},
     security::{
@@ -62,6 +62,7 @@ pub(crate) struct Origin {
     broker: AtomicI32,
     /// Tells this connection from others; 0 within this process.
     pub(crate) connection: u64,
+    pub(super) redirect: Redirect,
 }
 
 impl Origin {
@@ -87,6 +88,7 @@ impl Origin {
             is_client: false.into(),
             broker: (-1).into(),
             connection: 0,
+            redirect: Redirect::default(),
         }
     }
 

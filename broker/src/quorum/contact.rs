@@ -3,9 +3,12 @@
 
 use std::{ops::Range, time::Duration};
 
-use ottla_core::env::Env;
+use ottla_core::{env::Env, types::Mono};
 
 use super::{Quorum, follow::WAIT_MAX};
+
+/// The silence after which contact with the quorum is in doubt: three long polls.
+const SILENCE_MAX: Duration = WAIT_MAX.saturating_mul(3);
 
 impl<E: Env> Quorum<E> {
     /// The longest gap between messages for which a leader and a follower still count as in contact.
@@ -20,7 +23,10 @@ impl<E: Env> Quorum<E> {
 
     /// Records a response from the leader, or a fetch from a voter.
     pub(super) fn note_contact(&self) {
-        let (recent, now) = (&mut self.state.lock().contact.recent, self.env.now());
+        let now = self.env.now();
+        let mut state = self.state.lock();
+        state.contact.last_at = now;
+        let recent = &mut state.contact.recent;
         let start = match &*recent {
             // The first contact needs no delay, because a starting node catches up before it serves.
             None => now,
@@ -30,6 +36,15 @@ impl<E: Env> Quorum<E> {
             Some(_) => now + 3 * self.contact_gap_max(),
         };
         *recent = Some(start..now + self.contact_gap_max());
+    }
+
+    /// Returns the time from which this node counts as cut off from the quorum, unless it hears from it again.
+    pub(crate) fn contact_ends(&self) -> Mono {
+        if self.controller.is_active() && self.members().voters.len() == 1 {
+            return Mono::NEVER;
+        }
+        let last_at = self.state.lock().contact.last_at;
+        last_at + SILENCE_MAX
     }
 
     /// Records the time of contact with the quorum leader. A leader also calls this when it steps down.

@@ -153,6 +153,8 @@ pub(super) struct Contact {
     pub(super) lost: Option<(LeaderEpoch, NodeId)>,
     /// When this node last heard from the leader, or was the leader.
     pub(super) heard_at: Option<Mono>,
+    /// When this node last had a response from the leader, or a fetch from a voter.
+    pub(super) last_at: Mono,
     /// The period during which the local metadata counts as recent.
     pub(super) recent: Option<Range<Mono>>,
     /// The addresses of voters whose directory id differs from the one in the voter set.

@@ -138,6 +138,9 @@ impl<E: Env> FetchApi<'_, E> {
         {
             (replica.is_denied, replica.is_trusted) = (true, false);
         }
+        if let Some(follower) = replica.filter(|replica| replica.is_trusted) {
+            self.channel.isolation.note_fetch(NodeId(follower.node));
+        }
         self.enforce_quota(replica.as_mut()).await;
         let (began, uses_ids) = (self.env.now(), 13 <= r.version);
         let FetchBuffers { request, partitions, tracked, .. } = &mut *buffers;

@@ -261,6 +261,7 @@ impl<E: Env> MetadataApis<'_, E> {
         request: &MetadataRequest,
         version: i16,
         listener: &str,
+        omits_self: bool,
     ) -> MetadataResponse {
         if 1 < self.quorum.image().brokers().count() {
             // A client that has just lost a leader asks at once for the new one. This broker has lost it too,
@@ -298,7 +299,7 @@ impl<E: Env> MetadataApis<'_, E> {
         {
             let image = self.quorum.image();
             let mut hidden = self.channel.reach.lost_leaders(self.env.now());
-            if self.channel.reach.is_deposed() {
+            if omits_self || self.channel.reach.is_deposed() {
                 // Others know who leads instead: this broker is not among those to ask.
                 hidden.insert(self.node);
             }

@@ -41,6 +41,7 @@ use self::{
 use super::caller::Caller;
 use crate::{
     common::metrics::Requests,
+    controller::isolation::Isolation,
     schema_ids::{Lookup, SchemaIds, Verdict},
     storage::{
         partition::{Appended, Incoming, Partition, Slot},
@@ -52,8 +53,8 @@ use crate::{
 /// the request's timeout is meant for replication: Kafka writes to the page cache before it starts to wait.
 const SYNC_STALL: Duration = Duration::from_secs(30);
 
-/// The interval at which a waiting request checks whether this broker has been deposed.
-const DEPOSED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval at which a waiting request checks whether this broker is deposed or isolated.
+const DEPOSED_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The state of one partition of a request.
 struct Part<E: Env> {
@@ -187,6 +188,7 @@ struct Head {
 struct Validation<'a, E: Env> {
     head: &'a Head,
     schema_ids: &'a Arc<SchemaIds<E>>,
+    isolation: &'a Isolation,
     /// The outcome of the lookup of schema ids, once the request has waited for one.
     lookup: Option<&'a Lookup>,
     wall: Timestamp,
@@ -203,6 +205,14 @@ pub(crate) struct ProduceContext<'a, E: Env> {
     pub(crate) listener: &'a str,
     /// Whether other brokers have taken over the partitions that this broker's stale metadata says it leads.
     pub(crate) is_deposed: bool,
+    pub(crate) isolation: &'a Isolation,
+}
+
+impl<E: Env> ProduceContext<'_, E> {
+    /// Whether this broker cannot commit to `partition`, and cannot learn who leads it instead.
+    fn is_cut_off(&self, partition: &Partition<E>) -> bool {
+        self.is_deposed || self.isolation.blocks(partition)
+    }
 }
 
 impl<E: Env> Produce<E> {
@@ -287,8 +297,14 @@ impl<E: Env> Produce<E> {
         let head = Head { acks, transactional, version, is_deposed: context.is_deposed };
         let read = read_topics(&mut decoder, &head, &mut pending);
         if read.is_ok() {
-            let validation =
-                Validation { head: &head, schema_ids: context.schema_ids, lookup: None, wall, now };
+            let validation = Validation {
+                head: &head,
+                schema_ids: context.schema_ids,
+                isolation: context.isolation,
+                lookup: None,
+                wall,
+                now,
+            };
             self.check(&validation, &mut pending, context);
             if pending.parts.iter().any(|part| matches!(part.state, State::Undecided(_))) {
                 self.undecided = Some(Box::new(head));
@@ -402,7 +418,7 @@ impl<E: Env> Produce<E> {
         records: Option<BytesMut>,
         slot: Slot,
     ) -> State {
-        let &Validation { head, schema_ids, lookup, wall, now } = validation;
+        let &Validation { head, schema_ids, isolation, lookup, wall, now } = validation;
         let mut batch = records.unwrap_or_default();
         let is_zstd = |view: &BatchView<'_>| view.magic() == 2 && view.codec() == Some(Codec::Zstd);
         if head.version < 7 && matches!(check::first_batch(&batch), Ok(Some(view)) if is_zstd(&view)) {
@@ -424,7 +440,7 @@ impl<E: Env> Produce<E> {
         if is_internal(partition.topic.as_str()) {
             return refuse(ErrorCode::InvalidTopicException);
         }
-        if head.is_deposed {
+        if head.is_deposed || head.acks == -1 && isolation.blocks(partition) {
             return refuse(ErrorCode::NotLeaderOrFollower);
         }
         let Some(config) = partition.config() else {
@@ -501,8 +517,14 @@ impl<E: Env> Produce<E> {
     ) {
         let Some(head) = self.undecided.take() else { return };
         let head = Head { is_deposed: context.is_deposed, ..*head };
-        let validation =
-            Validation { head: &head, schema_ids: context.schema_ids, lookup: Some(lookup), wall, now };
+        let validation = Validation {
+            head: &head,
+            schema_ids: context.schema_ids,
+            isolation: context.isolation,
+            lookup: Some(lookup),
+            wall,
+            now,
+        };
         let mut pending = self.pending.pop_back().expect("the undecided request is pending");
         let request = self.completed + self.pending.len();
         for (slot, part) in pending.parts.iter_mut().enumerate() {
@@ -603,14 +625,17 @@ impl<E: Env> Produce<E> {
         out: &mut BytesMut,
     ) -> Settled {
         while let Some(pending) = self.pending.front_mut() {
-            if let Some(deadline) = pending.waits_until(now, context.is_deposed, signal) {
-                // Waiters are not notified when the broker is deposed, so poll for that.
+            if let Some(deadline) = pending.waits_until(now, context, signal) {
+                // Waiters are not notified when the broker is deposed or isolated, so poll for that.
                 return Settled::Until(deadline.min(now + DEPOSED_CHECK_INTERVAL));
             }
             let mut pending = self.pending.pop_front().expect("it is there");
             self.completed += 1;
             // An appended batch may have been truncated since, which also leaves a gap.
             pending.parts.iter().for_each(|part| part.note_gap(&mut self.gaps));
+            if pending.parts.iter().any(|part| part.is_sent_away(context)) {
+                context.caller.origin.redirect.note_refusal();
+            }
             context.requests.answered(ApiKey::Produce, now.since(pending.began));
             if pending.acks == 0 {
                 self.unpersisted.extend(pending.unpersisted());
@@ -777,7 +802,12 @@ impl<E: Env> Pending<E> {
     /// Returns the deadline of the request's current wait, or `None` if it can be completed. If the request
     /// is past its own timeout and still waits for the local disk, `signal` is notified when more is
     /// persisted.
-    fn waits_until(&mut self, now: Mono, is_deposed: bool, signal: &Arc<Notify>) -> Option<Mono> {
+    fn waits_until(
+        &mut self,
+        now: Mono,
+        context: &ProduceContext<'_, E>,
+        signal: &Arc<Notify>,
+    ) -> Option<Mono> {
         let (is_late, is_stalled, acks_all) =
             (self.deadline <= now, self.sync_deadline <= now, self.acks == -1);
         let mut deadline = None;
@@ -789,7 +819,9 @@ impl<E: Env> Pending<E> {
                 Some(code) => part.state = refuse(code),
                 // A request with acks=0 waits for no outcome.
                 None if self.acks == 0 => {}
-                None if acks_all && is_deposed => part.state = refuse(ErrorCode::NotLeaderOrFollower),
+                None if acks_all && context.is_cut_off(partition) => {
+                    part.state = refuse(ErrorCode::NotLeaderOrFollower)
+                }
                 None if is_stalled => part.state = refuse(ErrorCode::RequestTimedOut),
                 None if !is_late || !acks_all => {
                     let own = if acks_all { self.deadline } else { self.sync_deadline };

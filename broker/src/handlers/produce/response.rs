@@ -86,10 +86,17 @@ pub(crate) fn encode_endpoints<'a>(
 }
 
 impl<E: Env> Part<E> {
+    /// Whether the batch was refused because this broker is cut off, so that its producer must ask another one.
+    pub(super) fn is_sent_away(&self, context: &ProduceContext<'_, E>) -> bool {
+        matches!(self.state, State::Refused(ErrorCode::NotLeaderOrFollower, ..))
+            && self.partition.as_ref().is_some_and(|partition| context.is_cut_off(partition))
+    }
+
     /// Returns the leader and its epoch if the batch was refused because another broker leads the partition.
     fn other_leader(&self, topic: &Topic, context: &ProduceContext<'_, E>) -> Option<OtherLeader> {
-        // A deposed broker has stale metadata, and would name itself as the leader.
-        if context.is_deposed || !matches!(self.state, State::Refused(ErrorCode::NotLeaderOrFollower, ..)) {
+        let is_misdirected = matches!(self.state, State::Refused(ErrorCode::NotLeaderOrFollower, ..));
+        // A broker that is cut off has stale metadata, and would name itself as the leader.
+        if !is_misdirected || context.is_deposed || self.is_sent_away(context) {
             return None;
         }
         let image = context.replicas.image();

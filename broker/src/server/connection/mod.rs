@@ -124,6 +124,7 @@ fn context<'a, E: Env>(broker: &'a Broker<E>, origin: &'a Origin) -> ProduceCont
         schema_ids: &broker.schema_ids,
         listener: &origin.listener,
         is_deposed,
+        isolation: &broker.channel.isolation,
         caller: Caller::new(broker, origin, PRODUCE.key),
     }
 }

@@ -1,7 +1,7 @@
 //! The leader's side of replication: it serves its followers' fetches, and proposes changes of the in-sync
 //! set.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use ottla_core::{
     env::Env,
@@ -150,6 +150,14 @@ impl<E: Env> LeaderReplica<'_, E> {
     pub(crate) fn is_out_of_sync(&self, node: NodeId) -> bool {
         match &self.partition.lock().role {
             Role::Leader(leader) => !leader.in_sync().contains(&node.0),
+            Role::Follower(_) | Role::Quorum { .. } => false,
+        }
+    }
+
+    /// Whether this broker leads, and commits nothing without one of `nodes`.
+    pub(crate) fn waits_for_any(&self, nodes: &BTreeSet<NodeId>) -> bool {
+        match &self.partition.lock().role {
+            Role::Leader(leader) => leader.maximal_in_sync().any(|node| nodes.contains(&node)),
             Role::Follower(_) | Role::Quorum { .. } => false,
         }
     }
