@@ -12,6 +12,8 @@ pub struct ErraticPlan {
     pub members: bool,
     /// An operator sends invalid requests, and deletes offsets and groups.
     pub operator: bool,
+    /// Producers with `acks=all` wait for each response, and ask for metadata only where they are connected.
+    pub sticky_producers: bool,
 }
 
 impl Section for ErraticPlan {
@@ -23,7 +25,8 @@ impl Section for ErraticPlan {
 impl Plan {
     pub(super) fn with_erratic(mut self) -> Plan {
         let draw = &mut Draws::new(self.seed).stream("erratic", 0);
-        self.erratic = ErraticPlan { members: draw.below(5) == 0, operator: draw.below(5) == 0 };
+        self.erratic =
+            ErraticPlan { members: draw.below(5) == 0, operator: draw.below(5) == 0, ..self.erratic };
         self
     }
 }

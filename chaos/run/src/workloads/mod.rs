@@ -12,6 +12,7 @@ pub(crate) mod queue;
 pub(crate) mod read_back;
 pub mod readers;
 pub(crate) mod shared;
+mod sticky;
 pub(crate) mod target;
 pub(crate) mod tiering;
 pub mod transactions;

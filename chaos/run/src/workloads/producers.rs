@@ -20,7 +20,10 @@ use ottla_core::{
 };
 use parking_lot::Mutex;
 
-use super::target::{TOPIC, Target};
+use super::{
+    sticky::StickyProducer,
+    target::{TOPIC, Target},
+};
 use crate::{
     history::{ClientHistory, Outcome, Sent},
     plan::{ClientPlan, Timestamps},
@@ -142,6 +145,22 @@ pub(crate) async fn produce<E: Env>(
         }
     }
     wait_for_topic(&client).await;
+    if to.has_sticky_producers && plan.acks == -1 {
+        let mut producer = StickyProducer::new(env.clone(), &to, at as i32);
+        while !stop.load(Ordering::Relaxed) {
+            let number = histories[at].lock().records.len();
+            let value = format!("c{at}-{number:06}-").into_bytes();
+            histories[at].lock().records.push(Sent::new(value.clone(), elapsed()));
+            let result = producer.send(&value).await;
+            {
+                let sent = &mut histories[at].lock().records[number];
+                sent.outcome = result.map_or(Outcome::Unknown, Outcome::Acknowledged);
+                sent.told = Some(elapsed());
+            }
+            env.sleep(Duration::from_millis(plan.every_ms)).await;
+        }
+        return;
+    }
     let config = ProducerConfig {
         acks: plan.acks,
         linger: Duration::from_millis(1),

@@ -36,6 +36,8 @@ pub(crate) struct Target {
     pub(crate) never_takes_oversized: bool,
     /// Producers drop futures at drawn moments.
     pub(crate) drops_futures: bool,
+    /// Producers with `acks=all` find their leader as librdkafka does at worst.
+    pub(crate) has_sticky_producers: bool,
     pub(crate) request_timeout: Duration,
     pub(crate) group_session: Duration,
     pub(crate) fetch_bytes: i32,
@@ -105,6 +107,7 @@ impl Target {
             oversized_bytes,
             never_takes_oversized: plan.events.iter().all(is_too_little),
             drops_futures: plan.drops_futures,
+            has_sticky_producers: plan.erratic.sticky_producers,
             request_timeout: Duration::from_millis(plan.timeout_ms),
             group_session: Duration::from_millis(plan.group_session_ms),
             fetch_bytes: plan.fetch_bytes,
