@@ -86,6 +86,7 @@ impl<E: Env> Pinger<E> {
         let me = self.channel.node;
         let now = self.env.now();
         let limit = Duration::from_millis(step.limit_ms.into());
+        let unheard = step.ends_second.then(|| self.channel.quorum.unheard_brokers());
         let mut peers = self.peers.lock();
         peers.retain(|(node, epoch), _| {
             image.broker(*node).is_some_and(|broker| broker.is_active() && broker.epoch == *epoch)
@@ -117,7 +118,9 @@ impl<E: Env> Pinger<E> {
             let is_accused = health.verdicts().any(|(suspect, _)| concerned.contains(suspect));
             let is_suspicious = is_accused || is_overdue || peer.meter.is_suspicious(step.limit_ms);
             let is_lost = self.channel.reach.is_lost(node);
-            let is_routine = step.ends_second && (step.had_traffic || is_lost || peer.shortest.is_none());
+            let is_unheard = unheard.as_ref().is_some_and(|nodes| nodes.contains(&node));
+            let is_routine =
+                is_unheard || step.ends_second && (step.had_traffic || is_lost || peer.shortest.is_none());
             is_alert |= is_suspicious;
             if !peer.is_in_flight
                 && (is_suspicious || is_routine || step.is_alert && (step.number + at).is_multiple_of(turns))

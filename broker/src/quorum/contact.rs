@@ -1,9 +1,13 @@
 //! Tracks whether this node's metadata is recent. A node that was paused or partitioned must not delete
 //! records based on settings that have since changed.
 
-use std::{ops::Range, time::Duration};
+use std::{collections::BTreeSet, ops::Range, time::Duration};
 
-use ottla_core::{env::Env, types::Mono};
+use ottla_core::{
+    collect::CollectTree,
+    env::Env,
+    types::{Mono, NodeId},
+};
 
 use super::{Quorum, follow::WAIT_MAX};
 
@@ -56,6 +60,23 @@ impl<E: Env> Quorum<E> {
     /// happened.
     pub(crate) fn time_since_leader_contact(&self) -> Option<Duration> {
         self.state.lock().contact.heard_at.map(|at| self.env.now().since(at))
+    }
+
+    /// Returns the brokers that may have stopped. For the leader, those have missed a fetch. For a node that does not hear from a
+    /// leader, it may be any.
+    pub(crate) fn unheard_brokers(&self) -> BTreeSet<NodeId> {
+        let is_recent = |ago: Duration| ago < 2 * WAIT_MAX;
+        let leads = self.leader().1 == Some(self.node);
+        if !leads && self.time_since_leader_contact().is_none_or(is_recent) {
+            return BTreeSet::new();
+        }
+        let image = self.image();
+        let mut unheard: BTreeSet<NodeId> = image.brokers().map(|broker| broker.node).collect_tree();
+        let (voters, observers) = self.progress();
+        for heard in voters.iter().chain(&observers).filter(|one| one.fetched_ago.is_some_and(is_recent)) {
+            unheard.remove(&heard.replica.node);
+        }
+        unheard
     }
 
     /// Returns why this node cannot take over from another yet: its metadata is stale, or it should be a
