@@ -16,7 +16,7 @@ impl Plan {
     /// The plan of a seed: one node in a quarter of the seeds, three or five in the others, [varied](Plan::varied).
     pub fn from_seed(seed: u64) -> Plan {
         let is_single = Draws::new(seed).stream("size", 0).below(4) == 0;
-        if is_single { Plan::single(seed) } else { Plan::cluster(seed) }.varied()
+        if is_single { Plan::single(seed) } else { Plan::cluster(seed) }.varied().with_frozen_disks()
     }
 
     /// The plan of a seed for one node.

@@ -5,6 +5,7 @@ mod defaults;
 mod draw;
 mod erratic;
 mod faults;
+mod frozen;
 mod hold;
 mod later;
 mod machine;
