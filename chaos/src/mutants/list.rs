@@ -214,6 +214,8 @@ pub const ALL: &[Mutant] = &[
     mutant("client/fetches-in-fixed-order", "without a fetch session, one partition starves the others"),
     mutant("client/trusts-idle-leader", "a consumer stays with a leader that was replaced"),
     local("log/trusts-unwritten-directory", "a clean stop does not sync an empty partition"),
+    mutant("replica/takes-a-rebuild-for-damage", "a crash early in a rebuild is reported as a damaged file")
+        .breaking(&["ERROR LOGGED"]),
     local("journal/acknowledges-before-sync", "a journal record counts once it is written"),
     local("journal/syncs-no-directory", "the name of a new journal file is not synced"),
     local("journal/ignores-failed-syncs", "fsyncgate, in the journal"),

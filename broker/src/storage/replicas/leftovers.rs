@@ -75,6 +75,7 @@ pub(crate) fn leftover_name(topic: &str, index: PartitionIndex, id: Uuid, why: &
 
 /// Whether a damaged replica of the partition is retained, because it is being rebuilt.
 pub(super) fn has_replaced<E: Env>(dir: &LogDir<E>, topic: &str, index: PartitionIndex, id: Uuid) -> bool {
+    ottla_core::planted!("replica/takes-a-rebuild-for-damage", return false;);
     dir.disk.list(&leftover_name(topic, index, id, REPLACED)).is_ok_and(|files| !files.is_empty())
 }
 
