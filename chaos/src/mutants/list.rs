@@ -216,6 +216,10 @@ pub const ALL: &[Mutant] = &[
     local("log/trusts-unwritten-directory", "a clean stop does not sync an empty partition"),
     mutant("replica/takes-a-rebuild-for-damage", "a crash early in a rebuild is reported as a damaged file")
         .breaking(&["ERROR LOGGED"]),
+    local(
+        "log/trusts-unsynced-topic-id",
+        "a restart does not repeat the interrupted sync of partition.metadata",
+    ),
     local("journal/acknowledges-before-sync", "a journal record counts once it is written"),
     local("journal/syncs-no-directory", "the name of a new journal file is not synced"),
     local("journal/ignores-failed-syncs", "fsyncgate, in the journal"),

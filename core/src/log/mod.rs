@@ -406,13 +406,24 @@ impl<D: Disk> Log<D> {
     }
 
     /// If the active segment is empty, makes the next sync include the directory and the file `name` in it. A segment that was never
-    /// written to is not synced, even by a clean stop.
+    /// written to is not synced, even by a clean stop. The same holds for the file if no checkpoint covers the log, because a crash
+    /// may have interrupted its first sync.
     pub fn doubt_creation(&mut self, name: Option<&str>) {
         planted!("log/trusts-unwritten-directory", return;);
         if self.segments.last().is_some_and(|active| active.base == self.log_end) {
             match name {
                 Some(name) => self.dirty.add_path(format!("{}/{name}", self.dir)),
                 None => self.dirty.mark_entries(),
+            }
+        } else if let Some(name) = name
+            && self.recovery_point() <= self.segments[0].base
+        {
+            planted!("log/trusts-unsynced-topic-id", return;);
+            let path = format!("{}/{name}", self.dir);
+            // A file that could not be restored must not fail the log's syncs.
+            if !self.disk.open(&path, OpenMode::Existing).is_err_and(|e| e.kind() == io::ErrorKind::NotFound)
+            {
+                self.dirty.add_path(path);
             }
         }
     }

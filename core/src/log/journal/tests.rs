@@ -281,3 +281,16 @@ fn a_copy_without_the_marker_does_not_hide_a_missing_file() {
         assert_eq!(recovered.gap_of_copy().unwrap(), format!("{name} is missing"));
     }
 }
+
+#[test]
+fn a_log_without_a_checkpoint_syncs_its_topic_id_again() {
+    const ID_FILE: &str = "partition.metadata";
+    let (disk, log) = log_of(&[0]);
+    drop(log);
+    put(&disk, &format!("{DIR}/{ID_FILE}"), b"id");
+    let (mut log, _) = Log::open(disk.clone(), DIR, LARGE_SEGMENTS.into(), Known::default(), NOW).unwrap();
+    sync(&disk, &mut log);
+    assert!(log.sync_set().unwrap().dirs.is_empty());
+    log.doubt_creation(Some(ID_FILE));
+    assert!(!log.sync_set().unwrap().dirs.is_empty());
+}
