@@ -253,6 +253,11 @@ pub const ALL: &[Mutant] = &[
         "node/ignores-blocked-cores",
         "a controller whose disk blocks a core still responds as the leader",
     ),
+    mutant(
+        "broker/holds-producers-while-isolated",
+        "a leader that reaches no other node lets its producers wait",
+    )
+    .breaking(&["UNSERVED"]),
     mutant("client/asks-one-broker", "a client asks only a broker whose metadata is outdated"),
     local("log/removes-merged-segment", "recovery takes a compacted segment for a removed one"),
     mutant(

@@ -96,6 +96,21 @@ impl Checker<'_> {
         self.watch.lock().excuses.disks.is_damaged(node as usize, &format!("{}-{index}", topic.name))
     }
 
+    /// Whether the only fault is that one node is cut off from the other nodes. All of them respond to clients then.
+    fn is_one_node_cut(&self, cluster: &Cluster<'_>, healthy: &BTreeSet<usize>) -> bool {
+        let outages = &cluster.outages;
+        let others: Vec<usize> = (1..=self.plan.nodes).filter(|node| !healthy.contains(node)).collect();
+        let &[node] = others.as_slice() else { return false };
+        let is_node = |host: &String| (1..=self.plan.nodes).any(|node| name(node) == *host);
+        let serves = cluster.nodes[node].served.lock().is_some();
+        serves
+            && !outages.held.contains(&node)
+            && !outages.slow.contains(&node)
+            && !self.watch.lock().excuses.disks.is_ailing(node)
+            && outages.blocks.iter().any(|(_, count)| *count > 0)
+            && outages.blocks.iter().all(|((from, to), count)| *count == 0 || is_node(from) && is_node(to))
+    }
+
     /// UNSERVED: a partition whose leader and in-sync replicas are healthy serves its producer, whatever fails elsewhere.
     fn check_partitions(&mut self, cluster: &Cluster<'_>, now: Duration) -> Result<(), String> {
         /// By then, a cluster without faults serves.
@@ -106,6 +121,8 @@ impl Checker<'_> {
         } else if quorum.is_none() && now > STARTED {
             self.watch.lock().excuses.note(Relaxed::NoQuorum);
         }
+        let is_cut = quorum.as_ref().is_some_and(|(healthy, _)| self.is_one_node_cut(cluster, healthy));
+        let cut_since = is_cut.then_some(self.service.owed_since);
         for (index, history) in (0..).map(PartitionIndex).zip(self.clients.histories.iter()) {
             let steady = quorum.as_ref().and_then(|(healthy, image)| {
                 let topic = image.topic(Topic::History.name())?;
@@ -123,7 +140,8 @@ impl Checker<'_> {
                     && partition.in_sync.iter().chain(&leader.maximal_in_sync).all(is_well);
                 is_steady.then_some(partition)
             });
-            let was_owed = self.service.partitions.check(self.plan, now, steady, &history.lock())?;
+            let was_owed =
+                self.service.partitions.check(self.plan, now, steady, cut_since, &history.lock())?;
             if was_owed && quorum.as_ref().is_some_and(|(healthy, _)| healthy.len() < self.plan.nodes) {
                 self.watch
                     .lock()

@@ -10,6 +10,11 @@ use crate::{
     workloads::target::TOPIC,
 };
 
+/// A producer has 5 s to leave a leader that is cut off: this long for the leader to notice it,
+const NOTICE_TIME: Duration = Duration::from_secs(2);
+/// and this long beyond the usual deadline to find its successor, from when there is one.
+const REDIRECT_MS: u64 = 1_500;
+
 /// A time in which a partition has been unchanged, and its in-sync replicas healthy.
 struct Period {
     partition: PartitionImage,
@@ -28,7 +33,7 @@ impl SteadyPartitions {
     }
 
     /// Checks a producer, given the state of its partition if that is `steady`. Returns whether the period has lasted
-    /// for longer than the deadline.
+    /// for longer than the deadline. `cut_since` is set while the only fault is a cut that clients do not see.
     ///
     /// # Errors
     /// The violation.
@@ -37,6 +42,7 @@ impl SteadyPartitions {
         plan: &Plan,
         now: Duration,
         steady: Option<&PartitionImage>,
+        cut_since: Option<Duration>,
         history: &ClientHistory,
     ) -> Result<bool, String> {
         let index = history.partition;
@@ -50,7 +56,13 @@ impl SteadyPartitions {
         let served_at = last.and_then(|last| last.told).unwrap_or_default().max(since);
         // Until then it may wait for nodes that do not respond. Only `acks=all` shows that it has the present leader.
         let has_leader = client.acks == -1 && last.is_some_and(|last| last.sent > since);
-        let search_ms = if has_leader { 0 } else { plan.service_bound_ms() };
+        // A producer that was served when the cut began waits for nothing that an earlier fault has left.
+        let was_served = |at: &Duration| last.is_some_and(|last| last.sent + Duration::from_secs(1) > *at);
+        let (served_at, search_ms) = match cut_since.filter(was_served) {
+            _ if has_leader => (served_at, 0),
+            Some(at) if client.acks == -1 => (served_at.max(at + NOTICE_TIME), REDIRECT_MS),
+            _ => (served_at, plan.service_bound_ms()),
+        };
         let losses_ms = if plan.lost_one_in == 0 { 0 } else { 10_000 };
         let limit = Duration::from_millis(
             1_500 + 20 * plan.latency_ms + 10 * client.every_ms + losses_ms + search_ms,
