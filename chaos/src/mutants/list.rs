@@ -258,6 +258,11 @@ pub const ALL: &[Mutant] = &[
         "a leader that reaches no other node lets its producers wait",
     )
     .breaking(&["UNSERVED"]),
+    mutant(
+        "controller/counts-abandoned-connections",
+        "the late end of an old connection fences a healthy broker",
+    )
+    .breaking(&["NEEDLESS FENCING"]),
     mutant("client/asks-one-broker", "a client asks only a broker whose metadata is outdated"),
     local("log/removes-merged-segment", "recovery takes a compacted segment for a removed one"),
     mutant(

@@ -6,6 +6,7 @@ pub(crate) mod changes;
 pub(crate) mod deadlines;
 pub(crate) mod decisions;
 pub(crate) mod ending;
+pub(crate) mod fencing;
 pub(crate) mod frozen;
 pub(crate) mod health;
 pub(crate) mod images;
@@ -34,6 +35,7 @@ use self::{
     bucket::BucketChecks,
     changes::Changes,
     deadlines::Deadlines,
+    fencing::Fencings,
     invariants::Invariants,
     model::{Context, Models},
     queue::QueueChecks,
@@ -59,6 +61,7 @@ pub(crate) struct Checker<'a> {
     pub(crate) tiering: Option<BucketChecks>,
     service: Service,
     deadlines: Deadlines,
+    fencings: Fencings,
     changes: Changes,
     /// The number of events at the last check of the nodes.
     checked_events: u64,
@@ -86,6 +89,7 @@ impl<'a> Checker<'a> {
             tiering: BucketChecks::of(world, plan),
             service: Service::default(),
             deadlines: Deadlines::new(plan),
+            fencings: Fencings::new(plan),
             changes: Changes::default(),
             checked_events: 0,
             found: None,
@@ -100,6 +104,7 @@ impl<'a> Checker<'a> {
         self.observe_outcomes(cluster);
         self.note_clocks(cluster);
         self.check_copies(cluster)?;
+        self.fencings.check(self.world.elapsed(), cluster)?;
         // Without an event, no node has sent or written anything.
         let events = self.world.trace_hash().1;
         if std::mem::replace(&mut self.checked_events, events) != events {
