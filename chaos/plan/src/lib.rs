@@ -1,6 +1,7 @@
 //! A plan: all that a run does. It is drawn from a seed, or read from a text that was edited by hand.
 
 mod aim;
+mod cuts;
 mod defaults;
 mod draw;
 mod erratic;

@@ -84,6 +84,7 @@ impl Plan {
             .with_erratic()
             .with_hold_by_chance()
             .with_defaults_by_chance()
+            .with_cut_by_chance()
     }
 
     /// Returns a short plan of several nodes with a few races, one after the other. Some have a queue or tiering, with the
