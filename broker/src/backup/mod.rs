@@ -85,6 +85,7 @@ impl<E: Env> Backup<E> {
             if !self.is_writer() {
                 (writer, failures) = (Writer::default(), 0);
                 *self.status.lock() = None;
+                common.replicas.node_wide().conditions.note_attempt(writer::CLEANUP_TASK, None::<&String>);
                 common.env.next_tick(config.backup_interval.min(RETRY_PAUSE_MAX)).await;
                 continue;
             }

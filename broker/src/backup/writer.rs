@@ -28,6 +28,9 @@ use crate::remote::bucket::Bucket;
 /// Old points are deleted after every so many new ones.
 const POINTS_PER_CLEANUP: u64 = 30;
 
+/// The name of the cleanup in a health condition.
+pub(super) const CLEANUP_TASK: &str = "deleting old restore points";
+
 /// The backup is late if it is this much older than twice the upload delay and the interval.
 const LATE_AFTER: Duration = Duration::from_secs(60);
 
@@ -117,8 +120,9 @@ impl Writer {
             // `ottla topic attach` needs a catalog that has the topic.
             let keeps_catalogs = HealthView::of(&common.replicas.image()).pauses_deletion()
                 || common.replicas.node_wide().alerts.has_unknown_topics() != Some(false);
-            if let Err(error) = cleanup::delete_old(bucket, uploaded, name, has_expired, keeps_catalogs).await
-            {
+            let deleted = cleanup::delete_old(bucket, uploaded, name, has_expired, keeps_catalogs).await;
+            common.replicas.node_wide().conditions.note_attempt(CLEANUP_TASK, deleted.as_ref().err());
+            if let Err(error) = deleted {
                 tracing::warn!("old restore points are not deleted: {error}");
             }
         }

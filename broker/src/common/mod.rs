@@ -2,6 +2,7 @@
 //! nodes are reached.
 
 pub(crate) mod clock;
+pub(crate) mod conditions;
 pub(crate) mod connections;
 pub(crate) mod cores;
 pub(crate) mod error;

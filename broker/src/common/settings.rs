@@ -47,6 +47,8 @@ pub(crate) struct Settings {
     pub(crate) changes: [BTreeMap<String, String>; 2],
     /// The values that the metadata has decided for all brokers, where they override all of those.
     pub(crate) of_cluster: BTreeMap<String, String>,
+    /// Why values of `changes` or `of_cluster` are not in force.
+    pub(crate) ignored: Vec<String>,
     pub(crate) connections: ConnectionSettings,
     pub(crate) replication: ReplicationSettings,
     pub(crate) groups: GroupSettings,
@@ -273,21 +275,23 @@ impl Settings {
     /// Returns them with what was given at run time to all brokers, and to this one.
     pub(crate) fn changed(&self, changes: [BTreeMap<String, String>; 2]) -> Settings {
         let (config, mistakes) = self.given.changed(&changes);
-        for mistake in mistakes {
+        for mistake in &mistakes {
             tracing::warn!("ignoring a dynamic setting: {mistake}");
         }
-        Settings::of(self.given.clone(), Arc::new(config), changes)
+        Settings { ignored: mistakes, ..Settings::of(self.given.clone(), Arc::new(config), changes) }
     }
 
     /// Returns them with the values that the metadata has decided.
     pub(crate) fn with_cluster(self, of_cluster: BTreeMap<String, String>) -> Settings {
         let mut config = BrokerConfig::clone(&self.config);
+        let mut ignored = self.ignored;
         for (name, value) in &of_cluster {
             if let Err(mistake) = config.set(name, value) {
                 tracing::warn!("ignoring a setting of the cluster: {mistake}");
+                ignored.push(mistake.to_string());
             }
         }
-        Settings { of_cluster, ..Settings::of(self.given, Arc::new(config), self.changes) }
+        Settings { of_cluster, ignored, ..Settings::of(self.given, Arc::new(config), self.changes) }
     }
 
     /// Each was checked when it was given.
@@ -360,6 +364,7 @@ impl Settings {
             given,
             changes,
             of_cluster: BTreeMap::new(),
+            ignored: Vec::new(),
         }
     }
 }

@@ -39,7 +39,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::AfterLoad;
 use crate::{
-    common::clock::ComparedClock,
+    common::{clock::ComparedClock, conditions::COORDINATOR_FAILED},
     controller::Common,
     storage::partition::{Appended, Partition, storage_errors::READ_PAUSE, transactions::TransactionEnd},
 };
@@ -213,8 +213,17 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
 
     /// Stops the shard after the partition's leader or leader epoch has changed. Parked requests fail.
     pub(crate) fn end(&self) {
-        *self.lock() = State::Ended;
+        let before = std::mem::replace(&mut *self.lock(), State::Ended);
+        if matches!(before, State::Failed) {
+            self.report_failure(None);
+        }
         self.alarm_changed.notify_one();
+    }
+
+    /// Raises or clears the condition of a log that cannot be loaded. The shard of a later epoch has its own.
+    fn report_failure(&self, cause: Option<String>) {
+        let key = format!("{}-{} {}", self.partition.topic, self.partition.index, self.epoch);
+        self.partition.node_conditions().set(COORDINATOR_FAILED, &key, cause);
     }
 
     /// Whether the shard has stopped, so that a new one may be loaded from its log.
@@ -496,7 +505,12 @@ impl<E: Env, S: Drivable> ShardDriver<E, S> {
                 name: "coordinator-load",
                 "{}-{} cannot be loaded: {why}", self.partition.topic, self.partition.index
             );
-            *self.lock() = State::Failed;
+            let mut state = self.lock();
+            if !matches!(*state, State::Ended) {
+                *state = State::Failed;
+                let name = format!("{}-{}", self.partition.topic, self.partition.index);
+                self.report_failure(Some(format!("the coordinator of {name} cannot be loaded ({why})")));
+            }
             return;
         }
         self.loads.fetch_add(1, Ordering::Relaxed);

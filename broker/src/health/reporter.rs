@@ -92,6 +92,7 @@ impl<E: Env> Reporter<E> {
             .chain(self.ignored_denials())
             .chain(replicas.stray_conditions())
             .chain(holds)
+            .chain(replicas.node_wide().conditions.lasting(channel.node, self.common.env.now()))
             .chain(replicas.node_wide().alerts.unknown_topics.lock().iter().flatten().cloned())
             .collect();
         let directories = replicas.directories();
@@ -161,6 +162,7 @@ impl<E: Env> Reporter<E> {
             && (sent.is_well
                 && replicas.are_dirs_healthy()
                 && self.shortage().is_none()
+                && replicas.node_wide().conditions.is_empty()
                 && self.ignored_denials().is_none()
                 && replicas.node_wide().alerts.queue_holds.lock().is_empty()
                 && replicas.node_wide().alerts.has_unknown_topics() != Some(true)

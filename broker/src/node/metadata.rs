@@ -16,7 +16,7 @@ use ottla_core::{
 
 use crate::{
     broker::Broker,
-    common::StartError,
+    common::{StartError, conditions::SETTING_IGNORED},
     quorum::image::Committed,
     storage::{
         partition::Partition,
@@ -250,6 +250,10 @@ impl<E: Env> Broker<E> {
                 "cordoned.log.dirs: {entry} is not a log directory of this broker: use a path from log.dirs"
             );
         }
+        let unknown = next.disks.cordoned.iter().find(|entry| !is_listed(entry));
+        let unknown = unknown.map(|entry| format!("cordoned.log.dirs has {entry}, which is not in log.dirs"));
+        let ignored = next.ignored.first().map(|why| format!("a setting is ignored ({why})"));
+        self.replicas.node_wide().conditions.set(SETTING_IGNORED, "", ignored.or(unknown));
         self.security.use_stores(&next.config);
         self.settings.publish(Arc::new(next));
         self.groups.apply_settings();

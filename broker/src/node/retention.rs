@@ -16,7 +16,10 @@ use ottla_core::{
     types::{Mono, Timestamp},
 };
 
-use crate::broker::Broker;
+use crate::{
+    broker::Broker,
+    common::conditions::{CLOCK_JUMPED, CLOCK_WRONG, NodeConditions},
+};
 
 /// The file of the time at which the directory was last used, in milliseconds since 1970.
 const CLOCK_FILE: &str = ".ottla-clock";
@@ -97,15 +100,17 @@ impl KeptClock {
     async fn watch<E: Env>(&mut self, env: &E, disk: &E::Disk, skew_ms: Option<i64>) {
         let (clock, now, wall) = (&mut self.clock, env.now(), env.wall());
         if clock.notice_lag(now, wall) || skew_ms.is_some_and(|ms| clock.notice_lag_of_peers(now, wall, ms)) {
-            self.write(disk).await;
+            _ = self.write(disk).await;
         }
     }
 
-    async fn write<D: Disk>(&mut self, disk: &D) {
-        match replace_file(disk, CLOCK_FILE, print_clock(&self.clock).into()).await {
+    async fn write<D: Disk>(&mut self, disk: &D) -> io::Result<()> {
+        let result = replace_file(disk, CLOCK_FILE, print_clock(&self.clock).into()).await;
+        match &result {
             Ok(()) => self.written = Some(self.clock.steady()),
             Err(e) => tracing::warn!("writing {CLOCK_FILE} failed: {e}"),
         }
+        result
     }
 }
 
@@ -137,6 +142,7 @@ impl<E: Env> Broker<E> {
             _ => {}
         }
         let status = clock.observe(self.env.now(), wall, skew_ms);
+        report_status(status, &self.replicas.node_wide().conditions);
         let time = match status {
             // All nodes have lost power, say, and one of them has a wrong clock since then.
             _ if skew_ms.is_none() && self.has_others() => None,
@@ -163,7 +169,8 @@ impl<E: Env> Broker<E> {
             let steady = kept.clock.steady();
             let is_old = |written: Timestamp| WRITE_INTERVAL_MS <= steady.0.saturating_sub(written.0).abs();
             if !is_new && kept.written.is_none_or(is_old) {
-                kept.write(&self.disk).await;
+                let result = kept.write(&self.disk).await;
+                self.replicas.node_wide().conditions.note_write(&format!("writing {CLOCK_FILE}"), &result);
             }
             let began = self.env.now();
             let is_due = |last: Mono, interval: Duration| interval <= self.env.now().since(last) + tick / 2;
@@ -209,6 +216,23 @@ impl<E: Env> Broker<E> {
             self.snapshot_metadata().await;
         }
     }
+}
+
+fn report_status(status: ClockStatus, conditions: &NodeConditions) {
+    let wrong = match status {
+        ClockStatus::Believed | ClockStatus::Jumped => None,
+        ClockStatus::NotSet => Some("the clock is not set, so no records are deleted by age"),
+        ClockStatus::BehindPeers { .. } => {
+            Some("the clock is more than an hour behind those of the other brokers")
+        }
+        ClockStatus::AheadOfPeers { .. } => Some(
+            "the clock is more than an hour ahead of those of the other brokers, so no records are deleted by age",
+        ),
+    };
+    conditions.set(CLOCK_WRONG, "", wrong.map(str::to_owned));
+    let jumped =
+        "the clock has jumped ahead or the broker was down for long, so earlier records are retained longer";
+    conditions.set(CLOCK_JUMPED, "", (status == ClockStatus::Jumped).then(|| jumped.to_owned()));
 }
 
 fn log_belief(belief: ClockStatus, wall: Timestamp, steady: Timestamp) {

@@ -309,7 +309,7 @@ impl<E: Env> Broker<E> {
             replicas,
             stopping,
         });
-        broker.security.spawn_refresh(&env, &broker.stopping);
+        broker.security.spawn_refresh(&env, &broker.replicas.node_wide().conditions, &broker.stopping);
         let this = Arc::downgrade(&broker);
         broker.fetchers.set_rebuild_replica(move |damaged, leader| {
             let broker = this.upgrade();

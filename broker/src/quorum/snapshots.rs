@@ -286,7 +286,9 @@ impl<E: Env> Quorum<E> {
         let bytes = snapshot::write(&replayed.image, &members, id, replayed.last);
         let size = bytes.len() as u64;
         *self.snapshots.written_at.lock() = self.env.now();
-        if let Err(e) = replace_file(&self.disk, &path(id), bytes).await {
+        let written = replace_file(&self.disk, &path(id), bytes).await;
+        self.partition.node_conditions().note_write("writing a snapshot of the metadata log", &written);
+        if let Err(e) = written {
             tracing::error!(name: "write-file", "writing a snapshot of the metadata log failed: {e}");
             return None;
         }

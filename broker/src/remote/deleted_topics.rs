@@ -27,6 +27,9 @@ use super::{access::Access, deletion::delete_all, status::Problem};
 use crate::controller::Common;
 
 const MARKERS: &str = "deleted/";
+
+/// The name of this task in a health condition.
+const TASK: &str = "deleting the objects of deleted topics";
 /// How long a broker waits for each active broker with a lower id.
 const TURN: Duration = Duration::from_secs(30);
 /// The pause after a failure, and while the metadata is not recent.
@@ -100,10 +103,12 @@ impl<E: Env> DeletedTopics<E> {
         // Some stores go on listing a folder that has been emptied.
         let mut emptied = BTreeSet::new();
         let mut is_logged = false;
+        let conditions = &self.common.replicas.node_wide().conditions;
         loop {
             match self.scan(found, &mut emptied).await {
                 Ok(has_deleted) => {
                     is_logged = false;
+                    conditions.note_attempt(TASK, None::<&String>);
                     // A leader that has not heard of a deletion may still write.
                     if !has_deleted {
                         self.wanted.notified().await;
@@ -115,6 +120,7 @@ impl<E: Env> DeletedTopics<E> {
                 Err(problem) => {
                     if self.access.writable().await.is_ok() && !std::mem::replace(&mut is_logged, true) {
                         tracing::warn!("the objects of deleted topics cannot be deleted: {problem}");
+                        conditions.note_attempt(TASK, Some(&problem));
                     }
                     env.sleep(RETRY_PAUSE).await;
                 }

@@ -14,7 +14,10 @@ use ottla_security::{
 use tokio_util::sync::CancellationToken;
 
 use super::setup::NodeSecurity;
-use crate::common::StartError;
+use crate::common::{
+    StartError,
+    conditions::{CREDENTIALS_STALE, NodeConditions},
+};
 
 /// The least time between two requests for keys, however many tokens name an unknown one.
 const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(5);
@@ -55,24 +58,30 @@ impl NodeSecurity {
     }
 
     /// Starts the tasks that this configuration needs, which may be none.
-    pub(crate) fn spawn_refresh<E: Env>(self: &Arc<Self>, env: &E, stopping: &CancellationToken) {
+    pub(crate) fn spawn_refresh<E: Env>(
+        self: &Arc<Self>,
+        env: &E,
+        conditions: &Arc<NodeConditions>,
+        stopping: &CancellationToken,
+    ) {
         for (endpoint, validator) in self.issuers() {
-            let task =
-                stopping.clone().run_until_cancelled_owned(refresh_keys(env.clone(), endpoint, validator));
+            let refresh = refresh_keys(env.clone(), endpoint, validator, conditions.clone());
+            let task = stopping.clone().run_until_cancelled_owned(refresh);
             env.spawn("token-keys", async {
                 task.await;
             });
         }
         if self.tls().next().is_some() || self.key_files().next().is_some() {
             // A file may be on a slow mount, and opening a PKCS#12 store is slow by design.
-            let task = stopping.clone().run_until_cancelled_owned(self.clone().watch_files(env.clone()));
+            let watch = self.clone().watch_files(env.clone(), conditions.clone());
+            let task = stopping.clone().run_until_cancelled_owned(watch);
             env.spawn_beside("certificates", async {
                 task.await;
             });
         }
     }
 
-    async fn watch_files(self: Arc<Self>, env: impl Env) {
+    async fn watch_files(self: Arc<Self>, env: impl Env, conditions: Arc<NodeConditions>) {
         let mut certificates =
             self.tls().fold(Reloader::default(), |all, (name, tls)| all.watch(name, [tls]));
         let mut reported = BTreeSet::new();
@@ -90,13 +99,23 @@ impl NodeSecurity {
             }
             warnings.extend(self.expiring(env.wall()));
             warnings.difference(&reported).for_each(|warning| tracing::warn!("{warning}"));
+            let unusable = certificates
+                .failures()
+                .next()
+                .map(|why| format!("the previous certificates stay in use: {why}"));
+            conditions.set(CREDENTIALS_STALE, "files", unusable.or_else(|| warnings.first().cloned()));
             reported = warnings;
             until(env.next_tick(Reloader::INTERVAL), self.reload_now.notified()).await;
         }
     }
 }
 
-async fn refresh_keys(env: impl Env, endpoint: Endpoint, validator: Arc<Validator>) {
+async fn refresh_keys(
+    env: impl Env,
+    endpoint: Endpoint,
+    validator: Arc<Validator>,
+    conditions: Arc<NodeConditions>,
+) {
     loop {
         until(
             env.sleep(validator.refresh.saturating_sub(FETCH_INTERVAL_MIN)),
@@ -108,6 +127,8 @@ async fn refresh_keys(env: impl Env, endpoint: Endpoint, validator: Arc<Validato
             if let (Err(why), true) = (&fetched, attempt.is_power_of_two()) {
                 tracing::warn!("the previous token keys stay in use: {}: {why}", validator.url);
             }
+            let cause = fetched.is_err().then(|| "the token issuer's keys cannot be fetched".to_owned());
+            conditions.set(CREDENTIALS_STALE, &validator.url, cause);
             env.sleep(FETCH_INTERVAL_MIN).await;
             if fetched.is_ok() {
                 break;

@@ -2,15 +2,21 @@
 
 use std::{
     collections::BTreeMap,
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use ottla_core::env::Env;
 use parking_lot::Mutex;
 
+use crate::common::conditions::{DESCRIPTORS_LOW, NodeConditions};
+
 /// The descriptors of all log directories.
 pub(crate) struct Descriptors<E: Env> {
     env: E,
+    conditions: Arc<NodeConditions>,
     /// The number of partitions in each directory. Removed partitions count until the directory's next
     /// checkpoint.
     partitions: Mutex<BTreeMap<Option<usize>, usize>>,
@@ -22,9 +28,10 @@ pub(crate) struct Descriptors<E: Env> {
 }
 
 impl<E: Env> Descriptors<E> {
-    pub(super) fn new(env: E, lazy_above: usize) -> Descriptors<E> {
+    pub(super) fn new(env: E, lazy_above: usize, conditions: Arc<NodeConditions>) -> Descriptors<E> {
         Descriptors {
             env,
+            conditions,
             partitions: Mutex::default(),
             is_short: false.into(),
             lazy_above,
@@ -41,6 +48,11 @@ impl<E: Env> Descriptors<E> {
         self.are_many.store(self.lazy_above < count, Ordering::Relaxed);
         let is_short = !self.env.keep_descriptors(count);
         let was_short = self.is_short.swap(is_short, Ordering::Relaxed);
+        if is_short != was_short {
+            let cause =
+                "the partitions may need more file descriptors than are left, so writes wait for each other";
+            self.conditions.set(DESCRIPTORS_LOW, "", is_short.then(|| cause.to_owned()));
+        }
         if is_short && !was_short {
             tracing::warn!(
                 "{count} partitions may need a file descriptor each, and as many are reserved for \

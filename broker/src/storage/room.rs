@@ -38,6 +38,11 @@ impl<E: Env> DiskSpace<E> {
         }
     }
 
+    /// The directory's name in messages.
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
     /// Whether the disk was full at the last check.
     pub(crate) fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)

@@ -172,6 +172,9 @@ impl<E: Env> Cleaner<E> {
             std::mem::replace(counted, Counted { due: due.len() as i64, failing: resting.len() as i64 });
         self.metrics.compactions_due.inc_by(counted.due - before.due);
         self.metrics.compactions_failing.inc_by(counted.failing - before.failing);
+        let failing = (counted.failing > 0).then_some("see 'cannot be compacted' in the broker's log");
+        let task = format!("compaction in {}", self.dir.name);
+        self.replicas.node_wide().conditions.note_attempt(&task, failing.as_ref());
         if due.is_empty() {
             return;
         }

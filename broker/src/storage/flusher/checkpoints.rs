@@ -420,6 +420,8 @@ impl<E: Env> Flusher<E> {
         if let Err(e) = &written {
             tracing::error!(name: "write-file", "writing {file} failed: {e}");
         }
+        let task = format!("writing {file} in {}", self.shared.room.name());
+        self.shared.node.conditions.note_write(&task, &written);
         written
     }
 }

@@ -26,7 +26,7 @@ use super::{
     write_buffer::WriteBuffer,
 };
 use crate::{
-    common::metrics::DiskTimes,
+    common::{conditions::NodeConditions, metrics::DiskTimes},
     storage::{
         backlog::{Backlog, Mark},
         descriptors::Descriptors,
@@ -43,6 +43,7 @@ pub(crate) struct NodeWide<E: Env> {
     pub(crate) pool: Arc<Pool>,
     pub(crate) times: DiskTimes,
     pub(crate) alerts: Arc<Alerts>,
+    pub(crate) conditions: Arc<NodeConditions>,
     /// The traffic of all partitions together.
     pub(crate) traffic: Traffic,
     /// The traffic of each topic, as of the last metrics scrape.
@@ -51,14 +52,27 @@ pub(crate) struct NodeWide<E: Env> {
 
 impl<E: Env> NodeWide<E> {
     pub(crate) fn new(env: E, config: &BrokerConfig, has_several_dirs: bool) -> Arc<NodeWide<E>> {
+        let conditions = Arc::<NodeConditions>::default();
         Arc::new(NodeWide {
-            descriptors: Descriptors::new(env, config.number("ottla.lazy.partitions") as usize),
+            descriptors: Descriptors::new(
+                env,
+                config.number("ottla.lazy.partitions") as usize,
+                conditions.clone(),
+            ),
             pool: Arc::new(Pool::new(config.number("ottla.journal.buffer.bytes") as usize)),
             times: DiskTimes::new(has_several_dirs),
             alerts: Arc::default(),
+            conditions,
             traffic: Traffic::default(),
             topic_traffic: Mutex::default(),
         })
+    }
+}
+
+impl<E: Env> Partition<E> {
+    /// The conditions of the node that has this replica.
+    pub(crate) fn node_conditions(&self) -> &NodeConditions {
+        &self.shared.node.conditions
     }
 }
 

@@ -56,6 +56,11 @@ impl Reloader {
         self.failures = failures;
     }
 
+    /// The reasons why files were unusable in the last round.
+    pub fn failures(&self) -> impl Iterator<Item = &str> {
+        self.failures.iter().map(String::as_str)
+    }
+
     /// Reloads for as long as there is something to watch.
     pub async fn run(mut self, env: impl Env) {
         while !self.watched.is_empty() {

@@ -32,9 +32,11 @@ impl<E: Env> Flusher<E> {
     pub(in crate::storage::flusher) async fn run_retirement(&self) {
         loop {
             self.journal.wake_retirement.notified().await;
-            while !self.failed.is_cancelled()
-                && let Err(e) = self.settle_inherited().await.and(self.retire_paced().await)
-            {
+            while !self.failed.is_cancelled() {
+                let result = self.settle_inherited().await.and(self.retire_paced().await);
+                let task = format!("emptying the journal in {}", self.shared.room.name());
+                self.shared.node.conditions.note_write(&task, &result);
+                let Err(e) = result else { break };
                 tracing::warn!("the journal cannot be emptied: {e}; trying again");
                 self.env.sleep(RETRY_PAUSE).await;
             }
