@@ -3,6 +3,7 @@
 //! Writes must get around it, `ottla health` must name it, and nothing else may be demoted.
 
 mod disasters;
+mod idle;
 mod judge;
 pub(crate) mod placement;
 mod sickness;
@@ -30,6 +31,8 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         "health/demotes-without-comparing",
         "health/never-restores",
         "health/reports-no-directories",
+        "health/skips-idle-disks",
+        "health/only-logs-problems",
         "dirs/missing-counts-as-damaged",
     ],
     features: &[
@@ -63,11 +66,19 @@ pub(crate) const SCENARIO: Scenario = Scenario {
             &["true", "true", "true", "true", "true", "false"],
             "`ottla.demotion.enable`",
         ),
+        Feature::of(
+            "idle",
+            &["none", "none", "none", "dead_disk", "wrong_clock"],
+            "What happens before `fault`, while the topics get no records",
+        ),
     ],
     nodes: &[3, 3, 3, 5],
     seconds: 5,
     apis: &[ApiKey::ApiVersions, ApiKey::AlterPartition, ApiKey::BrokerHeartbeat],
-    shape: |plan, _| (plan.session_ms, plan.lag_ms, plan.checkpoint_ms) = (9_000, 30_000, 10_000),
+    shape: |plan, _| {
+        (plan.session_ms, plan.lag_ms, plan.checkpoint_ms) = (9_000, 30_000, 10_000);
+        plan.set_feature("idle", "none");
+    },
     fits: disks::fits,
     takes: disks::takes,
     settings,
@@ -106,6 +117,11 @@ async fn main(run: Control) -> Result<(), String> {
         ledger.create(topic, (plan.nodes as i32, replicas)).await?;
     }
     ledger.write_each(&ledger.places(), PATIENCE).await?;
+    match plan.word("idle") {
+        "dead_disk" => idle::fail_disk(&judge, &mut world.draws("idle faults")).await?,
+        "wrong_clock" => idle::set_clock(&judge, &mut world.draws("idle faults")).await?,
+        _ => {}
+    }
     let step = async {
         judge.passes_again().await?;
         let draws = &mut world.draws("health");
