@@ -75,10 +75,7 @@ pub(crate) const SCENARIO: Scenario = Scenario {
     nodes: &[3, 3, 3, 5],
     seconds: 5,
     apis: &[ApiKey::ApiVersions, ApiKey::AlterPartition, ApiKey::BrokerHeartbeat],
-    shape: |plan, _| {
-        (plan.session_ms, plan.lag_ms, plan.checkpoint_ms) = (9_000, 30_000, 10_000);
-        plan.set_feature("idle", "none");
-    },
+    shape: |plan, _| (plan.session_ms, plan.lag_ms, plan.checkpoint_ms) = (9_000, 30_000, 10_000),
     fits: disks::fits,
     takes: disks::takes,
     settings,
