@@ -220,6 +220,10 @@ pub const ALL: &[Mutant] = &[
         "log/trusts-unsynced-topic-id",
         "a restart does not repeat the interrupted sync of partition.metadata",
     ),
+    local(
+        "journal/completes-no-copy",
+        "a copy is damaged although its journal has the end of a sealed segment",
+    ),
     local("journal/acknowledges-before-sync", "a journal record counts once it is written"),
     local("journal/syncs-no-directory", "the name of a new journal file is not synced"),
     local("journal/ignores-failed-syncs", "fsyncgate, in the journal"),

@@ -14,6 +14,7 @@ mod opening;
 use std::{io, sync::Arc};
 
 use self::opening::SegmentLoader;
+pub(super) use self::opening::intact_end;
 pub use super::open_error::OpenError;
 use super::{
     EPOCHS_FILE, Log, LogConfig,

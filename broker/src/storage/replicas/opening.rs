@@ -13,7 +13,7 @@ use ottla_core::{
     limits::DESCRIPTORS_RESERVED,
     log::{
         Log,
-        journal::Recovered,
+        journal::{Entry, Recovered, complete_sealed},
         local_start::LOCAL_START_FILE,
         recovery::{Known, OpenError, Report},
     },
@@ -148,8 +148,11 @@ impl<E: Env> ReplicaManager<E> {
                     }
                     samples -= 1;
                 }
-                let (mut log, mut report) =
-                    self.open(dir, (topic, index), known, self.may_lack_end(dir, partition));
+                let may_lack_end = self.may_lack_end(dir, partition);
+                if may_lack_end {
+                    complete_copy(dir, (topic, index), journal.entries(id)).await;
+                }
+                let (mut log, mut report) = self.open(dir, (topic, index), known, may_lack_end);
                 if let Ok(opened) = log {
                     let committed = checkpoints.high_watermark(topic.name.as_str(), index);
                     log = self
@@ -572,6 +575,24 @@ impl<E: Env> ReplicaManager<E> {
             let _ = log_dir.disk.remove(&dir);
         }
         made
+    }
+}
+
+/// Completes the sealed segments of a copied log from the journal. After a failure, recovery reports what is missing.
+async fn complete_copy<E: Env>(
+    dir: &LogDir<E>,
+    (topic, index): (&TopicImage, PartitionIndex),
+    entries: &[Entry],
+) {
+    let name = directory(topic.name.as_str(), index);
+    let is_own = || stored_id(&dir.disk, &name).is_ok_and(|id| id.is_none_or(|id| is_id_of(id, topic)));
+    if entries.is_empty() || !is_own() {
+        return;
+    }
+    if let Err(e) = complete_sealed(&dir.disk, &name, entries).await
+        && e.kind() != io::ErrorKind::NotFound
+    {
+        tracing::warn!("{name} cannot be completed from the journal: {e}");
     }
 }
 

@@ -15,6 +15,7 @@
 //!
 //! [`Log::replay`]: super::Log::replay
 
+mod completion;
 mod entry;
 mod marker;
 mod range;
@@ -27,6 +28,7 @@ mod tests;
 
 pub use self::marker::{MARKER_BYTES, marker_slot};
 pub use self::{
+    completion::complete_sealed,
     entry::Entry,
     range::Range,
     record::{BLOCK_BYTES, Format, RECORD_BYTES, RecordBuilder, header},

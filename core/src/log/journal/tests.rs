@@ -294,3 +294,25 @@ fn a_log_without_a_checkpoint_syncs_its_topic_id_again() {
     log.doubt_creation(Some(ID_FILE));
     assert!(!log.sync_set().unwrap().dirs.is_empty());
 }
+
+#[test]
+fn the_journal_completes_a_sealed_segment_of_a_copy() {
+    let disk = MemDisk::default();
+    let config = LogConfig { segment_bytes: 1_000, ..CONFIG };
+    let mut log = Log::create(disk.clone(), DIR, config.into(), Offset(0), NOW).unwrap();
+    append(&mut log, 0);
+    sync(&disk, &mut log);
+    let first = crate::log::segment::path(DIR, Offset(0), "log");
+    let synced = read_file(&disk, &first).unwrap().unwrap();
+    // The second record fills the first segment.
+    put(&disk, FILES[0], &journal(&mut log, &[0], 1));
+    (0..2).for_each(|_| append(&mut log, 0));
+    drop(log);
+    put(&disk, &first, &synced);
+    let open = || Log::open_copy(disk.clone(), DIR, LARGE_SEGMENTS.into(), Known::default(), NOW);
+    assert!(open().is_err());
+
+    let recovered = Recovered::read(&disk, true, false).unwrap();
+    ready(&mut pin!(complete_sealed(&disk, DIR, recovered.entries(ID)))).unwrap().unwrap();
+    assert_eq!(open().unwrap().0.log_end(), Offset(4));
+}

@@ -377,6 +377,18 @@ impl<D: Disk> SegmentLoader<'_, D> {
     }
 }
 
+/// Returns the position and the offset at which the valid batches of the segment at `base` end.
+pub(in crate::log) fn intact_end<F: File>(file: &F, base: Offset) -> io::Result<(u64, Offset)> {
+    let size = file.len()?;
+    let mut reader =
+        BatchReader { file, size, batch_max_bytes: usize::MAX, at: 0, buf: Vec::new(), buf_at: 0 };
+    let mut end = base;
+    while let Next::Batch(batch) = reader.next(Some(end), LeaderEpoch(-1))? {
+        end = batch.last_offset + 1;
+    }
+    Ok((reader.at, end))
+}
+
 enum Next {
     Batch(Placed),
     End,
