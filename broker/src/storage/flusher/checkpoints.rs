@@ -132,7 +132,8 @@ impl<E: Env> Flusher<E> {
     }
 
     /// Checkpoints each log's recovery point soon after its first append. Without that entry, a log whose
-    /// files are missing at the next startup would be mistaken for a new one.
+    /// files are missing at the next startup would be mistaken for a new one. A partition that leaves the
+    /// list of unsynced partitions is queued here too, to have that list rewritten.
     pub(crate) async fn run_first_checkpoints(self: Arc<Self>) {
         let mut has_files = false;
         loop {
@@ -162,6 +163,7 @@ impl<E: Env> Flusher<E> {
                 worked += self.env.now().since(began);
             }
             young.iter().for_each(|partition| partition.syncs().end_first_checkpoint());
+            self.note_unsynced().await;
             // Leave disk bandwidth for other work.
             self.env.sleep(DISK_SHARE * worked).await;
         }

@@ -52,10 +52,10 @@ impl<E: Env> Partition<E> {
 
     /// Acknowledges the records that have become durable, and queues the partition again if it has more.
     pub(super) fn became_durable(self: &Arc<Self>, inner: &mut Inner<E>) {
-        let Ok(log) = &inner.log else { return };
-        if log.config().sync_each() && log.durable_end() == log.log_end() {
-            inner.is_listed_unsynced = false;
+        if inner.log.is_err() {
+            return;
         }
+        self.end_unsynced_listing(inner);
         self.advance(inner);
         self.written(inner);
     }

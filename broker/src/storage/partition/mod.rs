@@ -133,6 +133,8 @@ struct Inner<E: Env> {
     queue_hold: queue_hold::QueueHold,
     /// Whether the directory lists this partition as one that acknowledges unsynced records.
     is_listed_unsynced: bool,
+    /// The log end offset when the topic began to sync every write, if that was a change of its settings.
+    syncs_each_from: Option<Offset>,
     /// The offsets in the directory's checkpoint files.
     checkpointed: Checkpointed,
     verified: VerificationGuards,
@@ -254,6 +256,7 @@ impl<E: Env> Partition<E> {
             uncommits: 0,
             queue_hold: queue_hold::QueueHold::default(),
             is_listed_unsynced: false,
+            syncs_each_from: None,
             checkpointed: Checkpointed::default(),
             verified: VerificationGuards::default(),
             errors: StorageErrors::new(shared.node.alerts.clone()),

@@ -62,3 +62,27 @@ fn a_checkpoint_before_the_report_does_not_hide_a_truncation() {
         assert_eq!(size(), whole);
     });
 }
+
+#[test]
+fn an_idle_topic_is_not_suspect_after_a_reset_of_flush_messages() {
+    simulate(1, 0, |world| async move {
+        let client = cluster(&world, 2).await;
+        let relaxed = [("flush.messages", Some("10000")), ("flush.ms", Some("500"))];
+        client.alter_topic_configs("t", &relaxed).await.expect("valid settings");
+        let producer = Producer::create(client.clone(), ProducerConfig::default()).expect("valid settings");
+        for value in ["first", "second"] {
+            write(&world, &producer, "t", 0, value).await;
+            world.sleep(Duration::from_secs(3)).await;
+        }
+        client.alter_topic_config("t", "flush.messages", None).await.expect("a valid setting");
+        world.sleep(Duration::from_secs(3)).await;
+
+        for name in NODES {
+            world.crash(name, Crash::Power).await;
+        }
+        (1..=3).for_each(|node| start_with(&world, node, 2, 9093, &[]));
+        // Until the sessions have expired, the metadata may show the replicas of before the power loss.
+        world.sleep(Duration::from_secs(10)).await;
+        all_are_in_sync(&client).await;
+    });
+}
