@@ -728,7 +728,9 @@ impl<E: Env> Broker<E> {
             );
             let (settings, clock, metrics) =
                 (self.settings.clone(), self.clock.clone(), self.metrics.clone());
-            let cleaner = Cleaner { env, dir: dir.clone(), quorum, settings, clock, metrics, replicas };
+            let pause = Default::default();
+            let cleaner =
+                Cleaner { env, dir: dir.clone(), quorum, settings, clock, metrics, replicas, pause };
             self.env.spawn_beside("compaction", cleaner.run());
         }
     }

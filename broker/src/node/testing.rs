@@ -86,6 +86,7 @@ async fn try_to_compact<E: Env>(
         metrics: broker.metrics.clone(),
         quorum: broker.quorum.clone(),
         replicas: broker.replicas.clone(),
+        pause: Default::default(),
     };
     match cleaner.compact_now(&partition).await {
         Err(e) => Err(Obstacle::Permanent(e.to_string())),

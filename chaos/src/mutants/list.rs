@@ -225,6 +225,7 @@ pub const ALL: &[Mutant] = &[
         "a copy is damaged although its journal has the end of a sealed segment",
     ),
     mutant("partition/stays-listed-unsynced", "a reset of flush.messages has no effect on an idle topic"),
+    local("compaction/ignores-the-pause", "a busy log of commits is compacted during a file backup"),
     local("journal/acknowledges-before-sync", "a journal record counts once it is written"),
     local("journal/syncs-no-directory", "the name of a new journal file is not synced"),
     local("journal/ignores-failed-syncs", "fsyncgate, in the journal"),

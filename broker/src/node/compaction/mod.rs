@@ -3,6 +3,7 @@
 //! A run keeps the settings of its start, and logs its start and end (`ottla::compaction`).
 
 mod erasure;
+mod pause;
 
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
@@ -16,7 +17,8 @@ use ottla_core::{
 };
 use tokio::sync::mpsc;
 
-use self::erasure::Erasures;
+pub(super) use self::pause::Pause;
+use self::{erasure::Erasures, pause::USUAL_BACKOFF_MAX};
 use super::scrub::scrub;
 use crate::{
     common::{clock::ComparedClock, metrics::Metrics, published::Published, settings::Settings},
@@ -81,12 +83,13 @@ enum Pass {
 }
 
 /// Wakes the cleaner's thread after each `log.cleaner.backoff.ms`, and every second while a coordinator's log is large enough
-/// to become urgent. This runs on a core that wakes every second anyway, and ends with the cleaner.
+/// to become urgent, unless the backoff is a [`Pause`]. Each pass carries the backoff under which it became due. This runs on a
+/// core that wakes every second anyway, and ends with the cleaner.
 async fn schedule<E: Env>(
     env: E,
     settings: Arc<Published<Settings>>,
     replicas: Arc<ReplicaManager<E>>,
-    cleaner: mpsc::Sender<Pass>,
+    cleaner: mpsc::Sender<(Pass, Duration)>,
 ) {
     let is_large =
         |partition: &Partition<E>| partition.size_and_lag().is_some_and(|(bytes, _)| URGENT_BYTES <= bytes);
@@ -96,11 +99,13 @@ async fn schedule<E: Env>(
         let backoff = settings.latest().compaction.backoff;
         let tick = backoff.clamp(Duration::from_millis(1), LOOK);
         until(cleaner.closed(), env.next_tick(tick)).await;
+        let may_hurry = backoff <= USUAL_BACKOFF_MAX;
+        ottla_core::planted!("compaction/ignores-the-pause": may_hurry = true);
         if backoff <= env.now().since(last) + tick / 2 {
             last = env.now();
-            slot.send(Pass::All);
-        } else if !replicas.internal(|partition| is_large(partition)).is_empty() {
-            slot.send(Pass::Coordinators);
+            slot.send((Pass::All, backoff));
+        } else if may_hurry && !replicas.internal(|partition| is_large(partition)).is_empty() {
+            slot.send((Pass::Coordinators, backoff));
         }
     }
 }
@@ -114,6 +119,7 @@ pub(super) struct Cleaner<E: Env> {
     pub(super) metrics: Arc<Metrics>,
     pub(super) quorum: Arc<Quorum<E>>,
     pub(super) replicas: Arc<ReplicaManager<E>>,
+    pub(super) pause: Pause,
 }
 
 impl<E: Env> Cleaner<E> {
@@ -127,7 +133,8 @@ impl<E: Env> Cleaner<E> {
         self.env.spawn_on(0, "schedule-compaction", schedule);
         let (mut resting, mut counted) = (Rests::new(), Counted::default());
         let mut erasures = Erasures::default();
-        while let Some(pass) = wanted.recv().await {
+        while let Some((pass, backoff)) = wanted.recv().await {
+            self.pause.begin_pass(backoff);
             let _turn = self.dir.compacting.lock().await;
             self.compact_urgent(&mut resting).await;
             if pass == Pass::All {
@@ -201,8 +208,8 @@ impl<E: Env> Cleaner<E> {
         self.dir.flusher.checkpoint_compacted().await;
     }
 
-    /// Compacts the logs of coordinators that have grown fast. Such a log waits for neither the pause nor the next checkpoint:
-    /// a new coordinator replays all of it before it serves.
+    /// Compacts the logs of coordinators that have grown fast. Such a log waits for neither the usual backoff nor the next
+    /// checkpoint: a new coordinator replays all of it before it serves.
     async fn compact_urgent(&self, resting: &mut Rests) {
         let (now, expiry) = (self.clock.wall(&self.env), self.clock.expiry());
         let is_urgent = |dirty_ratio: DirtyRatio| dirty_ratio.is_due && URGENT_BYTES <= dirty_ratio.bytes;
@@ -225,6 +232,10 @@ impl<E: Env> Cleaner<E> {
         self.dir.flusher.checkpoint_compacted().await;
     }
 
+    fn is_interrupted(&self) -> bool {
+        self.pause.interrupts(self.settings.latest().compaction.backoff)
+    }
+
     fn is_rested(&self, partition: &Partition<E>, resting: &Rests) -> bool {
         resting.get(&partition.id()).is_none_or(|resting| resting.until <= self.env.now())
     }
@@ -235,7 +246,7 @@ impl<E: Env> Cleaner<E> {
         let is_moving = image.partition(place.topic, place.index).is_some_and(|p| !p.adding.is_empty());
         let may_any = self.dir.is_online() && !self.dir.room().is_full() && self.quorum.is_recent();
         let is_paused = HealthView::of(&image).pauses_deletion() && !is_internal(partition.topic.as_str());
-        may_any && !is_moving && !is_paused && self.is_rested(partition, resting)
+        may_any && !is_moving && !is_paused && !self.is_interrupted() && self.is_rested(partition, resting)
     }
 
     async fn compact_or_rest(&self, partition: &Partition<E>, resting: &mut Rests) {
@@ -305,12 +316,12 @@ impl<E: Env> Cleaner<E> {
                 "{topic}-{index}: compacted up to offset {to}: {before} bytes became {after}"
             );
         } else {
-            tracing::info!(target: "ottla::compaction", "{topic}-{index}: compaction stopped early: the log or its policy has changed");
+            tracing::info!(target: "ottla::compaction", "{topic}-{index}: compaction stopped early: the log or its settings have changed");
         }
         Ok(())
     }
 
-    /// Takes the steps of a run. Returns `false` if the log or its policy changes before the last.
+    /// Takes the steps of a run. Returns `false` if the log or its policy changes, or a pause begins, before the last.
     async fn carry_out(&self, partition: &Partition<E>, run: &mut Compaction<E::Disk>) -> io::Result<bool> {
         let mut pieces = Pieces { due: self.env.now(), fastest: PIECE_MAX };
         loop {
@@ -323,6 +334,7 @@ impl<E: Env> Cleaner<E> {
                 return Ok(false);
             }
             match step? {
+                Step::Read(_) if self.is_interrupted() => return Ok(false),
                 Step::Read(bytes) => {
                     self.env.race("a compaction is under way").await;
                     self.dir.disk.give_way();
@@ -338,6 +350,9 @@ impl<E: Env> Cleaner<E> {
                     let dirs: Vec<&str> = new.dirs.iter().map(String::as_str).collect();
                     self.dir.disk.sync(&new.files, &dirs).await?;
                     self.env.race("a compacted segment is durable, and not in use").await;
+                    if self.is_interrupted() {
+                        return Ok(false);
+                    }
                     let Some((dir, replaced)) = partition.compaction().replace(*new) else {
                         return Ok(false);
                     };
