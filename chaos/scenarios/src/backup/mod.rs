@@ -3,6 +3,7 @@
 //! That cluster runs on hosts of its own, because the invariants of the plan's cluster forbid such losses. The plan's cluster is
 //! its standby. After each step, consumers must get what the model has.
 
+mod chores;
 mod model;
 mod operator;
 mod site;
@@ -13,6 +14,7 @@ use self::operator::Operator;
 use crate::{Feature, Scenario, features::Features};
 
 const STEPS: [&str; 3] = ["first", "second", "third"];
+const CHORES: &[&str] = &["none"];
 const ACTIONS: &[&str] = &[
     "none",
     "outage",
@@ -43,6 +45,7 @@ pub(crate) const SCENARIO: Scenario = Scenario {
             "store_faults",
             "Requests to the store fail, lose their responses and take effect late",
         ),
+        Feature::of("chore", CHORES, "A routine procedure before the first step"),
     ],
     nodes: &[1],
     seconds: 5,
@@ -54,6 +57,10 @@ async fn main(run: Control) -> Result<(), String> {
     run.calm().await;
     run.heal().await;
     let mut operator = Operator::start(&run).await?;
+    let chore = run.plan().word("chore");
+    Box::pin(chores::carry_out(&run, &mut operator, chore))
+        .await
+        .map_err(|why| format!("{why}, at the chore {chore}"))?;
     for step in STEPS {
         let action = run.plan().word(step);
         run.note("operator", format_args!("{action}"));

@@ -151,11 +151,11 @@ impl Operator {
         self.run.env().random_u64() % bound
     }
 
-    fn pick<T: Copy>(&self, all: &[T]) -> T {
+    pub(super) fn pick<T: Copy>(&self, all: &[T]) -> T {
         all[self.below(all.len() as u64) as usize]
     }
 
-    async fn pause(&self, most_ms: u64) {
+    pub(super) async fn pause(&self, most_ms: u64) {
         self.run.env().sleep(Duration::from_millis(self.below(most_ms))).await;
     }
 
@@ -171,7 +171,7 @@ impl Operator {
     }
 
     /// Writes for about two seconds: single records, and transactions over a tiered, a plain and a compacted topic.
-    async fn write(&mut self) -> Result<(), String> {
+    pub(super) async fn write(&mut self) -> Result<(), String> {
         let client = self.site.client();
         let create = || TransactionalProducer::create(client.clone(), "writer", ProducerConfig::default());
         let mut producer = insist(self.run.env(), "creating a producer", create).await?;
