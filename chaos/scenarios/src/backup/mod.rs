@@ -14,7 +14,7 @@ use self::operator::Operator;
 use crate::{Feature, Scenario, features::Features};
 
 const STEPS: [&str; 3] = ["first", "second", "third"];
-const CHORES: &[&str] = &["none"];
+const CHORES: &[&str] = &["none", "none", "bulk-load", "pause"];
 const ACTIONS: &[&str] = &[
     "none",
     "outage",
