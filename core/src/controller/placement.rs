@@ -28,7 +28,9 @@ pub fn place(image: &Image, start: u64, count: usize, factor: usize) -> Result<V
 
     let (mut cordoned, mut active): (Vec<_>, Vec<_>) =
         image.brokers().filter(|b| b.is_active()).partition(|b| image.is_cordoned(b.node));
-    if active.is_empty() {
+    let (fenced_cordoned, fenced): (Vec<_>, Vec<_>) =
+        image.brokers().filter(|b| !b.is_active()).partition(|b| image.is_cordoned(b.node));
+    if active.is_empty() && fenced.len() < factor {
         std::mem::swap(&mut active, &mut cordoned);
     }
     let active: Vec<Candidate> = active.into_iter().map(candidate).collect();
@@ -45,10 +47,13 @@ pub fn place(image: &Image, start: u64, count: usize, factor: usize) -> Result<V
             format!("Unable to replicate the partition {factor} time(s): All brokers are currently fenced."),
         );
     }
-    // Brokers that are cordoned or fenced hold replicas only where there are too few others.
-    let last: Vec<i32> =
-        cordoned.into_iter().chain(image.brokers().filter(|b| !b.is_active())).map(|b| b.node.0).collect();
     let here = factor.min(active.len());
+    // Fenced brokers hold replicas only where too few are active. Cordoned ones come after them: they may be about to leave
+    // for good.
+    let spare = fenced.len().max(factor - here);
+    crate::planted!("controller/places-on-a-drained-broker": spare = usize::MAX);
+    let last: Vec<i32> =
+        fenced.into_iter().chain(cordoned).chain(fenced_cordoned).take(spare).map(|b| b.node.0).collect();
     let mut placed = spread(&active, start, count, here);
     for (n, replicas) in placed.iter_mut().enumerate() {
         replicas.extend((0..factor - here).map(|at| last[(n + at) % last.len()]));

@@ -68,11 +68,6 @@ pub(crate) async fn of_controller<E: Env>(client: &Client<E>) -> Result<Vec<Cond
     Ok(describe_any(client).await?.conditions)
 }
 
-/// Whether the balancer is on.
-pub(crate) async fn is_balancing<E: Env>(client: &Client<E>) -> Result<bool, ClientError> {
-    Ok(describe_any(client).await?.is_balancing)
-}
-
 /// Takes each broker's own state from that broker, and the rest from the one with the latest metadata.
 pub(crate) fn merge(mut all: Vec<Description>) -> Description {
     all.sort_by_key(|one| one.metadata_offset);

@@ -1,6 +1,6 @@
 //! The size of each replica, and of each broker's disks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytesize::ByteSize;
 use futures_util::future::join_all;
@@ -34,6 +34,8 @@ pub struct Sizes {
     replicas: BTreeMap<Place, BTreeMap<i32, u64>>,
     /// The disks, by broker.
     pub disks: BTreeMap<i32, Disk>,
+    /// The brokers whose log directories are all cordoned.
+    pub(crate) cordoned: BTreeSet<i32>,
 }
 
 impl Sizes {
@@ -59,7 +61,11 @@ impl Sizes {
         }
         let mut sizes = Sizes::default();
         for (response, broker) in join_all(calls).await.into_iter().zip(brokers.keys()) {
-            for directory in response.map(|response| response.results).unwrap_or_default() {
+            let directories = response.map(|response| response.results).unwrap_or_default();
+            if !directories.is_empty() && directories.iter().all(|directory| directory.is_cordoned) {
+                sizes.cordoned.insert(*broker);
+            }
+            for directory in directories {
                 let disk = sizes.disks.entry(*broker).or_default();
                 disk.total += directory.total_bytes.max(0) as u64;
                 disk.free += directory.usable_bytes.max(0) as u64;

@@ -52,8 +52,7 @@ fn a_topic_gets_more_replicas_and_a_fourth_broker_its_share() {
         command("topic describe t").contains("retention.ms: 86400000 (cluster)").then_some(())
     });
 
-    wait_for("a drain to keep the balancer away", || {
-        command("reassign drain 4 --wait");
-        command("reassign dirs list").contains("cordoned").then_some(())
-    });
+    assert!(command("reassign drain 4 --wait").contains("broker 4 is empty"));
+    assert!(command("reassign dirs list").contains("cordoned"));
+    assert!(!command("reassign balance").contains("0 -> 9"), "a drained broker gets no share");
 }

@@ -6,14 +6,14 @@ use ottla_client::{
     Client, ClientError, Env, ErrorCode,
     cluster_admin::{Outcome, Place},
 };
-use ottla_core::collect::CollectTree;
+use ottla_core::{collect::CollectTree, planted};
 
-use super::{Move, Partition, Plan as Layout, survey, targets, throttle, topics_of};
+use super::{Move, Partition, Plan as Layout, survey_without_drained, targets, throttle, topics_of};
 use crate::{
     configuration::entries_of_topics,
     fallback::Subject,
-    health,
     log_dirs::{ALL_DIRS, CORDONED},
+    nodes::{active_brokers, client_at},
     operation::{Error, Plan, Report, Risk, Step},
     outcomes::{CLUSTER, Outcomes, PartitionPlan, name_of, place},
     settings::{MIN_ISR, Values},
@@ -115,7 +115,8 @@ pub async fn replicate<E: Env>(
     begin(client, changes, rate, None, settings).await
 }
 
-/// Moves all replicas of a broker to the others. If the balancer is on, the broker is cordoned first.
+/// Cordons a broker, and begins to move its replicas to the others. It is empty once [`await_drained`](super::await_drained)
+/// has succeeded.
 ///
 /// # Errors
 /// There is no such broker, or too few others are active or have the space.
@@ -124,14 +125,14 @@ pub async fn drain<E: Env>(
     broker: i32,
     rate: Option<u64>,
 ) -> Result<PartitionPlan, Error> {
-    let mut layout = survey(client).await?;
+    let mut layout = survey_without_drained(client).await?;
     // A broker that was unregistered too early may still have replicas.
     if !layout.racks.contains_key(&broker) && !layout.partitions.iter().any(|p| p.before.contains(&broker)) {
         return Err(no_broker(broker));
     }
-    let is_running = layout.active.contains(&broker);
     layout.drain(broker).map_err(Error::invalid)?;
-    let needs_cordon = is_running && health::is_balancing(client).await?;
+    let needs_cordon = layout.racks.contains_key(&broker);
+    planted!("admin/drain-leaves-replicas": needs_cordon = false);
     let changes: Vec<Partition> = layout.changes().cloned().collect();
     begin(client, changes, rate, needs_cordon.then_some(broker), &Values::new()).await
 }
@@ -249,7 +250,7 @@ async fn begin<E: Env>(
     let is_reduced = changes.iter().any(|p| p.after.len() < p.before.len());
     let mut notes = Vec::from_iter(cordoned.map(|broker| {
         format!(
-            "broker {broker} is cordoned, so that the balancer moves nothing back. To undo that, run \
+            "broker {broker} is cordoned, so that it gets no new replicas. If you keep it, run \
              `ottla cluster alter --node {broker} --delete-config {CORDONED}`"
         )
     }));
@@ -266,8 +267,8 @@ async fn begin<E: Env>(
                 return Err(Error::stale(format!("the replicas of {} have changed", name_of(&change.place))));
             }
         }
-        if cordoned.is_some() {
-            client.alter_broker_config(cordoned, CORDONED, Some(ALL_DIRS)).await?;
+        if let Some(broker) = cordoned {
+            cordon(&client, broker).await?;
         }
         let results = submit(&client, &moves, rate).await?;
         Ok(report("Began to reassign", recorder.record(results, "reassigning")?))
@@ -283,6 +284,16 @@ async fn begin<E: Env>(
         plan.with_rechecked_risks(risks, current_risks)
     };
     Ok(PartitionPlan { plan: plan.with_notes(notes), outcomes })
+}
+
+async fn cordon<E: Env>(client: &Client<E>, broker: i32) -> Result<(), ClientError> {
+    let result = client.alter_broker_config(Some(broker), CORDONED, Some(ALL_DIRS)).await;
+    if !matches!(result, Err(ClientError::Broker(ErrorCode::InvalidRequest, _))) {
+        return result;
+    }
+    // Kafka takes a broker's configuration only from that broker, so one that is down cannot be cordoned.
+    let Some(address) = active_brokers(client).await?.remove(&broker) else { return Ok(()) };
+    client_at(client, &address).alter_broker_config(Some(broker), CORDONED, Some(ALL_DIRS)).await
 }
 
 /// A risk for each topic in which a partition is left fewer replicas than its `min.insync.replicas`, or may be.
@@ -323,7 +334,7 @@ async fn shrinking_risks<E: Env>(
 
 /// Fails unless all `topics` exist.
 async fn survey_with<E: Env>(client: &Client<E>, topics: &[String]) -> Result<Layout, Error> {
-    let layout = survey(client).await?;
+    let layout = survey_without_drained(client).await?;
     let known: BTreeSet<&String> = layout.partitions.iter().map(|p| &p.place.0).collect_tree();
     if let Some(topic) = topics.iter().find(|topic| !known.contains(*topic)) {
         return Err(no_topic(topic));

@@ -1,6 +1,7 @@
 //! Planning, beginning, throttling and awaiting reassignments.
 
 mod changes;
+mod drained;
 mod ongoing;
 
 pub mod progress;
@@ -18,6 +19,8 @@ pub use ottla_core::controller::planner::{Partition, Plan};
 
 pub(crate) use self::changes::submit;
 pub use self::changes::{balance, cancel, drain, move_partitions, replicate};
+pub use self::drained::await_drained;
+pub(crate) use self::drained::leftover_on_disks;
 pub use self::ongoing::Ongoing;
 
 use crate::sizes::Sizes;
@@ -59,7 +62,23 @@ async fn targets_after<E: Env>(
 
 /// A plan without changes, of the cluster as it will be after the reassignments that are under way.
 pub(crate) async fn survey<E: Env>(client: &Client<E>) -> Result<Plan, ClientError> {
-    let (brokers, sizes) = (client.describe_cluster().await?.brokers, Sizes::ask(client).await?);
+    survey_by(client, &Sizes::ask(client).await?).await
+}
+
+/// The same, in which no replica goes to a broker that is drained, or is being drained.
+async fn survey_without_drained<E: Env>(client: &Client<E>) -> Result<Plan, ClientError> {
+    let sizes = Sizes::ask(client).await?;
+    let mut plan = survey_by(client, &sizes).await?;
+    for broker in &sizes.cordoned {
+        if !plan.partitions.iter().any(|partition| partition.before.contains(broker)) {
+            plan.active.remove(broker);
+        }
+    }
+    Ok(plan)
+}
+
+async fn survey_by<E: Env>(client: &Client<E>, sizes: &Sizes) -> Result<Plan, ClientError> {
+    let brokers = client.describe_cluster().await?.brokers;
     let moving = client.reassignments().await?;
     let mut partitions = Vec::new();
     for (place, replicas) in targets_after(client, None, &moving).await? {

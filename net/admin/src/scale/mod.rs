@@ -14,17 +14,17 @@ use ottla_core::collect::CollectTree;
 
 use crate::{
     configuration,
-    log_dirs::{self, ALL_DIRS, CORDONED},
+    log_dirs::{ALL_DIRS, CORDONED},
     membership,
     nodes::{Nodes, active_brokers, client_at},
     operation::Error,
     reassign::{
-        Plan,
+        Plan, leftover_on_disks,
         progress::{self, Progress},
         submit, survey, throttle,
     },
     sizes::readable,
-    words::{counted, partitions_that},
+    words::partitions_that,
 };
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
@@ -176,7 +176,9 @@ impl<E: Env> Run<'_, E> {
         self.await_copying().await?;
 
         for (broker, address) in active.iter().filter(|(broker, _)| leaving.contains(broker)) {
-            self.confirm_empty(*broker, address).await?;
+            if let Some(why) = leftover_on_disks(&self.nodes, *broker, address).await? {
+                return Err(Unfinished::Waiting(why));
+            }
         }
         // Only a plan without changes shows that no partition names a leaving broker any more.
         if plan.changes().next().is_some() {
@@ -221,7 +223,7 @@ impl<E: Env> Run<'_, E> {
         Ok(())
     }
 
-    /// Cordons the brokers that go, and uncordons those that stay: a cordon outlasts a broker's registration.
+    /// Cordons the brokers that go, and uncordons those that stay: a cordon can outlast a broker's registration.
     async fn cordon(&self, active: &BTreeMap<i32, String>) -> Result<(), ClientError> {
         for (broker, address) in active {
             let entry = configuration::of_node(&self.nodes, (*broker, address), CORDONED).await?;
@@ -283,22 +285,5 @@ impl<E: Env> Run<'_, E> {
             throttle::remove(client).await?;
         }
         Ok(())
-    }
-
-    /// Asks the broker itself. It also lists topics that the user may not describe. Once it knows of its cordon, it knows
-    /// of every partition that was placed before.
-    async fn confirm_empty(&self, broker: i32, address: &str) -> Result<(), Unfinished> {
-        let dirs = log_dirs::describe(&self.nodes, address).await?;
-        if dirs.iter().any(|dir| !dir.is_offline && !dir.is_cordoned) {
-            return Err(Unfinished::Waiting(format!("broker {broker} has not applied {CORDONED}")));
-        }
-        let replicas = Vec::from_iter(dirs.iter().flat_map(|dir| dir.replicas.keys()));
-        match replicas.first() {
-            Some((topic, index)) => Err(Unfinished::Waiting(format!(
-                "broker {broker} still has {}, such as {topic}-{index}",
-                counted(replicas.len(), "replica")
-            ))),
-            None => Ok(()),
-        }
     }
 }

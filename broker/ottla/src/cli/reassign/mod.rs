@@ -107,10 +107,7 @@ pub(super) async fn main(env: TokioEnv, arguments: ReassignArguments, output: Ou
             let change = reassign::move_partitions(client, moves, pace.throttle).await?;
             begin(client, change, *yes, pace, output).await
         }
-        ReassignCommand::Drain { broker, pace } => {
-            let change = reassign::drain(client, *broker, pace.throttle).await?;
-            begin(client, change, false, pace, output).await
-        }
+        ReassignCommand::Drain { broker, pace } => drain(client, *broker, pace, output).await,
         ReassignCommand::Cancel { partitions } => {
             let change = reassign::cancel(client, partitions).await?;
             apply_each(change, false, output, "cancelled", NOTHING).await.map(drop)
@@ -163,6 +160,24 @@ async fn balance(
         false => return Ok(writeln!(stdout(), "nothing was changed: --execute carries out this plan")?),
     }
     begin(client, change, false, pace, output).await
+}
+
+async fn drain(client: &Client<TokioEnv>, broker: i32, pace: &Pace, output: Output) -> Result<(), Failure> {
+    let change = reassign::drain(client, broker, pace.throttle).await?;
+    if !pace.wait {
+        return begin(client, change, false, pace, output).await;
+    }
+    let idle = idle(client).await?;
+    apply_each(change, false, output, "begun", idle).await?;
+    let drained = reassign::await_drained(client, broker, pace.throttle, progress::reporter(client.env()));
+    let waited = until(interruption()?, drained).await;
+    waited.ok_or(
+        "interrupted. The brokers go on copying, and any throttle stays: the same command resumes",
+    )??;
+    if output == Output::Text {
+        writeln!(stdout(), "no reassignment is left, and broker {broker} is empty")?;
+    }
+    Ok(())
 }
 
 /// What is printed if no partition has to move.

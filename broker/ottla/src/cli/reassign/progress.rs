@@ -40,9 +40,15 @@ pub(super) async fn list(client: &Client<TokioEnv>, output: Output) -> Result<()
 
 /// Shows the progress until no reassignment is left in the cluster.
 pub(super) async fn wait(client: &Client<TokioEnv>, rate: Option<u64>) -> Result<(), ClientError> {
-    let (env, bar, mut total) = (client.env(), progress(Some(0)), 0);
+    reassignments::wait(client, rate, reporter(client.env())).await
+}
+
+/// Returns a function that shows the progress of the reassignments that it is given.
+pub(super) fn reporter(env: &TokioEnv) -> impl FnMut(&[Progress]) {
+    let bar = progress(Some(0));
+    let mut total = 0;
     let mut next_line = env.now() + LINE_EVERY;
-    let report = |all: &[Progress]| {
+    move |all: &[Progress]| {
         let left = reassignments::total_left(all);
         let partitions = counted(all.len(), "partition");
         if bar.is_hidden() && next_line <= env.now() {
@@ -56,6 +62,5 @@ pub(super) async fn wait(client: &Client<TokioEnv>, rate: Option<u64>) -> Result
             bar.set_position(total - left);
         }
         bar.set_message(partitions);
-    };
-    reassignments::wait(client, rate, report).await
+    }
 }
