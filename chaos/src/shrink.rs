@@ -336,6 +336,7 @@ fn without_settings(plan: &mut Plan) {
     plan.erratic = ErraticPlan::default();
     plan.hold = None;
     plan.defaults = None;
+    plan.operator.clear();
 }
 
 /// Takes the last of a scenario's processes out of a plan, and what happens to it.

@@ -139,6 +139,7 @@ impl Plan {
             erratic: super::ErraticPlan::default(),
             hold: None,
             defaults: None,
+            operator: Vec::new(),
             scenario: None,
         }
     }

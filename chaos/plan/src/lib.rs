@@ -12,6 +12,7 @@ mod later;
 mod machine;
 mod mechanisms;
 mod mutate;
+mod operator;
 mod queue;
 mod races;
 mod scenario;
@@ -38,6 +39,7 @@ pub use self::{
     hold::{HoldPlan, LongOperation, Meanwhile},
     machine::MachinePlan,
     mechanisms::Mechanism,
+    operator::OperatorStep,
     queue::{DeadLetters, QueuePlan},
     scenario::ScenarioPlan,
     shared::SharedPlan,
@@ -159,6 +161,9 @@ pub struct Plan {
     /// Present if the plan runs at the brokers' default settings.
     #[serde(skip)]
     pub defaults: Option<DefaultsPlan>,
+    /// The steps of the operator, in their order.
+    #[serde(skip)]
+    pub operator: Vec<OperatorStep>,
     /// The subsystem's scenario that the plan runs.
     #[serde(skip)]
     pub scenario: Option<ScenarioPlan>,

@@ -3,7 +3,8 @@
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
-    DefaultsPlan, ErraticPlan, HoldPlan, MachinePlan, Plan, QueuePlan, ScenarioPlan, TieringPlan, scenario,
+    DefaultsPlan, ErraticPlan, HoldPlan, MachinePlan, Plan, QueuePlan, ScenarioPlan, TieringPlan, operator,
+    scenario,
 };
 
 /// A struct whose fields are numbers and words.
@@ -77,6 +78,7 @@ impl Plan {
             list(Some(self.erratic).filter(|erratic| *erratic != ErraticPlan::default())),
             list(self.hold),
             list(self.defaults),
+            self.listed_steps(),
         ]
         .concat()
     }
@@ -98,6 +100,7 @@ impl Plan {
         self.erratic = ErraticPlan::default();
         self.hold = None;
         self.defaults = None;
+        self.operator.clear();
         // The scenario's name may be listed after its features.
         let named = listed.iter().rfind(|(name, _)| name == scenario::NAME);
         self.scenario = named.map(|(_, name)| ScenarioPlan { name: name.clone(), ..ScenarioPlan::default() });
@@ -119,6 +122,7 @@ impl Plan {
             ErraticPlan::NAME => self.erratic = self.erratic.with(field, value)?,
             HoldPlan::NAME => self.hold = Some(self.hold.unwrap_or_default().with(field, value)?),
             DefaultsPlan::NAME => self.defaults = Some(self.defaults.unwrap_or_default().with(field, value)?),
+            operator::NAME => self.set_step(field, value)?,
             scenario::NAME => self.set_scenario_field(field, value)?,
             _ => return Ok(false),
         }
@@ -142,6 +146,7 @@ impl Plan {
                 *self = self.clone().with_defaults()
             }
             DefaultsPlan::NAME => self.defaults = None,
+            operator::NAME => self.set_operator(value)?,
             scenario::NAME => {
                 return Err(format!(
                     "{name}={value}: use --scenario {value} to generate a plan of a scenario"

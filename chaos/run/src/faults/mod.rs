@@ -3,6 +3,8 @@
 pub(crate) mod action;
 pub(crate) mod aims;
 pub(crate) mod apply;
+pub(crate) mod backups;
+pub(crate) mod chain;
 pub(crate) mod copies;
 pub(crate) mod harm;
 pub(crate) mod postponed;
@@ -19,6 +21,7 @@ use ottla_sim::{SimEnv, World, disk::DiskFaults, draw::Stream, net::LinkFaults};
 use self::{
     action::Action,
     aims::SharedAims,
+    chain::Chain,
     state::{Losses, Strikes},
     store::Store,
 };
@@ -38,6 +41,7 @@ pub(crate) struct Faults {
     /// The actions that are still to be done, by time.
     pub(crate) timeline: VecDeque<(Duration, Action)>,
     pub(crate) aims: SharedAims,
+    pub(crate) chain: Chain,
     pub(crate) strikes: Strikes,
     pub(crate) store: Option<Store>,
     /// The hosts that an isolated node cannot reach, beside the brokers.
@@ -52,6 +56,7 @@ impl Faults {
         Faults {
             timeline: timeline::timeline(plan, plan.postpones),
             aims: SharedAims::new(world, plan),
+            chain: Chain::new(plan),
             strikes: Strikes::default(),
             store: plan.tiering.map(|tiering| Store::new(world, tiering)),
             other_hosts,

@@ -281,7 +281,7 @@ impl<'a> Run<'a> {
                 }
                 Some(at) => self.watch_until(at).await?,
                 None if world.elapsed() < end => self.watch_until(end).await?,
-                None if !self.scenario_goes_on() => break,
+                None if !self.scenario_goes_on() && self.faults.chain.is_over() => break,
                 None => self.watch_until(world.elapsed() + LOOK).await?,
             }
         }

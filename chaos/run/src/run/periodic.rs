@@ -47,6 +47,7 @@ impl Run<'_> {
             self.nemesis().spring();
             self.nemesis().start_again().await;
             self.nemesis().ask_again().await;
+            self.nemesis().advance_chain().await;
             self.serve_scenario().await;
             self.nemesis().advance_store();
             if let Some(workers) = &mut self.workers {

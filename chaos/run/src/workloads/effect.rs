@@ -2,6 +2,9 @@
 
 use ottla_client::cluster_admin::Place;
 
+/// The setting with which a drain keeps new replicas off a broker.
+pub(crate) const CORDONED: &str = "cordoned.log.dirs";
+
 /// What a confirmed request has done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
@@ -12,6 +15,10 @@ pub(crate) enum Effect {
     BrokersConfigured { node: Option<i32>, name: &'static str, value: String },
     Reassigned(Place, Vec<i32>),
     Cancelled(Place),
+    Replicated(Place, usize),
+    Drained(i32),
+    CreatedAfterDrain { topic: String, drained: i32 },
+    Reset { topic: String, name: &'static str },
     PreferredElected(Place),
     VoterRemoved(i32),
     Trimmed(Place, i64),

@@ -7,6 +7,7 @@ pub(crate) mod erratic;
 pub mod group;
 pub(crate) mod notebook;
 pub(crate) mod operator;
+pub(crate) mod procedures;
 pub(crate) mod producers;
 pub(crate) mod queue;
 pub(crate) mod read_back;

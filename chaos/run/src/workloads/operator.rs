@@ -19,6 +19,8 @@ use crate::{
 
 /// The start of the names of topics that come and go.
 pub(crate) const SIDE_TOPIC: &str = "side-";
+/// The start of the names of those that acknowledge records before they are synced, whatever the plan says.
+pub(crate) const UNSYNCED_TOPIC: &str = "side-unsynced-";
 /// The setting that marks a topic which has the name of a deleted one, and to which no client writes.
 const RECREATED: (&str, &str) = ("retention.ms", "123456789");
 

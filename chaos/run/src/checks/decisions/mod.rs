@@ -67,6 +67,7 @@ use crate::{
     },
     excuses::{Ailment, Excuses},
     plan::{Api, Flush, Oracle, Plan, Topic},
+    workloads::operator::UNSYNCED_TOPIC,
 };
 
 pub(crate) use self::{evidence::Brokers, findings::Findings, producers::Producers};
@@ -311,7 +312,7 @@ impl Checks {
                     known.map(|known| format!("{}-{}", known.name, fetch.partition))
                 };
                 if let Some((node, name)) = from.zip(name) {
-                    let must_sync = is_metadata || self.must_sync;
+                    let must_sync = is_metadata || self.must_sync && !name.starts_with(UNSYNCED_TOPIC);
                     result = result.and(fetches::check_position(evidence, node, &name, fetch, must_sync));
                 }
             }

@@ -9,6 +9,7 @@ use crate::{
     checks::{journals::Journals, writes::Chain},
     cluster::look::Up,
     plan::Flush,
+    workloads::operator::UNSYNCED_TOPIC,
 };
 
 /// DISK-1: what a replica may acknowledge is on its device, in a segment or in the journal. DISK-2: what its recovery point
@@ -35,7 +36,9 @@ pub(super) fn check(context: &mut Context<'_>) -> Result<(), String> {
             }
         }
     }
-    for (up @ (node, ..), state) in look.replicas.iter().filter(|_| plan.flush == Flush::Each) {
+    let must_sync =
+        |state: &ReplicaState| plan.flush == Flush::Each && !state.topic.as_str().starts_with(UNSYNCED_TOPIC);
+    for (up @ (node, ..), state) in look.replicas.iter().filter(|(_, state)| must_sync(state)) {
         super::partitions::write_name(&mut partition, state);
         let journals = Some(&watch.writes.journals);
         let chain = watch.writes.chains.get_mut(&partition).and_then(|chains| chains.get_mut(node));

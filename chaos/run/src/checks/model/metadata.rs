@@ -16,7 +16,10 @@ use super::{Context, elections::Decision};
 use crate::{
     checks::writes::Written,
     common::{hosts::name, settings::METADATA_LOG as LOG},
-    workloads::{effect::Effect, notebook::Confirmation},
+    workloads::{
+        effect::{CORDONED, Effect},
+        notebook::Confirmation,
+    },
 };
 
 /// The metadata after one committed batch.
@@ -252,6 +255,23 @@ impl Version {
                 partition(place, &|p| p.replicas.iter().filter(|node| !p.removing.contains(node)).eq(to))
             }
             Effect::Cancelled(place) => partition(place, &|p| p.adding.is_empty() && p.removing.is_empty()),
+            Effect::Replicated(place, count) => {
+                partition(place, &|p| p.replicas.len() == count + p.removing.len())
+            }
+            Effect::Drained(node) => {
+                self.image.topics().all(|topic| topic.partitions.iter().all(|p| !p.has_replica(*node)))
+            }
+            // A drained broker stays empty as long as the others are enough.
+            Effect::CreatedAfterDrain { topic, drained } => {
+                let is_open = |node: NodeId| !self.image.broker_configs(Some(node)).contains_key(CORDONED);
+                let others = self.image.brokers().filter(|b| b.node.0 != *drained && is_open(b.node)).count();
+                self.image.topic(topic).is_some_and(|topic| {
+                    topic.partitions.iter().all(|p| !p.has_replica(*drained) || others < p.replicas.len())
+                })
+            }
+            Effect::Reset { topic, name } => {
+                self.image.topic(topic).is_some_and(|topic| !topic.configs.contains_key(*name))
+            }
             Effect::PreferredElected(place) => {
                 partition(place, &|p| p.leader.map(|leader| leader.0) == p.replicas.first().copied())
             }

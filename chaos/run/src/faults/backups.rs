@@ -1,0 +1,47 @@
+//! Cold backups of a node's files, and their restoration.
+
+use ottla_sim::{Crash, media::Disks};
+
+use super::{Nemesis, action::Action};
+use crate::{common::hosts::name, plan::Topic};
+
+/// A copy of a node's files.
+pub(crate) struct Backup {
+    disks: Disks,
+    /// The disks that the run had lost by then. After another loss, the copy may be of a directory that the node no longer has.
+    disk_losses: u64,
+}
+
+impl Nemesis<'_, '_> {
+    /// Copies the files of a node, unless it runs or any disk is failing.
+    pub(crate) fn back_up(&self, node: usize) -> Option<Backup> {
+        (!self.world.is_up(&name(node)) && !self.has_damage()).then(|| Backup {
+            disks: self.world.copy_files(&name(node)),
+            disk_losses: self.world.counts().disk_losses,
+        })
+    }
+
+    /// Takes a node down and replaces its disk by a backup, if the cluster survives the loss of that disk. The caller then
+    /// owes the node an [`Action::Up`].
+    pub(crate) async fn restore(&mut self, node: usize, backup: Backup) -> bool {
+        // The checkers demand that removed records stay removed, and a backup brings them back.
+        let trimmed = &self.clients.trimmed;
+        let has_trims =
+            !trimmed.of(Topic::History.name()).is_empty() || !trimmed.of(Topic::Shared.name()).is_empty();
+        if has_trims || backup.disk_losses != self.world.counts().disk_losses {
+            self.soften();
+            return false;
+        }
+        if !self.may_harm() {
+            return false;
+        }
+        self.announce(Action::Down(node, Crash::Process)).await;
+        self.cluster.nodes[node].downs += 1;
+        self.down(node, Crash::Process).await;
+        self.lose_disk(node);
+        self.world.put_disks(&name(node), backup.disks);
+        // The faults that the disk had when it was copied are over.
+        self.set_disk_faults(node, self.faults.losses.failing.get(&node).copied().unwrap_or_default());
+        true
+    }
+}

@@ -1,0 +1,159 @@
+//! Takes the steps of a plan's operator, one after the other: its requests, and what it does to machines.
+
+use std::{collections::VecDeque, time::Duration};
+
+use ottla_sim::Crash;
+
+use super::{Nemesis, action::Action, backups::Backup};
+use crate::{
+    common::{hosts::OPERATOR, slot::Slot},
+    plan::{OperatorStep, Plan},
+    workloads::{operator::Operation, procedures::Procedure},
+};
+
+/// The cluster forms and its topics are created before this time.
+const START: Duration = Duration::from_millis(1_500);
+/// How long a node that is told to stop has for it.
+const STOP_MS: u64 = 1_000;
+
+/// A part of a step.
+#[derive(Clone, Copy)]
+enum Task {
+    Act(Action),
+    /// So many milliseconds pass.
+    Wait(u64),
+    /// The requests of the step with this number are made.
+    Request(usize, OperatorStep),
+    BackUp(usize),
+    Restore {
+        node: usize,
+        starts_first: bool,
+    },
+    /// Waits for the last fault. If the cluster is not well after it, the chain ends.
+    AwaitCalm,
+}
+
+/// What the operator has yet to do.
+pub(crate) struct Chain {
+    tasks: VecDeque<Task>,
+    /// No task begins before this time.
+    resumes_at: Duration,
+    /// Filled when the requests that are under way have ended.
+    requests: Option<Slot<()>>,
+    backup: Option<Backup>,
+}
+
+impl Chain {
+    pub(crate) fn new(plan: &Plan) -> Chain {
+        let mut tasks = VecDeque::new();
+        for (at, step) in plan.operator.iter().enumerate().filter(|(_, step)| plan.fits_step(**step)) {
+            tasks.extend(tasks_of(plan, at + 1, *step));
+        }
+        Chain { tasks, resumes_at: START, requests: None, backup: None }
+    }
+
+    pub(crate) fn is_over(&self) -> bool {
+        self.tasks.is_empty() && self.requests.is_none()
+    }
+}
+
+fn tasks_of(plan: &Plan, number: usize, step: OperatorStep) -> Vec<Task> {
+    let request = Task::Request(number, step);
+    let while_stopped = |node: usize, task: Task| {
+        vec![
+            Task::Act(Action::Stop(node)),
+            Task::Wait(STOP_MS),
+            Task::Act(Action::Down(node, Crash::Process)),
+            task,
+            Task::Act(Action::Up(node)),
+        ]
+    };
+    match step {
+        OperatorStep::Wait { for_ms } => vec![Task::Wait(for_ms)],
+        OperatorStep::Drain { .. } | OperatorStep::Replicate { .. } | OperatorStep::Reconfigure { .. } => {
+            vec![request]
+        }
+        OperatorStep::MoveAndBack { node, .. } => while_stopped(node, request),
+        OperatorStep::ResetFlush => {
+            let mut tasks = vec![Task::AwaitCalm, request, Task::Wait(plan.checkpoint_ms + 1_500)];
+            tasks.extend((1..=plan.nodes).map(|node| Task::Act(Action::Down(node, Crash::Power))));
+            tasks.extend((1..=plan.nodes).map(|node| Task::Act(Action::Up(node))));
+            tasks
+        }
+        OperatorStep::BackUpAndRestore { node, for_ms, starts_first } => {
+            let mut tasks = while_stopped(node, Task::BackUp(node));
+            tasks.extend([Task::Wait(for_ms), Task::Restore { node, starts_first }]);
+            tasks
+        }
+        OperatorStep::ReplaceDisk { node, for_ms } => {
+            vec![Task::Act(Action::LoseDisk(node)), Task::Wait(for_ms), Task::Act(Action::Up(node))]
+        }
+        OperatorStep::RemoveVoter { node } => {
+            vec![Task::Act(Action::Operate(Operation::RemoveVoter(node as i32)))]
+        }
+    }
+}
+
+impl Nemesis<'_, '_> {
+    /// Begins the operator's next task, if the last one has ended.
+    pub(crate) async fn advance_chain(&mut self) {
+        let now = self.world.elapsed();
+        let chain = &mut self.faults.chain;
+        if chain.requests.as_ref().is_some_and(|slot| slot.lock().is_none()) || now < chain.resumes_at {
+            return;
+        }
+        chain.requests = None;
+        let Some(task) = chain.tasks.pop_front() else { return };
+        match task {
+            Task::Act(action) => self.schedule(now, action),
+            Task::Wait(ms) => self.faults.chain.resumes_at = now + Duration::from_millis(ms),
+            Task::Request(number, step) => self.begin_requests(number, step),
+            Task::BackUp(node) => self.faults.chain.backup = self.back_up(node),
+            Task::Restore { node, starts_first } => {
+                let Some(backup) = self.faults.chain.backup.take() else { return self.soften() };
+                if Box::pin(self.restore(node, backup)).await {
+                    self.start_restored(node, starts_first);
+                }
+            }
+            Task::AwaitCalm => self.await_calm(),
+        }
+    }
+
+    fn begin_requests(&mut self, number: usize, step: OperatorStep) {
+        self.world.trace("plan", format_args!("{step:?}"));
+        let env = self.faults.operator.clone();
+        let plan = Plan::clone(self.plan);
+        let notebook = self.clients.notebook.clone();
+        let ended: Slot<()> = Slot::default();
+        self.faults.chain.requests = Some(ended.clone());
+        self.world.spawn(OPERATOR, async move {
+            Procedure::new(env, &plan, notebook, number).carry_out(step).await;
+            *ended.lock() = Some(());
+        });
+    }
+
+    fn start_restored(&mut self, node: usize, starts_first: bool) {
+        let now = self.world.elapsed();
+        for other in (1..=self.plan.nodes).filter(|other| starts_first && *other != node) {
+            self.schedule(now, Action::Down(other, Crash::Process));
+            self.schedule(now + Duration::from_millis(300 * other as u64), Action::Up(other));
+        }
+        self.schedule(now, Action::Up(node));
+    }
+
+    fn await_calm(&mut self) {
+        let has_ailments = {
+            let watch = self.checker.watch.lock();
+            (1..=self.plan.nodes).any(|node| watch.excuses.disks.is_ailing(node))
+        };
+        let has_faults = !self.faults.timeline.is_empty();
+        if !has_faults && !has_ailments && self.is_calm() {
+            return;
+        }
+        if has_faults || self.world.elapsed() < Duration::from_secs(self.plan.seconds) {
+            self.faults.chain.tasks.push_front(Task::AwaitCalm);
+        } else {
+            self.faults.chain.tasks.clear();
+        }
+    }
+}
