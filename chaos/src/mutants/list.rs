@@ -510,6 +510,15 @@ pub const ALL: &[Mutant] = &[
         "transaction/no-timeout-after-loading",
         "A loaded coordinator sets no timers for open transactions",
     ),
+    mutant("admin/drain-leaves-replicas", "A drain neither cordons its broker nor checks that it is empty")
+        .breaking(&["NOT DONE"])
+        .scheduled("chaos/tests/interleavings/topic-during-a-drain.ron"),
+    mutant(
+        "controller/places-on-a-drained-broker",
+        "A new topic uses a cordoned broker while another one is down",
+    )
+    .breaking(&["NOT DONE"])
+    .scheduled("chaos/tests/interleavings/topic-after-a-drain.ron"),
     mutant("group/static-rejoin-is-not-stored", "A static member's new id is not written to the log"),
     mutant("group/first-open-offset-is-stable", "A pending offset is only unstable if an earlier one exists"),
     mutant(
