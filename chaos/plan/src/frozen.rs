@@ -19,6 +19,7 @@ impl Plan {
             self.session_ms = 9_000;
             self.settings.push(("ottla.disk.stall.ms".into(), "2000".into()));
             self.hold = None;
+            self.operator.clear();
             let fault = Fault::FrozenDisk { node, for_ms: LONG_MS };
             self.events = vec![Event { at_ms: draw.range(4_000, 5_000), fault }];
         } else if draw.below(8) == 0 && self.events.len() > 1 {

@@ -174,6 +174,12 @@ impl Plan {
         self.tiering.is_none() && !self.events.iter().any(|event| spoils(event.fault))
     }
 
+    /// Gives an operator to half of the plans of several nodes. A plan with a single fault is about the wait for its end.
+    pub(super) fn with_operator_by_chance(self) -> Plan {
+        let is_chosen = Draws::new(self.seed).stream("has operator", 0).below(2) == 0;
+        if is_chosen && self.events.len() > 1 { self.with_operator() } else { self }
+    }
+
     /// Returns the plan with one to three steps that fit it.
     pub(super) fn with_operator(mut self) -> Plan {
         let draw = &mut Draws::new(self.seed).stream("operator", 0);

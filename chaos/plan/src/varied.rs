@@ -84,6 +84,7 @@ impl Plan {
             .with_erratic()
             .with_hold_by_chance()
             .with_defaults_by_chance()
+            .with_operator_by_chance()
             .with_cut_by_chance()
     }
 
