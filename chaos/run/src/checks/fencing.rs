@@ -35,7 +35,10 @@ impl Fencings {
     pub(crate) fn new(plan: &Plan) -> Fencings {
         let ends: Option<Vec<u64>> =
             plan.events.iter().map(|event| Some(event.at_ms + duration_ms(event.fault)?)).collect();
-        let is_plain = plan.scenario.is_none() && plan.hold.is_none() && plan.lost_one_in == 0;
+        let is_plain = plan.scenario.is_none()
+            && plan.hold.is_none()
+            && plan.operator.is_empty()
+            && plan.lost_one_in == 0;
         let end_ms = ends.filter(|_| is_plain).and_then(|ends| ends.into_iter().max());
         let recovered_at = end_ms.map(|ms| Duration::from_millis(ms + RECONNECT_MS + 5 * plan.latency_ms));
         Fencings { recovered_at, unfenced: BTreeSet::new() }

@@ -27,7 +27,8 @@ impl Checker<'_> {
     /// Other faults prolong the timeouts that detect it, so with those only the clients' general limit applies.
     pub(crate) fn check_frozen_disk(&self, cluster: &Cluster<'_>) -> Result<(), String> {
         let plan = self.plan;
-        let is_only_fault = matches!(plan.events[..], [Event { fault: Fault::FrozenDisk { .. }, .. }]);
+        let is_only_fault = plan.operator.is_empty()
+            && matches!(plan.events[..], [Event { fault: Fault::FrozenDisk { .. }, .. }]);
         let has_fast_links = plan.latency_ms <= LATENCY_MAX_MS && plan.lost_one_in == 0;
         if !is_only_fault || !has_fast_links || plan.oracle == Oracle::Everything {
             return Ok(());
