@@ -18,6 +18,7 @@ impl Plan {
         let (faults, lasts_ms) =
             if draw.below(3) == 0 { self.late_heartbeats(draw) } else { self.cut(node, draw) };
         self.events = faults.into_iter().map(|fault| Event { at_ms, fault }).collect();
+        self.operator.clear();
         self.seconds = (at_ms + lasts_ms).div_ceil(1_000) + 1;
         self
     }
