@@ -20,9 +20,10 @@ impl Plan {
             self.settings.push(("ottla.disk.stall.ms".into(), "2000".into()));
             self.hold = None;
             self.operator.clear();
+            self.erratic.sticky_producers = false;
             let fault = Fault::FrozenDisk { node, for_ms: LONG_MS };
             self.events = vec![Event { at_ms: draw.range(4_000, 5_000), fault }];
-        } else if draw.below(8) == 0 && self.events.len() > 1 {
+        } else if draw.below(8) == 0 && self.events.len() > 1 && !self.erratic.sticky_producers {
             let at_ms = draw.range(1_500, 1_000 * self.seconds - 1_500);
             let fault = Fault::FrozenDisk { node, for_ms: draw.range(100, 5_000) };
             let place = self.events.partition_point(|event| event.at_ms <= at_ms);
