@@ -42,6 +42,8 @@ impl Plan {
         }
         let mut plan = plan.without_misfits();
         plan.events.truncate(EVENTS_MAX);
+        // These producers miss their deadlines under any fault that clients see.
+        plan.erratic.sticky_producers &= plan.events == self.events;
         if plan == *self { Plan { seed, ..plan } } else { plan }
     }
 
