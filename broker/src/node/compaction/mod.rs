@@ -351,6 +351,7 @@ impl<E: Env> Cleaner<E> {
                     self.dir.disk.sync(&new.files, &dirs).await?;
                     self.env.race("a compacted segment is durable, and not in use").await;
                     if self.is_interrupted() {
+                        run.abandon(&new);
                         return Ok(false);
                     }
                     let Some((dir, replaced)) = partition.compaction().replace(*new) else {

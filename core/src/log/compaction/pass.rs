@@ -295,6 +295,11 @@ impl<D: Disk> Compaction<D> {
         }
     }
 
+    /// Removes the files of a new segment that will not be swapped in.
+    pub fn abandon(&self, new: &Replacement<D>) {
+        discard(&self.disk, &self.dir, new.segment.base);
+    }
+
     /// Writes the new segment's dirty pages back to the device ([`File::write_back`]). Returns whether there
     /// was anything to write.
     ///
