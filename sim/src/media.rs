@@ -80,11 +80,18 @@ impl World {
     }
 
     /// Returns a file-level copy, like `cp -a`. Unlike in a block-level image, each file has a new creation
-    /// time, and includes what is only in the page cache.
+    /// time, and includes what is only in the page cache. The copy itself is durable.
     pub fn copy_files(&self, name: &str) -> Disks {
         let mut copy = self.images_after(Crash::Process, name, 1).swap_remove(0);
         let now = self.now_ns();
-        copy.disks.iter_mut().flat_map(|(_, disk)| &mut disk.inodes).for_each(|inode| inode.made_at += now);
+        for (_, disk) in &mut copy.disks {
+            disk.sync_all(now);
+            for inode in &mut disk.inodes {
+                // After a failed sync, the original has clean pages that are not on its device.
+                inode.durable.clone_from(&inode.cached);
+                inode.made_at += now;
+            }
+        }
         copy
     }
 
