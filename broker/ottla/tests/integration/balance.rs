@@ -55,4 +55,6 @@ fn a_topic_gets_more_replicas_and_a_fourth_broker_its_share() {
     assert!(command("reassign drain 4 --wait").contains("broker 4 is empty"));
     assert!(command("reassign dirs list").contains("cordoned"));
     assert!(!command("reassign balance").contains("0 -> 9"), "a drained broker gets no share");
+    let said = tool(at, &["reassign", "balance"]).output().expect("the binary is built").stderr;
+    assert!(String::from_utf8_lossy(&said).contains("broker 4 is cordoned"));
 }

@@ -12,6 +12,7 @@ use ottla_client::{
 use ottla_core::planted;
 
 use super::{
+    Plan,
     changes::drain,
     progress::{self, Progress},
 };
@@ -57,6 +58,22 @@ pub async fn await_drained<E: Env>(
         client.env().sleep(PAUSE).await;
     }
     Err(Error::new(ErrorKind::Timeout, format!("the drain is not complete: {why}. Keep the broker running")))
+}
+
+/// A note for each running broker that the `layout` of a [`balance`](super::balance) gives no share, because it is drained.
+///
+/// # Errors
+/// No broker responds.
+pub async fn left_out<E: Env>(client: &Client<E>, layout: &Plan) -> Result<Vec<String>, ClientError> {
+    let running = active_brokers(client).await?;
+    let drained = running.into_keys().filter(|broker| !layout.active.contains(broker));
+    let notes = drained.map(|broker| {
+        format!(
+            "broker {broker} is cordoned, and gets no share. To use it again, run \
+             `ottla cluster alter --node {broker} --delete-config {CORDONED}`"
+        )
+    });
+    Ok(notes.collect())
 }
 
 async fn drain_again<E: Env>(client: &Client<E>, broker: i32, rate: Option<u64>) -> Result<(), Error> {

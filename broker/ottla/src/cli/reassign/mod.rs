@@ -17,7 +17,7 @@ use super::{
     Connect, Failure, Output, complete, confirm,
     consent::review,
     elect::{NOTHING, apply_each},
-    terminal::interruption,
+    terminal::{interruption, note},
 };
 
 #[derive(Args)]
@@ -142,6 +142,7 @@ async fn balance(
     output: Output,
 ) -> Result<(), Failure> {
     let (change, layout) = reassign::balance(client, topics, pace.throttle).await?;
+    reassign::left_out(client, &layout).await?.into_iter().for_each(note);
     let is_balanced = layout.changes().next().is_none();
     let is_text = output == Output::Text;
     if !is_balanced && (is_text || !execute) {
