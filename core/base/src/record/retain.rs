@@ -63,12 +63,21 @@ pub fn retain(
         batch,
         packed.as_deref().unwrap_or(&kept),
         Header {
-            attributes: view.attributes() | flag,
+            attributes: rewritten_attributes(&view, count) | flag,
             base_timestamp: horizon.unwrap_or(base),
             max_timestamp: if is_stamped { view.max_timestamp() } else { newest },
             count,
         },
     ))
+}
+
+/// The attributes of a batch that is rewritten with `count` records. One that may hide a deletion stays so.
+fn rewritten_attributes(batch: &BatchView<'_>, count: i32) -> i16 {
+    let is_sparse = count <= batch.last_offset_delta();
+    let is_safe = is_sparse && !batch.is_control() && !hides_deletion(batch);
+    // A producer may have set the bit on a whole batch.
+    let others = batch.attributes() & !attributes::HIDES_NO_DELETION;
+    if is_safe { others | attributes::HIDES_NO_DELETION } else { others }
 }
 
 /// A batch without records: who wrote it, and up to which sequence number, is still to be known.
@@ -77,19 +86,20 @@ pub fn retain(
 /// `batch` is shorter than a header.
 pub fn emptied(batch: &[u8]) -> Bytes {
     let view = BatchView::new(batch).expect("it has a header");
-    let attributes = view.attributes() & (attributes::TRANSACTIONAL | attributes::LACKS_TOMBSTONE);
+    let attributes =
+        rewritten_attributes(&view, 0) & (attributes::TRANSACTIONAL | attributes::HIDES_NO_DELETION);
     let (base_timestamp, max_timestamp) = (view.base_timestamp(), view.max_timestamp());
     rebuild(batch, &[], Header { attributes, base_timestamp, max_timestamp, count: 0 })
 }
 
-/// Returns the batch with the mark that an expired tombstone was removed from it.
+/// Returns a sparse batch as one that [hides a deletion](hides_deletion), because an expired tombstone was removed from it.
 ///
 /// # Panics
 /// `batch` is shorter than a header.
 pub fn mark_removed_tombstone(batch: &[u8]) -> Bytes {
     let view = BatchView::new(batch).expect("it has a header");
     let header = Header {
-        attributes: view.attributes() | attributes::LACKS_TOMBSTONE,
+        attributes: view.attributes() & !attributes::HIDES_NO_DELETION,
         base_timestamp: view.base_timestamp(),
         max_timestamp: view.max_timestamp(),
         count: view.record_count(),
@@ -194,7 +204,7 @@ pub fn hides_deletion(batch: &BatchView<'_>) -> bool {
     if is_filler(batch) {
         return batch.base_timestamp() != HIDES_NOTHING;
     }
-    batch.is_sparse() && batch.attributes() & attributes::LACKS_TOMBSTONE != 0
+    batch.is_sparse() && batch.attributes() & attributes::HIDES_NO_DELETION == 0
 }
 
 /// The fields of a header that change with its records.
@@ -275,6 +285,34 @@ mod tests {
             let empty = emptied(&batch);
             let empty = BatchView::new(&empty).unwrap();
             assert!(empty.is_intact() && empty.record_count() == 0 && empty.last_sequence() == 89);
+        }
+    }
+
+    #[test]
+    fn a_sparse_batch_hides_a_deletion_unless_it_says_otherwise() {
+        let hides = |batch: &[u8]| hides_deletion(&BatchView::new(batch).unwrap());
+        let keep_from = |batch: &[u8], first: i64| {
+            retain(batch, &batch[HEADER_BYTES..], None, |record| record.offset_delta >= first).unwrap()
+        };
+        let mut builder = BatchBuilder::new(Codec::None);
+        (builder.producer, builder.base_sequence) = (Some((ProducerId(7), 3)), 40);
+        for n in 0..3i64 {
+            builder.push(n, Some(&n.to_be_bytes()), Some(&[7; 10]), &[]);
+        }
+        let whole = builder.build();
+        assert!(!hides(&whole));
+        let safe = keep_from(&whole, 1);
+        let marked = mark_removed_tombstone(&safe);
+        // Release 0.3.0 leaves the attributes as they were.
+        assert_eq!(
+            BatchView::new(&marked).unwrap().attributes(),
+            BatchView::new(&whole).unwrap().attributes()
+        );
+        for (batch, expected) in [(safe, false), (marked, true)] {
+            assert_eq!(hides(&batch), expected);
+            assert_eq!(hides(&keep_from(&batch, 2)), expected);
+            assert_eq!(hides(&trimmed(&batch, Offset(2)).unwrap()), expected);
+            assert_eq!(hides(&emptied(&emptied(&batch))), expected);
         }
     }
 
