@@ -49,7 +49,7 @@ groups:
           summary: "{{ $labels.subject }}: {{ $labels.id }}"
           description: "`ottla health` has the cause and the remedy."
       - alert: OttlaLastingWarning
-        expr: max by (id, subject) (ottla_condition{job="ottla", severity="warning"}) > 0
+        expr: max by (id, subject) (ottla_condition{job="ottla", severity="warning", id!="clock-jumped"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
