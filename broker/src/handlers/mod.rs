@@ -165,9 +165,10 @@ impl<E: Env> Broker<E> {
         let Decoded::Known(api, request) = decode(&frame, origin.listener_type)? else {
             return self.api_versions(&frame, origin, reply).map(drop);
         };
-        // Pings and leader lookups must not make a node seem healthy that cannot act.
+        // Pings and leader lookups must not make a node seem healthy that cannot act, if another could take over.
         if matches!(api.key, ApiKey::ApiVersions | ApiKey::Metadata | ApiKey::FindCoordinator)
             && cores::is_any_blocked(&self.env)
+            && (self.lifecycle.has_peers() || self.quorum.members().voters.len() > 1)
         {
             Box::pin(cores::wait_until_all_run(&self.env)).await;
         }

@@ -70,6 +70,21 @@ impl<E: Env> Reporter<E> {
         self.shortage.condition(channel.node, metrics.connections.get(), env.now())
     }
 
+    /// The tasks that would notice a problem may be on a blocked core, so the broker's state is unknown.
+    fn blocked_core(&self) -> Option<Condition> {
+        let Common { env, channel, settings, .. } = &self.common;
+        (crate::common::cores::longest_hold(env) >= settings.latest().disks.stall).then(|| {
+            let subject = format!("broker {}", channel.node);
+            let cause = format!("a thread of {subject} is blocked, so its conditions may be outdated");
+            Condition::new(
+                "health-unknown",
+                subject,
+                cause,
+                "check whether one of its disks hangs or is frozen",
+            )
+        })
+    }
+
     fn ignored_denials(&self) -> Option<Condition> {
         let listener = self.listener_without_groups.as_ref()?;
         let channel = &self.common.channel;
@@ -105,6 +120,7 @@ impl<E: Env> Reporter<E> {
         let Common { channel, replicas, .. } = &self.common;
         let mut own = self.state();
         own.conditions.extend(replicas.node_wide().alerts.losses());
+        own.conditions.extend(self.blocked_core());
         let (offset, image) = channel.quorum.replayed();
         let own = (channel.epoch() != BrokerEpoch::NONE).then_some((channel.node, own));
         Description {
