@@ -37,7 +37,7 @@ pub(crate) const CLOCK_JUMPED: Kind = Kind {
 };
 
 pub(crate) const COORDINATOR_FAILED: Kind = Kind {
-    id: "coordinator-failed",
+    id: ottla_core::health::COORDINATOR_FAILED,
     severity: Severity::Failure,
     remedy: "see 'A partition is damaged' in docs/operations/repair.md, or start the release that wrote it",
 };

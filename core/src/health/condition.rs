@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+/// The id of the failure of a coordinator that cannot load its partition.
+pub const COORDINATOR_FAILED: &str = "coordinator-failed";
+
 /// The id of the loss that pauses retention and compaction until it is acknowledged.
 pub const METADATA_OUTDATED: &str = "metadata-outdated";
 

@@ -6,4 +6,4 @@ pub mod meter;
 pub mod report;
 pub mod verdict;
 
-pub use condition::{Condition, METADATA_OUTDATED, Severity};
+pub use condition::{COORDINATOR_FAILED, Condition, METADATA_OUTDATED, Severity};

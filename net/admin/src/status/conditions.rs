@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_core::controller::retention_defaults;
+use ottla_core::{controller::retention_defaults, health::COORDINATOR_FAILED};
 
 use super::{NAMED_MAX, Status};
 use crate::{
@@ -43,10 +43,13 @@ impl Status {
         self.without_leader.len() + self.under_replicated == 0 && self.failures().next().is_none()
     }
 
-    /// Whether the next node of a rolling restart may go. Retention defaults differ until the last node has its new file.
+    /// Whether the next node of a rolling restart may go. Retention defaults differ until the last node has its new file,
+    /// and a failed coordinator may need the release that the restart brings.
     pub fn has_recovered(&self) -> bool {
         self.without_leader.len() + self.under_replicated == 0
-            && self.failures().all(|failure| failure.id == retention_defaults::DIFFERS)
+            && self
+                .failures()
+                .all(|failure| failure.id == retention_defaults::DIFFERS || failure.id == COORDINATOR_FAILED)
     }
 
     /// The gravest trouble, and what to do; `None` if all is well.
