@@ -46,8 +46,8 @@ impl Batch {
 /// The results of all nodes.
 pub(super) fn compute(plan: &Plan) -> Vec<Batch> {
     let mut results = Vec::new();
-    for (id, node) in plan.nodes.iter().enumerate() {
-        let result = compute_node(plan, id, &Vec::from_iter(node.inputs.iter().map(|id| &results[*id])));
+    for id in 0..plan.nodes.len() {
+        let result = compute_node(plan, id, &results);
         results.push(result);
     }
     results
@@ -65,7 +65,8 @@ fn number((key, window): RowKey) -> i64 {
     window.map_or(key, |(start, end)| windowed_key(key, start, end))
 }
 
-fn compute_node(plan: &Plan, id: Id, inputs: &[&Batch]) -> Batch {
+fn compute_node(plan: &Plan, id: Id, earlier: &[Batch]) -> Batch {
+    let inputs = Vec::from_iter(plan.nodes[id].inputs.iter().map(|id| &earlier[*id]));
     let f = Functions(id);
     let records = || inputs[0].records().iter().copied();
     let rows = || inputs[0].rows().iter().map(|(key, value)| (*key, *value));
@@ -103,6 +104,12 @@ fn compute_node(plan: &Plan, id: Id, inputs: &[&Batch]) -> Batch {
             let row_of = |r: Record| match plan.nodes[table].operator {
                 Operator::Table { is_early: false } => {
                     plan.input_of(table).filter(|row| row.key == r.key && row.time <= r.time).last()?.value
+                }
+                Operator::Aggregate(fold, None) => {
+                    let all = earlier[plan.nodes[table].inputs[0]].records().iter();
+                    let past = all.filter(|other| other.key == r.key && other.time <= r.time);
+                    let summands = past.map(|other| summand(Functions(table), fold, other.key, other.value));
+                    Some(initial(fold) + summands.reduce(|sum, summand| sum + summand)?)
                 }
                 _ => right_row(r.key),
             };

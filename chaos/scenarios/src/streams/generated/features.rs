@@ -143,6 +143,9 @@ pub(super) const FEATURES: &[Feature] = &[
             && at.input(1).operator() == (Table { is_early: false })
             && at.rekeyed_inputs() == 1
     }),
+    ("join_table with an aggregate of several tasks", |at| {
+        matches!(at.operator(), JoinTable(_)) && matches!(at.input(1).operator(), Aggregate(_, None))
+    }),
     ("join_table with a rekeyed table", |at| {
         matches!(at.operator(), JoinTable(_)) && at.input(1).operator() == RekeyRows
     }),

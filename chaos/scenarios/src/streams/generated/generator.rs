@@ -257,7 +257,14 @@ impl Generator {
         if !self.plan.conditions.is_live && self.one_in(2) {
             let (join, stream) =
                 (self.one_of(&[Join::Inner, Join::Left]), self.joinable_stream(Times::Sorted));
-            let table = self.add_source(Operator::Table { is_early: false });
+            let table = if self.one_in(2) {
+                self.add_source(Operator::Table { is_early: false })
+            } else {
+                let source = self.add_source(Operator::Stream);
+                let rekeyed = self.add(Operator::KeyBy, &[source]);
+                let fold = self.fold();
+                self.add(Operator::Aggregate(fold, None), &[rekeyed])
+            };
             return self.add(Operator::JoinTable(join), &[stream, table]);
         }
         let mut table = self.table(|facts| facts.is_early && !facts.has_own_count);
