@@ -206,7 +206,7 @@ fn losing_replicas_needs_consent() {
     });
     needs_yes(at, "reassign move small-0=1 --wait", "fewer replicas than its min.insync.replicas of 2");
     let health = tool(at, &["health"]).output().unwrap().stdout;
-    assert!(String::from_utf8(health).unwrap().contains("single-replica"));
+    assert!(String::from_utf8(health).unwrap().contains("too-few-replicas"));
     cluster.nodes[2] = None;
     wait_for("the fencing", || {
         let (_, said) = refused(&mut tool(at, &["cluster", "unregister", "3"]));

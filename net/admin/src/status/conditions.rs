@@ -169,8 +169,11 @@ impl Status {
 
     /// A warning and not a failure, because one replica may have been asked for.
     fn single_replicas(&self) -> Option<Condition> {
-        let (count, factor) = (self.unreplicated.len(), self.brokers.len().min(3));
-        let names = Vec::from_iter(self.unreplicated.iter().take(NAMED_MAX).map(String::as_str)).join(" ");
+        // The others are a failure, with the same remedy.
+        let topics = self.unreplicated.iter().filter(|name| !self.too_few_replicas.contains_key(*name));
+        let count = topics.clone().count();
+        let factor = self.brokers.len().min(3);
+        let names = Vec::from_iter(topics.take(NAMED_MAX).map(String::as_str)).join(" ");
         let cause = format!("{} with one replica, so losing a disk loses records", counted(count, "topic"));
         let remedy = self
             .after_reassignments(&format!("run `ottla topic alter {names} --replication-factor {factor}`"));
