@@ -176,6 +176,7 @@ impl<E: Env> PostgresSource<E> {
             Pace::Busy => Duration::ZERO,
         };
         stream.poll(capture, batch, wait, now).await?;
+        capture.tracker.signals.end_stream(&batch.records);
         self.checkpoint.loss = stream.loss.clone();
         if self.checkpoint.loss.is_none() {
             let mut parts = Parts {

@@ -61,7 +61,7 @@ pub(super) struct Tracker {
 
 impl Tracker {
     pub(super) fn new(context: &Context) -> Result<Tracker> {
-        let (config, mut states) = (&context.config, BTreeMap::new());
+        let (config, mut states) = (&context.config, BTreeMap::<String, TableState>::new());
         for (topic, offset) in state::stored(context, "topic") {
             let invalid = |e| {
                 Error::task(format_args!(
@@ -76,7 +76,12 @@ impl Tracker {
         let by_default =
             snapshots_new_tables && headers::transforms(config).all(|class| class != "EventRouter");
         let mut signals = Signals::new(config);
-        states.iter().for_each(|(topic, state): (&String, &TableState)| signals.set(topic, state.signal));
+        for (topic, state) in &states {
+            signals.set(topic, state.signal);
+            if state.snapshot.as_ref().is_some_and(|progress| progress.is_first) {
+                signals.expect_first_record(topic);
+            }
+        }
         Ok(Tracker {
             context: context.clone(),
             snapshots_new_tables,
@@ -292,6 +297,7 @@ impl Tracker {
             matches!(stage, Stage::Running) && self.states.values().any(|state| state.table.oid == table.oid);
         *self.edit(topic) =
             TableState { table: table.clone(), since: self.inventory.lsn, ..TableState::default() };
+        self.signals.expect_first_record(topic);
         let is_in_stream = captured.is_published_implicitly
             && table.partition_oids().chain([table.oid]).all(|oid| self.is_new(oid));
         let is_created = matches!(stage, Stage::Running) && self.is_created(table.oid);
@@ -378,6 +384,7 @@ impl Tracker {
         // rewritten the table does not rule one out.
         let may_be_truncated = !captured.is_sent_by_partition && old.rewritten_partitions(new) > 0;
         if effect.removes_rows || may_be_truncated {
+            self.signals.note_gap_ahead(topic);
             self.notify(topic, Notice::Removed);
         }
         if effect.changes_rows || is_reordered {
