@@ -251,7 +251,10 @@ impl<E: Env> Worker<E> {
             task.resume_changelogs(&progress);
             let graph = &self.shared.topology.0;
             task.resume_from(graph, &progress);
-            task.resume_merges(graph, &self.topics, &progress);
+            task.resume_merges(&progress, |source| {
+                let is_merged = graph.flow.is_merged(source) && !self.topics.is_ordered(graph, source);
+                is_merged.then(|| self.topics.writers(graph, source) as usize)
+            });
             self.is_definition_changed |= super::definitions::has_changed(graph, task.id, &progress);
             self.partitioning.take_over(graph, task.id, all.iter().flatten().next());
             task.phase = Phase::Restoring(progress);

@@ -10,7 +10,6 @@ use super::{
     merge::Merge,
     progress::{Note, Progress, hash},
     tail::Tail,
-    topics::Topics,
 };
 use crate::{
     Result, TaskId, TaskMetrics, TaskState,
@@ -274,15 +273,15 @@ impl Task {
         self.holding = Holding::resume(graph, &self.positions(), progress);
     }
 
-    /// Sets up its merged inputs. One that was merged at the last commit stays so, because its writers' positions differ.
-    pub(super) fn resume_merges(&mut self, graph: &Graph, topics: &Topics, progress: &Progress) {
+    /// Sets up the inputs that have several `writers` to merge. One that was merged at the last commit stays so, because its writers'
+    /// positions differ.
+    pub(super) fn resume_merges(&mut self, progress: &Progress, writers: impl Fn(usize) -> Option<usize>) {
         for feed in &mut self.feeds {
             let Some(source) = feed.source() else { continue };
             let Backlog { place, position, .. } = &feed.backlog;
             let committed = progress.writers.get(&hash(place.0.as_bytes()));
             let committed = committed.filter(|positions| positions.iter().min() == Some(position));
-            let is_merged = graph.flow.is_merged(source) && !topics.is_ordered(graph, source);
-            let new = || is_merged.then(|| vec![*position; topics.writers(graph, source) as usize + 1]);
+            let new = || writers(source).map(|count| vec![*position; count + 1]);
             feed.merge = committed.cloned().or_else(new).map(|positions| Merge::new(place, &positions));
         }
     }
