@@ -101,7 +101,10 @@ pub(super) fn groups(draw: &mut Draw) -> Vec<Change> {
 
 pub(super) fn brokers(draw: &mut Draw) -> Vec<Change> {
     let (setting, value) = draw.of(&[("log.retention.ms", "-1"), ("log.cleaner.backoff.ms", " 20000 ")]);
-    let fields = [("broker", "1"), ("scope", draw.of(&["", "all"])), ("setting", setting), ("value", value)];
+    let scope = draw.of(&["", "all"]);
+    // With its next heartbeat, one broker's retention becomes the cluster's, so its reset would race with that.
+    let scope = if setting == "log.retention.ms" { "all" } else { scope };
+    let fields = [("broker", "1"), ("scope", scope), ("setting", setting), ("value", value)];
     let configure = Change::new("configure-broker", &fields);
     vec![configure.clone(), configure.with(&[("reset", "on")])]
 }
