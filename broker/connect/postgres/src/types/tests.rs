@@ -159,3 +159,10 @@ fn a_date_whose_day_depends_on_the_server_is_ambiguous() {
             .any(super::fit::is_ambiguous_date)
     );
 }
+
+#[test]
+fn a_real_column_takes_only_the_doubles_that_it_holds_exactly() {
+    let fits = |kind, number| write::text(Some(&Schema::new(kind)), &Value::Float(number), "real").is_ok();
+    assert!(fits(Kind::Float64, 0.5) && fits(Kind::Float32, 0.1));
+    assert!(!fits(Kind::Float64, 0.1));
+}

@@ -122,6 +122,10 @@ fn logical_text(schema: &Schema, value: &Value) -> Option<Option<String>> {
 pub(crate) fn text(schema: Option<&Schema>, value: &Value, target: &str) -> Result<Option<String>> {
     let text = render(schema, value, target)?;
     let is_logical = schema.is_some_and(|schema| schema.name.is_some());
+    // A double that merely prints like a real has other digits once that column is widened.
+    let is_narrowed = target == "real"
+        && schema.is_some_and(|schema| schema.kind == Kind::Float64)
+        && matches!(value, Value::Float(number) if !number.is_nan() && f64::from(*number as f32) != *number);
     match &text {
         Some(text)
             if (target.starts_with("timestamp") || target == "date") && fit::is_ambiguous_date(text) =>
@@ -130,9 +134,11 @@ pub(crate) fn text(schema: Option<&Schema>, value: &Value, target: &str) -> Resu
                 "the order of day, month and year is ambiguous: write YYYY-MM-DD, or use TimestampConverter",
             ))
         }
-        Some(text) if fit::is_changed(value, is_logical, text, target) => Err(Error::record(format_args!(
-            "the type {target} would change its value: alter the column's type, or convert the field with a transform"
-        ))),
+        Some(text) if is_narrowed || fit::is_changed(value, is_logical, text, target) => {
+            Err(Error::record(format_args!(
+                "the type {target} would change its value: alter the column's type, or convert the field with a transform"
+            )))
+        }
         _ => Ok(text),
     }
 }
