@@ -50,7 +50,7 @@ def truncated_and_migrated_partition(copy: Copy) -> None:
     """Both give the partition a new file, and under its root the server sends no TRUNCATE."""
     copy.start(PARTITIONED, {"table.include.list": "public.items", "publish.via.partition.root": "true"})
     copy.wait_until_equal()
-    copy.origin.run("truncate low; alter table items add column w int default 1")
+    copy.origin.run("truncate low; alter table items add column w int default 1; insert into items values (3)")
     copy.worker.wait_for_trace(copy.sink, "FAILED", "without events", copy.topic())
     copy.repair("--delete")
     copy.wait_until_equal()
