@@ -48,7 +48,8 @@ def reattached_partition(copy: Copy) -> None:
 
 def truncated_and_migrated_partition(copy: Copy) -> None:
     """Both give the partition a new file, and under its root the server sends no TRUNCATE."""
-    copy.start(PARTITIONED, {"table.include.list": "public.items", "publish.via.partition.root": "true"})
+    publication = f"create publication {copy.source} for table items with (publish_via_partition_root = true)"
+    copy.start(f"{PARTITIONED}; {publication}", {"table.include.list": "public.items"})
     copy.wait_until_equal()
     copy.origin.run("truncate low; alter table items add column w int default 1; insert into items values (3)")
     copy.worker.wait_for_trace(copy.sink, "FAILED", "without events", copy.topic())
