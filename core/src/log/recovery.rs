@@ -160,7 +160,7 @@ impl<D: Disk> Log<D> {
         now: Timestamp,
     ) -> Result<(Log<D>, Report), OpenError> {
         let mut bases = Vec::new();
-        let (mut snapshots, mut aborting, mut old) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut snapshots, mut indexes, mut old) = (Vec::new(), Vec::new(), Vec::new());
         let (mut has_derived_files, mut stored) = (false, None);
         let mut has_late_arrivals = false;
         for name in step("listing a log's directory", disk.list(dir))? {
@@ -169,13 +169,18 @@ impl<D: Disk> Log<D> {
             match segment::parse_file_name(&name) {
                 Some((base, "log")) => bases.push(base),
                 Some((offset, "snapshot")) => snapshots.push(offset),
-                Some((base, segment::TXNINDEX)) => aborting.push(base),
+                Some((base, "index" | "timeindex" | segment::TXNINDEX)) => indexes.push((base, name)),
                 _ if name == LOCAL_START_FILE => stored = LocalStart::read(&disk, dir)?,
                 _ if is_leftover(&name) => old.push(format!("{dir}/{name}")),
                 // Ignore unknown files, such as an operator's backup of a segment.
                 _ => {}
             }
         }
+        // A crash can remove a segment and keep its indexes. A later segment with that base offset would take them for its own.
+        let orphans = indexes.extract_if(.., |(base, _)| bases.binary_search(base).is_err());
+        old.extend(orphans.map(|(_, name)| format!("{dir}/{name}")));
+        let is_txnindex = |(_, name): &&(Offset, String)| name.ends_with(segment::TXNINDEX);
+        let mut aborting = Vec::from_iter(indexes.iter().filter(is_txnindex).map(|(base, _)| *base));
         let (counts, has_leftovers) = ((bases.len(), snapshots.len()), !old.is_empty());
         let log_start =
             stored.as_ref().map_or(known.log_start, |stored| stored.log_start.max(known.log_start));

@@ -362,6 +362,13 @@ fn a_merged_segment_is_recovered_without_the_segment_after_it() {
         assert_eq!((harness.log.segments[0].end, harness.log.recovery_point()), (end, end));
         harness.disk.remove(&segment::path(DIR, end, "log")).unwrap();
 
+        if merged == 3 && !has_later_segment {
+            // A copy of a running broker may also have a checkpoint that is newer than its segments.
+            let known = Known { recovery_point: end + 5, ..Known::default() };
+            let (copy, report) =
+                Log::open_copy(harness.disk.clone(), DIR, Arc::new(COMPACTED), known, now).unwrap();
+            assert_eq!((copy.segments[0].end, copy.log_end(), report.copied_to), (end, end, Some(end)));
+        }
         harness.reopen();
         let ranges: Vec<_> = harness.log.segments.iter().map(|s| (s.base, s.end)).collect();
         assert_eq!(ranges, [(Offset(0), end), (end, end)]);

@@ -179,3 +179,18 @@ fn a_segment_of_another_log_is_damage() {
     assert!(why.contains("files of two logs"), "{why}");
     assert_eq!(bases(&disk), before);
 }
+
+/// A later segment with the same base offset would take such a file for its own, with the aborts of other records.
+#[test]
+fn the_indexes_of_a_missing_segment_are_removed() {
+    for is_copy in [false, true] {
+        let disk = copied(&original().0);
+        let orphans =
+            ["index", "timeindex", "txnindex"].map(|extension| path(DIR, Offset(BATCHES + 5), extension));
+        orphans.iter().for_each(|path| drop(disk.open(path, OpenMode::Create).unwrap()));
+        open(&disk, is_copy).unwrap();
+        for path in &orphans {
+            assert!(disk.open(path, OpenMode::Existing).is_err(), "{path} is left");
+        }
+    }
+}

@@ -140,6 +140,7 @@ impl<D: Disk> SegmentLoader<'_, D> {
                 let (replaced, beyond) = bases.split_at(bases.partition_point(|base| *base < end));
                 replaced[at + 1..].iter().try_for_each(|base| self.mark_deleted(*base))?;
                 self.remove_from(beyond)?;
+                self.report.copied_to = (end < self.known.recovery_point).then_some(end);
                 segments.push(step("making a segment", Segment::create(self.disk, self.dir, end, now))?);
                 break;
             }
@@ -255,9 +256,11 @@ impl<D: Disk> SegmentLoader<'_, D> {
 
     /// Whether a segment that ends at `end` was merged from several, and a power loss has removed the one that followed them.
     /// Compaction stops at the recovery point, and only a segment that begins there can still lack a durable directory entry.
+    /// A copy may lack any segment that was started while it was taken.
     fn lacks_successor(&self, end: Offset, later: &[Offset]) -> bool {
         let covers_next = later.first().is_some_and(|next| *next < end);
-        !self.known.clean && end == self.known.recovery_point && covers_next && !later.contains(&end)
+        let may_be_last = end == self.known.recovery_point || self.is_copy && end < self.known.recovery_point;
+        !self.known.clean && may_be_last && covers_next && !later.contains(&end)
     }
 
     /// Whether a segment ends inside a later one after a clean shutdown. The broker cannot have caused that,
