@@ -4,7 +4,7 @@ use ottla_base::{collect::FromItems, env::Env};
 use ottla_connect::Context;
 use ottla_connect::{Error, Instance, Result, data::Record};
 use serde::Deserialize;
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use super::{
     catalog::Catalog,
@@ -45,6 +45,16 @@ pub(crate) struct Original {
     pub(crate) unsent: Vec<String>,
     /// An event of the table after the source's transforms, unless they drop it.
     pub(crate) event: Result<Option<Record>>,
+    /// Only the first captured partition of a table has it.
+    pub(crate) family: Option<Family>,
+}
+
+/// The partitions of a table, by their names without schemas.
+pub(crate) struct Family {
+    pub(crate) own: String,
+    pub(crate) root: String,
+    pub(crate) leaves: Vec<String>,
+    pub(crate) all_tables: BTreeSet<String>,
 }
 
 /// A table that has been captured and is still included, but is not published or has had a record refused.
@@ -89,7 +99,7 @@ impl Originals {
             (Catalog::connect(env, &source.context).await?, Tracker::new(&source.context)?);
         let mut inventory = Inventory::take(&catalog, &|topic| tracker.owner(topic)).await?;
         let schemas = inventory.captured.values().flat_map(|captured| &captured.key_schemas);
-        let path = std::collections::BTreeSet::from_items(schemas.map(|schema| format!(", {schema}")));
+        let path = BTreeSet::from_items(schemas.map(|schema| format!(", {schema}")));
         catalog
             .session
             .run(&format!(
@@ -252,6 +262,21 @@ impl Originals {
         Ok(topics)
     }
 
+    fn family(&self, oid: u32) -> Option<Family> {
+        let Inventory { tables, topics, .. } = &self.inventory;
+        let root_of = |table| tables.lineage(table).pop();
+        let own = tables.0.get(&oid)?;
+        let root = root_of(own).filter(|root| root.oid != oid)?;
+        let members =
+            || tables.0.values().filter(|table| root_of(table).is_some_and(|other| other.oid == root.oid));
+        (members().find(|table| topics.contains_key(&table.oid))?.oid == oid).then(|| Family {
+            own: own.name.clone(),
+            root: root.name.clone(),
+            leaves: members().map(|table| table.name.clone()).collect(),
+            all_tables: BTreeSet::from_items(tables.0.values().map(|table| table.name.clone())),
+        })
+    }
+
     pub(crate) async fn describe(&mut self, topic: &str) -> Result<Original> {
         let captured = &self.inventory.captured[topic];
         let (table, oid) = (
@@ -279,6 +304,7 @@ impl Originals {
             columns: columns.collect(),
             key: table.key.clone(),
             unsent: captured.unsent.clone(),
+            family: self.family(oid),
             event: sample_event(&mut self.source, &table),
         })
     }

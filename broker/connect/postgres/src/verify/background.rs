@@ -26,6 +26,7 @@ use serde_json::json;
 use super::pair::rows_of;
 use super::{
     pair::{Pair, Suspect},
+    partitions::surplus,
     pass::{Pass, state_of},
     scope::Scope,
 };
@@ -279,6 +280,9 @@ impl<E: Env> Comparer<E> {
         }
         if has_ended && scope.extra.is_none() {
             pass.different += self.budget.spend(pair.copy.count_without_key()).await?;
+            let surplus =
+                self.budget.spend(surplus(&self.target.session, &entry.table, &destination)).await?;
+            pass.different += surplus.iter().map(|partition| partition.rows).sum::<u64>();
         }
         let has_suspects = !suspects.is_empty();
         self.confirm(entry, &pair, suspects, &mut pass).await?;

@@ -11,9 +11,11 @@ use serde_json::json;
 use super::{
     finding::Finding,
     pair::{Pair, Suspect},
+    partitions::surplus,
     pass::{Pass, state_of},
     repair::Repair,
     scope::Scope,
+    side::Row,
 };
 use crate::sink::inflows::Inflows;
 use crate::{
@@ -25,6 +27,7 @@ use crate::{
 const REQUEST_FOR: Duration = Duration::from_secs(10);
 /// How many rows of a table one response names.
 const NAMED_MAX: usize = 100;
+const REFUSED_MAX: usize = 1_000;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Cursor {
@@ -34,6 +37,9 @@ struct Cursor {
     /// How many rows of the table were repaired so far.
     #[serde(default)]
     repaired: u64,
+    /// The keys of rows that the copy has refused. They are written again together, since they may hold each other's unique values.
+    #[serde(default)]
+    refused: Vec<Row>,
 }
 
 #[derive(Deserialize)]
@@ -101,13 +107,14 @@ impl<E: Env> Comparison<E> {
         })
     }
 
-    /// Returns the rows that still differ afterwards.
+    /// Returns the rows that still differ afterwards, unless they are left to the last page.
     async fn repair(
         &mut self,
         pair: &Pair<'_>,
         table: &Original,
         destination: &Destination,
         suspects: Vec<Suspect>,
+        is_last_page: bool,
     ) -> Result<Vec<Suspect>> {
         if self.cursor.pass.is_copy && !self.deletes {
             self.note("--delete removes the rows that only the copy has".into());
@@ -124,10 +131,30 @@ impl<E: Env> Comparison<E> {
         };
         let count = suspects.len();
         let (left, refusals) = repair.run(pair, suspects).await?;
-        refusals.into_iter().for_each(|why| self.note(why));
+
         self.finding.repaired += (count - left.len()) as u64;
         self.cursor.repaired += (count - left.len()) as u64;
+        if !is_last_page && !self.cursor.pass.is_copy && self.cursor.refused.len() + left.len() <= REFUSED_MAX
+        {
+            self.cursor.refused.extend(left.iter().map(|suspect| pair.key_of(suspect)));
+            return Ok(Vec::new());
+        }
+        refusals.into_iter().for_each(|why| self.note(why));
         Ok(left)
+    }
+
+    async fn compare_partitions(&mut self, table: &Original, destination: &Destination) -> Result<()> {
+        for partition in surplus(&self.target.session, table, destination).await? {
+            if self.repairs && self.deletes && partition.is_dropped && self.finding.not_compared.is_none() {
+                self.target.session.run(&format!("DELETE FROM {}", partition.table)).await?;
+                self.finding.repaired += partition.rows;
+            } else {
+                self.finding.different += partition.rows;
+                self.cursor.pass.different += partition.rows;
+                self.note(partition.describe());
+            }
+        }
+        Ok(())
     }
 
     /// Returns whether the table is finished.
@@ -143,9 +170,12 @@ impl<E: Env> Comparison<E> {
             // Once many rows differ, waiting for changes in flight would only take time.
             if self.cursor.repaired + self.cursor.pass.different < NAMED_MAX as u64 {
                 let mut rechecked = pair.recheck(suspects).await?;
-                // A repair would put such a row ahead of its events, which are about to replace it anyway.
+                // A repair would put such a row ahead of its events, which are about to replace it anyway. But they
+                // omit large values that have not changed.
                 let changing = rechecked
-                    .extract_if(.., |(_, has_steady_side)| self.repairs && !*has_steady_side)
+                    .extract_if(.., |(suspect, has_steady_side)| {
+                        self.repairs && !*has_steady_side && suspect.steady_columns.is_empty()
+                    })
                     .count();
                 self.cursor.pass.changing += changing as u64;
                 if changing > 0 {
@@ -153,8 +183,14 @@ impl<E: Env> Comparison<E> {
                 }
                 suspects = rechecked.into_iter().map(|(suspect, _)| suspect).collect();
             }
+            let is_last = page.next.is_none();
+            if is_last {
+                let refused = std::mem::take(&mut self.cursor.refused);
+                let again = pair.compare_keys(&refused).await?;
+                suspects.extend(again);
+            }
             if self.repairs && !suspects.is_empty() {
-                suspects = Box::pin(self.repair(&pair, table, destination, suspects)).await?;
+                suspects = Box::pin(self.repair(&pair, table, destination, suspects, is_last)).await?;
             }
             let pass = &mut self.cursor.pass;
             let finding = &mut self.finding;
@@ -173,6 +209,7 @@ impl<E: Env> Comparison<E> {
                 finding.notes.extend(
                     (count > 0).then(|| format!("{count} rows of the copy have a null in their key")),
                 );
+                Box::pin(self.compare_partitions(table, destination)).await?;
                 return Ok(true);
             }
         }

@@ -7,6 +7,7 @@ pub(crate) mod background;
 pub(crate) mod command;
 mod finding;
 mod pair;
+mod partitions;
 mod pass;
 mod repair;
 mod scope;

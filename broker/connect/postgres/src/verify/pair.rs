@@ -41,6 +41,8 @@ pub(super) struct Suspect {
     pub(super) difference: Difference,
     /// The copy was read first, so it cannot have been ahead.
     is_copy_older: bool,
+    /// The places of the columns that have differed in every read, and have changed on neither side.
+    pub(super) steady_columns: Vec<usize>,
 }
 
 pub(super) fn rows_of(suspects: &[Suspect]) -> Vec<Row> {
@@ -207,7 +209,15 @@ impl<'a> Pair<'a> {
             let is_steady = |before: &[Row], now: &[Row]| !now.is_empty() && before == now;
             let has_steady_side = is_steady(&earlier.originals, &originals)
                 || earlier.is_copy_older && is_steady(&earlier.copies, &copies);
-            Some((Suspect { originals, copies, difference, is_copy_older: true, ..earlier }, has_steady_side))
+            let mut steady_columns = earlier.steady_columns.clone();
+            let is_same = |at: usize, before: &[Row], now: &[Row]| matches!((before, now), ([before], [now]) if before[at] == now[at]);
+            steady_columns.retain(|at| {
+                is_same(*at, &earlier.originals, &originals) && is_same(*at, &earlier.copies, &copies)
+            });
+            Some((
+                Suspect { originals, copies, difference, steady_columns, is_copy_older: true, ..earlier },
+                has_steady_side,
+            ))
         };
         Ok(suspects.into_iter().zip(originals.into_iter().zip(copies)).filter_map(again).collect())
     }
@@ -225,23 +235,19 @@ impl<'a> Pair<'a> {
         Ok(left)
     }
 
-    /// Compares the next rows of the table with their copies. With `is_copy`, it looks for rows that only the copy has.
-    pub(super) async fn compare(&mut self, is_copy: bool, after: Option<&[String]>) -> Result<Page> {
-        let (own, other) = if is_copy { (&self.copy, &self.original) } else { (&self.original, &self.copy) };
-        let rows = own.page(after, self.page_rows).await?;
-        let next = rows
-            .last()
-            .filter(|_| rows.len() == self.page_rows)
-            .map(|last| last[..self.key_length].iter().flatten().cloned().collect());
-        let (count, bytes) = (rows.len(), rows.iter().flatten().flatten().map(String::len).sum::<usize>());
-        let mut suspects = Vec::new();
+    /// Returns those of one side's rows that differ on the other.
+    async fn suspects(&self, is_copy: bool, rows: Vec<Row>) -> Result<Vec<Suspect>> {
+        let (other, mut suspects) = (if is_copy { &self.original } else { &self.copy }, Vec::new());
         for (found, row) in other.find(&rows).await?.into_iter().zip(rows) {
             let own = std::slice::from_ref(&row);
             let (originals, copies) = if is_copy { (&found[..], own) } else { (own, &found[..]) };
             if let Some(difference) = self.check(is_copy, &row, originals, copies) {
+                let differs =
+                    |at: &usize| difference.columns.iter().any(|name| name == self.columns[*at].name);
                 suspects.push(Suspect {
                     is_copy,
                     is_copy_older: is_copy,
+                    steady_columns: (0..self.columns.len()).filter(differs).collect(),
                     originals: originals.to_vec(),
                     copies: copies.to_vec(),
                     row,
@@ -249,6 +255,28 @@ impl<'a> Pair<'a> {
                 });
             }
         }
+        Ok(suspects)
+    }
+
+    pub(super) fn key_of(&self, suspect: &Suspect) -> Row {
+        suspect.row[..self.key_length].to_vec()
+    }
+
+    /// Compares the table's rows that have these keys.
+    pub(super) async fn compare_keys(&self, keys: &[Row]) -> Result<Vec<Suspect>> {
+        self.suspects(false, self.original.find(keys).await?.concat()).await
+    }
+
+    /// Compares the next rows of the table with their copies. With `is_copy`, it looks for rows that only the copy has.
+    pub(super) async fn compare(&mut self, is_copy: bool, after: Option<&[String]>) -> Result<Page> {
+        let own = if is_copy { &self.copy } else { &self.original };
+        let rows = own.page(after, self.page_rows).await?;
+        let next = rows
+            .last()
+            .filter(|_| rows.len() == self.page_rows)
+            .map(|last| last[..self.key_length].iter().flatten().cloned().collect());
+        let (count, bytes) = (rows.len(), rows.iter().flatten().flatten().map(String::len).sum::<usize>());
+        let suspects = self.suspects(is_copy, rows).await?;
         self.page_rows = (count * PAGE_BYTES / bytes.max(1)).clamp(1, PAGE_MAX_ROWS.min(8 * self.page_rows));
         Ok(Page { rows: count, suspects, next })
     }
