@@ -12,7 +12,7 @@ mod listener;
 mod per_node;
 mod protection;
 mod running;
-pub(crate) mod share;
+pub mod share;
 mod slips;
 mod sources;
 mod tiering;

@@ -6,9 +6,9 @@ use super::BrokerConfig;
 use crate::types::TopicName;
 
 /// The group's setting that names its dead-letter topic.
-pub(crate) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 /// The broker's setting with which that name must begin.
-pub(crate) const DEAD_LETTER_PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
+pub const DEAD_LETTER_PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 
 /// The brokers' bounds for share groups that can change at run time, unlike in Kafka.
 pub(super) const DYNAMIC_BOUNDS: [&str; 7] = [

@@ -21,13 +21,15 @@ use ottla_client::{
 };
 use ottla_core::{
     collect::{CollectTree, FromItems},
+    config::share::DEAD_LETTER_PREFIX,
     share::config::{
-        ACCEPTS_DEAD_LETTERS, ASSIGNS_ALL, MEMBER_RECORDS_MAX, RETAINED_TOPICS, retained_topics,
+        ACCEPTS_DEAD_LETTERS, ASSIGNS_ALL, MEMBER_RECORDS_MAX, RETAINED_TOPICS, default_dead_letter_topic,
+        retained_topics,
     },
 };
 
 use crate::{
-    configuration::{Entry, origin, value_of},
+    configuration::{Entry, of_broker, origin, value_of},
     groups::await_known,
     operation::{Error, Plan},
     queues::{Queue, SHARE},
@@ -116,7 +118,10 @@ impl SafeQueue<'_> {
             Err(e) => return Err(e),
         };
         let present = client.group_configs(group).await?;
-        let settings = self.all_settings(present.clone())?;
+        // The user may not be allowed to read the brokers' settings.
+        let prefix =
+            of_broker(client, None, DEAD_LETTER_PREFIX).await.ok().flatten().and_then(|entry| entry.value);
+        let settings = self.all_settings(present.clone(), &prefix.unwrap_or_default())?;
         if settings[LETTER_TOPIC] == self.topic {
             return Err(ClientError::Misuse(format!(
                 "{} has the dead letters of {group}: choose another group with --group",
@@ -143,9 +148,13 @@ impl SafeQueue<'_> {
         Ok(settings)
     }
 
-    fn all_settings(&self, mut present: Vec<Entry>) -> Result<BTreeMap<String, String>, ClientError> {
+    fn all_settings(
+        &self,
+        mut present: Vec<Entry>,
+        letter_prefix: &str,
+    ) -> Result<BTreeMap<String, String>, ClientError> {
         present.retain(|entry| origin(entry) == "group");
-        let letters = format!("dlq.{}", self.group);
+        let letters = default_dead_letter_topic(letter_prefix, self.group);
         let defaults =
             DEFAULTS.into_iter().chain([(LETTER_TOPIC, letters.as_str())]).map(|(name, default)| {
                 (name, Some(value_of(&present, name)).filter(|own| !own.is_empty()).unwrap_or(default))
