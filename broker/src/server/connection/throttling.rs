@@ -58,10 +58,9 @@ impl<E: Env, S: Stream<Region = E::Region>> Connection<E, S> {
         true
     }
 
-    /// The debt that the connection's first Produce, Fetch or ShareFetch request has to wait out. Otherwise a client could
+    /// The debt that the connection's first Produce or Fetch request has to wait out. Otherwise a client could
     /// escape its quota by reconnecting.
     pub(super) fn inherited_delay(&mut self, key: i16) -> Option<Duration> {
-        let key = if key == ApiKey::ShareFetch as i16 { ApiKey::Fetch as i16 } else { key };
         let kind = self.unchecked_quotas.get_mut(key as usize)?.take()?;
         Some(self.origin.meters.charge(kind, 0.0, || self.broker.env.now())).filter(|delay| !delay.is_zero())
     }

@@ -248,7 +248,15 @@ fn limits_on_records_and_bytes_and_quotas_apply() {
         let everybody = Entity::from_components([("client-id", None)]).unwrap();
         site.client.alter_quotas(&everybody, &[(QuotaKind::Fetch, Some(1_000.0))]).await.unwrap();
         site.sleep(1).await;
-        assert!(5_000 < worker.send(worker.request(100, 0, &[])).await.throttle_time_ms);
+        assert_eq!(worker.fetch(100, 0).await, [(30, 34, 1)]);
+        // The quota holds new records back, and no acknowledgement.
+        site.produce_batch(batch.build()).await;
+        let began = site.world.elapsed();
+        assert_eq!(worker.acknowledge(&[(30, 34, ACCEPT)]).await, 0);
+        assert!(worker.fetch(100, 0).await.is_empty());
+        assert!((site.world.elapsed() - began).as_secs() < 1);
+        assert_eq!(worker.fetch(100, 20_000).await, [(35, 39, 1)]);
+        assert!(5 < (site.world.elapsed() - began).as_secs());
     });
 }
 

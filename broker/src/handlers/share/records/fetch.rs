@@ -2,6 +2,9 @@
 //!
 //! Acknowledgements are stored before anything is acquired. So the locks of new records do not run during that wait, and the
 //! room that the acknowledgements make goes to the workers that have waited longer.
+//!
+//! A byte quota is waited out at the same point. Muting the connection afterwards, as for Fetch, would hold the next
+//! acknowledgements back until their locks have expired.
 
 use std::{sync::Arc, time::Duration};
 
@@ -95,7 +98,7 @@ impl<E: Env> QueueApis<'_, E> {
             let room = room_of(&session.member, &sources);
             if 0 < request.max_records && room == Some(0) {
                 self.env.sleep_until(deadline.min(self.env.now() + FULL_WAIT)).await;
-            } else if 0 < request.max_records {
+            } else if 0 < request.max_records && self.wait_for_quota(deadline).await {
                 let demand = Demand {
                     session,
                     session_id,
@@ -103,7 +106,7 @@ impl<E: Env> QueueApis<'_, E> {
                     confirms: request.share_acquire_mode >= CONFIRMING_MODE,
                     batch_size: request.batch_size,
                     records_max: request.max_records.min(room.unwrap_or(i32::MAX)),
-                    bytes_max: self.bytes_max(request).await,
+                    bytes_max: self.bytes_max(request),
                     is_first: true,
                 };
                 let enough = (request.min_bytes.max(0) as u64).min(demand.bytes_max);
@@ -123,7 +126,8 @@ impl<E: Env> QueueApis<'_, E> {
             }
         }
         let bytes: u64 = answers.values().map(|answer| answer.bytes()).sum();
-        reply.throttle_ms = origin.meters.throttle_ms(QuotaKind::Fetch, bytes as f64, || self.env.now());
+        origin.meters.charge(QuotaKind::Fetch, bytes as f64, || self.env.now());
+        reply.throttle_ms = origin.meters.throttle_ms(QuotaKind::Request, 0.0, || self.env.now());
         self.encode(r, self.lock_duration_ms(session, any_queue.as_deref()), &answers, reply);
         Ok(())
     }
@@ -227,16 +231,22 @@ impl<E: Env> QueueApis<'_, E> {
         Ok(queue)
     }
 
+    /// Waits until the client is within its byte quota, and returns whether it is by the deadline.
+    async fn wait_for_quota(&self, deadline: Mono) -> bool {
+        let debt = self.caller.origin.meters.charge(QuotaKind::Fetch, 0.0, || self.env.now());
+        if debt.is_zero() {
+            return true;
+        }
+        let wait = debt.min(deadline.since(self.env.now()).max(FULL_WAIT));
+        self.metrics.security.throttled.inc_by(wait.as_secs_f64());
+        self.stopping.run_until_cancelled(self.env.sleep(wait)).await.is_some() && wait == debt
+    }
+
     /// The bytes that the response may have.
-    async fn bytes_max(&self, request: &ShareFetchRequest) -> u64 {
+    fn bytes_max(&self, request: &ShareFetchRequest) -> u64 {
         let meters = &self.caller.origin.meters;
         let bytes_max = self.settings.latest().fetch_max_bytes.min(request.max_bytes.max(0) as u64);
         let Some(meter) = meters.of(QuotaKind::Fetch) else { return bytes_max };
-        // The connection has not waited for the debt of earlier ones, because it might have been a follower's.
-        if self.caller.has_node_client_id() {
-            let debt = meters.charge(QuotaKind::Fetch, 0.0, || self.env.now());
-            self.stopping.run_until_cancelled(self.env.sleep(debt)).await;
-        }
         // One response must not put the client into debt for minutes.
         let burst = meter.lock().burst();
         bytes_max.min(burst as u64)

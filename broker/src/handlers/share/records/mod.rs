@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     broker::Broker,
+    common::metrics::Metrics,
     common::{published::Published, settings::Settings},
     controller::Channel,
     handlers::{caller::Caller, message, rules::Error},
@@ -38,13 +39,14 @@ pub(in crate::handlers) struct QueueApis<'a, E: Env> {
     channel: &'a Channel<E>,
     replicas: &'a ReplicaManager<E>,
     queues: &'a Queues<E>,
+    metrics: &'a Metrics,
     stopping: &'a CancellationToken,
 }
 
 impl<'a, E: Env> QueueApis<'a, E> {
     pub(in crate::handlers) fn of(broker: &'a Broker<E>, caller: &'a Caller<'a>) -> Self {
-        let Broker { env, settings, channel, replicas, queues, stopping, .. } = broker;
-        QueueApis { caller, env, settings, channel, replicas, queues, stopping }
+        let Broker { env, settings, channel, replicas, queues, metrics, stopping, .. } = broker;
+        QueueApis { caller, env, settings, channel, replicas, queues, metrics, stopping }
     }
 }
 
