@@ -4,7 +4,13 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures_util::{FutureExt, TryFutureExt, future::BoxFuture};
-use ottla_client::{Bytes, assignor::Partitions, consumer::ConsumerRecord, producer::ProducerRecord};
+use ottla_client::{
+    Bytes, Uuid,
+    assignor::Partitions,
+    consumer::ConsumerRecord,
+    position::{Continuity, LogPosition},
+    producer::ProducerRecord,
+};
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 
@@ -83,8 +89,8 @@ pub trait Sink: Send {
 
     /// Is called before the first records of a partition that was assigned to this task. A sink that stores
     /// [`SinkBatch::ends`] atomically with the records returns the stored offset, and so gets each record exactly once. It must
-    /// also refuse a batch if another task has changed that offset since, and should store the [id](Context::topic) of the
-    /// topic, because names are reused.
+    /// also refuse a batch if another task has changed that offset since, and should store and
+    /// [check](Context::check_position) the whole [position](SinkBatch::positions), because offsets and names are reused.
     async fn resume(&mut self, _partition: &Partition) -> Result<Option<i64>> {
         Ok(None)
     }
@@ -138,9 +144,27 @@ pub struct SinkBatch<'a> {
     pub rejections: &'a mut dyn Rejections,
     /// What each record was converted from. Transforms may have changed its topic.
     pub(crate) origins: &'a [&'a ConsumerRecord],
+    /// Includes the records that transforms have dropped.
+    pub(crate) consumed: &'a [ConsumerRecord],
+    pub(crate) topics: &'a Topics,
 }
 
 impl SinkBatch<'_> {
+    /// Adds the topic's id and the leader epoch to [`ends`](Self::ends), or to earlier ends within the batch.
+    pub fn positions(&self, ends: &BTreeMap<Partition, i64>) -> BTreeMap<Partition, LogPosition> {
+        let mut positions = BTreeMap::new();
+        for run in self.consumed.chunk_by(|a, b| (&a.topic, a.partition) == (&b.topic, b.partition)) {
+            let partition = (run[0].topic.to_string(), run[0].partition);
+            let Some(&offset) = ends.get(&partition) else { continue };
+            if let Some(last) = run.iter().rfind(|record| record.offset < offset) {
+                let topic_id = self.topics.lock().get(&partition.0).map(TopicInfo::uuid).unwrap_or_default();
+                positions
+                    .insert(partition, LogPosition { topic_id, leader_epoch: last.leader_epoch, offset });
+            }
+        }
+        positions
+    }
+
     /// The topic from which a record was read, before any transform.
     #[doc(hidden)]
     pub fn original_topic(&self, index: usize) -> &str {
@@ -178,6 +202,12 @@ pub struct TopicInfo {
     pub(crate) cluster_id: Option<String>,
 }
 
+impl TopicInfo {
+    pub(crate) fn uuid(&self) -> Uuid {
+        self.id.as_ref().and_then(|id| id.parse().ok()).unwrap_or_default()
+    }
+}
+
 pub(crate) type Topics = Arc<Mutex<BTreeMap<String, TopicInfo>>>;
 
 /// What a task is started with.
@@ -200,7 +230,7 @@ pub struct Context {
     pub(crate) warn: Warn,
     pub(crate) notes: Notes,
     /// Only a sink has one.
-    pub(crate) prober: Option<Prober>,
+    pub(crate) prober: Option<Arc<dyn Prober>>,
 }
 
 impl Context {
@@ -217,6 +247,27 @@ impl Context {
     /// A topic of which this sink has been assigned a partition, or to which this source has committed records.
     pub fn topic(&self, name: &str) -> Option<TopicInfo> {
         self.topics.lock().get(name).cloned()
+    }
+
+    /// For [`Sink::resume`]: finds out whether a partition continues from a position that the sink has stored.
+    ///
+    /// If it has diverged, the sink stores the earlier position and returns its offset. The worker then stops the task until an
+    /// operator has dismissed the loss.
+    ///
+    /// # Errors
+    /// The partition's leader is unavailable, or this is not the task of a sink.
+    pub async fn check_position(&self, partition: &Partition, stored: LogPosition) -> Result<Continuity> {
+        let continuity = self.prober()?.check(partition, stored).await?;
+        if let Continuity::Diverged(position) = continuity {
+            // Once the sink has moved its position, only this note shows the loss.
+            self.notes.add_diverged(partition, position.offset);
+            self.notes.flush().await?;
+        }
+        Ok(continuity)
+    }
+
+    pub(crate) fn prober(&self) -> Result<&dyn Prober> {
+        self.prober.as_deref().ok_or_else(|| crate::Error::task("only the task of a sink has positions"))
     }
 
     /// Whether this is a sink that reads the topic.

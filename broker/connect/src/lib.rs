@@ -42,6 +42,7 @@ pub use connector::{
     Connector, Context, Partition, Rejections, Sink, SinkBatch, Source, SourceBatch, TopicInfo,
 };
 pub use error::{Error, Result};
+pub use ottla_client::position::{Continuity, LogPosition};
 pub use plugins::Plugins;
 pub use settings::{Config, Setting, Type};
 pub use worker::{Worker, WorkerConfig};

@@ -1,25 +1,27 @@
 //! What a sink that stores its own offsets can find out about a partition.
 
-use std::{ops::Range, sync::Arc};
-
-use futures_util::future::BoxFuture;
-use ottla_client::consumer::ConsumerRecord;
+use async_trait::async_trait;
+use ottla_client::{
+    consumer::ConsumerRecord,
+    position::{Continuity, LogPosition},
+};
 
 use crate::{Partition, Result};
 
-/// A partition around one offset.
-#[derive(Default)]
-pub(crate) struct Probe {
-    /// The log start and the high watermark.
-    pub(crate) offsets: Range<i64>,
-    pub(crate) record: Option<ConsumerRecord>,
-    /// The record's transaction is aborted, and the sink reads only committed ones.
-    pub(crate) is_aborted: bool,
-    /// Without a record: where the given leader epoch ends, if the partition has reached it.
-    pub(crate) epoch_end: Option<i64>,
-    /// Without a record: the offset of the sink's group.
-    pub(crate) committed: Option<i64>,
+/// What a partition has at one offset.
+pub(crate) enum Probe {
+    Record(ConsumerRecord),
+    /// A record of an aborted transaction, and the sink reads only committed ones.
+    Aborted,
+    /// Retention or compaction has removed the record, or the offset is that of a transaction marker.
+    Removed,
+    /// The partition ends earlier.
+    Unwritten,
 }
 
-/// Takes a partition, an offset, and the leader epoch that its record had.
-pub(crate) type Prober = Arc<dyn Fn(Partition, i64, i32) -> BoxFuture<'static, Result<Probe>> + Send + Sync>;
+#[async_trait]
+pub(crate) trait Prober: Send + Sync {
+    async fn check(&self, partition: &Partition, position: LogPosition) -> Result<Continuity>;
+
+    async fn probe(&self, partition: &Partition, offset: i64) -> Result<Probe>;
+}

@@ -29,23 +29,42 @@ use crate::{
     schema_ids::source::{Leader, Source},
 };
 
-/// The beginnings of the names of settings that decide about data and access, and not about one machine.
-const KEPT_SETTINGS: [&str; 16] = [
+/// The beginnings of the names of settings that decide about data, access and what clients may do, and not about one machine.
+const KEPT_SETTINGS: &[&str] = &[
     "allow.everyone.",
     "authorizer.",
     "auto.create.",
+    "auto.leader.",
+    "connections.max.",
+    "controller.quota.",
     "default.replication.",
     "delete.topic.",
-    "group.share.",
+    "errors.deadletterqueue.",
+    "fetch.max.bytes",
+    "group.",
     "log.cleaner.enable",
+    "max.decompressed.",
+    "max.request.",
     "num.partitions",
+    "offset.metadata.",
     "offsets.retention.",
+    "ottla.balancer.enable",
+    "ottla.demotion.",
+    "ottla.groups.",
     "ottla.remote.backup.",
     "ottla.remote.upload.",
+    "ottla.validate.",
     "producer.id.",
+    "quota.",
+    "replica.lag.",
+    "replica.selector.",
+    "schema.registry.compatibility.",
     "schema.registry.topic",
+    "socket.request.",
     "super.users",
     "transaction.max.",
+    "transaction.partition.",
+    "transaction.two.",
     "transactional.id.",
 ];
 
@@ -135,6 +154,8 @@ pub(super) fn build(image: &Image, schemas: &Schemas, config: &BrokerConfig, vot
             _ => catalog.metadata.push(record.encode()),
         }
     }
+    // Positions that were stored before a switch name the source's topics.
+    catalog.metadata.extend(image.links().origins().map(|record| record.encode()));
     catalog
 }
 

@@ -60,7 +60,13 @@ fn led<E: Env, S: Drivable>(driver: &Arc<ShardDriver<E, S>>) -> LedCoordinator {
 }
 
 fn group_offset(id: PartitionId, offset: i64, metadata: &str) -> GroupOffset {
-    GroupOffset { topic_id: id.topic.0.to_vec(), index: id.index.0, offset, metadata: metadata.to_owned() }
+    GroupOffset {
+        topic_id: id.topic.0.to_vec(),
+        index: id.index.0,
+        offset,
+        metadata: metadata.to_owned(),
+        finished: Vec::new(),
+    }
 }
 
 impl<E: Env> Member<E> {
@@ -209,8 +215,10 @@ impl<E: Env> Member<E> {
                     image.topic_by_id(id.topic).is_some_and(|topic| self.remote.uploads(topic))
                 };
                 for key in states.keys().filter(|key| is_wanted(key.partition)) {
-                    let start =
-                        states.summary(key).start.map(|start| group_offset(key.partition, start.0, ""));
+                    let start = states.summary(key).start.map(|start| GroupOffset {
+                        finished: states.finished(key),
+                        ..group_offset(key.partition, start.0, "")
+                    });
                     starts.entry(key.group.clone()).or_default().extend(start);
                 }
             });

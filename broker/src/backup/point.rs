@@ -152,6 +152,9 @@ pub(crate) struct GroupOffset {
     pub(crate) offset: i64,
     #[prost(string, tag = "4")]
     pub(crate) metadata: String,
+    /// The later offsets that a share group has finished, as varints.
+    #[prost(bytes = "vec", tag = "5")]
+    pub(crate) finished: Vec<u8>,
 }
 
 impl GroupOffset {

@@ -39,7 +39,7 @@ use crate::{
         transactions::Transactions,
     },
     health::Reporter,
-    links::Links,
+    links::{Links, QueueStore},
     queues::Queues,
     quorum::Quorum,
     remote::{Remote, read::Reads},
@@ -132,7 +132,12 @@ impl<E: Env> Broker<E> {
         let share_states = StateClient::new(&common);
         let share_groups = ShareGroups::new(&common, groups.clone(), share_states.clone());
         let reads = Reads::new(&common, remote.clone());
-        let links = Links::new(&common, groups.clone(), reads.clone());
+        let queue_store = QueueStore {
+            groups: groups.clone(),
+            share_groups: share_groups.clone(),
+            states: share_states.clone(),
+        };
+        let links = Links::new(&common, queue_store, reads.clone());
         let queues = Queues::new(&common, share_states.clone(), reads.clone(), security.policy.clone());
         let health = Reporter::new(&common, &security);
         let lifecycle = lifecycle::Lifecycle::new(&common, disk.clone(), node);

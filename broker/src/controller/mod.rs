@@ -107,7 +107,10 @@ impl<E: Env> Controller<E> {
     pub(crate) async fn change_store(&self, change: &controller::store::Change) -> Result<(), Refusal> {
         let settings = self.settings.latest();
         let random = self.env.random_u64();
-        self.decide(|image| Ok((change.decide(image, self.defaults(), &settings.config, random)?, ()))).await
+        self.decide(|image| {
+            Ok((change.decide(image, self.defaults(), &settings.config, random, self.env.wall())?, ()))
+        })
+        .await
     }
 
     /// Changes the settings of each resource independently. With `validate_only`, nothing is written.

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use ottla_client::{
     ClientError,
     link::{
-        Inquiry, KeyReport, Origin,
+        Inquiry, KeyReport, Origin, PartitionProgress,
         settings::{ACLS, QUOTAS, SECURITY, check_change},
     },
 };
@@ -92,8 +92,20 @@ impl<'a, E: Env> LinkApis<'a, E> {
                     let entry = image.links().topic(&name, topic.id)?;
                     let ends =
                         topic.indexed().map(|(index, _)| entry.copied_end(index).map_or(-1, |end| end.0));
-                    Some((entry.source_id(), ends.collect()))
+                    let epochs = topic
+                        .indexed()
+                        .map(|(index, _)| entry.last_copied_epoch(index).map_or(-1, |epoch| epoch.0));
+                    Some(Origin {
+                        source_id: entry.source_id(),
+                        copied_ends: ends.collect(),
+                        copied_epochs: epochs.collect(),
+                        source_lineage: entry.source_lineage().into(),
+                    })
                 })))
+            }
+            Inquiry::Progress { group, topic } => {
+                let progress = self.links.queues.progress(&self.replicas.image(), &group, &topic).await;
+                progress.map(PartitionProgress::response).or_else(|code| refuse(code, ""))
             }
             _ => refuse(ErrorCode::InvalidRequest, "There is no such inquiry."),
         }

@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use ottla_client::{ClientError, link::Operation};
 use ottla_core::acl::{Acl, Permission, ResourceType};
 use ottla_core::{
@@ -19,13 +18,12 @@ use ottla_core::{
     quota::Selector,
     types::Uuid,
 };
-use ottla_net::messages::generated::alter_link::{AlterLinkRequest, request::LinkSetting};
 
-use super::{commands::submit, link::Link, source::Source};
+use super::{commands::submit_changes, link::Link, source::Source};
 use crate::security::listener::GROUPS_CLAIM;
 
 const COPY_EVERY: Duration = Duration::from_secs(10);
-const CHANGES_AT_ONCE: usize = 200;
+
 const DIFFERENCES_MAX: usize = 100;
 
 pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
@@ -106,20 +104,8 @@ async fn read_source<E: Env>(link: &Link<E>, source: &Source<E>) -> Result<Sourc
 }
 
 async fn store<E: Env>(link: &Link<E>, changes: &[(String, Option<String>)]) -> Result<(), String> {
-    for some in changes.chunks(CHANGES_AT_ONCE) {
-        let setting = |(key, value): &(String, Option<String>)| LinkSetting {
-            name: key.as_str().into(),
-            value: value.as_ref().map(|value| Bytes::from(format!("={value}"))).unwrap_or_default(),
-        };
-        let request = AlterLinkRequest {
-            settings: some.iter().map(setting).collect(),
-            ..Operation::CopyAccess.request(&link.name)
-        };
-        submit(&link.common, &request)
-            .await
-            .map_err(|why| format!("ACLs or quotas cannot be stored here: {why}"))?;
-    }
-    Ok(())
+    let stored = submit_changes(link, Operation::CopyAccess, changes).await;
+    stored.map_err(|why| format!("ACLs or quotas cannot be stored here: {why}"))
 }
 
 /// Reports a resource that is open to everyone here, because only ACLs that are not copied close it in the source.

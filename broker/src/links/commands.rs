@@ -9,6 +9,7 @@ use ottla_client::{
 };
 use ottla_core::{
     collect::CollectTree,
+    config::BrokerConfig,
     controller::{
         Refusal,
         link_changes::{LinkChange, LinkedPartition, SourceTopic, change_link},
@@ -23,15 +24,17 @@ use ottla_net::messages::{
     ApiKey,
     generated::alter_link::{
         AlterLinkRequest, AlterLinkResponse,
-        request::{LinkPartition, LinkTopic},
+        request::{LinkPartition, LinkSetting, LinkTopic},
     },
 };
 
-use super::credentials;
+use super::{credentials, link::Link};
 use crate::{
     common::peers::ConnectionPurpose,
     controller::{Common, Controller},
 };
+
+const CHANGES_AT_ONCE: usize = 200;
 
 /// Reads the settings of a request.
 ///
@@ -55,7 +58,7 @@ fn at(partition: &LinkPartition) -> LinkedPartition {
     }
 }
 
-fn change(request: &AlterLinkRequest) -> Result<LinkChange, Refusal> {
+fn change(request: &AlterLinkRequest, config: &BrokerConfig) -> Result<LinkChange, Refusal> {
     let settings = || settings(request.settings.iter().map(|setting| (&*setting.name, &*setting.value)));
     let topic = |topic: &LinkTopic| SourceTopic {
         name: topic.name.to_string(),
@@ -66,6 +69,9 @@ fn change(request: &AlterLinkRequest) -> Result<LinkChange, Refusal> {
             all.iter().map(|config| (config.name.to_string(), config.value.to_string())).collect_tree()
         }),
     };
+    let value = |bytes: &[u8]| Some(String::from_utf8_lossy(bytes.strip_prefix(b"=")?).into_owned());
+    let changes =
+        || request.settings.iter().map(|change| (change.name.to_string(), value(&change.value))).collect();
     let (topics, partitions) = (request.topics.iter(), request.partitions.iter());
     Ok(match Operation::from_code(request.operation) {
         Some(Operation::Create) => LinkChange::Create(settings()?, topics.map(topic).collect()),
@@ -88,14 +94,11 @@ fn change(request: &AlterLinkRequest) -> Result<LinkChange, Refusal> {
             partitions.map(|p| (at(p), (!p.reason.is_empty()).then(|| Unverified::of(&p.reason)))).collect(),
         ),
         Some(Operation::CopyAgain) => LinkChange::CopyAgain(partitions.map(at).collect()),
-        Some(Operation::CopyAccess) => {
-            // A change to an ACL or quota has `=` and its value, or nothing to remove it.
-            let value = |bytes: &[u8]| Some(String::from_utf8_lossy(bytes.strip_prefix(b"=")?).into_owned());
-            let changes = request.settings.iter();
-            LinkChange::CopyAccess(
-                changes.map(|change| (change.name.to_string(), value(&change.value))).collect(),
-            )
-        }
+        Some(Operation::NoteLineage) => LinkChange::NoteLineage(
+            settings()?.into_iter().map(|(topic, lineage)| (topic, lineage.expose().to_owned())).collect(),
+        ),
+        Some(Operation::CopyAccess) => LinkChange::CopyAccess(changes()),
+        Some(Operation::CopyGroupSettings) => LinkChange::CopyGroupSettings(changes(), config.clone().into()),
         _ => {
             return refuse(
                 ErrorCode::InvalidRequest,
@@ -117,7 +120,7 @@ pub(crate) async fn decide<E: Env>(
     let (link, config, defaults) = (&*request.link, controller.given_config(), controller.defaults());
     let requests = [request];
     let decided = controller.configure(&requests, false, |image, request| {
-        let mut change = change(request)?;
+        let mut change = change(request, &config)?;
         if let (LinkChange::Alter(given), Some(stored)) = (&mut change, image.links().all().get(link)) {
             check_change(stored, given).or_else(|e| refuse(ErrorCode::InvalidConfig, e.to_string()))?;
             if credentials::can_seal_stored(image, &config, stored) {
@@ -146,4 +149,24 @@ pub(super) async fn submit<E: Env>(common: &Common<E>, request: &AlterLinkReques
     response
         .and_then(|r: AlterLinkResponse| check(r.error_code, r.error_message.as_ref()))
         .map_err(|e| e.to_string())
+}
+
+/// Submits changes to keys. Each travels as `=` and its new value, or as nothing if it is removed.
+///
+/// # Errors
+/// As [`submit`].
+pub(super) async fn submit_changes<E: Env>(
+    link: &Link<E>,
+    operation: Operation,
+    changes: &[(String, Option<String>)],
+) -> Result<(), String> {
+    let setting = |(key, value): &(String, Option<String>)| LinkSetting {
+        name: key.as_str().into(),
+        value: value.as_ref().map(|value| format!("={value}").into()).unwrap_or_default(),
+    };
+    for some in changes.chunks(CHANGES_AT_ONCE) {
+        let settings = some.iter().map(setting).collect();
+        submit(&link.common, &AlterLinkRequest { settings, ..operation.request(&link.name) }).await?;
+    }
+    Ok(())
 }

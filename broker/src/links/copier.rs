@@ -215,7 +215,7 @@ impl<E: Env> Copier<'_, E> {
         copy.confirm(self.reader.heard_at(place));
         let next = match event {
             Event::Fetched(fetched) => copy.receive(&fetched, now),
-            Event::OutOfRange { topic_id, start, end } => {
+            Event::OutOfRange { topic_id, start, end, .. } => {
                 copy.out_of_range(topic_id, Offset(start), Offset(end), now)
             }
             Event::Failed(ClientError::Broker(

@@ -10,7 +10,6 @@ use futures_util::future::join_all;
 use ottla_client::{ClientError, group_admin::OffsetsWithMetadata, link::State};
 use ottla_core::{
     collect::{CollectTree, FromItems},
-    controller::{Image, links::LinkedTopic},
     env::Env,
     errors::ErrorCode,
     group::{
@@ -29,6 +28,7 @@ use ottla_net::messages::{
 use super::{
     group_offsets::{may_lower, truncated_at},
     link::{CopiedOffsets, Link},
+    queues::{QueueCopy, QueueStore},
     source::{Source, SourceGroups},
 };
 use crate::{
@@ -49,13 +49,13 @@ const UNAVAILABLE: &str = "its coordinator here is unavailable";
 
 type Key = (String, i32);
 
-pub(super) fn start<E: Env>(link: &Arc<Link<E>>, groups: Arc<Groups<E>>) {
+pub(super) fn start<E: Env>(link: &Arc<Link<E>>, store: Arc<QueueStore<E>>) {
     let own = link.clone();
     link.spawn("link-groups", async move {
         let mut failed_rounds = 0;
         loop {
             own.common.env.next_tick(COPY_EVERY).await;
-            let mut round = Round::new(&own, &groups, false);
+            let mut round = Round::new(&own, &store, false);
             round.run().await;
             failed_rounds = if round.problems.is_empty() { 0 } else { failed_rounds + 1 };
             if !(1..FAILED_ROUNDS_MAX).contains(&failed_rounds) {
@@ -67,8 +67,8 @@ pub(super) fn start<E: Env>(link: &Arc<Link<E>>, groups: Arc<Groups<E>>) {
 
 /// Copies now. Returns how many groups the link selects, and how many of them this broker has brought up to date. Offsets
 /// that an open transaction may still change do not count.
-pub(super) async fn copy<E: Env>(link: &Link<E>, groups: &Groups<E>) -> (i32, i32) {
-    let mut round = Round::new(link, groups, true);
+pub(super) async fn copy<E: Env>(link: &Link<E>, store: &QueueStore<E>) -> (i32, i32) {
+    let mut round = Round::new(link, store, true);
     round.run().await;
     let selected = if round.problems.is_empty() { round.selected } else { i32::MAX };
     link.report("groups", round.problems);
@@ -87,6 +87,7 @@ struct Change<E: Env> {
 struct Round<'a, E: Env> {
     link: &'a Link<E>,
     groups: &'a Groups<E>,
+    store: &'a QueueStore<E>,
     is_final: bool,
     /// A partition has been truncated, so that groups which the source lacks matter too.
     has_resynced: bool,
@@ -100,12 +101,13 @@ struct Round<'a, E: Env> {
 }
 
 impl<'a, E: Env> Round<'a, E> {
-    fn new(link: &'a Link<E>, groups: &'a Groups<E>, is_final: bool) -> Round<'a, E> {
+    fn new(link: &'a Link<E>, store: &'a QueueStore<E>, is_final: bool) -> Round<'a, E> {
         let has_resynced =
             link.following(&link.common.replicas.image()).any(|(_, entry)| entry.has_resynced());
         Round {
             link,
-            groups,
+            groups: &store.groups,
+            store,
             is_final,
             has_resynced,
             ends: None,
@@ -137,12 +139,9 @@ impl<'a, E: Env> Round<'a, E> {
     async fn copy_all(&mut self, source: &Source<E>, memory: &mut CopiedOffsets) -> Result<bool, String> {
         let SourceGroups { names, shared } =
             source.groups().await.map_err(|e| format!("groups cannot be listed: {}", source.explain(&e)))?;
-        self.problems.extend(shared.iter().map(|group| {
-            format!("{group} is a share group, whose progress cannot be copied: leave it out with --groups")
-        }));
         memory.retain(|name, _| names.binary_search(name).is_ok());
-        self.selected = names.len() as i32;
-        if !names.is_empty() {
+        self.selected = (names.len() + shared.len()) as i32;
+        if self.selected > 0 {
             self.groups
                 .ensure_topic()
                 .await
@@ -173,7 +172,10 @@ impl<'a, E: Env> Round<'a, E> {
                 outcome => self.count(&names, &name, outcome.map(drop)),
             }
         }
-        self.check_source_ids(source, &mut changes).await?;
+        let topics =
+            changes.iter().flat_map(|change| &change.offsets).map(|(topic, ..)| &**topic).collect_tree();
+        let recreated = self.recreated(source, topics).await?;
+        changes.iter_mut().for_each(|change| change.offsets.retain(|(topic, ..)| !recreated.contains(topic)));
         for some in changes.chunks(GROUPS_AT_ONCE) {
             let mut commits = Vec::new();
             for change in some {
@@ -190,7 +192,37 @@ impl<'a, E: Env> Round<'a, E> {
                 self.count(&names, &change.group, outcome.map(drop));
             }
         }
-        Ok(is_complete)
+        Ok(Box::pin(self.copy_queues(source, &shared)).await && is_complete)
+    }
+
+    /// Returns whether all coordinators of this broker have taken part.
+    async fn copy_queues(&mut self, source: &Source<E>, names: &[String]) -> bool {
+        let (link, mut is_complete) = (self.link, true);
+        let mut memory = link.copied_queues.lock().await;
+        memory.retain(|name, _| names.binary_search(name).is_ok());
+        for group in names {
+            if let Err(why) = self.groups.coordinator(group) {
+                is_complete &= !matches!(why, ShardError::Loading);
+                memory.remove(group);
+                continue;
+            }
+            let copy = QueueCopy { link, source, store: self.store, group, is_final: self.is_final };
+            let outcome = async {
+                let copied = memory.entry(group.clone()).or_default();
+                let mut states = copy.read(copied).await?;
+                let recreated =
+                    self.recreated(source, states.keys().map(|(topic, _)| &**topic).collect_tree()).await?;
+                states.retain(|(topic, _), _| !recreated.contains(topic));
+                if !states.is_empty() {
+                    let has_all = copy.store(states, self.ends().await, copied).await?;
+                    self.has_skipped |= !has_all;
+                }
+                Ok(())
+            };
+            let outcome = outcome.await;
+            self.count(names, group, outcome);
+        }
+        is_complete
     }
 
     fn count(&mut self, selected: &[String], group: &String, outcome: Result<(), String>) {
@@ -226,7 +258,7 @@ impl<'a, E: Env> Round<'a, E> {
         let common = &self.link.common;
         let (image, coordinator) =
             (common.replicas.image(), self.groups.coordinator(group).map_err(|_| UNAVAILABLE)?);
-        if !self.has_resynced && theirs.keys().all(|(topic, _)| self.followed(&image, topic).is_none()) {
+        if !self.has_resynced && theirs.keys().all(|(topic, _)| self.link.followed(&image, topic).is_none()) {
             return Ok(None);
         }
         let fetch = Fetch { group: group.into(), member: None, epoch: -1, places: None, is_stable: false };
@@ -237,12 +269,12 @@ impl<'a, E: Env> Round<'a, E> {
             .into_iter()
             .filter_map(|(topic, index, offset)| Some(((topic, index.0), offset.ok()??)))
             .filter(|((topic, _), offset)| {
-                self.followed(&image, topic).is_some_and(|entry| entry.id() == offset.topic_id)
+                self.link.followed(&image, topic).is_some_and(|entry| entry.id() == offset.topic_id)
             })
             .collect_tree();
         let mut change = Change { group: group.into(), coordinator, offsets: Vec::new(), is_invalid: false };
         for key in BTreeSet::from_items(theirs.keys().chain(ours.keys()).cloned()) {
-            let Some(entry) = self.followed(&image, &key.0) else { continue };
+            let Some(entry) = self.link.followed(&image, &key.0) else { continue };
             let (index, own) = (PartitionIndex(key.1), ours.get(&key));
             let truncated_at = own.and_then(|own| truncated_at(entry, index, own));
             let may_lower = own.is_none_or(|own| may_lower(entry, index, own, copied.get(&key).copied()));
@@ -299,14 +331,16 @@ impl<'a, E: Env> Round<'a, E> {
         Ok((!change.offsets.is_empty()).then_some(change))
     }
 
-    /// Leaves out the offsets in topics that the source has created again, which their partitions may not have noticed yet.
-    async fn check_source_ids(&self, source: &Source<E>, changes: &mut [Change<E>]) -> Result<(), String> {
-        let topics: BTreeSet<&str> =
-            changes.iter().flat_map(|change| &change.offsets).map(|(topic, ..)| &**topic).collect_tree();
+    /// Those of `topics` that the source has created again, which their partitions may not have noticed yet.
+    async fn recreated(
+        &self,
+        source: &Source<E>,
+        topics: BTreeSet<&str>,
+    ) -> Result<BTreeSet<String>, String> {
         if topics.is_empty() {
-            return Ok(());
+            return Ok(BTreeSet::new());
         }
-        let described = source.client.describe_topics(Some(&Vec::from_iter(topics))).await;
+        let described = source.client.describe_topics(Some(&Vec::from_iter(topics.iter().copied()))).await;
         let described =
             described.map_err(|e| format!("the offsets of groups are not copied: {}", source.explain(&e)))?;
         let ids: BTreeMap<&str, Uuid> = described
@@ -316,13 +350,12 @@ impl<'a, E: Env> Round<'a, E> {
             .collect_tree();
         let image = self.link.common.replicas.image();
         let is_current = |topic: &str| {
-            self.followed(&image, topic).is_some_and(|entry| {
+            self.link.followed(&image, topic).is_some_and(|entry| {
                 entry.source_id() == Uuid::ZERO
                     || ids.get(topic).is_none_or(|id| [Uuid::ZERO, entry.source_id()].contains(id))
             })
         };
-        changes.iter_mut().for_each(|change| change.offsets.retain(|(topic, ..)| is_current(topic)));
-        Ok(())
+        Ok(topics.into_iter().filter(|topic| !is_current(topic)).map(str::to_owned).collect_tree())
     }
 
     /// Returns whether the offsets were stored. A group with members here commits for itself.
@@ -344,12 +377,6 @@ impl<'a, E: Env> Round<'a, E> {
             Some(ErrorCode::UnknownMemberId) => Ok(false),
             Some(code) => Err(ClientError::Broker(code, String::new()).to_string()),
         }
-    }
-
-    /// The entry of the topic with this name, if it follows the link.
-    fn followed<'i>(&self, image: &'i Image, topic: &str) -> Option<&'i LinkedTopic> {
-        let entry = image.links().topic(topic, image.topic(topic)?.id)?;
-        (entry.is_following() && entry.link() == Some(&self.link.name)).then_some(entry)
     }
 
     async fn ends(&mut self) -> &BTreeMap<Key, i64> {

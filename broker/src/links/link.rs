@@ -12,6 +12,7 @@ use std::{
 use ottla_client::{
     batches::Place,
     link::{Details, settings::SOURCE},
+    share::admin::ShareOffset,
 };
 use ottla_core::{
     controller::{
@@ -19,7 +20,8 @@ use ottla_core::{
         links::{LinkSettings, LinkedTopic},
     },
     env::{Env, until},
-    types::Mono,
+    share::state::StoredState,
+    types::{Mono, PartitionId, Uuid},
 };
 use ottla_net::messages::generated::describe_links::response::{
     DescribedLink, DescribedLinkPartition, DescribedLinkTopic,
@@ -40,6 +42,13 @@ const PROBLEMS_MAX: usize = 20;
 /// The offset that the link last gave each group, by topic and partition.
 pub(super) type CopiedOffsets = BTreeMap<String, BTreeMap<(String, i32), i64>>;
 
+/// What a link has last copied of a share partition.
+pub(super) struct Copied {
+    /// The source's summary at that time, if all was copied. The state is read again only when this has changed.
+    pub(super) summary: Option<ShareOffset>,
+    pub(super) state: StoredState,
+}
+
 pub(super) struct Link<E: Env> {
     pub(super) name: String,
     pub(super) settings: LinkSettings,
@@ -57,6 +66,10 @@ pub(super) struct Link<E: Env> {
     pub(super) doubted: Mutex<BTreeSet<Place>>,
     /// Held while groups are copied.
     pub(super) copied_offsets: tokio::sync::Mutex<CopiedOffsets>,
+    /// The same for share groups.
+    pub(super) copied_queues: tokio::sync::Mutex<BTreeMap<String, BTreeMap<PartitionId, Copied>>>,
+    /// What applications need and the link does not copy, if this broker is in charge.
+    pub(super) uncopied: Mutex<Vec<String>>,
     /// When the link began to run here.
     began: Mono,
     /// When the groups that this broker coordinates last had the source's offsets, if they have since then.
@@ -68,6 +81,8 @@ pub(super) struct Link<E: Env> {
     /// The access that a promotion would bring back, as of the last refresh.
     pub(super) revived: Mutex<Vec<String>>,
     pub(super) comparisons: KeyComparisons,
+    /// The topics whose lineage this broker has looked up in the source.
+    pub(super) traced: Mutex<BTreeSet<Uuid>>,
     /// The current problems of each task.
     problems: Mutex<BTreeMap<&'static str, Vec<String>>>,
 }
@@ -97,12 +112,15 @@ impl<E: Env> Link<E> {
             inquiries: Mutex::default(),
             doubted: Mutex::default(),
             copied_offsets: Default::default(),
+            copied_queues: Default::default(),
+            uncopied: Mutex::default(),
             began: common.env.now(),
             offsets_current_at: Mutex::default(),
             source_users: Mutex::default(),
             access_differences: Mutex::default(),
             revived: Mutex::default(),
             comparisons: KeyComparisons::default(),
+            traced: Mutex::default(),
             problems: Mutex::default(),
         });
         link.report("settings", Vec::from_iter(unusable));
@@ -133,6 +151,12 @@ impl<E: Env> Link<E> {
     ) -> impl Iterator<Item = (&'a TopicImage, &'a LinkedTopic)> {
         let entries = image.links().topics_of(&self.name).filter(|(_, entry)| entry.is_following());
         entries.filter_map(|(_, entry)| Some((image.topic_by_id(entry.id())?, entry)))
+    }
+
+    /// The entry of the topic with this name, if it follows the link.
+    pub(super) fn followed<'i>(&self, image: &'i Image, topic: &str) -> Option<&'i LinkedTopic> {
+        let entry = image.links().topic(topic, image.topic(topic)?.id)?;
+        (entry.is_following() && entry.link() == Some(&self.name)).then_some(entry)
     }
 
     /// Whether this broker does what is needed only once: it is the active one with the lowest id.
@@ -173,6 +197,9 @@ impl<E: Env> Link<E> {
         details.may_be_older = current_at.is_none();
         details.offsets_age = self.following(&image).next().map(|_| age);
         details.revived.clone_from(&self.revived.lock());
+        if self.is_in_charge(&image) {
+            details.uncopied.clone_from(&self.uncopied.lock());
+        }
         details.is_encrypted = credentials::is_encrypted(&self.settings);
         let is_missing = |user: &&String| !image.access().users().contains_key(*user);
         let users = self.source_users.lock();

@@ -1,12 +1,13 @@
 //! Links: topics that follow another cluster's, with the same offsets.
 //!
 //! Every broker runs each link. It copies the partitions that it leads ([`copier`]) and the offsets of the groups that it
-//! coordinates ([`groups`]). The active broker with the lowest id also looks for new topics and configuration ([`topics`]),
-//! and for ACLs and quotas ([`access`]).
+//! coordinates ([`groups`], [`queues`]). The active broker with the lowest id also looks for new topics and configuration
+//! ([`topics`]), for the settings of queues ([`applications`]), and for ACLs and quotas ([`access`]).
 //! So a link needs no election or state of its own: a partition continues wherever its log ends.
 
 pub(crate) mod access;
 mod acl_gate;
+mod applications;
 pub(crate) mod commands;
 pub(crate) mod comparison;
 mod copier;
@@ -18,6 +19,7 @@ mod keys;
 mod link;
 mod lookups;
 mod partition_copy;
+mod queues;
 mod revived;
 pub(crate) mod source;
 mod topics;
@@ -39,20 +41,21 @@ use ottla_net::messages::generated::describe_links::response::DescribedLink;
 use parking_lot::Mutex;
 
 use self::link::Link;
+pub(crate) use self::queues::QueueStore;
+use crate::controller::Common;
 use crate::remote::read::Reads;
-use crate::{controller::Common, coordinators::groups::Groups};
 
 /// The links that run on this broker.
 pub(crate) struct Links<E: Env> {
     common: Common<E>,
     reads: Arc<Reads<E>>,
-    groups: Arc<Groups<E>>,
+    pub(crate) queues: Arc<QueueStore<E>>,
     running: Mutex<BTreeMap<String, Arc<Link<E>>>>,
 }
 
 impl<E: Env> Links<E> {
-    pub(crate) fn new(common: &Common<E>, groups: Arc<Groups<E>>, reads: Arc<Reads<E>>) -> Links<E> {
-        Links { reads, common: common.clone(), groups, running: Mutex::default() }
+    pub(crate) fn new(common: &Common<E>, queues: QueueStore<E>, reads: Arc<Reads<E>>) -> Links<E> {
+        Links { reads, common: common.clone(), queues: queues.into(), running: Mutex::default() }
     }
 
     /// Starts, restarts and stops links to match an image that the replicas have applied.
@@ -68,7 +71,8 @@ impl<E: Env> Links<E> {
                 copier::start(&link);
                 topics::start(&link);
                 access::start(&link);
-                groups::start(&link, self.groups.clone());
+                applications::start(&link);
+                groups::start(&link, self.queues.clone());
                 link
             };
             running.entry(name.clone()).or_insert_with(start).metadata_changed();
@@ -97,10 +101,11 @@ impl<E: Env> Links<E> {
     async fn copy_now(&self, link: &Link<E>) -> (i32, i32) {
         Box::pin(topics::round(link, true, &mut Vec::new())).await;
         let has_access = Box::pin(access::copy(link)).await;
+        let has_settings = Box::pin(applications::copy(link)).await;
         let revived = Box::pin(revived::find(link)).await;
         *link.revived.lock() = revived;
-        let (selected, copied) = Box::pin(groups::copy(link, &self.groups)).await;
-        (if has_access { selected } else { i32::MAX }, copied)
+        let (selected, copied) = Box::pin(groups::copy(link, &self.queues)).await;
+        (if has_access && has_settings { selected } else { i32::MAX }, copied)
     }
 
     /// What this broker knows of a link beside its partitions.

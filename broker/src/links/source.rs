@@ -41,7 +41,7 @@ pub(crate) struct Source<E: Env> {
 pub(super) struct SourceGroups {
     /// Those that commit offsets, in order.
     pub(super) names: Vec<String>,
-    /// Share groups, whose progress is not an offset.
+    /// The share groups, in order.
     pub(super) shared: Vec<String>,
 }
 
@@ -101,6 +101,8 @@ impl<E: Env> Source<E> {
         names.extend(self.groups.names().map(str::to_owned));
         names.sort();
         names.dedup();
+        shared.sort();
+        names.retain(|name| shared.binary_search(name).is_err());
         Ok(SourceGroups { names, shared })
     }
 

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
 use ottla_client::{ClientError, link::Operation};
 use ottla_core::{
     controller::link_changes::{Due, SourceTopic, due},
@@ -9,7 +10,7 @@ use ottla_core::{
 };
 use ottla_net::messages::generated::alter_link::{
     AlterLinkRequest,
-    request::{LinkTopic, LinkTopicConfig},
+    request::{LinkSetting, LinkTopic, LinkTopicConfig},
 };
 
 use super::{commands::submit, link::Link, source::Source};
@@ -17,6 +18,7 @@ use super::{commands::submit, link::Link, source::Source};
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// Configuration is large, so it is compared only at every so many looks.
 const CONFIGS_EVERY: u32 = 6;
+const LINEAGES_AT_ONCE: usize = 32;
 
 pub(super) fn start<E: Env>(link: &Arc<Link<E>>) {
     let own = link.clone();
@@ -44,8 +46,40 @@ pub(super) async fn round<E: Env>(link: &Link<E>, with_configs: bool, config_pro
         Ok(problems) => link.report("topics", [problems, config_problems.clone()].concat()),
         // The source may be gone for good.
         Err(_) if image.links().is_promoted(&link.name) => {}
-        Err(e) => link.report("topics", vec![source.explain(&e)]),
+        Err(e) => return link.report("topics", vec![source.explain(&e)]),
     }
+    // A failure is tried again in the next round.
+    let _ = store_lineages(link, source).await;
+}
+
+/// Stores what the source's topics were copied from, so that a position from an earlier cluster is still recognized here.
+async fn store_lineages<E: Env>(link: &Link<E>, source: &Source<E>) -> Result<(), String> {
+    let image = link.common.replicas.image();
+    let mut new =
+        Vec::from_iter(link.following(&image).filter(|(_, entry)| entry.source_lineage().is_empty()));
+    new.retain(|(topic, _)| !link.traced.lock().contains(&topic.id));
+    for some in new.chunks(LINEAGES_AT_ONCE) {
+        let mut calls = Vec::new();
+        for (topic, _) in some {
+            calls.push(source.client.topic_origin(topic.name.as_str()));
+        }
+        let mut settings = Vec::new();
+        for ((topic, _), origin) in some.iter().zip(join_all(calls).await) {
+            if let Some(origin) = origin.map_err(|e| e.to_string())? {
+                settings
+                    .push(LinkSetting { name: topic.name.as_str().into(), value: origin.lineage().into() });
+            }
+        }
+        if !settings.is_empty() {
+            submit(
+                &link.common,
+                &AlterLinkRequest { settings, ..Operation::NoteLineage.request(&link.name) },
+            )
+            .await?;
+        }
+        link.traced.lock().extend(some.iter().map(|(topic, _)| topic.id));
+    }
+    Ok(())
 }
 
 /// Returns the problems of single topics.

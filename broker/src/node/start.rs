@@ -10,6 +10,7 @@ use std::{
 use ottla_core::{
     config::BrokerConfig,
     controller::restore::PRODUCER_IDS_BETWEEN,
+    controller::store,
     controller::{records::Feature, version::SERVED_MIN},
     env::{Disk, Env, OpenMode, disk::replace_file, until},
     health::Condition,
@@ -445,10 +446,10 @@ impl<E: Env> Broker<E> {
         if may_vote && primary.is_clean_copy || is_one_of_many && is_known {
             is_latest = self.quorum.refuse_old_directory(last_epoch, primary.is_clean_copy).await;
         }
-        // Until it has been compared with the object store, it must count as a copy at the next start too.
-        let awaits_store = topology.is_broker && !is_one_of_many && self.settings.latest().remote.is_some();
+        // Until it has new leader epochs, and has been compared with the object store, it must count as a copy at the next start too.
+        let stays_copy = topology.is_broker && !is_one_of_many;
         if primary.is_clean_copy {
-            if is_latest.is_ok() && !awaits_store {
+            if is_latest.is_ok() && !stays_copy {
                 original::mark(&self.disk).await?;
             }
             // Without the marker, the next start takes an old copy for one that was made while the node ran.
@@ -456,7 +457,7 @@ impl<E: Env> Broker<E> {
                 .await?;
         }
         is_latest?;
-        primary.is_clean_copy &= awaits_store;
+        primary.is_clean_copy &= stays_copy;
         env.spawn("metadata", self.clone().run_metadata());
         env.spawn("quorum", Driver::new(self.quorum.clone()).run());
         let broker = self.clone();
@@ -602,25 +603,27 @@ impl<E: Env> Broker<E> {
         for dir in online().filter(|dir| !dir.is_primary()) {
             self.env.spawn("watch-secondary", self.clone().watch_secondary(dir.clone()));
         }
-        if self.settings.latest().remote.is_some()
-            && checkpoints.iter().any(|found| found.is_copy || found.is_clean_copy)
-        {
-            if !StoreCatchUp::of(self).catch_up_with_store().await {
+        let has_others = 1 < self.quorum.image().brokers().count();
+        let is_any_copy = checkpoints.iter().any(|found| found.is_copy || found.is_clean_copy);
+        if is_any_copy && !has_others {
+            self.raise_all_epochs().await?;
+        }
+        if self.settings.latest().remote.is_some() {
+            if !is_any_copy {
+                StoreCatchUp::of(self).compare_with_store(checkpoints).await;
+            } else if !StoreCatchUp::of(self).catch_up_with_store().await {
                 return Err(StartError::Refused(
                     "the node was stopped while it waited for the object store".into(),
                 ));
             }
-            if std::mem::take(&mut checkpoints[0].is_clean_copy) {
-                original::mark(&self.disk).await?;
-            }
-        } else if self.settings.latest().remote.is_some() {
-            StoreCatchUp::of(self).compare_with_store(checkpoints).await;
+        }
+        if std::mem::take(&mut checkpoints[0].is_clean_copy) {
+            original::mark(&self.disk).await?;
         }
         self.serve_replicas(&opened).await;
         let next_producer = ProducerId(self.quorum.image().next_producer_id());
         // Metadata that was restored from a backup is older than the logs, too.
         let is_copy = checkpoints.iter().any(|found| found.is_copy);
-        let has_others = 1 < self.quorum.image().brokers().count();
         if is_copy && !has_others {
             let cause = "the node was started from a backup, whose settings may be out of date";
             self.replicas.node_wide().alerts.raise(Condition::metadata_outdated(cause));
@@ -694,6 +697,19 @@ impl<E: Env> Broker<E> {
                 Some(Err(e)) => tracing::warn!("{} still counts as a copy: {e}", dir.name),
                 _ => {}
             }
+        }
+        Ok(())
+    }
+
+    /// Skips the leader epochs that the original of this copy may have used since, so that readers notice which records are gone.
+    async fn raise_all_epochs(&self) -> Result<(), StartError> {
+        let change = store::Change { raises_all_epochs: true, ..Default::default() };
+        let is_supported = self.quorum.image().feature(Feature::VERSION) >= Feature::VERSION_SAFE_DEFAULTS;
+        while is_supported && self.channel.change_store(&change).await.is_err() {
+            if self.stopping.is_cancelled() {
+                return Err(StartError::Refused("shutdown was requested before it could serve".into()));
+            }
+            self.env.sleep(COPY_PAUSE).await;
         }
         Ok(())
     }

@@ -100,7 +100,14 @@ impl<E: Env> Remote<E> {
         if image.topic(name).is_some() {
             return Err(format!("the topic {name} exists: choose another name with --as"));
         }
-        if !self.common.settings.latest().config.uploads_topic(name, &topic.configs) {
+        let config = self.common.settings.latest().config.clone();
+        if config.get("schema.registry.topic") == Some(name) && !config.uploads_topic(name, &topic.configs) {
+            return Err(format!(
+                "only restore points have the schemas of {name}: restore a time before its deletion with `ottla restore --from URL \
+                 --until TIME --to NEW-URL`, and copy the topic from that cluster with a link"
+            ));
+        }
+        if !config.uploads_topic(name, &topic.configs) {
             return Err(format!(
                 "{} was not tiered, so it can be attached only with ottla.remote.backup.all.topics=true",
                 topic.name

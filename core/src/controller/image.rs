@@ -551,7 +551,7 @@ impl Image {
         partition.absent.clone_from(&r.absent);
         if let Some(leader) = r.leader {
             partition.leader = (0 <= leader).then_some(NodeId(leader));
-            partition.leader_epoch.0 += 1;
+            partition.leader_epoch.0 = r.leader_epoch.unwrap_or(partition.leader_epoch.0 + 1);
         }
         partition.partition_epoch.0 += 1;
         partition.check();

@@ -11,8 +11,8 @@ use super::{
     alter_configs, create_topics, link_access,
     links::{
         COPIED_END, CREATED, DIVERGED, FOLLOWING, FOLLOWING_SINCE, INITIAL_END, LinkSettings, LinkedTopic,
-        OF_LINK, RESYNC, SEARCHING, SOURCE_ID, STOPPED, TOPIC_ID, UNVERIFIED, Unverified, WRITABLE_FROM,
-        access_record, setting_record, topic_record,
+        OF_LINK, RESYNC, SEARCHING, SOURCE_ID, SOURCE_LINEAGE, STOPPED, TOPIC_ID, UNVERIFIED, Unverified,
+        WRITABLE_FROM, access_record, setting_record, topic_record,
     },
     records::{Nodes, PartitionChange, Record},
     refuse,
@@ -80,6 +80,10 @@ pub enum LinkChange {
     CopyAgain(Vec<LinkedPartition>),
     /// Applies [changes](link_access::changes) to the copied ACLs and quotas.
     CopyAccess(Vec<(String, Option<String>)>),
+    /// Stores the [lineage](LinkedTopic::source_lineage) of these topics in the source.
+    NoteLineage(Vec<(String, String)>),
+    /// Changes settings of share groups, within the bounds of this configuration. A key is a setting's name, a space and a group.
+    CopyGroupSettings(Vec<(String, Option<String>)>, Box<crate::config::BrokerConfig>),
 }
 
 /// Records, and the image as it is after them.
@@ -157,6 +161,26 @@ pub fn change_link(
             }
         }
         LinkChange::CopyAgain(partitions) => partitions.iter().try_for_each(|at| decision.copy_again(at))?,
+        LinkChange::NoteLineage(topics) => {
+            for (topic, lineage) in topics {
+                if image.links().named(topic).is_some_and(|entry| entry.link() == Some(link)) {
+                    decision.set(topic, SOURCE_LINEAGE, Some(lineage.clone()));
+                }
+            }
+        }
+        LinkChange::CopyGroupSettings(changes, config) => {
+            for (key, value) in changes {
+                let Some((name, group)) = key.split_once(' ') else {
+                    return refuse(ErrorCode::InvalidRequest, "That is no setting of a group.");
+                };
+                let change = (name.to_owned(), value.clone().map_or(ConfigChange::Delete, ConfigChange::Set));
+                let records = alter_configs(&decision.image, Subject::Group(group, config), &[change]);
+                decision.extend(records.map_err(|refusal| Refusal {
+                    message: format!("{group:.255}: {}", refusal.message),
+                    ..refusal
+                })?);
+            }
+        }
         LinkChange::CopyAccess(changes) => {
             for (key, value) in changes {
                 decision.extend(link_access::apply(&decision.image, link, key, value.as_deref())?);

@@ -27,6 +27,7 @@ pub(super) const CREATED: &str = "created";
 pub(super) const DIVERGED: &str = "diverged.";
 pub(super) const UNVERIFIED: &str = "unverified.";
 pub(super) const COPIED_END: &str = "copied.end.";
+pub(super) const SOURCE_LINEAGE: &str = "source.lineage";
 
 /// The settings of a link. They include the credentials for its source.
 pub type LinkSettings = BTreeMap<String, Secret>;
@@ -131,6 +132,15 @@ impl Links {
             && self.settings.get(link).is_none_or(|settings| !settings.contains_key(SEARCHING))
     }
 
+    /// The records that say what the promoted topics were copied from. They stay valid without their links.
+    pub fn origins(&self) -> impl Iterator<Item = Record> {
+        let promoted = self.topics.iter().filter(|(_, entry)| !entry.is_following());
+        promoted.flat_map(|(topic, entry)| {
+            let fields = entry.0.iter().filter(|(name, _)| *name != OF_LINK);
+            fields.map(|(name, value)| topic_record(topic, name, Some(value.clone())))
+        })
+    }
+
     /// The keys of the ACLs and quotas that a link has copied.
     pub(super) fn copied_access(&self, link: &str) -> impl Iterator<Item = &str> {
         self.access.get(link).into_iter().flat_map(|all| all.keys().map(String::as_str))
@@ -191,6 +201,22 @@ impl LinkedTopic {
     /// Its id in the source, or zero if the source has no topic ids.
     pub fn source_id(&self) -> Uuid {
         self.0.get(SOURCE_ID).and_then(|id| id.parse().ok()).unwrap_or_default()
+    }
+
+    /// The topics that the source's one continues, as the source has reported them. It is empty if that is no copy.
+    pub fn source_lineage(&self) -> &str {
+        self.0.get(SOURCE_LINEAGE).map_or("", String::as_str)
+    }
+
+    /// The last leader epoch in which a partition gets the source's records. There is none if it may have others below those.
+    pub fn last_copied_epoch(&self, index: PartitionIndex) -> Option<LeaderEpoch> {
+        let is_verified = if self.is_following() {
+            self.stopped(index).is_none()
+        } else {
+            self.copied_end(index).is_some()
+        };
+        let epoch = self.writable_from(index).0 - 1;
+        (epoch >= 0 && (is_verified || !self.is_adopted())).then_some(LeaderEpoch(epoch))
     }
 
     /// Its link, unless that was removed.

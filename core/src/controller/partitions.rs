@@ -252,6 +252,7 @@ impl<'a> Change<'a> {
             removing: new(&self.now.removing, &self.removing),
             damaged: new(&self.now.damaged, &self.damaged),
             absent: self.absent,
+            leader_epoch: None,
         };
         let empty = records::PartitionChange {
             topic_id: change.topic_id.clone(),

@@ -168,6 +168,9 @@ pub struct PartitionChange {
     /// controller of a release that does not know them forgets them with each change, as it may let others commit.
     #[prost(message, repeated, tag = "10")]
     pub absent: Vec<AbsentDirectory>,
+    /// With `leader`: the new leader epoch, if that is not simply the next. It needs format version 7.
+    #[prost(int32, optional, tag = "11")]
+    pub leader_epoch: Option<i32>,
 }
 
 /// A topic was deleted.

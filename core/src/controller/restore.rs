@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     raft::LogEnd,
-    types::{BrokerEpoch, ClusterId, LeaderEpoch, PartitionId, PartitionIndex, ProducerId, Uuid},
+    types::{BrokerEpoch, ClusterId, LeaderEpoch, PartitionId, PartitionIndex, ProducerId, Timestamp, Uuid},
 };
 
 /// The assumed maximum number of producer ids allocated after the metadata was copied.
@@ -35,6 +35,25 @@ pub fn skip_producer_ids(image: &Image, random: u64) -> Record {
     Record::ProducerIds(ProducerIds { next: restored_producer_id(image).0 + (random % SKIPPED_MAX) as i64 })
 }
 
+/// The time of leader epoch 0 by [`unused_epoch`]: the start of 2020, in seconds.
+const EPOCH_ORIGIN_S: i64 = 1_577_836_800;
+/// A clock that gives a later epoch is wrong, and would leave too few for elections.
+const CLOCK_EPOCH_MAX: i64 = 2_000_000_000;
+/// The epochs that are skipped if the clock is of no use.
+const EPOCHS_SKIPPED: i32 = 1_000;
+
+/// Returns a leader epoch after `known` that the partition has not had in the time that a restore has lost.
+///
+/// Readers recognize lost records by their epochs, so those must not be used again. No backup says how many there were, and one
+/// backup may be restored twice. The seconds since 2020 are beyond them all, unless a partition has had an election every second.
+pub fn unused_epoch(known: LeaderEpoch, now: Timestamp) -> LeaderEpoch {
+    let by_clock = now.0 / 1_000 - EPOCH_ORIGIN_S;
+    let is_usable = (i64::from(known.0) + 1..CLOCK_EPOCH_MAX).contains(&by_clock);
+    let epoch = if is_usable { by_clock as i32 } else { known.0 + EPOCHS_SKIPPED };
+    crate::planted!("restore/reuses-epochs": epoch = known.0 + 1);
+    LeaderEpoch(epoch)
+}
+
 /// The log end of each copied replica, by partition and node.
 pub type Copies = BTreeMap<PartitionId, BTreeMap<i32, LogEnd>>;
 
@@ -47,6 +66,8 @@ pub struct NewCluster {
     /// The broker epoch that marks the restored directories. Every registration in the new cluster has a
     /// later one.
     pub epoch: BrokerEpoch,
+    /// The time from which partitions get an [`unused_epoch`], unless the metadata has such epochs already.
+    pub renews_epochs_at: Option<Timestamp>,
 }
 
 /// Returns the metadata for a new cluster of `nodes`, and the partitions that start empty because none of the
@@ -78,7 +99,7 @@ pub fn restore(
                     let topic = image.topic_by_id(id.topic).expect("a snapshot names it first");
                     missing.push((topic.name.to_string(), id.index));
                 }
-                Record::Partition(begin(partition, nodes, held.unwrap_or(&BTreeMap::new()), cluster.epoch))
+                Record::Partition(begin(partition, nodes, held.unwrap_or(&BTreeMap::new()), cluster))
             }
             Record::Topic(_)
             | Record::TopicConfig(_)
@@ -106,7 +127,7 @@ fn begin(
     partition: Partition,
     nodes: &BTreeSet<i32>,
     held: &BTreeMap<i32, LogEnd>,
-    epoch: BrokerEpoch,
+    cluster: &NewCluster,
 ) -> Partition {
     let best = held.values().max().copied();
     let holders: Vec<i32> =
@@ -118,11 +139,11 @@ fn begin(
     if replicas.is_empty() {
         replicas.extend(nodes.first());
     }
-    let latest = best.map_or(LeaderEpoch(0), |end| end.epoch);
+    let latest = best.map_or(LeaderEpoch(0), |end| end.epoch).max(LeaderEpoch(partition.leader_epoch));
     let awaited = |&node: &i32| AbsentDirectory {
         node,
-        active_epoch: epoch.0,
-        last_epoch: epoch.0,
+        active_epoch: cluster.epoch.0,
+        last_epoch: cluster.epoch.0,
         ..Default::default()
     };
     Partition {
@@ -135,8 +156,7 @@ fn begin(
         damaged: Vec::new(),
         absent: holders.iter().map(awaited).collect(),
         leader: -1,
-        // The first election increments this, giving an epoch that appears in none of the copied logs.
-        leader_epoch: partition.leader_epoch.max(latest.0),
+        leader_epoch: cluster.renews_epochs_at.map_or(latest, |now| unused_epoch(latest, now)).0,
         partition_epoch: partition.partition_epoch + 1,
         topic_id: partition.topic_id,
         index: partition.index,
@@ -168,6 +188,14 @@ mod tests {
 
     fn end(epoch: i32, offset: i64) -> LogEnd {
         LogEnd { epoch: LeaderEpoch(epoch), offset: Offset(offset) }
+    }
+
+    #[test]
+    fn a_second_restore_of_one_backup_skips_the_epochs_of_the_first() {
+        let at =
+            |seconds: i64| unused_epoch(LeaderEpoch(4), Timestamp(1_800_000_000_000 + 1_000 * seconds)).0;
+        assert!(at(0) > 1_000_000 && at(60) > at(0) + 50);
+        assert_eq!(at(i32::MAX.into()), 4 + EPOCHS_SKIPPED, "the clock is wrong");
     }
 
     #[test]
@@ -204,7 +232,12 @@ mod tests {
                 [(1, end(4, 70)), (2, end(4, 70))].into(),
             ),
         ]);
-        let cluster = NewCluster { id: Uuid([2; 16]).into(), founder: Uuid([4; 16]), epoch: BrokerEpoch(90) };
+        let cluster = NewCluster {
+            id: Uuid([2; 16]).into(),
+            founder: Uuid([4; 16]),
+            epoch: BrokerEpoch(90),
+            renews_epochs_at: Some(Timestamp(0)),
+        };
         let (restored, missing) = restore(&image, &cluster, &[1, 2].into(), &copies);
 
         assert_eq!(restored.cluster_id(), Some(Uuid([2; 16]).into()));
@@ -218,9 +251,9 @@ mod tests {
             .map(|p| (&p.replicas[..], &p.in_sync[..], &p.eligible[..], p.leader, p.leader_epoch.0))
             .collect();
         let none: &[i32] = &[];
-        assert_eq!(told[0], (&[1, 2][..], none, none, None, 5));
-        assert_eq!(told[1], (&[2, 1][..], none, none, None, 4));
-        assert_eq!(told[2], (&[1][..], none, &[1][..], None, 4));
+        assert_eq!(told[0], (&[1, 2][..], none, none, None, 5 + EPOCHS_SKIPPED));
+        assert_eq!(told[1], (&[2, 1][..], none, none, None, 4 + EPOCHS_SKIPPED));
+        assert_eq!(told[2], (&[1][..], none, &[1][..], None, 4 + EPOCHS_SKIPPED));
         let awaited = |index: usize| -> Vec<i32> {
             let absent = topic.partitions[index].absent.iter();
             absent.filter(|absent| absent.was_served_in(cluster.epoch)).map(|absent| absent.node).collect()

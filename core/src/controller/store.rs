@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Image, NewTopic, Refusal, TopicDefaults, TopicImage, create_topics, raise_leader_epoch,
+    Image, NewTopic, PartitionImage, Refusal, TopicDefaults, TopicImage, create_topics, raise_leader_epoch,
     records::{Feature, Record, StoreRecord, uuid},
     refuse,
     restore::skip_producer_ids,
@@ -87,6 +87,9 @@ pub struct Change {
     /// Creates a deleted topic again from the store.
     #[prost(message, optional, tag = "3")]
     pub undelete: Option<Undelete>,
+    /// Raises the leader epochs of all partitions, because the metadata is from a backup.
+    #[prost(bool, tag = "4")]
+    pub raises_all_epochs: bool,
 }
 
 /// Binds the cluster to a store, unless it is bound in this generation or a later one.
@@ -152,6 +155,7 @@ impl Change {
         defaults: TopicDefaults,
         node: &BrokerConfig,
         random: u64,
+        now: Timestamp,
     ) -> Result<Vec<Record>, Refusal> {
         match self {
             Change { bind: Some(bind), .. } if bind.store.len() == 16 => {
@@ -177,11 +181,25 @@ impl Change {
                 {
                     return refuse(ErrorCode::FencedLeaderEpoch, "The partition has a later leader epoch.");
                 }
-                let mut records = raise_leader_epoch(image, id, LeaderEpoch(raise.used));
+                let mut records = raise_leader_epoch(image, id, LeaderEpoch(raise.used), now);
                 // The uploaded records may have producer ids that this metadata would assign again.
                 records.push(skip_producer_ids(image, random));
                 records.push(Record::Store(StoreRecord::StaleProducersBelow(Some(image.next_producer_id()))));
                 Ok(records)
+            }
+            Change { raises_all_epochs: true, .. } => {
+                let raise = |topic: &TopicImage, (index, partition): (_, &PartitionImage)| {
+                    raise_leader_epoch(
+                        image,
+                        PartitionId { topic: topic.id, index },
+                        partition.leader_epoch,
+                        now,
+                    )
+                };
+                Ok(image
+                    .topics()
+                    .flat_map(|topic| topic.indexed().flat_map(move |one| raise(topic, one)))
+                    .collect())
             }
             Change { undelete: Some(topic), .. } if topic.topic_id.len() == 16 => {
                 let mut records = topic.decide(image, defaults, node)?;

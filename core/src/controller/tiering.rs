@@ -5,11 +5,17 @@
 
 use std::collections::BTreeMap;
 
-use super::{Image, Refusal, Subject, partitions::next_epoch, records::Record, refuse};
+use super::{
+    Image, Refusal, Subject,
+    partitions::next_epoch,
+    records::{Feature, PartitionChange, Record},
+    refuse,
+    restore::unused_epoch,
+};
 use crate::{
     config::{BrokerConfig, check_tiering_change, is_tiered},
     errors::ErrorCode,
-    types::{LeaderEpoch, PartitionId, is_internal},
+    types::{LeaderEpoch, PartitionId, Timestamp, is_internal},
 };
 
 /// Checks the settings that a new or existing topic is about to get. `node` has the controller's settings.
@@ -72,14 +78,17 @@ pub fn check_tiering(
     }
 }
 
-/// Returns the records that raise a partition's leader epoch above `used`, the epoch in its manifest. The
-/// leader does not change.
-pub fn raise_leader_epoch(image: &Image, id: PartitionId, used: LeaderEpoch) -> Vec<Record> {
+/// Returns the records that give a partition a leader epoch above `used`, because it may have had epochs that the metadata lacks.
+/// The leader does not change.
+pub fn raise_leader_epoch(image: &Image, id: PartitionId, used: LeaderEpoch, now: Timestamp) -> Vec<Record> {
     let Some(topic) = image.topic_by_id(id.topic) else { return Vec::new() };
     let Some(partition) = topic.partition(id.index) else { return Vec::new() };
-    (partition.leader_epoch.0..=used.0)
-        .map(|_| Record::PartitionChange(next_epoch(topic, id.index, partition)))
-        .collect()
+    let next = next_epoch(topic, id.index, partition);
+    if image.feature(Feature::VERSION) < Feature::VERSION_SAFE_DEFAULTS {
+        return (partition.leader_epoch.0..=used.0).map(|_| Record::PartitionChange(next.clone())).collect();
+    }
+    let leader_epoch = Some(unused_epoch(partition.leader_epoch.max(used), now).0);
+    vec![Record::PartitionChange(PartitionChange { leader_epoch, ..next })]
 }
 
 fn compacts_by_default(record: &Record) -> bool {

@@ -21,6 +21,7 @@
 //! ```
 
 mod buffer;
+mod divergence;
 mod fetch;
 pub(crate) mod record;
 
@@ -37,16 +38,21 @@ use ottla_base::{
     types::{Mono, Uuid},
 };
 
-pub use self::record::{ConsumerRecord, Position};
 use self::{
     buffer::Buffer,
+    divergence::{Checks, Reading},
     fetch::{Opening, Source},
+};
+pub use self::{
+    divergence::Rewind,
+    record::{ConsumerRecord, Position},
 };
 use crate::{
     Client, ClientError, TokioEnv,
     assignor::Partitions,
     backoff::Backoff,
     offsets::{EARLIEST, LATEST},
+    position::LogPosition,
     soon::Left,
     topic_partition::Place,
 };
@@ -97,24 +103,6 @@ type Key = (String, i32);
 /// Lookups of offsets, by partitions, timestamp and isolation.
 type Lookups = Left<(Vec<Place>, i64, bool), Vec<Result<i64, ClientError>>>;
 
-/// A position in a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct At {
-    /// The offset of the next record.
-    pub(crate) offset: i64,
-    /// The latest leader epoch that is known of what was read up to there, or -1. A leader of an earlier one is none any
-    /// more, and would take the offset for one beyond its end (KIP-320).
-    pub(crate) epoch: i32,
-    /// The topic that the epoch is of, if that is known: another of the same name begins from scratch.
-    pub(crate) topic_id: Uuid,
-    /// Since when brokers tell of earlier epochs only.
-    doubted: Option<Mono>,
-}
-
-/// An epoch that comes from a commit may be of an earlier topic of the same name: it counts for no longer than this while
-/// brokers tell of earlier ones only.
-const DOUBT_MAX: Duration = Duration::from_secs(30);
-
 /// A cluster has another leader by then, also for a broker that hangs.
 const PATIENCE: Duration = Duration::from_secs(10);
 
@@ -141,30 +129,6 @@ fn is_leader_away(e: &ClientError) -> bool {
     }
 }
 
-impl At {
-    /// An offset, with the leader epoch of what is there or before it; -1 if that is not known.
-    pub(crate) fn new(offset: i64, epoch: i32) -> At {
-        At { offset, epoch, topic_id: Uuid::ZERO, doubted: None }
-    }
-
-    /// A broker tells of an earlier epoch.
-    fn doubt(&mut self, now: Mono) {
-        if DOUBT_MAX <= now.since(*self.doubted.get_or_insert(now)) && self.topic_id == Uuid::ZERO {
-            self.epoch = -1;
-        }
-    }
-
-    /// Notes the topic that the partition is read from.
-    fn is_of(&mut self, topic_id: Uuid) {
-        (self.topic_id, self.doubted) = (topic_id, None);
-    }
-
-    /// Whether the topic that it was read from is gone, and another has its name.
-    fn is_of_earlier(&self, topic_id: Uuid) -> bool {
-        self.topic_id != Uuid::ZERO && topic_id != Uuid::ZERO && self.topic_id != topic_id
-    }
-}
-
 /// A consumer of manually assigned partitions.
 ///
 /// All methods are cancel-safe: dropping a future, as `select!` does, neither loses nor duplicates records.
@@ -188,13 +152,14 @@ pub struct Consumer<E: Env = TokioEnv> {
     client: Client<E>,
     config: ConsumerConfig,
     /// Where each partition is read from next.
-    assigned: BTreeMap<Key, At>,
+    assigned: BTreeMap<Key, Reading>,
     /// By the leader's id.
     sources: BTreeMap<i32, Source<E>>,
     /// Connections to leaders that are being opened: a poll that was dropped does not begin them from scratch.
     opening: BTreeMap<i32, Opening<E>>,
     ready: Buffer,
     lookups: Lookups,
+    checks: Checks,
     /// Partitions that are not read for now.
     paused: BTreeSet<Key>,
     /// Where each partition ended when its leader answered last.
@@ -210,8 +175,8 @@ pub struct Consumer<E: Env = TokioEnv> {
     is_committed: bool,
     /// Topics that others have followed under their names: a broker that lags may still tell of them.
     gone: BTreeSet<Uuid>,
-    /// A position was beyond the end of its partition, and has been reset.
-    was_truncated: bool,
+    /// The latest rewind of each partition, until the program takes it.
+    rewinds: BTreeMap<Key, Rewind>,
 }
 
 impl<E: Env> fmt::Debug for Consumer<E> {
@@ -253,7 +218,8 @@ impl<E: Env> Consumer<E> {
             ends: BTreeMap::new(),
             is_committed: true,
             gone: BTreeSet::new(),
-            was_truncated: false,
+            rewinds: BTreeMap::new(),
+            checks: Checks::default(),
         }
     }
 
@@ -290,9 +256,7 @@ impl<E: Env> Consumer<E> {
         // What was fetched before may hold others: what was not given yet is read again.
         self.sources.clear();
         for (topic, partition) in self.assigned.keys().cloned().collect::<Vec<_>>() {
-            if let Some(at) = self.at(&topic, partition) {
-                self.assign_at(&topic, partition, at);
-            }
+            self.discard_buffered(&topic, partition);
         }
     }
 
@@ -348,7 +312,7 @@ impl<E: Env> Consumer<E> {
                 offset => offset,
             },
         };
-        self.assign_at(topic, partition, At::new(position, -1));
+        self.assign_at(topic, partition, LogPosition::at(position));
         Ok(())
     }
 
@@ -387,10 +351,7 @@ impl<E: Env> Consumer<E> {
     /// # }
     /// ```
     pub fn pause(&mut self, topic: &str, partition: i32) {
-        // Records that were read and not given are read again.
-        if let Some(at) = self.at(topic, partition) {
-            self.assign_at(topic, partition, at);
-        }
+        self.discard_buffered(topic, partition);
         self.paused.insert((topic.to_owned(), partition));
     }
 
@@ -496,16 +457,21 @@ impl<E: Env> Consumer<E> {
         self.patience = patience;
     }
 
-    /// Whether the consumer has ever moved back by itself, because a partition had lost records or its topic was recreated.
-    pub(crate) fn has_gone_back(&self) -> bool {
-        self.was_truncated || !self.gone.is_empty()
-    }
-
-    /// Adds a partition, or moves in it, to where somebody has been.
-    pub(crate) fn assign_at(&mut self, topic: &str, partition: i32, at: At) {
+    /// Assigns a partition at a position from [`log_position`](Self::log_position), or moves it there. If the partition has lost
+    /// records before that position, the consumer [goes back](Self::take_rewinds).
+    pub fn assign_at(&mut self, topic: &str, partition: i32, position: LogPosition) {
         let key = (topic.to_owned(), partition);
         self.ready.discard(&key);
-        self.assigned.insert(key, at);
+        self.assigned.insert(key, Reading::new(position));
+    }
+
+    /// Has the records that were fetched, but not returned, fetched again.
+    fn discard_buffered(&mut self, topic: &str, partition: i32) {
+        let key = (topic.to_owned(), partition);
+        if let Some((first, reading)) = self.ready.first(&key).zip(self.assigned.get_mut(&key)) {
+            reading.history.seek(first.offset);
+        }
+        self.ready.discard(&key);
     }
 
     /// Assigns many partitions, and returns the errors of those that it could not assign. The earliest or latest offsets take one
@@ -535,7 +501,7 @@ impl<E: Env> Consumer<E> {
         };
         for (place, offset) in places.iter().zip(found) {
             match offset {
-                Ok(offset) => self.assign_at(&place.0, place.1, At::new(offset, -1)),
+                Ok(offset) => self.assign_at(&place.0, place.1, LogPosition::at(offset)),
                 Err(e) => errors.push(e),
             }
         }
@@ -610,16 +576,20 @@ impl<E: Env> Consumer<E> {
     /// # }
     /// ```
     pub fn position(&self, topic: &str, partition: i32) -> Option<i64> {
-        self.at(topic, partition).map(|at| at.offset)
+        self.log_position(topic, partition).map(|position| position.offset)
     }
 
-    /// The same, with its leader epoch.
-    pub(crate) fn at(&self, topic: &str, partition: i32) -> Option<At> {
+    /// Returns the [`position`](Self::position) with its topic id and leader epoch. Store this instead of the bare offset, and
+    /// continue with [`assign_at`](Self::assign_at).
+    pub fn log_position(&self, topic: &str, partition: i32) -> Option<LogPosition> {
         let key = (topic.to_owned(), partition);
-        let behind = self.assigned.get(&key).copied();
-        let first = self.ready.first(&key);
-        let topic_id = behind.map_or(Uuid::ZERO, |at| at.topic_id);
-        first.map(|r| At { topic_id, ..At::new(r.offset, r.leader_epoch) }).or(behind)
+        let history = &self.assigned.get(&key)?.history;
+        Some(self.ready.first(&key).map_or(history.end(), |first| history.at(first.offset)))
+    }
+
+    /// The position at an offset. It has a leader epoch if this consumer has read up to there.
+    pub(crate) fn position_at(&self, key: &Key, offset: i64) -> LogPosition {
+        self.assigned.get(key).map_or(LogPosition::at(offset), |reading| reading.history.at(offset))
     }
 
     /// Returns the next record, or `None` if none arrives within [`ConsumerConfig::max_wait`].

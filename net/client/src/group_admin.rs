@@ -50,6 +50,7 @@ use crate::{
     member,
     offsets::LATEST,
     outlined::outlined,
+    position::LogPosition,
 };
 
 /// Offsets by topic and partition.
@@ -437,7 +438,9 @@ pub(crate) fn collect_offsets<'a>(
 }
 
 pub(crate) fn commit_request(group: &str, offsets: &OffsetsWithMetadata) -> OffsetCommitRequest {
-    let commits = offsets.iter().map(|((topic, index), position)| (topic.as_str(), *index, position.clone()));
+    let commits = offsets.iter().map(|((topic, index), (offset, text))| {
+        (topic.as_str(), *index, (LogPosition::at(*offset), text.clone()))
+    });
     member::commit_request(&Membership::alone(group), commits)
 }
 

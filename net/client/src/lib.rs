@@ -45,6 +45,7 @@ mod metadata;
 pub mod offsets;
 mod outlined;
 pub mod partitioner;
+pub mod position;
 pub mod producer;
 mod reach;
 pub mod security;

@@ -27,30 +27,31 @@ use crate::{
     check,
     coordinator::{Coordinator, commit_error},
     group::Membership,
+    position::LogPosition,
     topic_partition::Place,
 };
 
-/// An offset and the text that is stored with it.
-pub type Position = (i64, Str);
+/// A group's position, and the text that is stored with it. The coordinator stores no topic id.
+pub type Committed = (LogPosition, Str);
 
 /// A connection to a group's coordinator, which follows the coordinator when it moves. Each call makes one attempt.
 pub struct GroupChannel<E: Env = TokioEnv>(pub(crate) Coordinator<E>);
 
 /// A topic, a partition, and the position to commit there.
-pub(crate) type Commit<'a> = (&'a str, i32, Position);
+pub(crate) type Commit<'a> = (&'a str, i32, Committed);
 
-pub(crate) fn commits(offsets: &[(Place, Position)]) -> impl Iterator<Item = Commit<'_>> {
+pub(crate) fn commits(offsets: &[(Place, Committed)]) -> impl Iterator<Item = Commit<'_>> {
     offsets.iter().map(|((topic, index), position)| (&**topic, *index, position.clone()))
 }
 
 /// Groups offsets by topic.
 pub(crate) fn by_topic<'a, P>(
     offsets: impl Iterator<Item = Commit<'a>>,
-    partition: impl Fn(i32, i64, Str) -> P,
+    partition: impl Fn(i32, LogPosition, Str) -> P,
 ) -> impl Iterator<Item = (Str, Vec<P>)> {
     let mut topics: BTreeMap<&'a str, Vec<P>> = BTreeMap::new();
-    for (name, index, (offset, metadata)) in offsets {
-        topics.entry(name).or_default().push(partition(index, offset, metadata));
+    for (name, index, (position, metadata)) in offsets {
+        topics.entry(name).or_default().push(partition(index, position, metadata));
     }
     topics.into_iter().map(|(name, partitions)| (Str::from(name), partitions))
 }
@@ -59,10 +60,10 @@ pub(crate) fn commit_request<'a>(
     member: &Membership,
     offsets: impl Iterator<Item = Commit<'a>>,
 ) -> OffsetCommitRequest {
-    let partition = |partition_index, committed_offset, metadata| OffsetCommitRequestPartition {
+    let partition = |partition_index, position: LogPosition, metadata| OffsetCommitRequestPartition {
         partition_index,
-        committed_offset,
-        committed_leader_epoch: -1,
+        committed_offset: position.offset,
+        committed_leader_epoch: position.leader_epoch,
         committed_metadata: Some(metadata),
     };
     let topic = |(name, partitions)| OffsetCommitRequestTopic { name, partitions, ..Default::default() };
@@ -103,7 +104,7 @@ impl<E: Env> GroupChannel<E> {
         &mut self,
         member: &Membership,
         places: &[Place],
-    ) -> Result<BTreeMap<Place, Result<Position, ClientError>>, ClientError> {
+    ) -> Result<BTreeMap<Place, Result<Committed, ClientError>>, ClientError> {
         let topic = |(name, index): &Place| OffsetFetchRequestTopics {
             name: name.clone(),
             partition_indexes: vec![*index],
@@ -123,10 +124,12 @@ impl<E: Env> GroupChannel<E> {
         let mut offsets = BTreeMap::new();
         for topic in response.groups.into_iter().flat_map(|group| group.topics) {
             for partition in topic.partitions {
-                let position = (partition.committed_offset, partition.metadata.unwrap_or_default());
+                let leader_epoch = partition.committed_leader_epoch;
+                let position = LogPosition { leader_epoch, ..LogPosition::at(partition.committed_offset) };
+                let committed = (position, partition.metadata.unwrap_or_default());
                 offsets.insert(
                     (topic.name.clone(), partition.partition_index),
-                    check(partition.error_code, None).map(|()| position),
+                    check(partition.error_code, None).map(|()| committed),
                 );
             }
         }
@@ -140,7 +143,7 @@ impl<E: Env> GroupChannel<E> {
     pub async fn commit(
         &mut self,
         member: &Membership,
-        offsets: &[(Place, Position)],
+        offsets: &[(Place, Committed)],
     ) -> Result<(), ClientError> {
         let request = commit_request(member, commits(offsets));
         let response =

@@ -166,8 +166,13 @@ impl<E: Env> Client<E> {
         result
     }
 
-    /// The id of a topic, as far as it is known.
-    pub(crate) fn topic_id(&self, topic: &str) -> Option<Uuid> {
+    /// The leader epoch of a partition in the cached metadata.
+    pub fn leader_epoch(&self, topic: &str, partition: i32) -> Option<i32> {
+        self.leadership(topic, partition).map(|(_, epoch)| epoch)
+    }
+
+    /// The id of a topic in the cached metadata.
+    pub fn topic_id(&self, topic: &str) -> Option<Uuid> {
         self.cluster().topics.get(topic).map(|info| info.id)
     }
 
@@ -178,7 +183,7 @@ impl<E: Env> Client<E> {
     }
 
     /// Returns the metadata of a topic, if it is known and not doubtful.
-    fn known(&self, topic: &str) -> Option<TopicInfo> {
+    pub(crate) fn known(&self, topic: &str) -> Option<TopicInfo> {
         let cluster = self.cluster();
         cluster.topics.get(topic).filter(|_| !cluster.doubtful.contains(topic)).cloned()
     }

@@ -6,15 +6,9 @@ use futures_util::future::join_all;
 use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode};
 use ottla_net::messages::{
     ApiKey,
-    generated::{
-        list_offsets::{
-            ListOffsetsRequest, ListOffsetsResponse,
-            request::{ListOffsetsPartition, ListOffsetsTopic},
-        },
-        offset_for_leader_epoch::{
-            OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
-            request::{OffsetForLeaderPartition, OffsetForLeaderTopic},
-        },
+    generated::list_offsets::{
+        ListOffsetsRequest, ListOffsetsResponse,
+        request::{ListOffsetsPartition, ListOffsetsTopic},
     },
 };
 
@@ -120,32 +114,6 @@ impl<E: Env> Client<E> {
             }
         }
         exchange(&connection, led, &request).await
-    }
-
-    /// Returns the offset at which a leader epoch ends in a partition's log. A reader that has read further in that epoch has
-    /// records that the partition has lost.
-    ///
-    /// # Errors
-    /// The leader cannot be reached, or does not know the epoch.
-    pub async fn end_of_epoch(&self, place: &Place, leader_epoch: i32) -> Result<i64, ClientError> {
-        self.forget(&place.0);
-        let partitions =
-            vec![OffsetForLeaderPartition { partition: place.1, leader_epoch, ..Default::default() }];
-        let request = OffsetForLeaderEpochRequest {
-            replica_id: -1,
-            topics: vec![OffsetForLeaderTopic { topic: place.0.clone(), partitions }],
-        };
-        let (leader, _) = self.leader(&place.0, place.1).await?;
-        let response: OffsetForLeaderEpochResponse =
-            leader.call(ApiKey::OffsetForLeaderEpoch, &request).await?;
-        let result =
-            response.topics.first().and_then(|topic| topic.partitions.first()).ok_or(ClientError::Decode)?;
-        check(result.error_code, None)?;
-        let unknown = ClientError::Broker(
-            ErrorCode::UnknownLeaderEpoch,
-            format!("{}-{} has no epoch {leader_epoch}", place.0, place.1),
-        );
-        Some(result.end_offset).filter(|end| 0 <= *end).ok_or(unknown)
     }
 }
 

@@ -67,6 +67,7 @@ use crate::{
     group::{Commits, Membership},
     member::{Commit, by_topic},
     outlined::outlined,
+    position::LogPosition,
     producer::{Producer, ProducerConfig, ProducerRecord, Receipt},
     transactional_id::{Identified, classic},
 };
@@ -547,7 +548,9 @@ fn judged(why: ClientError) -> TransactionError {
 }
 
 fn without_metadata(offsets: &Commits) -> impl Iterator<Item = Commit<'_>> {
-    offsets.iter().map(|((topic, index), offset)| (topic.as_str(), *index, (*offset, Str::new())))
+    offsets
+        .iter()
+        .map(|((topic, index), offset)| (topic.as_str(), *index, (LogPosition::at(*offset), Str::new())))
 }
 
 /// The request that adds a group's offsets to the open transaction.
@@ -557,11 +560,11 @@ pub(crate) fn offsets_request<'a>(
     member: &Membership,
     offsets: impl Iterator<Item = Commit<'a>>,
 ) -> TxnOffsetCommitRequest {
-    let partition = |partition_index, committed_offset, metadata| TxnOffsetCommitRequestPartition {
+    let partition = |partition_index, position: LogPosition, metadata| TxnOffsetCommitRequestPartition {
         partition_index,
-        committed_offset,
+        committed_offset: position.offset,
+        committed_leader_epoch: position.leader_epoch,
         committed_metadata: Some(metadata),
-        ..Default::default()
     };
     let topic = |(name, partitions)| TxnOffsetCommitRequestTopic { name, partitions };
     TxnOffsetCommitRequest {

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value as Json, json};
 
-use crate::{Error, Result};
+use crate::{Error, Partition, Result};
 
 /// A connector, the kind of a note, and its subject.
 pub(crate) type NoteKey = [String; 3];
@@ -140,6 +140,13 @@ impl Notes {
         let cause = "these topics were deleted and created again, and are read from their start; what the sink had not read of the \
                      old ones is missing";
         self.add(cause, topic, topic, keeps_copy);
+    }
+
+    /// Stops a sink that has taken records from `offset` on, which their partition has lost.
+    pub(crate) fn add_diverged(&self, (topic, index): &Partition, offset: i64) {
+        let cause = "the sink has taken records that were lost afterwards, as in a restore or an unclean election. It would keep \
+                     them, and add those that have their offsets now. The partitions";
+        self.add_stop(cause, topic, &format!("{topic}-{index} (from offset {offset})"));
     }
 
     fn add(&self, warning: &str, about: &str, detail: &str, stops: bool) {

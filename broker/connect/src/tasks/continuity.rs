@@ -3,12 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_base::{collect::FromItems, env::Env};
-use ottla_client::{Client, Str, offsets::EARLIEST};
+use ottla_client::{
+    Client, Str,
+    offsets::EARLIEST,
+    position::{self, LogPosition},
+};
 use serde::{Deserialize, Serialize};
 
 use super::topic_info::{ASK_WITHIN, look_up};
 use crate::store::notes::{Note, Notes};
-use crate::{Partition, Result, connector::Topics};
+use crate::{Partition, Result, TopicInfo, connector::Topics};
 
 const REMOVED: &str = "records were removed before the sink read them: raise the topic's retention, and repair the copy or have the \
     source send them again. The offsets";
@@ -52,13 +56,21 @@ impl<E: Env> Continuity<E> {
         }
     }
 
-    /// Looks the topics of these partitions up, and returns those that have another id than before.
+    /// Looks the topics of these partitions up, and returns those that do not continue what was read.
     pub(super) async fn identify(&mut self, partitions: &[Partition]) -> Result<Vec<String>> {
         let names = Vec::from_iter(BTreeSet::from_items(partitions.iter().map(|(topic, _)| &**topic)));
         let mut changed = Vec::new();
         for (name, info) in look_up(&self.client, &names).await? {
-            let id = info.id.clone();
-            if self.topics.lock().insert(name.clone(), info).is_some_and(|earlier| earlier.id != id) {
+            let earlier =
+                self.topics.lock().get(&name).filter(|earlier| earlier.id != info.id).map(TopicInfo::uuid);
+            let mut is_recreated = false;
+            if let Some(topic_id) = earlier {
+                let start = LogPosition { topic_id, ..LogPosition::at(0) };
+                let found = self.client.check_position(&(name.as_str().into(), 0), start).await?;
+                is_recreated = found == position::Continuity::Gone;
+            }
+            self.topics.lock().insert(name.clone(), info);
+            if is_recreated {
                 self.expected.retain(|(topic, _), _| *topic != name);
                 self.notes.add_recreated(&name, self.needs_whole_topics);
                 changed.push(name);
@@ -89,6 +101,12 @@ impl<E: Env> Continuity<E> {
         let starts = self.check_start(&[(partition.clone(), read_to)]).await?;
         self.expected.insert(partition.clone(), read_to);
         Ok(starts.into_iter().fold(offset, i64::max))
+    }
+
+    /// Stops the sink, because a partition has lost the records from `offset` on.
+    pub(super) fn diverged(&mut self, partition: &Partition, offset: i64) {
+        self.notes.add_diverged(partition, offset);
+        self.expected.insert(partition.clone(), offset);
     }
 
     /// Expects a partition without an offset to begin with its first record ever.

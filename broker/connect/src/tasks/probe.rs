@@ -1,13 +1,16 @@
 //! Lets a sink that stores its own offsets look at what a partition has there now.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
+use async_trait::async_trait;
 use ottla_base::env::{Env, until};
 use ottla_client::{
-    Client, ClientError, ErrorCode,
+    Client, ClientError,
     consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
     offsets::{EARLIEST, LATEST},
+    position::{Continuity, LogPosition},
 };
+use parking_lot::Mutex;
 
 use super::topic_info::ASK_WITHIN;
 use crate::{
@@ -18,52 +21,59 @@ use crate::{
 /// The record may have to come from an object store.
 const READ_WITHIN: Duration = Duration::from_secs(30);
 
-pub(super) fn prober<E: Env>(client: Client<E>, group: String, reads_committed: bool) -> Prober {
-    Arc::new(move |partition, offset, epoch| {
-        let client = client.clone();
-        let group = group.clone();
-        Box::pin(async move {
-            Ok(client
-                .retry_for(ASK_WITHIN, || probe(&client, &group, &partition, offset, epoch, reads_committed))
-                .await?)
-        })
-    })
+pub(super) struct ClientProber<E: Env> {
+    client: Client<E>,
+    reads_committed: bool,
+    /// The latest result for each partition.
+    checks: Mutex<BTreeMap<Partition, Continuity>>,
 }
 
-async fn probe<E: Env>(
-    client: &Client<E>,
-    group: &str,
-    partition: &Partition,
-    offset: i64,
-    epoch: i32,
-    reads_committed: bool,
-) -> Result<Probe, ClientError> {
-    let (topic, index) = partition;
-    let offsets =
-        client.list_offset(topic, *index, EARLIEST).await?..client.list_offset(topic, *index, LATEST).await?;
-    if offsets.contains(&offset) {
+impl<E: Env> ClientProber<E> {
+    pub(super) fn new(client: &Client<E>, reads_committed: bool) -> ClientProber<E> {
+        ClientProber { client: client.clone(), reads_committed, checks: Mutex::default() }
+    }
+
+    /// Returns what the sink has last found out about its position in a partition.
+    pub(super) fn take_check(&self, partition: &Partition) -> Option<Continuity> {
+        self.checks.lock().remove(partition)
+    }
+
+    async fn probe_once(
+        &self,
+        partition @ (topic, index): &Partition,
+        offset: i64,
+    ) -> Result<Probe, ClientError> {
+        let client = &self.client;
+        if client.list_offset(topic, *index, LATEST).await? <= offset {
+            return Ok(Probe::Unwritten);
+        } else if offset < client.list_offset(topic, *index, EARLIEST).await? {
+            return Ok(Probe::Removed);
+        }
         let find = |is_committed| async move {
             until(client.env().sleep(READ_WITHIN), read(client, partition, offset, is_committed))
                 .await
                 .ok_or(ClientError::Timeout)?
         };
-        let visible = find(reads_committed).await?;
-        let is_aborted = visible.is_none() && reads_committed && find(false).await?.is_some();
-        if visible.is_some() || is_aborted {
-            return Ok(Probe { offsets, record: visible, is_aborted, ..Probe::default() });
-        }
+        Ok(match find(self.reads_committed).await? {
+            Some(record) => Probe::Record(record),
+            None if self.reads_committed && find(false).await?.is_some() => Probe::Aborted,
+            None => Probe::Removed,
+        })
     }
-    let epoch_end = match client.end_of_epoch(&(topic.as_str().into(), *index), epoch).await {
-        Err(ClientError::Broker(ErrorCode::UnknownLeaderEpoch, _)) => None,
-        end => Some(end?),
-    };
-    Ok(Probe {
-        offsets,
-        record: None,
-        is_aborted: false,
-        epoch_end,
-        committed: client.committed(group).await?.get(partition).copied(),
-    })
+}
+
+#[async_trait]
+impl<E: Env> Prober for ClientProber<E> {
+    async fn check(&self, partition: &Partition, position: LogPosition) -> Result<Continuity> {
+        let continuity =
+            self.client.check_position(&(partition.0.as_str().into(), partition.1), position).await?;
+        self.checks.lock().insert(partition.clone(), continuity);
+        Ok(continuity)
+    }
+
+    async fn probe(&self, partition: &Partition, offset: i64) -> Result<Probe> {
+        Ok(self.client.retry_for(ASK_WITHIN, || self.probe_once(partition, offset)).await?)
+    }
 }
 
 async fn read<E: Env>(

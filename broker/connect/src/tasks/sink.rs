@@ -19,6 +19,7 @@ use ottla_client::{
     assignor::Assignor,
     consumer::{ConsumerConfig, ConsumerRecord, Position},
     group::{Change, Commits, GroupConfig, GroupConsumer},
+    position::{self, LogPosition},
     producer::{Producer, ProducerConfig, ProducerRecord, Receipt},
 };
 use parking_lot::Mutex;
@@ -28,6 +29,7 @@ use super::{
     continuity::Continuity,
     grace,
     pipeline::{Fault, Pipeline},
+    probe::ClientProber,
     producer_client,
 };
 use crate::{
@@ -89,20 +91,20 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
     let (client, settings, group) = group_of(worker, &spec.name, spec.task, config)?;
     let (letters, _) = producer_client(worker, &spec.name, spec.task, config)?;
     let topics = Topics::default();
+    let prober = Arc::new(ClientProber::new(&client, !settings.is("isolation.level", "read_uncommitted")));
     let prepare = async {
         attempt.create_dead_letter_topic(&letters).await?;
-        let prober = Some(super::probe::prober(
-            client.clone(),
-            group.clone(),
-            !settings.is("isolation.level", "read_uncommitted"),
-        ));
-        start(crate::Context { prober, ..attempt.context(BTreeMap::new(), topics.clone()) }).await
+        start(crate::Context {
+            prober: Some(prober.clone()),
+            ..attempt.context(BTreeMap::new(), topics.clone())
+        })
+        .await
     };
     let Some(sink) = attempt.stop.run_until_cancelled(Box::pin(prepare)).await.transpose()? else {
         return Ok(());
     };
     let needs_whole_topics = sink.needs_whole_topics() && !settings.is("auto.offset.reset", "latest");
-    let continuity = Continuity::new(&client, &group, attempt.notes, topics, needs_whole_topics);
+    let continuity = Continuity::new(&client, &group, attempt.notes, topics.clone(), needs_whole_topics);
     let assigned = Arc::<Mutex<BTreeSet<Partition>>>::default();
     let noted = assigned.clone();
     let listener = move |change: Change<'_>| {
@@ -140,6 +142,8 @@ pub(super) async fn run<E: Env>(attempt: &Attempt<'_, E>, start: &Start<dyn Sink
         stored: Commits::new(),
         commit_at: worker.env.now(),
         continuity,
+        prober,
+        topics,
     };
     attempt.notes.flush().await?;
     attempt.notes.require_no_stop()?;
@@ -178,6 +182,8 @@ struct Reader<'a, E: Env> {
     /// When the offsets of a buffering sink are committed next.
     commit_at: Mono,
     continuity: Continuity<E>,
+    prober: Arc<ClientProber<E>>,
+    topics: Topics,
 }
 
 impl<E: Env> Reader<'_, E> {
@@ -207,8 +213,17 @@ impl<E: Env> Reader<'_, E> {
                 healthy_at = env.now();
             }
             attempt.report.warn("consumer", problem.filter(|_| GRACE <= env.now().since(healthy_at)));
+            let rewinds = self.consumer.take_rewinds();
+            let rewound =
+                Vec::from_iter(rewinds.iter().map(|rewind| (rewind.topic.clone(), rewind.partition)));
             self.resume(&mut records).await?;
-            for topic in self.continuity.check(&self.continued(&records), !records.is_empty()).await? {
+            let mut recreated = self.continuity.identify(&rewound).await?;
+            for (partition, rewind) in rewound.iter().zip(&rewinds).filter(|(_, rewind)| !rewind.is_recreated)
+            {
+                self.stop_at_divergence(partition, rewind.to, &mut records).await?;
+            }
+            recreated.extend(self.continuity.check(&self.continued(&records), !records.is_empty()).await?);
+            for topic in recreated {
                 self.begin_again(&topic, &mut records).await?;
             }
             if self.consumer.is_in() {
@@ -291,6 +306,26 @@ impl<E: Env> Reader<'_, E> {
         Ok(())
     }
 
+    /// Notes the loss of records that the sink has taken, and moves all its offsets back, so that one dismissal ends the stop.
+    async fn stop_at_divergence(
+        &mut self,
+        partition: &Partition,
+        offset: i64,
+        records: &mut Vec<ConsumerRecord>,
+    ) -> Result<()> {
+        // A buffering sink drops its buffer, and fails if it has stored such records.
+        if !self.sink.is_buffering() {
+            self.continuity.diverged(partition, offset);
+            self.attempt.notes.flush().await?;
+            self.stored.insert(partition.clone(), offset);
+        }
+        let own = self.sink.resume(partition).await?;
+        if self.sink.is_buffering() {
+            self.seek(partition, own.unwrap_or(offset), records).await?;
+        }
+        Ok(())
+    }
+
     /// Continues a partition at `offset`, and drops its polled `records`.
     async fn seek(
         &mut self,
@@ -299,8 +334,20 @@ impl<E: Env> Reader<'_, E> {
         records: &mut Vec<ConsumerRecord>,
     ) -> Result<()> {
         records.retain(|record| (&*record.topic, record.partition) != (&partition.0, partition.1));
+        let checked = match self.prober.take_check(partition) {
+            Some(position::Continuity::Same(position)) => position,
+            Some(position::Continuity::Diverged(position)) if position.offset == offset => {
+                self.continuity.diverged(partition, offset);
+                self.stored.insert(partition.clone(), offset);
+                position
+            }
+            _ => LogPosition::at(offset),
+        };
         let offset = self.continuity.seek(partition, offset).await?;
-        Ok(self.consumer.seek(&partition.0, partition.1, Position::Offset(offset)).await?)
+        // With its epoch, the consumer notices a loss that has happened since the check.
+        let position = if checked.offset == offset { checked } else { LogPosition::at(offset) };
+        self.consumer.seek_to(&partition.0, partition.1, position);
+        Ok(())
     }
 
     /// Lets a buffering sink store what is due, and commits the offsets before which it has stored everything.
@@ -400,6 +447,8 @@ impl<E: Env> Reader<'_, E> {
                 ends: &ends,
                 rejections: &mut rejecter,
                 origins: &origins,
+                consumed,
+                topics: &self.topics,
             });
             if let Err(e) = until(self.consumer.stay(), put).await.expect("only the sink ends the wait") {
                 self.stored

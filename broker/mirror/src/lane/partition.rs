@@ -42,6 +42,9 @@ impl Loss {
             ),
             Loss::Unconfirmed(_) => "the source may have lost records that were copied. To go on".into(),
             Loss::Overtaken(start) => format!("the source has deleted offsets {next} to {} before they were copied. To skip them", start - 1),
+            Loss::Truncated(end) if next <= end => format!(
+                "the source has lost records that were copied, and has others below offset {next}. To go on with the records that it has instead"
+            ),
             Loss::Truncated(end) => format!(
                 "the source has lost records that were copied: it ends at offset {end}, and the copy has reached {next}. To go on with the records that it has instead"
             ),

@@ -140,8 +140,12 @@ impl Positions {
         let offsets = writer.write(barriers).await.map_err(|failure| failure.error)?;
         writer.commit().await?;
         let Stored { reader, view } = &mut *stored.lock().await;
-        let ends: BTreeMap<i32, i64> =
-            self.0.iter().map(|(_, index)| *index).zip(offsets.concat()).collect_tree();
+        let ends: BTreeMap<i32, i64> = self
+            .0
+            .iter()
+            .map(|(_, index)| *index)
+            .zip(offsets.iter().flatten().map(|barrier| barrier.offset))
+            .collect_tree();
         ottla_base::planted!("mirror/reads-stale-positions": ends = ends.into_iter().filter(|(index, _)| reader.position(*index).is_none()).collect_tree());
         reader.read_to(&ends, view).await?;
         Ok(view

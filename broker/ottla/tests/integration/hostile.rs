@@ -247,8 +247,13 @@ fn the_first_batches_of_a_transaction_may_arrive_together() {
         let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.build()) }];
         let topic_data =
             vec![TopicProduceData { name: Str::from("bench"), partition_data, ..Default::default() }];
-        let produce =
-            ProduceRequest { transactional_id: Some(id.clone()), acks: -1, timeout_ms: 30_000, topic_data };
+        let produce = ProduceRequest {
+            transactional_id: Some(id.clone()),
+            acks: -1,
+            timeout_ms: 30_000,
+            topic_data,
+            ..Default::default()
+        };
         request(ApiKey::Produce, 12, &produce)
     });
     stream.write_all(&requests.collect::<Vec<u8>>()).unwrap();

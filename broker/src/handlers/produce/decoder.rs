@@ -73,19 +73,26 @@ impl Decoder {
 
     #[inline]
     pub(super) fn skip_tags(&mut self) -> Result<(), DecodeError> {
+        self.flag(u32::MAX).map(drop)
+    }
+
+    /// Reads the tagged fields, and returns whether the boolean with this tag is set.
+    #[inline]
+    pub(super) fn flag(&mut self, tag: u32) -> Result<bool, DecodeError> {
         if !self.flexible {
-            return Ok(());
+            return Ok(false);
         }
         let count = self.uvarint()?;
         if TAGGED_FIELDS_MAX < count {
             return Err(DecodeError::TooMany(count.into()));
         }
+        let mut is_set = false;
         for _ in 0..count {
-            self.uvarint()?;
+            let found = self.uvarint()?;
             let size = self.uvarint()? as usize;
-            self.split(size)?;
+            is_set |= self.split(size)?[..] == [1] && found == tag;
         }
-        Ok(())
+        Ok(is_set)
     }
 }
 

@@ -106,11 +106,16 @@ impl Topic {
     }
 }
 
+/// The tag of the request's field `wants_epochs`.
+const WANTS_EPOCHS_TAG: u32 = 1002;
+
 /// A request whose response has not been written yet.
 struct Pending<E: Env> {
     correlation_id: i32,
     version: i16,
     acks: i16,
+    /// The response has the leader epoch of each appended batch.
+    wants_epochs: bool,
     throttle_ms: i32,
     began: Mono,
     /// The time at which the request's own timeout expires.
@@ -280,6 +285,7 @@ impl<E: Env> Produce<E> {
             correlation_id: 0,
             version: 0,
             acks: 0,
+            wants_epochs: false,
             throttle_ms: 0,
             began: Mono(0),
             deadline: Mono(0),
@@ -720,7 +726,8 @@ fn read_topics<E: Env>(
         decoder.skip_tags()?;
         pending.topics.push(topic);
     }
-    decoder.skip_tags()
+    pending.wants_epochs = decoder.flag(WANTS_EPOCHS_TAG)?;
+    Ok(())
 }
 
 /// Returns the error that fails the whole request, if any.

@@ -16,9 +16,9 @@ use super::{Part, Pending, ProduceContext, State, Topic, reason::Reason};
 const READ_ONLY: &str =
     "The topic follows a link, and is read-only until `ottla link promote`: write to its source instead.";
 
-/// The broker that leads a partition whose batch was refused here.
+/// A response's `current_leader`: the broker that leads a partition whose batch was refused here, or only the epoch of an append.
 #[derive(Clone, Copy)]
-struct OtherLeader {
+struct Leader {
     node: NodeId,
     epoch: LeaderEpoch,
 }
@@ -47,7 +47,13 @@ impl<E: Env> Pending<E> {
             w.array_length(Some(topic.parts));
             for part in parts.by_ref().take(topic.parts) {
                 let leader = part.other_leader(topic, context).filter(|_| 10 <= v);
-                part.encode(&mut w, v, leader);
+                let written_in = match &part.state {
+                    State::Persisted(appended) if self.wants_epochs => {
+                        Some(Leader { node: NodeId(-1), epoch: appended.epoch })
+                    }
+                    _ => None,
+                };
+                part.encode(&mut w, v, leader.or(written_in).filter(|_| v >= 10));
                 leaders.extend(leader.map(|leader| leader.node.0));
             }
             w.no_tags();
@@ -93,7 +99,7 @@ impl<E: Env> Part<E> {
     }
 
     /// Returns the leader and its epoch if the batch was refused because another broker leads the partition.
-    fn other_leader(&self, topic: &Topic, context: &ProduceContext<'_, E>) -> Option<OtherLeader> {
+    fn other_leader(&self, topic: &Topic, context: &ProduceContext<'_, E>) -> Option<Leader> {
         let is_misdirected = matches!(self.state, State::Refused(ErrorCode::NotLeaderOrFollower, ..));
         // A broker that is cut off has stale metadata, and would name itself as the leader.
         if !is_misdirected || context.is_deposed || self.is_sent_away(context) {
@@ -108,10 +114,10 @@ impl<E: Env> Part<E> {
                 image.topic(name)?.partition(self.index)
             }
         };
-        found.and_then(|p| Some(OtherLeader { node: p.leader?, epoch: p.leader_epoch }))
+        found.and_then(|p| Some(Leader { node: p.leader?, epoch: p.leader_epoch }))
     }
 
-    fn encode(&self, w: &mut Writer<'_>, v: i16, leader: Option<OtherLeader>) {
+    fn encode(&self, w: &mut Writer<'_>, v: i16, leader: Option<Leader>) {
         w.i32(self.index.0);
         let (code, base, append_time, log_start, batch_error) = match &self.state {
             State::Persisted(appended) => {
@@ -143,7 +149,7 @@ impl<E: Env> Part<E> {
         }
         match leader {
             None => w.no_tags(),
-            Some(OtherLeader { node, epoch }) => w.tagged(|tags| {
+            Some(Leader { node, epoch }) => w.tagged(|tags| {
                 tags.put(0, |w| {
                     w.i32(node.0);
                     w.i32(epoch.0);

@@ -2,7 +2,10 @@
 //! takes the permission that also changes ACLs.
 
 use ottla_client::link::{Inquiry, Operation};
-use ottla_core::{acl::Operation::*, errors::ErrorCode};
+use ottla_core::{
+    acl::{Operation::*, ResourceType},
+    errors::ErrorCode,
+};
 use ottla_net::messages::generated::{
     self as m,
     alter_link::{AlterLinkRequest, AlterLinkResponse},
@@ -27,6 +30,9 @@ whole! {
         Some(Inquiry::Details) if caller.may_on_cluster(ClusterAction) => Ok(()),
         Some(Inquiry::Details) => caller.require_on_cluster(Describe),
         Some(Inquiry::Origin(topic)) => caller.require_on_topic(Describe, &topic, None),
+        Some(Inquiry::Progress { group, topic }) => caller
+            .require(Describe, ResourceType::Group, &group)
+            .and_then(|()| caller.require_on_topic(Describe, &topic, None)),
         _ => caller.require_on_cluster(Alter),
     },
 }
@@ -35,7 +41,7 @@ fn is_of_broker(request: &AlterLinkRequest) -> bool {
     use Operation::*;
     matches!(
         Operation::from_code(request.operation),
-        Some(Follow | Mark | MarkUnverified | CopyAgain | CopyAccess)
+        Some(Follow | Mark | MarkUnverified | CopyAgain | CopyAccess | NoteLineage | CopyGroupSettings)
     )
 }
 

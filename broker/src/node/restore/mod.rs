@@ -223,7 +223,12 @@ pub async fn restore_all<E: Env>(
     let furthest = sources.iter().map(|source| source.metadata_end).max().unwrap_or_default();
     let id = LogEnd { epoch, offset: furthest + 1 };
     let founder = Uuid::from_random(|| env.random_u64());
-    let new = NewCluster { id: cluster.clone(), founder, epoch: BrokerEpoch(furthest.0) };
+    let new = NewCluster {
+        id: cluster.clone(),
+        founder,
+        epoch: BrokerEpoch(furthest.0),
+        renews_epochs_at: Some(env.wall()),
+    };
     let (restored, missing) = restore(&image, &new, &nodes, &copies);
     notes.extend(check_missing(&image, &nodes, &missing, accepts_loss)?);
     if image.topic("__transaction_state").is_some() {

@@ -105,6 +105,7 @@ impl<'a> Target<'a> {
                 topic_id: self.id,
                 partition_data,
             }],
+            ..Default::default()
         };
         let purpose = ConnectionPurpose::DeadLetters;
         let asked = common.channel.ask_broker(self.leader, purpose, ApiKey::Produce, &request, 2 * WITHIN);

@@ -199,6 +199,7 @@ impl Prober {
             acks,
             timeout_ms: PACE.as_millis() as i32,
             topic_data: self.topics.iter().map(data).collect(),
+            ..Default::default()
         };
         let response: ProduceResponse = connection.call_version(ApiKey::Produce, 11, &request).await?;
         let (at, probe, mut history) = (self.env.world().elapsed(), self.probe, self.history.lock());

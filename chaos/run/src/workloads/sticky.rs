@@ -62,6 +62,7 @@ impl<E: Env> StickyProducer<E> {
             acks: -1,
             timeout_ms: TIMEOUT.as_millis() as i32,
             topic_data: vec![TopicProduceData { name: Str::from(TOPIC), topic_id, partition_data }],
+            ..Default::default()
         };
         let response: ProduceResponse = connection.call(ApiKey::Produce, &request).await?;
         let result = &response.responses[0].partition_responses[0];

@@ -110,8 +110,13 @@ async fn acknowledged(env: &TokioEnv, nodes: &[Server], writes: &BTreeSet<Write>
             let partition_data = vec![PartitionProduceData { index: *index, records: Some(batch.build()) }];
             let topic_data =
                 vec![TopicProduceData { name: name.as_str().into(), partition_data, ..Default::default() }];
-            let request =
-                ProduceRequest { transactional_id: None, acks: *acks, timeout_ms: 2_000, topic_data };
+            let request = ProduceRequest {
+                transactional_id: None,
+                acks: *acks,
+                timeout_ms: 2_000,
+                topic_data,
+                ..Default::default()
+            };
             let response = connection.call_version::<_, ProduceResponse>(ApiKey::Produce, 11, &request).await;
             if response.is_ok_and(|response| response.responses[0].partition_responses[0].error_code == 0) {
                 accepted.insert((name.clone(), *index, *acks));

@@ -210,6 +210,11 @@ impl GroupCoordinator {
         group.flat_map(|group| group.topics.initialized().map(|(_, partition)| partition)).collect()
     }
 
+    /// Whether a share group has members.
+    pub fn has_share_members(&self, name: &str) -> bool {
+        self.share_groups.get(name).is_some_and(|group| !group.stored.members.is_empty())
+    }
+
     pub(super) fn share_work(&self, name: &str) -> Work {
         self.share_groups.get(name).map(Group::work).unwrap_or_default()
     }

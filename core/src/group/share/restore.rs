@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Returns the records that create a share group with these starts, as an operator's reset of its offsets would. The
-/// coordinator that loads them initializes the state in the share coordinator.
+/// coordinator that loads them initializes the state in the share coordinator, with the state epoch that is returned too.
 ///
 /// # Errors
 /// The group exceeds the limits on topics or partitions.
@@ -20,9 +20,9 @@ pub fn restored_records(
     starts: &BTreeMap<PartitionId, Option<Offset>>,
     image: &Image,
     now: Now,
-) -> Result<Vec<Record>, Refused> {
+) -> Result<(Vec<Record>, i32), Refused> {
     let (mut group, mut last_state_epoch, mut records) = (Group::default(), 0, Vec::new());
     Step { name, group: &mut group, now, last_state_epoch: &mut last_state_epoch, records: &mut records }
         .alter_offsets(starts, image)?;
-    Ok(records)
+    Ok((records, last_state_epoch))
 }

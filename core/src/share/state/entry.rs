@@ -161,6 +161,14 @@ impl Entry {
         state
     }
 
+    pub(super) fn finished(&self) -> Runs {
+        let (mut runs, batches) = (self.packed.clone(), self.ranges.to_vec());
+        runs.extend(
+            batches.iter().filter(|batch| batch.state.is_finished()).map(|batch| batch.first..batch.last + 1),
+        );
+        runs
+    }
+
     pub(super) fn unpacked_state(&self) -> StoredState {
         let Entry { state_epoch, start, skipped, writer_epoch, .. } = *self;
         StoredState { state_epoch, start, batches: self.ranges.to_vec(), skipped, writer_epoch }

@@ -46,6 +46,25 @@ impl StoredState {
         self.start.max(self.batches.last().map(|batch| batch.last + 1))
     }
 
+    /// Whether each record that `other` has finished is finished here too.
+    pub fn has_finished_all_of(&self, other: &StoredState) -> bool {
+        let finished = |state: &StoredState| {
+            let batches = state.batches.iter().filter(|batch| batch.state.is_finished());
+            let mut runs = Vec::from_iter([Offset(0)..state.start.unwrap_or_default()]);
+            for batch in batches {
+                match runs.last_mut().filter(|last| batch.first <= last.end) {
+                    Some(last) => last.end = last.end.max(batch.last + 1),
+                    None => runs.push(batch.first..batch.last + 1),
+                }
+            }
+            runs
+        };
+        let own = finished(self);
+        finished(other)
+            .iter()
+            .all(|run| run.end <= own[own.partition_point(|own| own.start <= run.start) - 1].end)
+    }
+
     /// Forgets the states from `end` on, because the log has lost those records.
     pub fn truncate(&mut self, end: Offset) {
         self.start = self.start.map(|start| start.min(end));

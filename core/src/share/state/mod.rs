@@ -23,6 +23,7 @@ pub use self::{
     messages::{Reply, Request, ShareKey, StateWrite, StoredState, Summary},
     ranges::{DeliveryState, StateBatch},
     records::{Record, Snapshot, Update},
+    restore::{finished_below, restored_state},
     totals::Totals,
 };
 pub(crate) use self::{ranges::StateRanges, runs::take_number};
@@ -83,6 +84,11 @@ impl ShareStates {
             .filter(|(_, (_, entry))| entry.ranges.has_archiving())
             .map(|(key, _)| key.clone())
             .collect()
+    }
+
+    /// Returns the finished offsets after the start of `key`, in the form that [`restored_state`] takes.
+    pub fn finished(&self, key: &ShareKey) -> Vec<u8> {
+        self.entry(key).map(|entry| entry.finished().encode()).unwrap_or_default()
     }
 
     /// Returns the summary of `key`.

@@ -3,8 +3,10 @@
 use super::{
     entry::Entry,
     history::EpochHistory,
-    messages::ShareKey,
+    messages::{ShareKey, StoredState},
     records::{Record, Snapshot},
+    runs::Runs,
+    totals::Totals,
 };
 use crate::types::{Offset, Timestamp};
 
@@ -21,4 +23,36 @@ pub(super) fn fitted(key: &ShareKey, entry: &Entry, end: Offset, now: Timestamp)
         || snapshot.state != entry.unpacked_state()
         || snapshot.packed != entry.packed;
     is_changed.then(|| Record::Snapshot(key.clone(), Some(snapshot)))
+}
+
+/// Leaves the offsets from `end` on out of [`finished`](super::ShareStates::finished) ones.
+pub fn finished_below(finished: &[u8], end: Offset) -> Vec<u8> {
+    let mut runs = Runs::decode(finished).unwrap_or_default();
+    runs.remove(end..Offset(i64::MAX));
+    runs.encode()
+}
+
+/// Returns the first record of a share partition whose group is restored with this start and state epoch, unless nothing after the
+/// start is `finished`. The group's coordinator then finds the state initialized.
+pub fn restored_state(
+    key: ShareKey,
+    state_epoch: i32,
+    start: Offset,
+    finished: &[u8],
+    now: Timestamp,
+) -> Option<Record> {
+    let mut packed = Runs::decode(finished)?;
+    packed.remove(Offset(0)..start);
+    let snapshot = Snapshot {
+        snapshot_epoch: 0,
+        leader_epoch: None,
+        state: StoredState { state_epoch, start: Some(start), ..StoredState::default() },
+        history: EpochHistory::default(),
+        initial_start: Some(start),
+        created: now,
+        written: now,
+        totals: Totals::default(),
+        packed,
+    };
+    (!snapshot.packed.is_empty()).then_some(Record::Snapshot(key, Some(snapshot)))
 }

@@ -12,6 +12,7 @@ use ottla_client::{
     Client, ClientError, Env, ErrorCode, Str, Uuid,
     batches::{BatchReader, Event, Fetched, Place, ReaderConfig},
     offsets::LATEST,
+    position::{Continuity, LogPosition},
 };
 use ottla_core::{env::until, types::Mono};
 
@@ -238,7 +239,8 @@ impl<E: Env> Reader<E> {
                 let former = self.last_fetches.get(place).map_or(-1, |last| last.leader_epoch);
                 let mut common_end = wanted.start;
                 if wanted.end == ENDLESS && former >= 0 && fetched.leader_epoch > former {
-                    common_end = end_of_epoch(&self.client, place, former).await?;
+                    let reached = LogPosition { leader_epoch: former, ..LogPosition::at(wanted.start) };
+                    common_end = self.common_end(place, reached).await?;
                 }
                 let rest = self.note_fetch(place, wanted, &fetched);
                 if common_end >= wanted.start {
@@ -263,6 +265,16 @@ impl<E: Env> Reader<E> {
         Ok(None)
     }
 
+    /// The offset up to which a new leader has what was read. A log that was truncated and has grown beyond a position accepts
+    /// that position, so only this shows the truncation.
+    async fn common_end(&self, place: &Place, reached: LogPosition) -> Result<i64, ClientError> {
+        match self.client.try_check_positions_afresh(&[(place.clone(), reached)]).await.remove(0) {
+            Ok(Continuity::Diverged(position)) => Ok(position.offset),
+            Err(error) if error.is_retriable() => Err(error),
+            _ => Ok(reached.offset),
+        }
+    }
+
     /// Remembers the state of a partition, and returns what is left to read after these batches.
     fn note_fetch(&mut self, place: &Place, wanted: &Range<i64>, fetched: &Fetched) -> Range<i64> {
         let readable = if self.config.read_committed { fetched.last_stable } else { fetched.high_watermark };
@@ -282,16 +294,5 @@ impl<E: Env> Reader<E> {
             }
             _ => self.assign(place, rest),
         }
-    }
-}
-
-/// The offset up to which the leader has the log of an earlier epoch's leader (KIP-320), or [`ENDLESS`] if it cannot say.
-///
-/// A log that was truncated and has grown beyond a reader's position accepts that position, so only this shows the truncation.
-async fn end_of_epoch<E: Env>(client: &Client<E>, place: &Place, epoch: i32) -> Result<i64, ClientError> {
-    match client.end_of_epoch(place, epoch).await {
-        Err(ClientError::Broker(ErrorCode::UnknownLeaderEpoch, _)) => Ok(ENDLESS),
-        Err(error) if !error.is_retriable() => Ok(ENDLESS),
-        end => end,
     }
 }

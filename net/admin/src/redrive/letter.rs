@@ -8,6 +8,7 @@ use ottla_client::{
     cluster_admin::Place,
     consumer::{ConsumerRecord, Position},
     offsets::{EARLIEST, LATEST},
+    position::{Continuity, LogPosition},
     producer::ProducerRecord,
 };
 
@@ -86,11 +87,19 @@ pub(super) struct Records<E: Env> {
     consumed: BTreeSet<String>,
     /// The last records that were read from each partition. Letters mostly come in the order of their records.
     cached: BTreeMap<Place, Vec<ConsumerRecord>>,
+    /// For the partitions of other topics that letters name by their id: the offset up to which a link has copied them.
+    copied_ends: BTreeMap<(Place, String), Option<i64>>,
 }
 
 impl<E: Env> Records<E> {
     pub(super) fn new(client: &Client<E>, to: Option<String>, consumed: BTreeSet<String>) -> Self {
-        Records { to, client: client.clone(), consumed, cached: BTreeMap::new() }
+        Records {
+            to,
+            client: client.clone(),
+            consumed,
+            cached: BTreeMap::new(),
+            copied_ends: BTreeMap::new(),
+        }
     }
 
     pub(super) async fn find(&mut self, letter: &ConsumerRecord, origin: &Origin) -> Result<Found, Failure> {
@@ -111,7 +120,16 @@ impl<E: Env> Records<E> {
             return Ok(Ok(again(letter, target)));
         }
         let (topic, partition) = &origin.place;
+        let copied_end =
+            origin.topic_id.clone().and_then(|id| *self.copied_ends.get(&(origin.place.clone(), id))?);
         Ok(match self.original(origin).await? {
+            // A linked topic has its own leader epochs.
+            Some(record) if let Some(end) = copied_end => match origin.offset < end {
+                true => Ok(again(record, target)),
+                false => Err(format!(
+                    "it has no copy of its record, and a link has copied {topic}-{partition} only below offset {end}"
+                )),
+            },
             // Without a topic id, only the time can show that this is another record.
             Some(record) if origin.topic_id.is_none() && letter.timestamp < record.timestamp => Err(format!(
                 "the record at its offset is newer than the letter, so {topic} was probably recreated"
@@ -132,8 +150,8 @@ impl<E: Env> Records<E> {
     }
 
     /// Says why the letter's partition cannot take its record.
-    async fn check_topic(&self, origin: &Origin) -> Result<Option<String>, Failure> {
-        let (client, (topic, partition)) = (&self.client, &origin.place);
+    async fn check_topic(&mut self, origin: &Origin) -> Result<Option<String>, Failure> {
+        let (client, (topic, partition)) = (&self.client.clone(), &origin.place);
         let count = || async {
             match client.partitions(topic).await {
                 Err(ClientError::Broker(
@@ -148,7 +166,13 @@ impl<E: Env> Records<E> {
         };
         // The metadata is cached by now, so this creates no topic.
         let id = client.topic(topic).await?.id.to_string();
-        Ok(if origin.topic_id.as_ref().is_some_and(|earlier| *earlier != id) {
+        let is_recreated = match origin.topic_id.as_ref().filter(|earlier| **earlier != id) {
+            Some(earlier) => {
+                !(0..count).contains(partition) || self.copied_end(&origin.place, earlier).await?.is_none()
+            }
+            None => false,
+        };
+        Ok(if is_recreated {
             Some(format!("its topic {topic} was deleted and created again"))
         } else if !self.consumed.contains(topic) {
             Some(format!("it names the topic {topic}, which the group does not consume"))
@@ -157,6 +181,19 @@ impl<E: Env> Records<E> {
         } else {
             None
         })
+    }
+
+    async fn copied_end(&mut self, place: &Place, id: &str) -> Result<Option<i64>, Failure> {
+        let key = (place.clone(), id.to_owned());
+        if let (None, Ok(topic_id)) = (self.copied_ends.get(&key), id.parse()) {
+            let endless = LogPosition { topic_id, ..LogPosition::at(i64::MAX) };
+            let end = match self.client.check_position(&(place.0.as_str().into(), place.1), endless).await? {
+                Continuity::Diverged(position) => Some(position.offset),
+                _ => None,
+            };
+            self.copied_ends.insert(key.clone(), end);
+        }
+        Ok(self.copied_ends.get(&key).copied().flatten())
     }
 
     async fn original(

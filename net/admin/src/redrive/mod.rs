@@ -1,6 +1,6 @@
 //! Sends a share group's dead letters back to their queue, each once.
 //!
-//! The stored progress has the next offset of each partition of the dead-letter topic, and the earlier letters that could not be sent.
+//! The stored progress has a position in each partition of the dead-letter topic, and the earlier letters that could not be sent.
 
 mod aborted;
 mod letter;
@@ -14,6 +14,7 @@ use ottla_client::{
     cluster_admin::Place,
     consumer::{ConsumerRecord, Position},
     offsets::{EARLIEST, LATEST},
+    position::{Continuity, LogPosition},
     producer::ProducerRecord,
 };
 use ottla_core::collect::CollectTree;
@@ -120,7 +121,17 @@ pub async fn run<E: Env>(
     let consumed = client.retry_for(LEADER_WITHIN, || client.share_offsets(group)).await?;
     let is_committed =
         value_of(&client.group_configs(group).await?, "share.isolation.level") == "read_committed";
-    let progress = Progress::open(client, progress_topic, group, letters_id, options.executes).await?;
+    let origin = client.retry_for(LEADER_WITHIN, || client.topic_origin(from)).await?;
+    let lineage = Vec::from_iter(
+        [letters_id].into_iter().chain(origin.iter().flat_map(|origin| origin.ancestor_ids())),
+    );
+    let progress = Progress::open(client, progress_topic, group, &lineage, options.executes).await?;
+    if origin.is_some() && progress.names("").is_empty() {
+        report.notes.insert(format!(
+            "{from} was copied by a link, and {progress_topic} has no progress for it: letters that were sent back in the source \
+             are sent again"
+        ));
+    }
     for partition in 0..partitions {
         ends.push(offset_at(client, from, partition, LATEST).await?);
     }
@@ -159,7 +170,7 @@ impl<E: Env> Redrive<'_, E> {
     }
 
     fn mark(&self, letter: &ConsumerRecord) -> String {
-        format!("{} {}", self.letters_id, name_of(letter))
+        format!("{} {}", self.progress.letters_id, name_of(letter))
     }
 
     fn was_written(&self, letter: &ConsumerRecord) -> bool {
@@ -179,6 +190,7 @@ impl<E: Env> Redrive<'_, E> {
 
     /// Handles the letters of one partition. Those of earlier runs are read too, to recognize their duplicates.
     async fn partition(&mut self, partition: i32, end: i64) -> Result<(), Failure> {
+        Box::pin(self.check_position(partition)).await?;
         let (next, topic) = (self.next(partition)?, self.options.from);
         if end < next {
             return Err(format!(
@@ -206,16 +218,47 @@ impl<E: Env> Redrive<'_, E> {
         Ok(())
     }
 
+    /// Goes back to where a partition has diverged from the stored position, since the letters after that are new.
+    async fn check_position(&mut self, partition: i32) -> Result<(), Failure> {
+        let (topic, stored) = (self.options.from, self.progress.position(partition)?);
+        if stored.offset == 0 {
+            return Ok(());
+        }
+        let position = match self.client.check_position(&(topic.into(), partition), stored).await? {
+            Continuity::Same(position) | Continuity::Diverged(position) => position,
+            Continuity::Gone => {
+                let why = "is not known to continue the partition whose letters were sent back. It may be an older copy";
+                return Err(format!("{topic}-{partition} {why}").into());
+            }
+        };
+        if position == stored {
+            return Ok(());
+        } else if position.offset < stored.offset {
+            self.report.notes.insert(format!(
+                "{topic}-{partition} has lost offsets {} to {} since they were handled: the letters that are there now are new",
+                position.offset,
+                stored.offset - 1
+            ));
+        }
+        let mut changes = self.progress.changes_to(partition, position);
+        let lost = self.postponed(partition).into_iter().filter(|offset| position.offset <= *offset);
+        changes.extend(lost.map(|offset| (format!("{partition} {offset}"), None)));
+        self.progress.commit(Vec::new(), changes).await.map(drop)
+    }
+
+    fn postponed(&self, partition: i32) -> Vec<i64> {
+        self.progress
+            .names(&format!("{partition} "))
+            .iter()
+            .filter_map(|offset| offset.parse().ok())
+            .collect()
+    }
+
     async fn pass_removed(&mut self, partition: i32, next: i64) -> Result<(), Failure> {
         let topic = self.options.from;
         let start = offset_at(self.client, topic, partition, EARLIEST).await?;
-        let postponed = Vec::from_iter(
-            self.progress
-                .names(&format!("{partition} "))
-                .iter()
-                .filter_map(|offset| offset.parse::<i64>().ok())
-                .filter(|offset| *offset < start),
-        );
+        let postponed =
+            Vec::from_iter(self.postponed(partition).into_iter().filter(|offset| *offset < start));
         let first = postponed.iter().copied().fold(next, i64::min);
         if first >= start {
             return Ok(());
@@ -290,8 +333,15 @@ impl<E: Env> Redrive<'_, E> {
     /// Carries out the verdicts on consecutive letters in one transaction, or returns why a record was refused.
     async fn commit(&mut self, open: &[(&ConsumerRecord, Verdict)]) -> Result<Option<ClientError>, Failure> {
         let Some((last, _)) = open.last() else { return Ok(None) };
-        let mut changes =
-            vec![(last.partition.to_string(), Some(self.next(last.partition)?.max(last.offset + 1)))];
+        let mut changes = Vec::new();
+        if self.next(last.partition)? <= last.offset {
+            let end = LogPosition {
+                topic_id: self.letters_id,
+                leader_epoch: last.leader_epoch,
+                offset: last.offset + 1,
+            };
+            changes = self.progress.changes_to(last.partition, end);
+        }
         let (mut records, mut counts) = (Vec::new(), BTreeMap::<&str, usize>::new());
         for (letter, verdict) in open {
             let postpones = matches!(verdict, Verdict::Postponed);

@@ -8,6 +8,7 @@ use ottla_client::{
     Bytes, Client, ClientError, Codec, Env, ErrorCode, Uuid,
     consumer::Position,
     offsets::LATEST,
+    position::LogPosition,
     producer::{ProducerConfig, ProducerRecord},
     table::NewTopic,
     transaction::{TransactionError, TransactionalProducer},
@@ -20,11 +21,15 @@ pub const TOPIC: &str = "ottla-redrives";
 const BARRIER_KEY: &str = "barrier";
 /// In the shared topic, this says that the group's progress has moved. In the topic that it has moved to, it says that it is complete.
 const MOVED: &str = "moved";
+/// The beginning of the names of leader epochs. A partition, a topic's id and an offset follow.
+const EPOCH: &str = "epoch ";
 
 pub(super) struct Progress<E: Env> {
     topic: String,
-    /// Each key is this, a space and a name. The values are offsets.
-    key_prefix: String,
+    /// Each key is the group, this id and a name, with spaces between them. The values are numbers.
+    group: String,
+    /// The id that the dead-letter topic had in the group's first run.
+    pub(super) letters_id: Uuid,
     stored: BTreeMap<Bytes, Bytes>,
     /// `None` in a preview.
     producer: Option<TransactionalProducer<E>>,
@@ -35,22 +40,21 @@ pub(super) type Change = (String, Option<i64>);
 
 impl<E: Env> Progress<E> {
     /// Opens the progress in `topic`. The first run with a topic of its own moves the group's progress there from the shared one.
+    /// `lineage` has the id of the dead-letter topic, and then those of the topics that a link has copied it from.
     pub(super) async fn open(
         client: &Client<E>,
         topic: &str,
         group: &str,
-        letters_id: Uuid,
+        lineage: &[Uuid],
         executes: bool,
     ) -> Result<Self, Failure> {
-        // A dead-letter topic that was recreated has a new id, so its letters are new too.
-        let key_prefix = format!("{group} {letters_id}");
         if topic != TOPIC {
-            let own = Box::pin(Self::load(client, topic, group, key_prefix.clone(), executes)).await?;
+            let own = Box::pin(Self::load(client, topic, group, lineage, executes)).await?;
             if own.get(MOVED)?.is_some() {
                 return Ok(own);
             }
         }
-        let mut progress = Box::pin(Self::load(client, TOPIC, group, key_prefix, executes)).await?;
+        let mut progress = Box::pin(Self::load(client, TOPIC, group, lineage, executes)).await?;
         if progress.get(MOVED)?.is_some() {
             return Err(format!(
                 "the progress of {group} was moved out of {TOPIC}: name its topic with --progress-topic"
@@ -77,11 +81,16 @@ impl<E: Env> Progress<E> {
         client: &Client<E>,
         topic: &str,
         group: &str,
-        key_prefix: String,
+        lineage: &[Uuid],
         executes: bool,
     ) -> Result<Self, Failure> {
-        let mut progress =
-            Progress { topic: topic.to_owned(), key_prefix, stored: BTreeMap::new(), producer: None };
+        let mut progress = Progress {
+            topic: topic.to_owned(),
+            group: group.to_owned(),
+            letters_id: lineage[0],
+            stored: BTreeMap::new(),
+            producer: None,
+        };
         let end = if executes {
             progress.take_over(client, group).await?
         } else {
@@ -92,7 +101,47 @@ impl<E: Env> Progress<E> {
             offset_at(client, topic, 0, LATEST).await?
         };
         progress.stored = read(client, topic, end).await?;
+        // A dead-letter topic that was recreated has a new id, so its letters are new too.
+        progress.letters_id = lineage.iter().find_map(|id| progress.letters_id_of(*id)).unwrap_or(lineage[0]);
         Ok(progress)
+    }
+
+    /// The id in the keys that have the progress in the topic with this id, if there are any.
+    fn letters_id_of(&self, topic_id: Uuid) -> Option<Uuid> {
+        let (prefix, topic_id) = (format!("{} ", self.group), topic_id.to_string());
+        self.stored.keys().find_map(|key| {
+            let (id, name) = std::str::from_utf8(key).ok()?.strip_prefix(&prefix)?.split_once(' ')?;
+            (id == topic_id || name.starts_with(EPOCH) && name.contains(&topic_id))
+                .then(|| id.parse().ok())?
+        })
+    }
+
+    /// Returns how far the letters of a partition were handled.
+    pub(super) fn position(&self, partition: i32) -> Result<LogPosition, Failure> {
+        let offset = self.get(&partition.to_string())?.unwrap_or(0);
+        let mut position = LogPosition { topic_id: self.letters_id, ..LogPosition::at(offset) };
+        let prefix = format!("{EPOCH}{partition} ");
+        for rest in self.names(&prefix) {
+            let Some((id, at)) = rest.split_once(' ') else { continue };
+            position.topic_id = id.parse().unwrap_or(position.topic_id);
+            // Older releases move the offset alone.
+            if at == offset.to_string() {
+                position.leader_epoch =
+                    self.get(&format!("{prefix}{rest}"))?.map_or(-1, |epoch| epoch as i32);
+            }
+        }
+        Ok(position)
+    }
+
+    /// The changes that store a partition's position.
+    pub(super) fn changes_to(&self, partition: i32, position: LogPosition) -> Vec<Change> {
+        let prefix = format!("{EPOCH}{partition} ");
+        let mut changes =
+            Vec::from_iter(self.names(&prefix).iter().map(|rest| (format!("{prefix}{rest}"), None)));
+        let LogPosition { topic_id, leader_epoch, offset } = position;
+        changes.push((format!("{prefix}{topic_id} {offset}"), Some(leader_epoch.into())));
+        changes.push((partition.to_string(), Some(offset)));
+        changes
     }
 
     /// Fences any other redrive of the group, and returns where the progress ends.
@@ -126,13 +175,13 @@ impl<E: Env> Progress<E> {
     pub(super) fn names(&self, prefix: &str) -> Vec<String> {
         let prefix = self.key(prefix);
         self.stored
-            .keys()
-            .filter_map(|key| Some(std::str::from_utf8(key).ok()?.strip_prefix(&prefix)?.to_owned()))
+            .range(Bytes::from(prefix.clone())..)
+            .map_while(|(key, _)| Some(std::str::from_utf8(key).ok()?.strip_prefix(&prefix)?.to_owned()))
             .collect()
     }
 
     /// Sends records and stores changes in one transaction. Returns why a topic has refused a record, in which case the transaction
-    /// has been aborted in all its partitions. A preview does nothing.
+    /// has been aborted in all its partitions. A preview stores the changes in memory.
     pub(super) async fn commit(
         &mut self,
         mut records: Vec<ProducerRecord>,
@@ -142,15 +191,13 @@ impl<E: Env> Progress<E> {
         let changes = Vec::from_iter(changes.into_iter().map(|(name, offset)| {
             (Bytes::from(self.key(&name)), offset.map(|offset| Bytes::from(offset.to_string())))
         }));
-        let Some(producer) = self.producer.as_mut().filter(|_| !changes.is_empty()) else { return Ok(None) };
+        let Some(producer) = self.producer.as_mut().filter(|_| !changes.is_empty()) else {
+            self.apply(changes);
+            return Ok(None);
+        };
         records.extend(changes.iter().cloned().map(|(key, value)| entry(&self.topic, key, value)));
         let Err(e) = send(producer, records).await else {
-            for (key, value) in changes {
-                match value {
-                    Some(value) => self.stored.insert(key, value),
-                    None => self.stored.remove(&key),
-                };
-            }
+            self.apply(changes);
             return Ok(None);
         };
         // If this fails too, the next run or the transaction's timeout ends it.
@@ -163,8 +210,17 @@ impl<E: Env> Progress<E> {
         Ok(Some(why))
     }
 
+    fn apply(&mut self, changes: Vec<(Bytes, Option<Bytes>)>) {
+        for (key, value) in changes {
+            match value {
+                Some(value) => self.stored.insert(key, value),
+                None => self.stored.remove(&key),
+            };
+        }
+    }
+
     fn key(&self, name: &str) -> String {
-        format!("{} {name}", self.key_prefix)
+        format!("{} {} {name}", self.group, self.letters_id)
     }
 }
 

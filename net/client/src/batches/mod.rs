@@ -22,15 +22,16 @@ use ottla_net::messages::generated::fetch::response::AbortedTransaction;
 pub use self::{
     reader::BatchReader,
     scan::{Chunk, Scan, Scanner},
-    writer::{BatchWriter, WriteError},
+    writer::{Appended, BatchWriter, WriteError},
 };
 pub use crate::topic_partition::Place;
 use crate::{
     ClientError,
     consumer::{
-        At, ConsumerRecord,
+        ConsumerRecord,
         record::{Aborted, read_batch},
     },
+    position::ReadHistory,
 };
 
 /// Configuration of a [`BatchReader`].
@@ -71,6 +72,8 @@ pub enum Event {
     OutOfRange {
         /// The id of the topic, or zero if the cluster has no topic ids.
         topic_id: Uuid,
+        /// The epoch of the leader that responded, or -1 if the cluster reports none.
+        leader_epoch: i32,
         /// The log start offset.
         start: i64,
         /// The high watermark.
@@ -112,6 +115,14 @@ impl Fetched {
             .map_or(self.offset, |(_, batch)| self.offset.max(batch.last_offset().0 + 1))
     }
 
+    /// Adds the response to a history for which it [needs no check](ReadHistory::needs_check).
+    pub fn extend(&self, history: &mut ReadHistory) {
+        history.note_response(self.topic_id, self.leader_epoch, self.high_watermark);
+        for (_, batch) in batches(&self.records) {
+            history.advance(batch.leader_epoch().0, batch.last_offset().0 + 1);
+        }
+    }
+
     /// Whether compaction has removed any record from the offset `from` up to the end of these batches.
     pub fn has_gap(&self, from: i64) -> bool {
         let mut next = from;
@@ -139,11 +150,11 @@ impl Fetched {
         records: &mut VecDeque<ConsumerRecord>,
     ) -> Result<(), ClientError> {
         let mut aborted = Aborted::new(self.aborted.clone());
-        let mut at = At::new(self.offset, -1);
+
         for (start, view) in batches(&self.records).take_while(|(_, view)| view.base_offset().0 < end) {
             if !aborted.has(&view) {
                 let bytes = self.records.slice(start..start + view.size().ok_or(ClientError::Decode)?);
-                read_batch(&place.0, place.1, &view, &bytes, true, &mut at, records)?;
+                read_batch(&place.0, place.1, &view, &bytes, true, self.offset, records)?;
             }
         }
         Ok(())

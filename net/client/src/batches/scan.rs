@@ -88,7 +88,7 @@ impl<E: Env> Scan for Scanner<E> {
                     from = start;
                     self.reader.seek(&self.place, start);
                 }
-                Some(Event::OutOfRange { topic_id, start, end }) => {
+                Some(Event::OutOfRange { topic_id, start, end, .. }) => {
                     break (topic_id, Chunk::new(start..end, Bytes::new()));
                 }
                 Some(Event::Failed(e)) => return Err(e),

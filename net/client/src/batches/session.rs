@@ -215,9 +215,12 @@ impl<E: Env> Session<E> {
                     continue;
                 };
                 let event = match ranges.remove(&place) {
-                    Some(range) => {
-                        range.map(|(start, end)| Event::OutOfRange { topic_id: route.topic_id, start, end })
-                    }
+                    Some(range) => range.map(|(start, end)| Event::OutOfRange {
+                        topic_id: route.topic_id,
+                        leader_epoch: route.epoch,
+                        start,
+                        end,
+                    }),
                     None => fetched(route, offset, data).map(Event::Fetched),
                 };
                 events.push((place, event.unwrap_or_else(Event::Failed)));

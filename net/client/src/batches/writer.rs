@@ -44,7 +44,7 @@ use crate::{
     connection::Connection,
     coordinator::{Coordinator, Kind},
     group::Membership,
-    member::{GroupChannel, Position, commits},
+    member::{Committed, GroupChannel, commits},
     transaction::{begin, offsets_error, offsets_request},
     transactional_id::classic,
 };
@@ -66,6 +66,15 @@ impl From<ClientError> for WriteError {
     }
 }
 
+/// Where a batch was written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Appended {
+    /// Its base offset.
+    pub offset: i64,
+    /// Its leader epoch, or -1. Only Ottla reports it.
+    pub leader_epoch: i32,
+}
+
 /// The contents of a produce request, and the positions of its partitions among all that are written.
 type Draft = (Vec<usize>, Vec<TopicProduceData>);
 
@@ -84,6 +93,8 @@ struct Transactions<E: Env> {
 pub struct BatchWriter<E: Env = TokioEnv> {
     client: Client<E>,
     transactions: Option<Transactions<E>>,
+    /// The longest throttle time since it was last taken.
+    throttle: Duration,
 }
 
 impl<E: Env> BatchWriter<E> {
@@ -103,6 +114,11 @@ impl<E: Env> BatchWriter<E> {
         self.transactions.as_ref().map(|transactions| transactions.producer.0)
     }
 
+    /// Returns the longest time for which a quota has throttled a write since the last call.
+    pub fn take_throttle(&mut self) -> Duration {
+        std::mem::take(&mut self.throttle)
+    }
+
     /// Works like [`open`](Self::open), with a transaction timeout other than 60 s.
     ///
     /// # Errors
@@ -112,12 +128,15 @@ impl<E: Env> BatchWriter<E> {
         transactional_id: Option<&str>,
         timeout: Duration,
     ) -> Result<BatchWriter<E>, ClientError> {
-        let Some(id) = transactional_id else { return Ok(BatchWriter { client, transactions: None }) };
+        let Some(id) = transactional_id else {
+            return Ok(BatchWriter { client, transactions: None, throttle: Duration::ZERO });
+        };
         let mut coordinator = Coordinator::of(client.clone(), Kind::Transaction, id);
         let producer = begin(&mut coordinator, id, timeout, None, client.config().request_timeout).await?;
         let (sequences, enlisted, has_offsets) = Default::default();
         Ok(BatchWriter {
             client,
+            throttle: Duration::ZERO,
             transactions: Some(Transactions {
                 id: id.into(),
                 coordinator,
@@ -129,12 +148,15 @@ impl<E: Env> BatchWriter<E> {
         })
     }
 
-    /// Writes each partition's batches in order, and returns their base offsets in the same arrangement. A batch must have a
+    /// Writes each partition's batches in order, and returns where they are, in the same arrangement. A batch must have a
     /// record for each of its offsets. The first write after a commit begins a transaction.
     ///
     /// # Errors
     /// A broker refuses a batch or does not respond. Any of the batches may have been written.
-    pub async fn write(&mut self, writes: Vec<(Place, Vec<BytesMut>)>) -> Result<Vec<Vec<i64>>, WriteError> {
+    pub async fn write(
+        &mut self,
+        writes: Vec<(Place, Vec<BytesMut>)>,
+    ) -> Result<Vec<Vec<Appended>>, WriteError> {
         let mut leaders: Vec<Arc<Connection<E>>> = Vec::new();
         for (place, _) in &writes {
             let leader = self.client.leader(&place.0, place.1).await;
@@ -172,6 +194,7 @@ impl<E: Env> BatchWriter<E> {
                     acks: -1,
                     timeout_ms: within.as_millis() as i32,
                     topic_data,
+                    wants_epochs: true,
                 };
                 let leader = &leaders[members[0]];
                 let version = leader.version(ApiKey::Produce)?.min(classic::PRODUCE_VERSION);
@@ -190,6 +213,8 @@ impl<E: Env> BatchWriter<E> {
                 let response: ProduceResponse =
                     decode(ApiKey::Produce, version, frame.map_err(|_| ClientError::Disconnected)?)?;
                 leader.throttled(response.throttle_time_ms);
+                self.throttle =
+                    self.throttle.max(Duration::from_millis(response.throttle_time_ms.max(0) as u64));
                 let written = self.written(&response)?;
                 for at in members {
                     offsets[at].push(*written.get(&places[at]).ok_or(ClientError::Decode)?);
@@ -199,13 +224,16 @@ impl<E: Env> BatchWriter<E> {
         Ok(offsets)
     }
 
-    fn written(&self, response: &ProduceResponse) -> Result<BTreeMap<Place, i64>, WriteError> {
+    fn written(&self, response: &ProduceResponse) -> Result<BTreeMap<Place, Appended>, WriteError> {
         let (mut offsets, mut failure) = (BTreeMap::new(), None::<WriteError>);
         for topic in &response.responses {
             for partition in &topic.partition_responses {
                 let place = (topic.name.clone(), partition.index);
                 match check(partition.error_code, partition.error_message.as_ref()) {
-                    Ok(()) => _ = offsets.insert(place, partition.base_offset),
+                    Ok(()) => {
+                        let leader_epoch = partition.current_leader.leader_epoch;
+                        offsets.insert(place, Appended { offset: partition.base_offset, leader_epoch });
+                    }
                     Err(error) => {
                         self.client.forget(&topic.name);
                         failure.get_or_insert(error.into()).places.push(place);
@@ -245,7 +273,7 @@ impl<E: Env> BatchWriter<E> {
         &mut self,
         group: &mut GroupChannel<E>,
         member: &Membership,
-        offsets: &[(Place, Position)],
+        offsets: &[(Place, Committed)],
     ) -> Result<(), ClientError> {
         let Some(Transactions { id, coordinator, producer, has_offsets, .. }) = &mut self.transactions else {
             return group.commit(member, offsets).await;

@@ -30,7 +30,7 @@ use ottla_net::{
 use tokio::sync::oneshot;
 
 use super::{
-    At, Consumer, Key, is_leader_away,
+    Consumer, Key, is_leader_away,
     record::{Aborted, read_batch},
 };
 use crate::{
@@ -38,6 +38,7 @@ use crate::{
     api::decode,
     connection::{Connection, OpeningSoon, Untaken},
     outlined::outlined,
+    position::LogPosition,
 };
 
 /// A leader that this consumer fetches from: its session there, and the fetch that is under way.
@@ -253,44 +254,39 @@ impl<E: Env> Consumer<E> {
     /// Every leader of what is assigned gets a fetch, unless one is under way or its connection is not open yet.
     async fn ask_leaders(&mut self) -> Result<ByLeader, ClientError> {
         let mut by_leader = ByLeader::new();
-        let (mut nobody, mut is_new) = (None, false);
-        for (key, at) in self.assigned.iter_mut().filter(|(key, _)| !self.paused.contains(*key)) {
-            match self.client.leader_of(&key.0, key.1, (at.topic_id, at.epoch)).await {
+        let mut nobody = None;
+        let mut replaced = Vec::new();
+        for (key, reading) in self.assigned.iter_mut().filter(|(key, _)| !self.paused.contains(*key)) {
+            let position = reading.history.end();
+            match self.client.leader_of(&key.0, key.1, (position.topic_id, position.leader_epoch)).await {
                 Ok(leader) => {
                     let id = self.client.topic_id(&key.0).unwrap_or(Uuid::ZERO);
                     if self.gone.contains(&id) {
                         self.client.forget(&key.0);
                         nobody = Some(ClientError::Broker(ErrorCode::UnknownTopicOrPartition, key.0.clone()));
-                        continue;
+                    } else if position.is_of_other_topic(id) {
+                        replaced.push((key.clone(), leader));
+                    } else {
+                        by_leader.entry(leader).or_default().push(key.clone());
                     }
-                    if at.is_of_earlier(id) {
-                        // All records of the new topic are later than those that were read.
-                        match self.client.find_offset(&key.0, key.1, -2, false).await {
-                            Ok(start) => {
-                                self.gone.insert(at.topic_id);
-                                *at = At::new(start, -1);
-                                is_new = true;
-                            }
-                            Err(e) => {
-                                nobody = Some(e);
-                                continue;
-                            }
-                        }
-                    }
-                    by_leader.entry(leader).or_default().push(key.clone());
                 }
                 Err(e) => {
                     nobody = Some(e);
                     let known = self.client.leadership(&key.0, key.1);
-                    if known.is_some_and(|(leader, epoch)| 0 <= leader && epoch < at.epoch) {
-                        at.doubt(self.client.env().now());
+                    if known.is_some_and(|(leader, epoch)| 0 <= leader && epoch < position.leader_epoch) {
+                        reading.note_earlier_epoch(self.client.env().now());
                     }
                 }
             }
         }
-        if is_new {
+        if !replaced.is_empty() {
             // The sessions know the earlier topic.
             self.sources.clear();
+            let failures = self.check(replaced.iter().map(|(key, _)| key.clone()).collect()).await;
+            for (key, leader) in replaced.into_iter().filter(|(key, _)| !failures.contains_key(key)) {
+                by_leader.entry(leader).or_default().push(key);
+            }
+            nobody = failures.into_values().next().or(nobody);
         }
         // A fetch that is under way tells the end of its connection itself.
         self.sources.retain(|leader, source| {
@@ -347,7 +343,10 @@ impl<E: Env> Consumer<E> {
 
     /// Where a partition is fetched from, and in which leader epoch.
     fn asked(&self, key: &Key) -> (i64, i32) {
-        (self.assigned[key].offset, self.client.leadership(&key.0, key.1).map_or(-1, |(_, epoch)| epoch))
+        (
+            self.assigned[key].history.end().offset,
+            self.client.leadership(&key.0, key.1).map_or(-1, |(_, epoch)| epoch),
+        )
     }
 
     /// The next request: everything, or what the session does not know.
@@ -430,7 +429,9 @@ impl<E: Env> Consumer<E> {
         response: FetchResponse,
         told: &BTreeMap<Key, (i64, i32)>,
     ) -> Result<(), ClientError> {
-        let mut failed = None;
+        let unchecked = told.iter().filter(|(key, (_, epoch))| self.needs_check(key, *epoch));
+        let failures = self.check(unchecked.map(|(key, _)| key.clone()).collect()).await;
+        let mut failed = failures.values().next().cloned();
         for topic in response.responses {
             let Some(name) = self.name_of(&topic.topic, topic.topic_id).await? else {
                 // One of these topics was deleted, or created again.
@@ -443,9 +444,10 @@ impl<E: Env> Consumer<E> {
             for p in topic.partitions {
                 let key = (name.to_string(), p.partition_index);
                 // A partition whose position was moved meanwhile is asked for again.
-                let asked_from = told.get(&key).map(|(offset, _)| *offset);
-                if self.assigned.get(&key).is_none_or(|at| asked_from != Some(at.offset))
+                let Some(&(asked_from, leader_epoch)) = told.get(&key) else { continue };
+                if self.assigned.get(&key).is_none_or(|reading| asked_from != reading.history.end().offset)
                     || self.paused.contains(&key)
+                    || failures.contains_key(&key)
                 {
                     continue;
                 }
@@ -461,17 +463,18 @@ impl<E: Env> Consumer<E> {
                         continue;
                     }
                 }
-                let Some(at) = self.assigned.get_mut(&key) else { continue };
+                let Some(reading) = self.assigned.get_mut(&key) else { continue };
                 // Brokers before Kafka 0.11 know no transactions, and tell no end of them.
                 let is_told = self.is_committed && 0 <= p.last_stable_offset;
                 self.ends.insert(key.clone(), if is_told { p.last_stable_offset } else { p.high_watermark });
-                at.is_of(topic_id);
+                let history = reading.note_response(topic_id, leader_epoch, p.high_watermark);
                 let records = p.records.unwrap_or_default();
                 let mut aborted = Aborted::new(p.aborted_transactions.unwrap_or_default());
                 let mut read = VecDeque::new();
                 for (start, view) in batch::batches(&records) {
+                    let (epoch, end) = (view.leader_epoch().0, view.last_offset().0 + 1);
                     if self.is_committed && aborted.has(&view) {
-                        at.offset = at.offset.max(view.last_offset().0 + 1);
+                        history.advance(epoch, end);
                         continue;
                     }
                     let Some(size) = view.size() else {
@@ -479,14 +482,16 @@ impl<E: Env> Consumer<E> {
                         break;
                     };
                     let bytes = records.slice(start..start + size);
+                    let from = history.end().offset;
                     if let Err(e) =
-                        read_batch(&name, key.1, &view, &bytes, self.config.check_crcs, at, &mut read)
+                        read_batch(&name, key.1, &view, &bytes, self.config.check_crcs, from, &mut read)
                     {
                         // Another broker may have a good copy of it.
                         self.client.forget(&key.0);
                         failed = Some(e);
                         break;
                     }
+                    history.advance(epoch, end);
                 }
                 self.ready.push(key, read);
             }
@@ -506,7 +511,8 @@ impl<E: Env> Consumer<E> {
         let latest =
             if self.is_committed { self.client.find_offset(topic, *partition, -1, true).await? } else { end };
         // Another broker may lead by now, whose log has the position.
-        if let Some(at) = self.assigned.get_mut(&key).filter(|at| !(start..=end).contains(&at.offset)) {
+        let position = self.assigned.get(&key).map(|reading| reading.history.end());
+        if let Some(at) = position.filter(|at| !(start..=end).contains(&at.offset)) {
             let offset = if self.config.reset_to_earliest { start } else { latest };
             tracing::warn!(
                 "{topic}-{partition} has offsets {start} to {end}, so {} is out of range: resetting to \
@@ -519,8 +525,14 @@ impl<E: Env> Consumer<E> {
             if has_advanced {
                 self.setback = earlier;
             }
-            self.was_truncated |= offset < at.offset;
-            *at = At::new(offset, -1);
+            if offset < at.offset {
+                self.note_rewind(&key, at.offset, offset, false);
+            }
+            self.assign_at(
+                topic,
+                *partition,
+                LogPosition { topic_id: at.topic_id, ..LogPosition::at(offset) },
+            );
         }
         Ok(())
     }

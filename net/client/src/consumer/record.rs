@@ -10,7 +10,6 @@ use ottla_base::{
 };
 use ottla_net::{messages::generated::fetch::response::AbortedTransaction, wire::Str};
 
-use super::At;
 use crate::ClientError;
 
 /// A record read from a partition.
@@ -116,13 +115,14 @@ impl Aborted {
     }
 }
 
+/// Appends the records of a batch from the offset `from` on.
 pub(crate) fn read_batch(
     topic: &Str,
     partition: i32,
     view: &BatchView<'_>,
     bytes: &Bytes,
     check_crcs: bool,
-    at: &mut At,
+    from: i64,
     ready: &mut VecDeque<ConsumerRecord>,
 ) -> Result<(), ClientError> {
     if check_crcs && !view.is_intact() {
@@ -157,7 +157,7 @@ pub(crate) fn read_batch(
     let append_time = view.attributes() & batch::attributes::LOG_APPEND_TIME != 0;
     for record in batch::records(&plain).filter(|_| !view.is_control()) {
         let offset = view.base_offset().0 + record.offset_delta;
-        if offset < at.offset {
+        if offset < from {
             continue;
         }
         let own = |field: Option<&[u8]>| field.map(|f| plain.slice_ref(f));
@@ -177,7 +177,5 @@ pub(crate) fn read_batch(
             headers: record.headers().map(|(k, v)| (plain.slice_ref(k), own(v))).collect(),
         });
     }
-    at.offset = at.offset.max(view.last_offset().0 + 1);
-    at.epoch = at.epoch.max(view.leader_epoch().0);
     Ok(())
 }

@@ -21,8 +21,8 @@ use ottla_net::{
 
 use super::{Commits, GroupConsumer, is_rebalance, is_told_to_rejoin};
 use crate::{
-    Client, ClientError, api::UpTo, assignor::Partitions, backoff::Backoff, check, consumer::At,
-    coordinator::commit_error, outlined::outlined,
+    Client, ClientError, api::UpTo, assignor::Partitions, backoff::Backoff, check, coordinator::commit_error,
+    outlined::outlined, position::LogPosition,
 };
 
 /// The last version that names topics by their names.
@@ -122,11 +122,8 @@ impl<E: Env> GroupConsumer<E> {
                 "{topic}-{index} is not assigned to this member: cannot commit its offset"
             )));
         }
-        let at = |((topic, index), offset): (&(String, i32), &i64)| {
-            // The epoch of what was read before the offset is known for the latest alone.
-            let known = self.consumer.at(topic, *index).filter(|at| at.offset == *offset);
-            ((topic.clone(), *index), known.unwrap_or(At::new(*offset, -1)))
-        };
+        let at =
+            |(key, offset): (&(String, i32), &i64)| (key.clone(), self.consumer.position_at(key, *offset));
         let places = offsets.iter().map(at).collect_tree();
         self.commit_at_places(places).await
     }
@@ -195,20 +192,23 @@ impl<E: Env> GroupConsumer<E> {
     pub(super) async fn commit_once(&mut self) -> Result<(), ClientError> {
         let pairs =
             self.assigned.iter().flat_map(|(t, indexes)| indexes.iter().map(move |i| (t.clone(), *i)));
-        let at = |place: (String, i32)| Some((place.clone(), self.consumer.at(&place.0, place.1)?));
+        let at = |place: (String, i32)| Some((place.clone(), self.consumer.log_position(&place.0, place.1)?));
         let places = pairs.filter_map(at).collect_tree();
         self.commit_at_places(places).await
     }
 
-    async fn commit_at_places(&mut self, places: BTreeMap<(String, i32), At>) -> Result<(), ClientError> {
+    async fn commit_at_places(
+        &mut self,
+        places: BTreeMap<(String, i32), LogPosition>,
+    ) -> Result<(), ClientError> {
         outlined(async move {
             if places.is_empty() {
                 return Ok(());
             }
             let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
             let mut moved = Vec::new();
-            for (key, At { offset, epoch, topic_id, .. }) in places {
-                if self.committed.get(&key) == Some(&(offset, topic_id)) {
+            for (key, position) in places {
+                if self.committed.get(&key) == Some(&position) {
                     continue;
                 }
                 if topics.last().is_none_or(|topic| *topic.name != *key.0) {
@@ -219,11 +219,11 @@ impl<E: Env> GroupConsumer<E> {
                 }
                 topics.last_mut().expect("it was just made").partitions.push(OffsetCommitRequestPartition {
                     partition_index: key.1,
-                    committed_offset: offset,
-                    committed_leader_epoch: epoch,
+                    committed_offset: position.offset,
+                    committed_leader_epoch: position.leader_epoch,
                     committed_metadata: Some(Str::new()),
                 });
-                moved.push((key, (offset, topic_id)));
+                moved.push((key, position));
             }
             if !self.is_in && !topics.is_empty() {
                 return Err(ClientError::Broker(

@@ -55,6 +55,7 @@ use crate::{
     coordinator::Coordinator,
     metadata::about,
     outlined::outlined,
+    position::LogPosition,
 };
 
 /// A member of a consumer group.
@@ -107,8 +108,8 @@ pub struct GroupConsumer<E: Env = TokioEnv> {
     counts: BTreeMap<String, i32>,
     /// Where it began with partitions that had no commit.
     beginnings: Commits,
-    /// The offsets that were committed last, and the topics' ids as far as they are known.
-    committed: BTreeMap<(String, i32), (i64, Uuid)>,
+    /// The positions that were committed last.
+    committed: BTreeMap<(String, i32), LogPosition>,
     /// A commit whose answer has not come.
     committing: Option<OffsetCommitRequest>,
     /// The group rebalances: the member commits, gives its partitions up and joins again.

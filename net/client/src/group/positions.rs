@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode, types::Uuid};
+use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -18,7 +18,8 @@ use crate::{
     ClientError,
     api::UpTo,
     check,
-    consumer::{At, Position},
+    consumer::{Position, Rewind},
+    position::LogPosition,
     topic_partition::Place,
 };
 
@@ -44,6 +45,23 @@ impl<E: Env> GroupConsumer<E> {
     /// ```
     pub fn position(&self, topic: &str, partition: i32) -> Option<i64> {
         self.consumer.position(topic, partition)
+    }
+
+    /// Works like [`Consumer::log_position`](crate::consumer::Consumer::log_position).
+    pub fn log_position(&self, topic: &str, partition: i32) -> Option<LogPosition> {
+        self.consumer.log_position(topic, partition)
+    }
+
+    /// Moves an assigned partition to a position that was stored with its leader epoch.
+    pub fn seek_to(&mut self, topic: &str, partition: i32, position: LogPosition) {
+        if self.position(topic, partition).is_some() {
+            self.consumer.assign_at(topic, partition, position);
+        }
+    }
+
+    /// Works like [`Consumer::take_rewinds`](crate::consumer::Consumer::take_rewinds).
+    pub fn take_rewinds(&mut self) -> Vec<Rewind> {
+        self.consumer.take_rewinds()
     }
 
     /// Resets all positions to the group's committed offsets. Call this after aborting a transaction to consume its
@@ -184,9 +202,10 @@ impl<E: Env> GroupConsumer<E> {
                 match partition.committed_offset {
                     offset @ 0.. => {
                         self.beginnings.remove(&(topic.name.to_string(), index));
-                        self.committed.insert((topic.name.to_string(), index), (offset, Uuid::ZERO));
-                        let at = At::new(offset, partition.committed_leader_epoch);
-                        self.consumer.assign_at(&topic.name, index, at);
+                        let leader_epoch = partition.committed_leader_epoch;
+                        let position = LogPosition { leader_epoch, ..LogPosition::at(offset) };
+                        self.committed.insert((topic.name.to_string(), index), position);
+                        self.consumer.assign_at(&topic.name, index, position);
                     }
                     _ => uncommitted.push((topic.name.clone(), index)),
                 }

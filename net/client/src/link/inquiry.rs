@@ -20,6 +20,9 @@ use ottla_net::messages::{
 use crate::{Client, ClientError, Str, batches::Place, check};
 
 const INQUIRY: &str = "inquiry";
+/// The limits of an [`Origin::lineage`].
+const ANCESTORS_MAX: usize = 8;
+const LINEAGE_MAX_BYTES: usize = 30_000;
 
 /// A question to a broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +35,13 @@ pub enum Inquiry {
     Keys(Place, i64),
     /// The [`Origin`] of a topic.
     Origin(Str),
+    /// A share group's [progress](PartitionProgress) in a topic.
+    Progress {
+        /// The share group.
+        group: Str,
+        /// The topic.
+        topic: Str,
+    },
 }
 
 impl Inquiry {
@@ -42,6 +52,9 @@ impl Inquiry {
             ("details", _) => Some(Inquiry::Details),
             ("keys", topic) => Some(Inquiry::Keys((topic.into(), request.index), request.offset)),
             ("origin", topic) => Some(Inquiry::Origin(topic.into())),
+            ("progress", rest) => rest
+                .split_once(' ')
+                .map(|(topic, group)| Inquiry::Progress { group: group.into(), topic: topic.into() }),
             _ => None,
         }
     }
@@ -51,6 +64,7 @@ impl Inquiry {
             Inquiry::Details => ("details ".into(), 0, 0),
             Inquiry::Keys((topic, index), number) => (format!("keys {topic}"), *index, *number),
             Inquiry::Origin(topic) => (format!("origin {topic}"), 0, 0),
+            Inquiry::Progress { group, topic } => (format!("progress {topic} {group}"), 0, 0),
         };
         let settings = vec![ProbeSetting { name: INQUIRY.into(), value: Bytes::from(text) }];
         ProbeLinkRequest { link: link.into(), settings, topic: Some(Str::new()), index, offset, max_bytes: 0 }
@@ -83,6 +97,8 @@ pub struct Details {
     pub access_differences: Vec<String>,
     /// The grants and users that only this cluster still has, if the link fails back. A refresh finds them.
     pub revived: Vec<String>,
+    /// What the applications of its topics use in the source, and the link does not copy: up to 100 sentences.
+    pub uncopied: Vec<String>,
     /// Whether its credentials are stored encrypted, if it has any.
     pub is_encrypted: Option<bool>,
 }
@@ -98,6 +114,7 @@ impl Details {
         configs.extend(self.missing_users.iter().flatten().map(|user| field("missing.user", user)));
         configs.extend(self.access_differences.iter().map(|one| field("access.difference", one)));
         configs.extend(self.revived.iter().map(|one| field("revived", one)));
+        configs.extend(self.uncopied.iter().map(|one| field("uncopied", one)));
         respond(Some(ProbedTopic { configs, ..Default::default() }))
     }
 
@@ -109,6 +126,7 @@ impl Details {
             missing_users: has_users.then(|| values(fields, "missing.user").collect()),
             access_differences: values(fields, "access.difference").collect(),
             revived: values(fields, "revived").collect(),
+            uncopied: values(fields, "uncopied").collect(),
             is_encrypted: values(fields, "encrypted").next(),
         }
     }
@@ -190,20 +208,118 @@ impl KeyReport {
     }
 }
 
+/// The stored state of a share group in one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionProgress {
+    /// The partition.
+    pub index: i32,
+    /// The first unfinished offset.
+    pub start: i64,
+    /// Later ranges: the first and the last offset, the delivery state as KIP-932 numbers it, and the delivery count.
+    pub ranges: Vec<[i64; 4]>,
+}
+
+impl PartitionProgress {
+    /// Writes the response.
+    pub fn response(all: Vec<PartitionProgress>) -> ProbeLinkResponse {
+        let flat = |one: PartitionProgress| ProbedTopic {
+            end_offsets: [&[one.index.into(), one.start], one.ranges.as_flattened()].concat(),
+            ..Default::default()
+        };
+        ProbeLinkResponse { topics: all.into_iter().map(flat).collect(), ..respond(None) }
+    }
+
+    fn of(fields: &ProbedTopic) -> Option<PartitionProgress> {
+        let (&[index, start], ranges) = fields.end_offsets.split_first_chunk()?;
+        Some(PartitionProgress {
+            index: index.try_into().ok()?,
+            start,
+            ranges: ranges.as_chunks().0.to_vec(),
+        })
+    }
+}
+
 /// Where a promoted topic was copied from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Origin {
     /// The id that the topic has in the link's source.
     pub source_id: Uuid,
     /// For each partition, the offset below which it had the source's records at the promotion, or -1 if that is unknown.
     pub copied_ends: Vec<i64>,
+    /// For each partition, the last leader epoch in which it got the source's records, or -1 if it may have others.
+    pub copied_epochs: Vec<i32>,
+    /// The [`lineage`](Self::lineage) of the source's topic, if that was a copy too.
+    pub source_lineage: String,
 }
 
 impl Origin {
-    /// Writes the response, from the values of the fields. A topic that never followed a link has none.
-    pub fn response(origin: Option<(Uuid, Vec<i64>)>) -> ProbeLinkResponse {
-        respond(origin.map(|(id, end_offsets)| ProbedTopic { id, end_offsets, ..Default::default() }))
+    /// Writes the response. A topic that never followed a link has no origin.
+    pub fn response(origin: Option<Origin>) -> ProbeLinkResponse {
+        respond(origin.map(|origin| {
+            let mut configs =
+                Vec::from_iter(origin.copied_epochs.iter().map(|epoch| field("copied.epoch", epoch)));
+            configs.push(field("lineage", origin.source_lineage));
+            ProbedTopic {
+                id: origin.source_id,
+                end_offsets: origin.copied_ends,
+                configs,
+                ..Default::default()
+            }
+        }))
+    }
+
+    fn of(fields: ProbedTopic) -> Origin {
+        let copied_epochs = values(&fields, "copied.epoch").collect();
+        let source_lineage = values(&fields, "lineage").next().unwrap_or_default();
+        Origin { source_id: fields.id, copied_ends: fields.end_offsets, copied_epochs, source_lineage }
+    }
+
+    /// The topics that this one continues, latest first. Each has the offsets up to which it was copied into the next.
+    fn ancestors(&self) -> impl Iterator<Item = (Uuid, Vec<i64>)> {
+        let parse = |word: &str| {
+            let (id, ends) = word.split_once(':')?;
+            Some((id.parse().ok()?, ends.split(',').map(|end| end.parse().unwrap_or(-1)).collect()))
+        };
+        let earlier = self.source_lineage.split(' ').filter_map(parse);
+        [(self.source_id, self.copied_ends.clone())].into_iter().chain(earlier)
+    }
+
+    /// The ids of the topics that this one continues.
+    pub fn ancestor_ids(&self) -> impl Iterator<Item = Uuid> {
+        self.ancestors().map(|(id, _)| id)
+    }
+
+    /// The topics that this one continues, as text that a copy of it stores: `ID:END,END ID:END,END`, latest first.
+    pub fn lineage(&self) -> String {
+        let mut text = String::new();
+        for (id, ends) in self.ancestors().take(ANCESTORS_MAX) {
+            let word = format!("{id}:{} ", Vec::from_iter(ends.iter().map(i64::to_string)).join(","));
+            if text.len() + word.len() > LINEAGE_MAX_BYTES {
+                break;
+            }
+            text += &word;
+        }
+        text.trim_end().into()
+    }
+
+    /// If a partition continues that of the topic with this id, returns two bounds of their common records: an offset, and the last
+    /// of this cluster's leader epochs.
+    pub(crate) fn copied_from(&self, topic_id: Uuid, index: i32) -> Option<(i64, i32)> {
+        let index = usize::try_from(index).ok()?;
+        let epoch = self.copied_epochs.get(index).copied().filter(|epoch| *epoch >= 0)?;
+        let mut common_end = i64::MAX;
+        for (step, (id, ends)) in self.ancestors().enumerate() {
+            match ends.get(index) {
+                Some(end @ 0..) => common_end = common_end.min(*end),
+                // The epoch bounds only the latest copy.
+                _ if step == 0 => {}
+                _ => return None,
+            }
+            if id == topic_id {
+                return Some((common_end, epoch));
+            }
+        }
+        None
     }
 
     /// The offset below which a partition is known to have been copied from the topic with this id.
@@ -257,23 +373,43 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// The cluster is unavailable.
     pub async fn topic_origin(&self, topic: &str) -> Result<Option<Origin>, ClientError> {
-        let response: ProbeLinkResponse =
-            match self.call(ApiKey::ProbeLink, &Inquiry::Origin(topic.into()).request("")).await {
-                Err(ClientError::Unsupported(_)) => return Ok(None),
-                response => response?,
-            };
+        Ok(self
+            .ask_any_cluster(Inquiry::Origin(topic.into()))
+            .await?
+            .into_iter()
+            .flatten()
+            .next()
+            .map(Origin::of))
+    }
+
+    /// Returns a share group's state in the partitions of a topic, unless the cluster is Kafka, or an Ottla before 0.4.0.
+    ///
+    /// # Errors
+    /// The cluster is unavailable, or the user may not describe the group or the topic.
+    pub async fn share_progress(
+        &self,
+        group: &str,
+        topic: &str,
+    ) -> Result<Option<Vec<PartitionProgress>>, ClientError> {
+        let found =
+            self.ask_any_cluster(Inquiry::Progress { group: group.into(), topic: topic.into() }).await?;
+        found
+            .map(|all| all.iter().map(|one| PartitionProgress::of(one).ok_or(ClientError::Decode)).collect())
+            .transpose()
+    }
+
+    /// Returns `None` if the cluster does not know the inquiry.
+    async fn ask_any_cluster(&self, inquiry: Inquiry) -> Result<Option<Vec<ProbedTopic>>, ClientError> {
+        let response: ProbeLinkResponse = match self.call(ApiKey::ProbeLink, &inquiry.request("")).await {
+            Err(ClientError::Unsupported(_)) => return Ok(None),
+            response => response?,
+        };
         match check(response.error_code, None) {
-            // The refusals of 0.2.0.
+            // An older release takes the request for the probe of a link.
             Err(ClientError::Broker(ErrorCode::InvalidConfig | ErrorCode::ClusterAuthorizationFailed, _)) => {
                 Ok(None)
             }
-            checked => checked.map(|()| {
-                response
-                    .topics
-                    .into_iter()
-                    .next()
-                    .map(|topic| Origin { source_id: topic.id, copied_ends: topic.end_offsets })
-            }),
+            checked => checked.map(|()| Some(response.topics)),
         }
     }
 }

@@ -27,7 +27,7 @@ use ottla_net::messages::{
 use self::settings::Settings;
 pub use self::{
     comparison::{ResyncPlan, Verification},
-    inquiry::{Details, Inquiry, KeyReport, Origin},
+    inquiry::{Details, Inquiry, KeyReport, Origin, PartitionProgress},
     promotion::Promotion,
     status::{LinkStatus, State, lag},
 };
@@ -61,15 +61,32 @@ pub enum Operation {
     CopyAgain = 8,
     /// From a broker: creates, changes and removes ACLs and quotas as the source has them.
     CopyAccess = 9,
+    /// From a broker: stores the [lineage](Origin::lineage) of the source's topics, each as a setting with the topic's name.
+    NoteLineage = 10,
+    /// From a broker: changes settings of share groups as the source has them.
+    CopyGroupSettings = 11,
 }
 
 impl Operation {
     /// The operation with this number.
     pub fn from_code(code: i8) -> Option<Operation> {
         use Operation::*;
-        [Create, Alter, Promote, Remove, Resync, Follow, Mark, MarkUnverified, CopyAgain, CopyAccess]
-            .into_iter()
-            .find(|operation| *operation as i8 == code)
+        [
+            Create,
+            Alter,
+            Promote,
+            Remove,
+            Resync,
+            Follow,
+            Mark,
+            MarkUnverified,
+            CopyAgain,
+            CopyAccess,
+            NoteLineage,
+            CopyGroupSettings,
+        ]
+        .into_iter()
+        .find(|operation| *operation as i8 == code)
     }
 
     /// A request without settings, topics or partitions.

@@ -158,6 +158,7 @@ impl LinkStatus {
                 may_be_older: details.iter().any(|one| one.may_be_older),
                 access_differences: details.iter().flat_map(|one| one.access_differences.clone()).collect(),
                 revived: details.iter().flat_map(|one| one.revived.clone()).collect(),
+                uncopied: details.iter().flat_map(|one| one.uncopied.clone()).collect(),
                 is_encrypted: details.iter().find_map(|one| one.is_encrypted),
                 missing_users: details.into_iter().find_map(|one| one.missing_users),
             },

@@ -278,6 +278,7 @@ impl<E: Env> Inner<E> {
             acks: self.config.acks,
             timeout_ms: self.client.config().request_timeout.as_millis() as i32,
             topic_data: vec![topic_data],
+            ..Default::default()
         };
         let mut version = connection.version(ApiKey::Produce)?;
         if self.within.as_ref().is_some_and(|within| within.classic.is_some()) {

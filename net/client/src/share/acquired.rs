@@ -8,7 +8,7 @@ use ottla_net::{messages::generated::share_fetch::response::PartitionData, wire:
 use super::record::{Acknowledgement, GAP, Partition, Span};
 use crate::{
     ClientError,
-    consumer::{At, ConsumerRecord, record::read_batch},
+    consumer::{ConsumerRecord, record::read_batch},
 };
 
 /// What a member has acquired in one partition.
@@ -28,21 +28,24 @@ impl Acquired {
         ranges.sort_unstable_by_key(|range| range.first_offset);
         let Some(first) = ranges.first() else { return acquired };
         let bytes = response.records.unwrap_or_default();
-        let (mut at, mut records) = (At::new(first.first_offset, -1), VecDeque::new());
+        let mut read_to = first.first_offset;
+        let mut records = VecDeque::new();
         // From this offset on, a missing record may be one that could not be read.
         let mut unreadable_from = i64::MAX;
         let mut end = 0;
         for (start, view) in batch::batches(&bytes) {
             end = start + view.size().expect("a whole batch has a size");
-            if let Err(e) =
-                read_batch(topic, partition.1, &view, &bytes.slice(start..end), true, &mut at, &mut records)
+            match read_batch(topic, partition.1, &view, &bytes.slice(start..end), true, read_to, &mut records)
             {
-                unreadable_from = unreadable_from.min(at.offset);
-                acquired.failure = Some(e);
+                Ok(()) => read_to = read_to.max(view.last_offset().0 + 1),
+                Err(e) => {
+                    unreadable_from = unreadable_from.min(read_to);
+                    acquired.failure = Some(e);
+                }
             }
         }
         if end < bytes.len() {
-            unreadable_from = unreadable_from.min(at.offset);
+            unreadable_from = unreadable_from.min(read_to);
         }
         // A gap is finished for good. What may be a record is released instead, so that it ends as a dead letter at worst.
         let missing = |first: i64, last: i64| {

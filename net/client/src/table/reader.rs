@@ -9,7 +9,7 @@ use ottla_base::{
     types::{Mono, Uuid},
 };
 
-use super::{moved_keys::MovedKeys, topic};
+use super::moved_keys::MovedKeys;
 use crate::{
     Client, ClientError, TokioEnv,
     consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
@@ -174,7 +174,9 @@ impl<E: Env> TopicReader<E> {
         {
             return Ok(described);
         }
-        if self.config.accepts_recreation {
+        let origin = if described.is_some() { self.client.topic_origin(&self.topic).await? } else { None };
+        let is_continuation = origin.is_some_and(|origin| origin.ancestor_ids().any(|id| id == read));
+        if is_continuation || self.config.accepts_recreation {
             (self.topic_id, self.tombstone_lifetime, self.pass) = (None, None, None);
             return Ok(described);
         }
@@ -193,6 +195,11 @@ impl<E: Env> TopicReader<E> {
         ends: &BTreeMap<i32, i64>,
         state: &mut dyn Replay,
     ) -> Result<(), ClientError> {
+        if let Some(pass) = &mut self.pass {
+            // A pass that is not behind fetches nothing, and so would not notice an election.
+            pass.consumer.check_all().await?;
+            self.end_if_rewound();
+        }
         let is_behind = 0 < self.lag(ends);
         let current_at = self.pass.as_ref().map(|pass| pass.current_at);
         let can_continue = match current_at {
@@ -226,11 +233,9 @@ impl<E: Env> TopicReader<E> {
         {
             return Ok(lifetime);
         }
-        let (lifetime, max_age) = match topic::tombstone_lifetime(&self.client, &self.topic).await {
-            Err(ClientError::Broker(ErrorCode::TopicAuthorizationFailed, _)) => {
-                (TOMBSTONE_LIFETIME_ASSUMED, TOMBSTONE_LIFETIME_ASSUMED)
-            }
-            lifetime => (lifetime?, TOMBSTONE_LIFETIME_MAX_AGE),
+        let (lifetime, max_age) = match self.client.tombstone_lifetime(&self.topic).await? {
+            Some(lifetime) => (lifetime, TOMBSTONE_LIFETIME_MAX_AGE),
+            None => (TOMBSTONE_LIFETIME_ASSUMED, TOMBSTONE_LIFETIME_ASSUMED),
         };
         self.tombstone_lifetime = Some((now + max_age, lifetime));
         Ok(lifetime)
@@ -277,7 +282,7 @@ impl<E: Env> TopicReader<E> {
     async fn poll(&mut self) -> Result<Vec<ConsumerRecord>, ClientError> {
         let Pass { consumer, keys, .. } = self.pass.as_mut().expect("the caller has begun a pass");
         let polled = consumer.poll().await;
-        if !consumer.has_gone_back() {
+        if !consumer.has_rewound() {
             let mut records = polled?;
             if let Some(keys) = keys {
                 records.retain(|record| {
@@ -286,9 +291,14 @@ impl<E: Env> TopicReader<E> {
             }
             return Ok(records);
         }
+        self.end_if_rewound();
         let why = format!("{} has lost records, and is read again", self.topic);
-        tracing::error!("{why}");
-        self.pass = None;
         Err(ClientError::Broker(ErrorCode::OffsetNotAvailable, why))
+    }
+
+    fn end_if_rewound(&mut self) {
+        if self.pass.take_if(|pass| pass.consumer.has_rewound()).is_some() {
+            tracing::error!("{} has lost records, and is read again", self.topic);
+        }
     }
 }

@@ -106,6 +106,19 @@ impl<E: Env> Client<E> {
         }
     }
 
+    /// Returns how long compaction leaves a tombstone for readers to see, or `None` if the user may not read that setting.
+    ///
+    /// # Errors
+    /// The topic's configuration cannot be read for another reason.
+    pub async fn tombstone_lifetime(&self, topic: &str) -> Result<Option<Duration>, ClientError> {
+        let settings = match settings(self, topic).await {
+            Err(ClientError::Broker(ErrorCode::TopicAuthorizationFailed, _)) => return Ok(None),
+            settings => settings?,
+        };
+        let ms = settings.get("delete.retention.ms").and_then(|ms| ms.parse().ok());
+        Ok(Some(Duration::from_millis(ms.unwrap_or(0))))
+    }
+
     /// Returns whether a topic has neither a time limit nor a size limit, so that retention removes nothing under any policy.
     ///
     /// # Errors
@@ -124,13 +137,4 @@ async fn settings<E: Env>(client: &Client<E>, topic: &str) -> Result<BTreeMap<St
         .iter()
         .filter_map(|config| Some((config.name.to_string(), config.value.as_deref()?.into())))
         .collect_tree())
-}
-
-/// How long compaction leaves a tombstone for readers to see.
-pub(super) async fn tombstone_lifetime<E: Env>(
-    client: &Client<E>,
-    topic: &str,
-) -> Result<Duration, ClientError> {
-    let ms = settings(client, topic).await?.get("delete.retention.ms").and_then(|ms| ms.parse().ok());
-    Ok(Duration::from_millis(ms.unwrap_or(0)))
 }

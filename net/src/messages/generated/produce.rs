@@ -17,6 +17,8 @@ pub mod request {
         pub timeout_ms: i32,
         /// Every version.
         pub topic_data: Vec<TopicProduceData>,
+        /// Version 10 and later, tag 1002.
+        pub wants_epochs: bool,
     }
 
     impl Default for ProduceRequest {
@@ -26,6 +28,7 @@ pub mod request {
                 acks: 0,
                 timeout_ms: 0,
                 topic_data: Vec::new(),
+                wants_epochs: false,
             }
         }
     }
@@ -33,21 +36,31 @@ pub mod request {
     impl Message for ProduceRequest {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
+            self.wants_epochs = false;
             self.transactional_id = r.nullable_string()?;
             self.acks = r.i16()?;
             self.timeout_ms = r.i32()?;
             r.array_into(&mut self.topic_data, |r, x| x.read(r, v))?;
-            r.skip_tags()
+            r.tagged(|tag, r| {
+                match tag {
+                    1002 if 10 <= v => self.wants_epochs = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
-            let Self { transactional_id, acks, timeout_ms, topic_data } = self;
+            let Self { transactional_id, acks, timeout_ms, topic_data, wants_epochs } = self;
             w.nullable_string(transactional_id.as_deref());
             w.i16(*acks);
             w.i32(*timeout_ms);
             w.array(topic_data, |w, x| x.encode(w, v));
-            w.no_tags();
+            let _ = wants_epochs;
+            w.tagged(|tags| {
+                if 10 <= v && *wants_epochs != false { tags.put(1002, |w| w.bool(*wants_epochs)); }
+            });
         }
 
         #[inline]
@@ -58,6 +71,7 @@ pub mod request {
             m.acks = s.i16("acks");
             m.timeout_ms = s.i32("timeout_ms");
             m.topic_data = (0..s.length("topic_data")).map(|_| Message::sample(s, v)).collect();
+            if 10 <= v { m.wants_epochs = s.bool("wants_epochs"); }
             m
         }
     }

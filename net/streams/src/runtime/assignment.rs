@@ -8,7 +8,7 @@ use ottla_base::{
     planted,
     types::Mono,
 };
-use ottla_client::{ClientError, ErrorCode, batches::Place, group::Membership};
+use ottla_client::{ClientError, ErrorCode, batches::Place, group::Membership, position::LogPosition};
 
 use super::{
     Tasks,
@@ -243,13 +243,21 @@ impl<E: Env> Worker<E> {
             let mut progress = all.iter().flatten().next().cloned().unwrap_or(Progress::unknown());
             progress.is_exact &= all.iter().all(|other| *other == all[0]);
             planted!("streams/skips-the-changelog": progress = Progress { entries: Default::default(), is_exact: true, ..progress });
-            for ((feed, (offset, _)), own) in task.feeds.iter_mut().zip(committed).zip(&all) {
-                feed.is_moved = *offset >= 0 && own.is_none();
-                feed.committed = Some(*offset).filter(|offset| 0 <= *offset);
-                feed.seek((*offset).max(0));
-            }
-            task.resume_changelogs(&progress);
             let graph = &self.shared.topology.0;
+            let has_commit = all.iter().any(Option::is_some);
+            for ((feed, (position, _)), own) in task.feeds.iter_mut().zip(committed).zip(&all) {
+                // A commit covers all inputs, but a pattern may match a topic that is new since.
+                let is_named = feed.source().is_some_and(|source| graph.sources[source].pattern.is_none());
+                feed.is_moved = own.is_none() && (position.offset >= 0 || has_commit && is_named);
+                feed.committed = Some(position.offset).filter(|offset| 0 <= *offset);
+                feed.restart_at(LogPosition {
+                    topic_id: feed.topic_id(),
+                    offset: position.offset.max(0),
+                    ..*position
+                });
+            }
+            self.repartitions.resume(graph, task.id, &self.shared.config.application_id, &progress);
+            task.resume_changelogs(&progress);
             task.resume_from(graph, &progress);
             task.resume_merges(&progress, |source| {
                 let is_merged = graph.flow.is_merged(source) && !self.topics.is_ordered(graph, source);

@@ -8,11 +8,13 @@ use ottla_base::{
     env::{Env, until},
     planted,
     record::BatchView,
+    types::Uuid,
 };
 use ottla_client::{
     ClientConfig, ClientError, ErrorCode, Str,
     batches::{BatchWriter, Place},
     offsets::LATEST,
+    position::LogPosition,
 };
 
 use super::{
@@ -38,7 +40,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Where the batches for one partition were written.
 struct Written {
     start: i64,
-    end: i64,
+    end: LogPosition,
     /// Fewer than the offsets in between, if another write has come between two batches.
     records: i64,
 }
@@ -85,7 +87,7 @@ impl Task {
                 continue;
             }
             let batches = outbox.changelog(&feed.backlog.place);
-            let positions = self.positions_header(feed.topic_id);
+            let positions = self.positions_header(feed.topic_id());
             let header = [
                 (definitions::HEADER, Some(graph.stores[store].definition.as_bytes())),
                 (super::rewinds::HEADER, Some(positions.as_bytes())),
@@ -118,20 +120,29 @@ impl Task {
     }
 
     /// What it commits beside its offsets, given where its changelogs end now.
-    fn progress(&mut self, graph: &Graph, ends: &BTreeMap<Place, i64>, is_exact: bool) -> Result<Progress> {
-        let changelogs = self.feeds[self.inputs..].iter().map(|feed| {
-            let end = ends.get(&feed.backlog.place).copied().unwrap_or(feed.backlog.position);
-            (hash(feed.backlog.place.0.as_bytes()), (hash(&feed.topic_id.0), end))
-        });
+    fn progress(
+        &mut self,
+        graph: &Graph,
+        ends: &BTreeMap<Place, LogPosition>,
+        is_exact: bool,
+    ) -> Result<Progress> {
         let writers = self.feeds.iter().filter_map(|feed| {
             Some((hash(feed.backlog.place.0.as_bytes()), feed.merge.as_ref()?.positions()?))
         });
         let mut progress = Progress {
             stream_time: self.times.stream_time,
             is_exact,
-            entries: changelogs.collect_tree(),
+            entries: BTreeMap::new(),
             writers: writers.collect_tree(),
         };
+        for feed in &self.feeds[self.inputs..] {
+            let written =
+                ends.get(&feed.backlog.place).map(|end| LogPosition { topic_id: feed.topic_id(), ..*end });
+            progress.set_changelog(
+                &feed.backlog.place.0,
+                written.unwrap_or(feed.history.at(feed.backlog.position)).into(),
+            );
+        }
         progress.set(Note::Task, definitions::summary(graph, self.id), self.times.latest);
         if !is_exact {
             progress.set(Note::Commit, 0, self.last_commit + 1);
@@ -173,7 +184,8 @@ impl<E: Env> Worker<E> {
             ClientError::Broker(InvalidTimestamp, _) => {
                 "widen the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms"
             }
-            ClientError::Broker(InvalidRecord, _) => "a compacted topic needs a key in each record",
+            // Ottla and Kafka say which rule a record breaks.
+            ClientError::Broker(InvalidRecord, _) => "correct the records, or the topic's settings",
             ClientError::Broker(OffsetMetadataTooLarge, _) => {
                 "the subtopology has too many stores or partitions: split it with Stream::repartition, or raise offset.metadata.max.bytes"
             }
@@ -219,7 +231,9 @@ impl<E: Env> Worker<E> {
             .iter()
             .map(|(place, batches)| (place.clone(), batches.iter().map(count).collect()))
             .collect();
-        let written = writer.write(writes).await.map_err(|failure| {
+        let written = writer.write(writes).await;
+        self.pacing.note_throttle(writer.take_throttle(), self.env.now());
+        let written = written.map_err(|failure| {
             let what = failure
                 .places
                 .first()
@@ -228,14 +242,25 @@ impl<E: Env> Worker<E> {
                 });
             self.judge(failure.error, &what)
         })?;
-        Ok(counts
-            .into_iter()
-            .zip(written)
-            .map(|((place, counts), bases)| {
-                let end = bases[bases.len() - 1] + counts[counts.len() - 1];
-                (place, Written { start: bases[0], end, records: counts.iter().sum() })
-            })
-            .collect_tree())
+        let graph = &self.shared.topology.0;
+        let mut results = BTreeMap::new();
+        for ((place, counts), batches) in counts.into_iter().zip(written) {
+            let last = batches[batches.len() - 1];
+            let end = LogPosition {
+                topic_id: self.client.topic_id(&place.0).unwrap_or_default(),
+                leader_epoch: last.leader_epoch,
+                offset: last.offset + counts[counts.len() - 1],
+            };
+            let is_repartition = graph
+                .sources
+                .iter()
+                .any(|source| source.written_by.is_some() && self.topics.name(source) == *place.0);
+            if is_repartition && end.topic_id != Uuid::ZERO {
+                self.repartitions.note_write(&place, end);
+            }
+            results.insert(place, Written { start: batches[0].offset, end, records: counts.iter().sum() });
+        }
+        Ok(results)
     }
 
     pub(super) async fn flush(&mut self) -> Result<(), Setback> {
@@ -299,6 +324,7 @@ impl<E: Env> Worker<E> {
         let ids: Vec<TaskId> =
             self.tasks.values().filter(|task| task.needs_commit()).map(|task| task.id).collect();
         if ids.is_empty() {
+            self.pacing.end_transaction();
             self.commit_at = None;
             return Ok(());
         }
@@ -330,22 +356,22 @@ impl<E: Env> Worker<E> {
                 )
                 .into());
             }
-            if !is_exact && feed.backlog.position + records != end {
+            if !is_exact && feed.backlog.position + records != end.offset {
                 return Err(unexpected_records(feed));
             }
         }
-        let ends: BTreeMap<Place, i64> =
+        let ends: BTreeMap<Place, LogPosition> =
             written.into_iter().map(|(place, written)| (place, written.end)).collect_tree();
         let mut offsets = Vec::new();
         for task in self.tasks.values_mut().filter(|task| ids.contains(&task.id)) {
             let mut progress = task.progress(graph, &ends, is_exact)?;
             self.partitioning.note(graph, task.id, &mut progress);
+            self.repartitions.note(graph, task.id, &shared.config.application_id, &mut progress);
             let text = Str::from(progress.to_string());
-            offsets.extend(
-                task.positions()
-                    .into_iter()
-                    .map(|(_, place, position)| (place.clone(), (position, text.clone()))),
-            );
+            let inputs = task.feeds[..task.inputs].iter();
+            offsets.extend(inputs.map(|feed| {
+                (feed.backlog.place.clone(), (feed.history.at(feed.backlog.position), text.clone()))
+            }));
         }
         planted!("streams/commits-store-before-transaction", {
             self.settle(&ids, &ends);
@@ -364,12 +390,13 @@ impl<E: Env> Worker<E> {
         committed.await.map_err(|error| self.judge(error, "the results cannot be committed"))?;
         self.settle(&ids, &ends);
         self.commit_at = None;
+        self.pacing.end_transaction();
         self.shared.metrics.lock().commits += 1;
         Ok(())
     }
 
     /// Makes what these tasks have done their committed state.
-    fn settle(&mut self, ids: &[TaskId], ends: &BTreeMap<Place, i64>) {
+    fn settle(&mut self, ids: &[TaskId], ends: &BTreeMap<Place, LogPosition>) {
         let wall = self.env.wall().0;
         for task in self.tasks.values_mut().filter(|task| ids.contains(&task.id)) {
             task.has_unsaved = true;
@@ -378,11 +405,13 @@ impl<E: Env> Worker<E> {
             let (inputs, changelogs) = task.feeds.split_at_mut(task.inputs);
             for feed in inputs {
                 feed.committed = Some(feed.backlog.position);
+                feed.committed_ahead = feed.merge.as_ref().and_then(|merge| merge.ahead_until()).unwrap_or(0);
                 feed.is_moved = false;
             }
             for feed in changelogs {
                 if let Some(end) = ends.get(&feed.backlog.place) {
-                    feed.seek(*end);
+                    feed.seek(end.offset);
+                    feed.history.advance(end.leader_epoch, end.offset);
                     let definition =
                         feed.store().map(|store| &self.shared.topology.0.stores[store].definition);
                     if feed.definition.as_ref() != definition {
@@ -405,6 +434,12 @@ impl<E: Env> Worker<E> {
         }
         self.pending.retain(|(task, ..)| *task == TaskId::Global);
         (self.writer, self.commit_at) = (None, None);
+        if let Some(throttle) = self.pacing.end_transaction() {
+            let application = &self.shared.config.application_id;
+            tracing::warn!(
+                "a producer quota has throttled {application} for {throttle:?}, so it continues with smaller commits"
+            );
+        }
         planted!("streams/rollback-keeps-the-outbox", return;);
         self.outbox.take();
     }
@@ -451,6 +486,7 @@ impl<E: Env> Worker<E> {
 
     /// Work that can wait. No transaction may be open.
     pub(super) async fn do_chores(&mut self) -> Result<()> {
+        self.tasks.values_mut().flat_map(|task| &mut task.feeds).for_each(|feed| feed.tombstones_last = None);
         // The offsets of an idle task are committed again, or they would expire as soon as the group is empty.
         if self.refresh_at <= self.env.now() {
             self.refresh_at = self.env.now() + REFRESH_EVERY;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ottla_base::{env::Env, types::Uuid};
+use ottla_base::env::Env;
 use ottla_client::batches::{Event, Place};
 
 use super::{
@@ -76,9 +76,9 @@ impl<E: Env> Worker<E> {
     pub(super) async fn take_event(&mut self, place: &Place, event: Event) -> Result<(), Setback> {
         let Some(&(id, at)) = self.fetched.get(place) else { return Ok(()) };
         let (now, shared) = (self.env.now(), self.shared.clone());
-        let (topic_id, start) = match &event {
-            Event::Fetched(fetched) => (fetched.topic_id, fetched.start),
-            Event::OutOfRange { topic_id, start, .. } => (*topic_id, *start),
+        let (topic_id, leader_epoch) = match &event {
+            Event::Fetched(fetched) => (fetched.topic_id, fetched.leader_epoch),
+            Event::OutOfRange { topic_id, leader_epoch, .. } => (*topic_id, *leader_epoch),
             Event::Failed(error) => {
                 self.unless_passing(error.clone(), &format!("{}-{} cannot be read", place.0, place.1))?;
                 self.feed(id, at).retry_at = now + Duration::from_millis(100);
@@ -86,19 +86,13 @@ impl<E: Env> Worker<E> {
                 return Ok(());
             }
         };
-        if !self.feed(id, at).is_fetching || self.is_outdated(id, at, topic_id, start).await? {
+        if !self.feed(id, at).is_fetching
+            || !self.continues(id, at, topic_id, leader_epoch).await?
+            || self.is_outdated(id, at, &event).await?
+        {
             return Ok(());
         }
         let (feed, application) = (self.feed(id, at), &shared.config.application_id);
-        if feed.topic_id != Uuid::ZERO && feed.topic_id != topic_id {
-            return Err(lost(
-                feed,
-                application,
-                format_args!("the topic was deleted and created again, with all its records"),
-            )
-            .into());
-        }
-        feed.topic_id = topic_id;
         let position = feed.backlog.fetched;
         match event {
             Event::Fetched(fetched) => {
@@ -134,7 +128,7 @@ impl<E: Env> Worker<E> {
                     )
                     .into());
                 }
-                (feed.is_fetching, feed.retry_at) = (false, now + Duration::from_millis(500));
+                feed.pause(now);
             }
             Event::Failed(_) => unreachable!("it was handled above"),
         }

@@ -79,6 +79,7 @@ impl<E: Env> Worker<E> {
             .await
             .map_err(|error| self.judge(error, "the topics cannot be looked up"))?;
         self.note_cluster(response.cluster_id.as_deref(), self.generation).await?;
+        self.repartitions.watch(&response.topics);
         let mut found = BTreeMap::new();
         for topic in response.topics {
             let name = topic.name.unwrap_or_default().to_string();

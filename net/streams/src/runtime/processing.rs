@@ -7,7 +7,8 @@ use ottla_base::types::Mono;
 use super::{
     calls::Executor,
     outbox::{OUTBOX_MAX_BYTES, Outbox},
-    task::{Feed, Task},
+    pacing::Pacing,
+    task::{Feed, Phase, Task},
 };
 use crate::{
     BoxError, Error, Result, Schedule, TaskId,
@@ -26,6 +27,7 @@ pub(super) struct Surroundings<'a> {
     pub(super) rules: &'a Rules,
     pub(super) globals: &'a [Store],
     pub(super) outbox: &'a mut Outbox,
+    pub(super) pacing: &'a mut Pacing,
     pub(super) spare_rows: &'a mut Vec<Rows>,
     pub(super) placements: &'a mut [Placement],
     pub(super) staged: Option<Vec<Staged>>,
@@ -80,6 +82,9 @@ impl Task {
     /// that the order does not depend on the timing of fetches.
     fn next_input(&mut self, graph: &Graph) -> Result<Result<usize, Pause>> {
         let (mut earliest, mut is_incomplete): (Option<(i64, bool, usize)>, _) = (None, false);
+        // A key of a global table is in several partitions once its topic has gained some, and its later row must come last. A running
+        // table has read the earlier rows already.
+        let waits = self.id != TaskId::Global || self.phase != Phase::Running;
         for (at, feed) in self.feeds[..self.inputs].iter_mut().enumerate() {
             let Some(source) = feed.source() else { continue };
             if let Some(merge) = &feed.merge {
@@ -87,11 +92,10 @@ impl Task {
                     || feed.next.is_none() && feed.end.is_none_or(|end| merge.fetched() < end);
             } else if feed.next.is_none() {
                 if !feed.backlog.fill()? {
-                    is_incomplete |=
-                        feed.end.is_none_or(|end| feed.backlog.fetched < end) && self.id != TaskId::Global;
+                    is_incomplete |= feed.end.is_none_or(|end| feed.backlog.fetched < end) && waits;
                     continue;
                 }
-                if self.inputs == 1 || self.id == TaskId::Global {
+                if self.inputs == 1 {
                     return Ok(Ok(at));
                 }
                 let (time_of, last_row) =
@@ -173,7 +177,11 @@ impl Task {
             self.pass(at, offset, length, around.now)?;
         }
         let has_merges = self.feeds.iter().any(|feed| feed.merge.is_some());
+        let is_paced = self.id != TaskId::Global;
         for count in 1..=RECORDS_AT_ONCE {
+            if is_paced && around.pacing.is_full() {
+                break;
+            }
             if !self.calls.is_empty() && !self.start_calls(around)? {
                 return Ok(Pause::Idle);
             }
@@ -196,6 +204,7 @@ impl Task {
                     return Ok(Pause::Misplaced(Misplaced { source, partition, offset, key }));
                 }
             }
+            around.pacing.take(if is_paced { length } else { 0 });
             // Slow operators must not hold up commits and heartbeats. The clock is read rarely, so that fast ones do not pay.
             if outbox_max_bytes <= around.outbox.bytes
                 || (count.is_power_of_two() || count.is_multiple_of(64)) && is_time_up()

@@ -7,8 +7,8 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use ottla_base::record::crc32c;
-use ottla_client::batches::Place;
+use ottla_base::{record::crc32c, types::Uuid};
+use ottla_client::{batches::Place, position::LogPosition};
 
 use crate::engine::TopicName;
 
@@ -23,6 +23,28 @@ pub(super) struct Progress {
     pub(super) entries: BTreeMap<u32, (u32, i64)>,
     /// The positions of the writers of merged inputs, by the hash of the topic's name.
     pub(super) writers: BTreeMap<u32, Vec<i64>>,
+}
+
+/// A [`LogPosition`] as a commit stores it, with only a hash of the topic's id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct StoredPosition {
+    topic_hash: u32,
+    pub(super) leader_epoch: i32,
+    pub(super) offset: i64,
+}
+
+impl From<LogPosition> for StoredPosition {
+    fn from(LogPosition { topic_id, leader_epoch, offset }: LogPosition) -> StoredPosition {
+        StoredPosition { topic_hash: hash(&topic_id.0), leader_epoch, offset }
+    }
+}
+
+impl StoredPosition {
+    /// The whole position, if it is in one of these topics.
+    pub(super) fn among(self, ids: impl IntoIterator<Item = Uuid>) -> Option<LogPosition> {
+        let topic_id = ids.into_iter().find(|id| hash(&id.0) == self.topic_hash)?;
+        Some(LogPosition { topic_id, leader_epoch: self.leader_epoch, offset: self.offset })
+    }
 }
 
 /// The entries other than changelogs. Their names contain a space, which no topic's does.
@@ -41,6 +63,12 @@ pub(super) enum Note<'a> {
     /// For a table's topic, the time of its latest row, and its timestamp.
     RowTime(&'a TopicName),
     RowTimestamp(&'a TopicName),
+    /// For a repartition topic, the hash of its id and the end of the latest write.
+    LastWrite(&'a str),
+    /// The leader epoch of a changelog's end or of that write. For a write, the tag is its partition.
+    Epoch(&'a str),
+    /// For an input that reaches the task through repartition topics, the hash of its id. Its own offsets are deleted with it.
+    Upstream(&'a str),
 }
 
 impl Note<'_> {
@@ -48,6 +76,9 @@ impl Note<'_> {
         let name = match self {
             Note::Task => "the task".into(),
             Note::Commit => "the commit".into(),
+            Note::LastWrite(topic) => format!("last write {topic}"),
+            Note::Epoch(topic) => format!("epoch {topic}"),
+            Note::Upstream(topic) => format!("upstream {topic}"),
             Note::Written(topic) => format!("written {}", topic.of("")),
             Note::Held(topic, (input, partition)) => format!("held {} {input} {partition}", topic.of("")),
             Note::Placement(topic) => format!("placement {}", topic.of("")),
@@ -94,9 +125,43 @@ impl Progress {
         })
     }
 
-    /// The hash of a changelog's topic id, and its end.
-    pub(super) fn changelog(&self, topic: &str) -> Option<(u32, i64)> {
-        self.entries.get(&hash(topic.as_bytes())).copied()
+    /// Where a changelog ends.
+    pub(super) fn changelog(&self, topic: &str) -> Option<StoredPosition> {
+        let (topic_hash, offset) = *self.entries.get(&hash(topic.as_bytes()))?;
+        let leader_epoch = self.number(Note::Epoch(topic)).map_or(-1, |epoch| epoch as i32);
+        Some(StoredPosition { topic_hash, leader_epoch, offset })
+    }
+
+    pub(super) fn set_changelog(&mut self, topic: &str, end: StoredPosition) {
+        self.entries.insert(hash(topic.as_bytes()), (end.topic_hash, end.offset));
+        if end.leader_epoch >= 0 {
+            self.set(Note::Epoch(topic), 0, end.leader_epoch.into());
+        }
+    }
+
+    /// The partition and the end of the latest write to a repartition topic.
+    pub(super) fn last_write(&self, topic: &str) -> Option<(i32, StoredPosition)> {
+        let ((topic_hash, offset), (partition, epoch)) =
+            self.note(Note::LastWrite(topic)).zip(self.note(Note::Epoch(topic)))?;
+        Some((partition as i32, StoredPosition { topic_hash, leader_epoch: epoch as i32, offset }))
+    }
+
+    pub(super) fn set_last_write(&mut self, topic: &str, partition: i32, end: StoredPosition) {
+        self.set(Note::LastWrite(topic), end.topic_hash, end.offset);
+        self.set(Note::Epoch(topic), partition as u32, end.leader_epoch.into());
+    }
+
+    /// The start of an upstream input.
+    pub(super) fn upstream(&self, topic: &str) -> Option<StoredPosition> {
+        self.note(Note::Upstream(topic)).map(|(topic_hash, offset)| StoredPosition {
+            topic_hash,
+            leader_epoch: -1,
+            offset,
+        })
+    }
+
+    pub(super) fn set_upstream(&mut self, topic: &str, id: Uuid) {
+        self.set(Note::Upstream(topic), hash(&id.0), 0);
     }
 
     pub(super) fn note(&self, note: Note<'_>) -> Option<(u32, i64)> {

@@ -1,17 +1,18 @@
 //! Brings stores up to date: from the task's file as far as that goes, and then from the changelogs.
 
-use ottla_base::{
-    env::Env,
-    types::{Mono, Uuid},
+use ottla_base::{env::Env, types::Mono};
+use ottla_client::{
+    batches::{Event, Place},
+    position::LogPosition,
 };
 
 use super::{
     definitions,
     fetching::lost,
-    progress::{Note, hash},
+    progress::Note,
     tail::Action,
     task::{Phase, Purpose, Task},
-    worker::Worker,
+    worker::{Setback, Worker},
 };
 use crate::{
     Error, ErrorKind, Guarantee, Result, Schedule, TaskId,
@@ -24,8 +25,9 @@ use crate::{
 
 /// How long a changelog keeps tombstones, in milliseconds. A copy that is older may have rows whose deletion it would never see.
 pub(super) const TOMBSTONES_LAST: i64 = 7 * 86_400_000;
-/// The same for a global table's topic, by Kafka's default.
-const GLOBAL_TOMBSTONES_LAST: i64 = 86_400_000;
+/// Stands in for a `delete.retention.ms` that the user may not read, of a global table's topic. A changelog that was current this
+/// recently needs no lookup.
+const TOMBSTONES_LAST_ASSUMED: i64 = 60_000;
 
 impl Task {
     fn is_restored(&self) -> bool {
@@ -67,7 +69,9 @@ impl Task {
     }
 
     /// Commits what the global tables have read. They need no transaction, because their topics are their changelogs.
-    pub(super) fn settle_global(&mut self, wall: i64) {
+    ///
+    /// `heard_at` says when a partition's leader last responded, by the wall clock.
+    pub(super) fn settle_global(&mut self, heard_at: impl Fn(&Place) -> Option<i64>) {
         for store in &mut self.stores {
             store.changes(|_, _, _| {});
             store.commit();
@@ -75,7 +79,7 @@ impl Task {
         self.feeds
             .iter_mut()
             .filter(|feed| feed.end.is_some_and(|end| end <= feed.backlog.position))
-            .for_each(|feed| feed.current_at = wall);
+            .for_each(|feed| feed.current_at = heard_at(&feed.backlog.place).unwrap_or(feed.current_at));
         self.has_unsaved |= std::mem::take(&mut self.has_uncommitted);
         if self.is_restored() {
             self.phase = Phase::Running;
@@ -101,11 +105,9 @@ impl<E: Env> Worker<E> {
             let name = &self.shared.topology.0.stores[store].name;
             database.attach(name, &mut task.stores[store])?;
             feed.definition = database.definition(name)?;
-            if let Some(Checkpoint { topic_id, offset, at }) =
-                database.checkpoint(name, feed.backlog.place.1)?
-            {
-                (feed.topic_id, feed.current_at) = (topic_id, at);
-                feed.seek(offset);
+            if let Some(Checkpoint { position, at }) = database.checkpoint(name, feed.backlog.place.1)? {
+                feed.current_at = at;
+                feed.restart_at(position);
             }
         }
         Ok(())
@@ -122,7 +124,7 @@ impl<E: Env> Worker<E> {
                 .map(|feed| {
                     (
                         feed.backlog.place.1,
-                        Checkpoint { topic_id: feed.topic_id, offset: feed.applied(), at: feed.current_at },
+                        Checkpoint { position: feed.history.at(feed.applied()), at: feed.current_at },
                     )
                 })
                 .collect();
@@ -146,46 +148,63 @@ impl<E: Env> Worker<E> {
         Ok(())
     }
 
-    /// Checks a store's topic against the task's last commit, and empties the store if its rows are not from that topic or too old to
-    /// be brought up to date. Returns whether it has, and so has to be fetched from the start.
+    /// Empties a store whose rows cannot be brought up to date, because compaction may have removed a tombstone that it has not seen.
+    /// Returns whether it has, and so has to be fetched from the start.
     pub(super) async fn is_outdated(
         &mut self,
         id: TaskId,
         at: usize,
-        topic_id: Uuid,
-        start: i64,
-    ) -> Result<bool> {
+        event: &Event,
+    ) -> Result<bool, Setback> {
         let (shared, wall) = (self.shared.clone(), self.env.wall().0);
-        let task = self.tasks.get_mut(&id).expect("a task that is closed is not fetched");
+        let task = &self.tasks[&id];
         let feed = &task.feeds[at];
         let Some(store) = feed.store() else { return Ok(false) };
-        if let Phase::Restoring(progress) = &task.phase
-            && let Some((committed, end @ 1..)) = progress.changelog(&feed.backlog.place.0)
-            && committed != hash(&topic_id.0)
-        {
-            return Err(lost(
-                feed,
-                &shared.config.application_id,
-                format_args!("the changelog was deleted, with its records up to offset {end}"),
-            ));
-        }
-        let is_global = id == TaskId::Global;
-        let (position, age_max) = (
-            feed.backlog.fetched.max(feed.applied()),
-            if is_global { GLOBAL_TOMBSTONES_LAST } else { TOMBSTONES_LAST },
-        );
+        let (is_global, position) = (id == TaskId::Global, feed.backlog.fetched.max(feed.applied()));
+        let (start, is_behind, has_gap) = match event {
+            Event::Fetched(fetched) => {
+                (fetched.start, position < fetched.last_stable, fetched.has_gap(position))
+            }
+            Event::OutOfRange { start, .. } => (*start, true, false),
+            Event::Failed(_) => return Ok(false),
+        };
         // A global table has no changelog, so with other types it is simply read again.
         let is_retyped = is_global
             && feed.definition.as_ref().is_some_and(|old| *old != shared.topology.0.stores[store].definition);
-        let is_other = feed.topic_id != Uuid::ZERO && feed.topic_id != topic_id || is_retyped;
-        let is_stale = 0 < position
-            && feed.end.is_none()
-            && (age_max * 9 / 10 < wall - feed.current_at || is_global && position < start);
-        if !is_other && !is_stale {
-            return Ok(false);
+        let is_resumed = position > 0 && feed.end.is_none();
+        let mut is_outdated = is_retyped || is_global && is_resumed && position < start;
+        let age = wall - feed.current_at;
+        let may_lack_deletions = is_behind
+            && (is_resumed || has_gap && task.phase == Phase::Running)
+            && (is_global || age > TOMBSTONES_LAST_ASSUMED);
+        if !is_outdated && may_lack_deletions {
+            let Some(lifetime) = self.tombstones_last(id, at).await? else { return Ok(true) };
+            is_outdated = age > lifetime / 10 * 9;
         }
-        self.empty_store(id, store).await?;
-        Ok(true)
+        if is_outdated {
+            self.empty_store(id, store).await?;
+        }
+        Ok(is_outdated)
+    }
+
+    /// Returns the `delete.retention.ms` of a store's topic. If that cannot be looked up now, the feed is paused.
+    async fn tombstones_last(&mut self, id: TaskId, at: usize) -> Result<Option<i64>, Setback> {
+        let feed = &self.tasks[&id].feeds[at];
+        if feed.tombstones_last.is_none() {
+            let topic = &feed.backlog.place.0;
+            let assumed = if id == TaskId::Global { TOMBSTONES_LAST_ASSUMED } else { TOMBSTONES_LAST };
+            match self.client.tombstone_lifetime(topic).await {
+                Ok(lifetime) => {
+                    self.feed(id, at).tombstones_last = Some(lifetime.map_or(assumed, crate::engine::millis))
+                }
+                Err(error) => {
+                    self.unless_passing(error, &format!("the settings of the topic {topic} cannot be read"))?;
+                    let now = self.env.now();
+                    self.feed(id, at).pause(now);
+                }
+            }
+        }
+        Ok(self.feed(id, at).tombstones_last)
     }
 
     /// Has a store restored in full.
@@ -196,12 +215,12 @@ impl<E: Env> Worker<E> {
         tracing::info!("the store {name} of task {id} is out of date, and is restored in full");
         task.stores[store] = Store::new();
         for feed in task.feeds.iter_mut().filter(|feed| feed.store() == Some(store)) {
-            feed.seek(0);
+            feed.restart_at(LogPosition::at(0));
             feed.positions.clear();
             if let Some(tail) = &mut feed.tail {
                 tail.reset();
             }
-            (feed.topic_id, feed.target, feed.current_at, feed.definition) = (Uuid::ZERO, None, wall, None);
+            (feed.target, feed.current_at, feed.definition) = (None, wall, None);
         }
         if id == TaskId::Global {
             task.phase = Phase::Restoring(super::progress::Progress::unknown());
@@ -215,13 +234,21 @@ impl<E: Env> Worker<E> {
     }
 
     /// Applies what has been fetched of a changelog.
-    pub(super) async fn restore(&mut self, id: TaskId, at: usize, high_watermark: i64) -> Result<()> {
+    pub(super) async fn restore(
+        &mut self,
+        id: TaskId,
+        at: usize,
+        high_watermark: i64,
+    ) -> Result<(), Setback> {
         let task = self.tasks.get_mut(&id).expect("a task that is closed is not fetched");
         let feed = &mut task.feeds[at];
+        // With transactions, the offset from which a changelog must have no record.
+        let mut exact_end = i64::MAX;
         if let Phase::Restoring(progress) = &task.phase
             && feed.store().is_some()
         {
-            let committed = progress.changelog(&feed.backlog.place.0).map_or(0, |(_, end)| end);
+            let stored = progress.changelog(&feed.backlog.place.0).map(|end| end.offset);
+            let committed = stored.unwrap_or(0);
             let end = if id == TaskId::Global { feed.end.unwrap_or(0) } else { high_watermark };
             // A task that writes without transactions has to know every record before its own, also markers.
             let is_exact = progress.is_exact && self.shared.config.guarantee == Guarantee::ExactlyOnce;
@@ -237,10 +264,12 @@ impl<E: Env> Worker<E> {
                 );
             }
             let target = *feed.target.get_or_insert(if is_exact {
-                committed
+                // An open transaction of an earlier owner is not waited for.
+                stored.map_or(0, |stored| stored.max(feed.end.unwrap_or(0)))
             } else {
                 committed.max(end).max(applied)
             });
+            exact_end = stored.filter(|_| is_exact).unwrap_or(i64::MAX);
             let now = self.env.now();
             if high_watermark >= target {
                 feed.short_since = None;
@@ -248,10 +277,10 @@ impl<E: Env> Worker<E> {
                 let what = format_args!(
                     "the changelog has lost records: it was committed up to offset {target}, and now ends at {high_watermark}"
                 );
-                return Err(lost(feed, &self.shared.config.application_id, what));
+                return Err(lost(feed, &self.shared.config.application_id, what).into());
             } else if high_watermark <= feed.backlog.fetched {
                 // A fetch session says nothing more about a partition that does not change.
-                (feed.is_fetching, feed.retry_at) = (false, now + std::time::Duration::from_millis(500));
+                feed.pause(now);
             }
         }
         let Purpose::Changelog(store) = feed.purpose else { return Ok(()) };
@@ -275,25 +304,25 @@ impl<E: Env> Worker<E> {
                 (input.offset, action)
             })?;
             feed.backlog.pass(offset, length);
+            feed.is_ahead |= offset >= exact_end;
             match action {
                 Action::Apply => (task.restored, task.has_unsaved) = (task.restored + 1, true),
                 Action::Skip => {}
-                Action::Rebuild => return self.empty_store(id, store).await,
+                Action::Rebuild => return Ok(self.empty_store(id, store).await?),
             }
         }
         if feed.end.is_some_and(|end| end <= feed.backlog.position) {
             feed.current_at = self.env.wall().0;
         }
-        task.run_if_restored(&self.shared.topology.0, self.env.now());
-        if task.phase == Phase::Running {
-            task.check_definitions(&self.shared.topology.0, &self.shared.config)?;
-            task.require_no_rewind(&self.shared.config)?;
+        if !matches!(task.phase, Phase::Restoring(_)) || !task.is_restored() {
+            return Ok(());
         }
+        task.check_definitions(&self.shared.topology.0, &self.shared.config)?;
+        self.require_no_rewind(id).await?;
+        let task = self.tasks.get_mut(&id).expect("a task that is closed is not fetched");
+        task.run_if_restored(&self.shared.topology.0, self.env.now());
         let has_offsets = task.feeds[..task.inputs].iter().any(|feed| feed.committed.is_some());
-        if task.phase == Phase::Running
-            && !has_offsets
-            && self.shared.config.guarantee == Guarantee::ExactlyOnce
-        {
+        if !has_offsets && self.shared.config.guarantee == Guarantee::ExactlyOnce {
             task.require_no_state(&self.shared.config.application_id)?;
         }
         Ok(())

@@ -1,7 +1,12 @@
 //! One task: its stores, its partitions, and how far it has come.
 
+use std::time::Duration;
+
 use ottla_base::types::{Mono, Uuid};
-use ottla_client::batches::{Fetched, Place};
+use ottla_client::{
+    batches::{Fetched, Place},
+    position::{LogPosition, ReadHistory},
+};
 
 use super::{
     calls::CallQueue,
@@ -51,8 +56,8 @@ pub(super) struct Feed {
     pub(super) backlog: Backlog,
     /// For a repartition topic that is read in the order of time. It has the records, and `backlog` only the offsets.
     pub(super) merge: Option<Merge>,
-    /// The topic that the position refers to, or zero if that is not known yet.
-    pub(super) topic_id: Uuid,
+    /// The topic and the leader epochs of all that has been fetched or written. Seeking leaves it as it is.
+    pub(super) history: ReadHistory,
     /// The last stable offset as of the last fetch, unless the position has been set since.
     pub(super) end: Option<i64>,
     /// Whether an open transaction hid records from that fetch.
@@ -61,12 +66,18 @@ pub(super) struct Feed {
     pub(super) target: Option<i64>,
     /// For an input, the committed offset.
     pub(super) committed: Option<i64>,
-    /// For an input, whether a tool has set that.
+    /// For a merged input, how far its furthest writer was at that commit.
+    pub(super) committed_ahead: i64,
+    /// For an input, whether that is not what the task has committed last: a tool has set it, or it has been deleted or lost.
     pub(super) is_moved: bool,
     /// For a changelog, the [positions](super::rewinds) of the last commit that was restored.
     pub(super) positions: Vec<u8>,
     /// For a store, when its position was last at the end, by the wall clock.
     pub(super) current_at: i64,
+    /// For a store, its topic's `delete.retention.ms`, once that has been looked up.
+    pub(super) tombstones_last: Option<i64>,
+    /// For a changelog, whether it has committed records after the end that the group's offsets name.
+    pub(super) is_ahead: bool,
     /// The time and the offset of the next record, once it has been looked at.
     pub(super) next: Option<(i64, i64)>,
     /// For an input, what its records have to wait for.
@@ -89,14 +100,17 @@ impl Feed {
             purpose,
             backlog: Backlog::new(place, 0),
             merge: None,
-            topic_id: Uuid::ZERO,
+            history: ReadHistory::new(LogPosition::at(0)),
             end: None,
             has_unstable: false,
             target: None,
             committed: None,
+            committed_ahead: 0,
             is_moved: false,
             positions: Vec::new(),
             current_at: 0,
+            tombstones_last: None,
+            is_ahead: false,
             next: None,
             barriers: Vec::new(),
             definition: None,
@@ -128,6 +142,27 @@ impl Feed {
         self.merge = None;
     }
 
+    /// Continues from a position that has yet to be checked.
+    pub(super) fn restart_at(&mut self, position: LogPosition) {
+        self.seek(position.offset);
+        self.history = ReadHistory::new(position);
+    }
+
+    /// Has it fetched again after a while.
+    pub(super) fn pause(&mut self, now: Mono) {
+        (self.is_fetching, self.retry_at) = (false, now + Duration::from_millis(500));
+    }
+
+    /// The topic that its position refers to, or zero if that is not known yet.
+    pub(super) fn topic_id(&self) -> Uuid {
+        self.history.end().topic_id
+    }
+
+    /// For an input, the offset from which no record has been committed as processed.
+    pub(super) fn committed_until(&self) -> i64 {
+        self.committed.unwrap_or(0).max(self.committed_ahead)
+    }
+
     /// Skips to the start of the partition, before anything has been read.
     pub(super) fn skip_to(&mut self, start: i64) {
         let merge = self.merge.take();
@@ -136,6 +171,7 @@ impl Feed {
     }
 
     pub(super) fn add(&mut self, fetched: &Fetched) -> Result<()> {
+        fetched.extend(&mut self.history);
         let Some(merge) = &mut self.merge else {
             self.backlog.add(fetched);
             return Ok(());
@@ -211,6 +247,8 @@ pub(super) struct Task {
     pub(super) last_commit: i64,
     pub(super) has_committed: bool,
     pub(super) is_waiting: bool,
+    /// Since when each restoration has found a changelog [ahead](Feed::is_ahead).
+    pub(super) ahead_since: Option<Mono>,
     /// The feed whose next record a format has failed to fetch for, and why.
     pub(super) unreadable: Option<(usize, String)>,
     pub(super) counters: Counters,
@@ -251,6 +289,7 @@ impl Task {
             last_commit: 0,
             has_committed: false,
             is_waiting: false,
+            ahead_since: None,
             unreadable: None,
             counters: Counters::default(),
             restored: 0,
@@ -281,21 +320,26 @@ impl Task {
             let Backlog { place, position, .. } = &feed.backlog;
             let committed = progress.writers.get(&hash(place.0.as_bytes()));
             let committed = committed.filter(|positions| positions.iter().min() == Some(position));
+            feed.committed_ahead =
+                committed.and_then(|positions| positions.iter().copied().max()).unwrap_or(0);
             let new = || writers(source).map(|count| vec![*position; count + 1]);
             feed.merge = committed.cloned().or_else(new).map(|positions| Merge::new(place, &positions));
         }
     }
 
-    /// Has its changelogs read from where the stores are, or from the committed ends if the stores may have applied stale records.
+    /// Has its changelogs read from where the stores are, or from the committed ends if the stores may have records beyond those.
     pub(super) fn resume_changelogs(&mut self, progress: &Progress) {
         let commit = progress.number(Note::Commit);
         (self.last_commit, self.has_committed) = (commit.unwrap_or(0), false);
         for feed in &mut self.feeds[self.inputs..] {
-            let (applied, end) = (feed.applied(), progress.changelog(&feed.backlog.place.0));
-            let checked = end.map(|(_, end)| end).zip(commit);
-            feed.tail = checked.map(|(end, commit)| Tail::new(end, commit, applied));
+            let (applied, end) =
+                (feed.applied(), progress.changelog(&feed.backlog.place.0).map(|end| end.offset));
+            feed.tail = end.zip(commit).map(|(end, commit)| Tail::new(end, commit, applied));
+            feed.is_ahead = false;
             // Only what a fetch from now on says about the end of a changelog counts, so it seeks in any case.
-            feed.seek(checked.map_or(applied, |(end, _)| end.min(applied)));
+            feed.seek(
+                end.filter(|_| commit.is_some() || progress.is_exact).map_or(applied, |end| end.min(applied)),
+            );
         }
     }
 

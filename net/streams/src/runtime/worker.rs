@@ -18,8 +18,10 @@ use super::{
     calls::Executor,
     directory::Directory,
     outbox::{OUTBOX_MAX_BYTES, Outbox},
+    pacing::Pacing,
     partitioning::Partitioning,
     processing::{Pause, Surroundings},
+    repartitions::Repartitions,
     task::{Phase, Task},
     topics::Topics,
     upstream::{Observer, Upstream},
@@ -77,6 +79,8 @@ pub(super) struct Worker<E: Env> {
     pub(super) writer: Option<BatchWriter<E>>,
     pub(super) group: GroupChannel<E>,
     pub(super) outbox: Outbox,
+    pub(super) pacing: Pacing,
+    pub(super) repartitions: Repartitions,
     pub(super) topics: Topics,
     pub(super) partitioning: Partitioning,
     pub(super) upstream: Upstream,
@@ -134,6 +138,8 @@ impl<E: Env> Worker<E> {
             reader: BatchReader::new(client.clone(), reading),
             group: GroupChannel::new(client.clone(), &config.application_id),
             outbox: Outbox::new(config.codec, &[]),
+            pacing: Pacing::new(config.transaction_timeout),
+            repartitions: Repartitions::default(),
             checkpoint_at: env.now() + config.checkpoint_interval,
             chores_at: env.now() + CHORES_EVERY,
             rules: [rules, of_globals],
@@ -213,6 +219,7 @@ impl<E: Env> Worker<E> {
         if self.start_at <= self.env.now() {
             self.start_tasks().await?;
         }
+        self.check_repartitions().await?;
         // A query that asks for a survey is answered after one.
         let (queries, is_wanted) = (
             std::mem::take(&mut *self.shared.queries.lock()),
@@ -237,7 +244,7 @@ impl<E: Env> Worker<E> {
         if self.partitioning.misplaced.is_some() {
             return self.wait(is_busy, observe_at).await;
         }
-        if is_crowded || self.commit_at.is_some_and(|at| at <= now) {
+        if is_crowded || self.pacing.is_full() || self.commit_at.is_some_and(|at| at <= now) {
             self.commit().await?;
         } else if OUTBOX_MAX_BYTES <= self.outbox.bytes {
             self.flush().await?;
@@ -277,7 +284,10 @@ impl<E: Env> Worker<E> {
         let (share, is_careful) = (TURN / self.tasks.len().max(1) as u32, now < self.careful_until);
         self.is_definition_changed &=
             self.tasks.values().any(|task| matches!(task.phase, Phase::Starting | Phase::Restoring(_)));
-        let may_run = self.partitioning.is_ready(graph) && !self.is_definition_changed;
+        let may_run = self.partitioning.is_ready(graph)
+            && !self.is_definition_changed
+            && self.repartitions.are_checked()
+            && self.pacing.admits(now);
         let (mut is_busy, mut is_blocked, mut misplaced) = (false, false, None);
         let mut turn = |task: &mut Task, rules: &Rules, globals: &[Store]| -> Result<()> {
             if let TaskId::Of(_, number) = task.id {
@@ -289,6 +299,7 @@ impl<E: Env> Worker<E> {
                 rules,
                 globals,
                 outbox: &mut self.outbox,
+                pacing: &mut self.pacing,
                 spare_rows: &mut self.spare_rows,
                 placements: &mut self.partitioning.placements,
                 // The global tables are never rolled back.
@@ -319,7 +330,7 @@ impl<E: Env> Worker<E> {
         let mut result = Ok(());
         if let Some(task) = global.as_mut().filter(|task| !task.is_waiting) {
             result = turn(task, &self.rules[1], &[]);
-            task.settle_global(wall);
+            task.settle_global(|place| self.reader.heard_at(place).map(|at| wall - millis(now.since(at))));
         }
         let has_globals =
             global.as_ref().map_or(graph.global.stores.is_empty(), |task| task.phase == Phase::Running);

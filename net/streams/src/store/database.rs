@@ -6,6 +6,7 @@ use ottla_base::{
     env::{Disk, OpenMode, disk::Trouble},
     types::Uuid,
 };
+use ottla_client::position::LogPosition;
 use redb::{
     AccessGuard, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition,
     TableError,
@@ -26,14 +27,17 @@ type Bytes = &'static [u8];
 /// By store and partition: the topic's id, the next offset, and the wall clock.
 const POSITIONS: TableDefinition<'_, (&str, i32), ([u8; 16], i64, i64)> = TableDefinition::new("positions");
 
+/// By store and partition: an offset, and the leader epoch before it. It counts only if [`POSITIONS`] has the same offset, because
+/// release 0.3.0 updates only that table.
+const EPOCHS: TableDefinition<'_, (&str, i32), (i64, i32)> = TableDefinition::new("epochs");
+
 /// By store: the definition with which its rows were written.
 const DEFINITIONS: TableDefinition<'_, &str, &str> = TableDefinition::new("definitions");
 
 /// How far a store has applied one partition of its topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Checkpoint {
-    pub(crate) topic_id: Uuid,
-    pub(crate) offset: i64,
+    pub(crate) position: LogPosition,
     /// When that was the partition's end, by the wall clock.
     pub(crate) at: i64,
 }
@@ -132,12 +136,18 @@ impl Database {
     /// The position of a store in a partition, if it has been saved.
     pub(crate) fn checkpoint(&self, store: &str, partition: i32) -> Result<Option<Checkpoint>> {
         let read = || -> Result<_, redb::Error> {
-            let positions = match self.redb.begin_read()?.open_table(POSITIONS) {
-                Err(TableError::TableDoesNotExist(_)) => return Ok(None),
-                table => table?,
+            let transaction = self.redb.begin_read()?;
+            let found = match transaction.open_table(POSITIONS) {
+                Err(TableError::TableDoesNotExist(_)) => None,
+                table => table?.get((store, partition))?.map(|found| found.value()),
             };
-            let found = positions.get((store, partition))?.map(|found| found.value());
-            Ok(found.map(|(id, offset, at)| Checkpoint { topic_id: Uuid(id), offset, at }))
+            let Some((id, offset, at)) = found else { return Ok(None) };
+            let epoch = match transaction.open_table(EPOCHS) {
+                Err(TableError::TableDoesNotExist(_)) => None,
+                table => table?.get((store, partition))?.map(|found| found.value()),
+            };
+            let leader_epoch = epoch.filter(|(of, _)| *of == offset).map_or(-1, |(_, epoch)| epoch);
+            Ok(Some(Checkpoint { position: LogPosition { topic_id: Uuid(id), leader_epoch, offset }, at }))
         };
         read().map_err(|error| failure(&self.path, error))
     }
@@ -232,8 +242,10 @@ impl Database {
             }
             let mut write = || -> Result<(), redb::Error> {
                 let mut table = transaction.open_table(POSITIONS)?;
-                for (partition, Checkpoint { topic_id, offset, at }) in &*positions {
-                    table.insert((*name, *partition), (topic_id.0, *offset, *at))?;
+                let mut epochs = transaction.open_table(EPOCHS)?;
+                for (partition, Checkpoint { position, at }) in &*positions {
+                    table.insert((*name, *partition), (position.topic_id.0, position.offset, *at))?;
+                    epochs.insert((*name, *partition), (position.offset, position.leader_epoch))?;
                 }
                 if let Some(definition) = definition {
                     transaction.open_table(DEFINITIONS)?.insert(*name, *definition)?;

@@ -3,10 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::FutureExt;
-use ottla_base::{
-    env::{Disk, OpenMode, mem::MemDisk},
-    types::Uuid,
-};
+use ottla_base::env::{Disk, OpenMode, mem::MemDisk};
 use proptest::prelude::*;
 
 use super::{
@@ -25,7 +22,8 @@ fn open(disk: &MemDisk) -> (Database, Store) {
 }
 
 fn save(database: &Database, store: &mut Store, offset: usize) -> Result<()> {
-    let positions = vec![(0, Checkpoint { topic_id: Uuid::ZERO, offset: offset as i64, at: 0 })];
+    let positions =
+        vec![(0, Checkpoint { position: ottla_client::position::LogPosition::at(offset as i64), at: 0 })];
     database
         .save(&mut [Saved { name: "s", store, positions, definition: None }], &|| Box::pin(async {}))
         .now_or_never()
@@ -76,7 +74,7 @@ proptest! {
                 5 => {
                     disk = disk.after_power_loss();
                     (database, store) = open(&disk);
-                    let saved = database.checkpoint("s", 0).unwrap().map_or(0, |checkpoint| checkpoint.offset as usize);
+                    let saved = database.checkpoint("s", 0).unwrap().map_or(0, |checkpoint| checkpoint.position.offset as usize);
                     changelog[saved..].iter().for_each(|(key, value)| store.restore(key, row(value)));
                     latest = committed.clone();
                 }
@@ -125,7 +123,7 @@ fn a_full_disk_is_named_and_the_last_checkpoint_stays() {
     drop((store, database));
     disk.fill(false);
     let (database, store) = open(&disk);
-    assert_eq!(database.checkpoint("s", 0).unwrap().unwrap().offset, 1);
+    assert_eq!(database.checkpoint("s", 0).unwrap().unwrap().position.offset, 1);
     assert_eq!(store.get(b"a", |row| Ok(row.map(|row| row.value.to_vec()))).unwrap().unwrap(), b"1");
 }
 

@@ -202,7 +202,7 @@ impl PostgresSink {
                 .as_ref()
                 .map(|(index, e)| batch.rejections.ends_before(*index).ok_or_else(|| e.clone()))
                 .transpose()?;
-            offsets.advance(&writer.session, ends.as_ref().unwrap_or(batch.ends)).await?;
+            offsets.advance(&writer.session, &batch.positions(ends.as_ref().unwrap_or(batch.ends))).await?;
         }
         for (index, why) in rejected {
             batch.rejections.reject(index, self.class.in_own_terms(&why)).await?;
@@ -213,7 +213,10 @@ impl PostgresSink {
         };
         writer.session.end("COMMIT").await?;
         position.iter().for_each(|position| position.store(&self.context));
-        self.offsets.iter().filter(|_| obstacle.is_none()).for_each(|offsets| offsets.track(batch.ends));
+        self.offsets
+            .iter()
+            .filter(|_| obstacle.is_none())
+            .for_each(|offsets| offsets.track(batch.ends.keys()));
         for name in &names {
             identity::accept(notes, name, writer.tables.get(name).map(|table| &table.identity));
         }
@@ -248,7 +251,7 @@ impl Sink for PostgresSink {
         let Some(offsets) = &mut self.offsets else { return Ok(None) };
         match committed {
             Some(committed) => offsets.resume(&self.writer.session, partition, committed).await,
-            // The partition's topic was recreated.
+            // The partition's topic was recreated, or has lost records.
             None => offsets.read(&self.writer.session, partition).await,
         }
     }

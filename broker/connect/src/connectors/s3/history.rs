@@ -1,7 +1,8 @@
 //! Notices when a partition's offsets name other records than those that were written, as after a restore or an unclean
-//! election, or in another cluster. A task reads the last written record again, and compares it with what the checkpoint says.
+//! election, or in another cluster. A task checks its position, and also compares the last written record, because a copy
+//! that no link has made has other epochs, and a transaction can lose its commit marker alone.
 
-use crate::probe::Probe;
+use crate::{Continuity, probe::Probe};
 
 use ottla_client::consumer::ConsumerRecord;
 use serde::{Deserialize, Serialize};
@@ -24,47 +25,16 @@ impl Fingerprint {
     }
 }
 
-/// Says how a partition differs from the one that was written up to `next_offset`, if it does. `probe` is of the `last` written
-/// record. A restore keeps a topic's id and leader epochs, and a link keeps neither.
-pub(super) fn difference(
-    next_offset: i64,
-    last: Fingerprint,
-    is_same_topic: bool,
-    probe: &Probe,
-) -> Option<&'static str> {
-    if let Some(record) = &probe.record {
-        return (Fingerprint::of(record).crc != last.crc).then_some("has another record at the last of them");
-    }
-    // Retention or compaction may have removed the record, or a transaction marker may have taken its offset.
-    if probe.is_aborted {
-        Some("has aborted the transaction of the last of them")
-    } else if probe.offsets.end < next_offset {
-        Some("ends before the last of them")
-    } else if is_same_topic {
-        (last.leader_epoch >= 0 && probe.epoch_end < Some(next_offset)).then_some("has lost the last of them")
-    } else {
-        // A link copies the group's offset together with the records.
-        let is_copy = probe.committed >= Some(next_offset) || probe.offsets.start == next_offset;
-        (!is_copy).then_some("is in another cluster now, which lacks the last of them")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn without_the_last_record_only_evidence_continues_a_partition() {
-        let continues = |is_same_topic, offsets, epoch_end, committed| {
-            let probe = Probe { offsets, epoch_end, committed, ..Probe::default() };
-            difference(200, Fingerprint { crc: 7, leader_epoch: 3 }, is_same_topic, &probe).is_none()
-        };
-        assert!(continues(true, 200..200, Some(200), None), "it has expired");
-        assert!(continues(true, 0..300, Some(250), None), "it was compacted");
-        assert!(!continues(true, 0..300, Some(100), Some(200)), "a restore has used its offset again");
-        assert!(!continues(true, 0..300, None, None), "old metadata lacks its epoch");
-        assert!(!continues(false, 0..150, Some(150), Some(200)), "the link was behind");
-        assert!(continues(false, 0..300, None, Some(200)), "the link has copied the group");
-        assert!(!continues(false, 0..300, Some(300), None), "it is another topic");
+/// Says how a partition differs from the one that was written, if it does. `probe` is of the `last` written record.
+pub(super) fn difference(last: Fingerprint, continuity: Continuity, probe: &Probe) -> Option<&'static str> {
+    match (probe, continuity) {
+        (Probe::Record(record), _) => {
+            (Fingerprint::of(record).crc != last.crc).then_some("has another record at the last of them")
+        }
+        (Probe::Aborted, _) => Some("has aborted the transaction of the last of them"),
+        (Probe::Unwritten, _) => Some("ends before the last of them"),
+        (Probe::Removed, Continuity::Same(_)) => None,
+        (Probe::Removed, Continuity::Diverged(_)) => Some("has lost the last of them"),
+        (Probe::Removed, Continuity::Gone) => Some("is in another cluster now, which lacks the last of them"),
     }
 }

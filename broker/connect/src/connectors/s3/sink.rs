@@ -18,7 +18,8 @@ use super::{
 };
 use super::{container::NewFile, format::Syntax, settings::unused};
 use crate::{
-    Context, Error, Partition, Result, Sink, SinkBatch, TopicInfo, connectors::file::Roots, data::Record,
+    Context, Continuity, Error, LogPosition, Partition, Result, Sink, SinkBatch, TopicInfo,
+    connectors::file::Roots, data::Record, probe::Probe,
 };
 
 /// The partitions that are committed at the same time.
@@ -188,12 +189,21 @@ impl<E: Env> S3Sink<E> {
                 stored.connector
             )));
         }
+        let prober = self.context.prober()?;
+        let position = LogPosition {
+            topic_id: stored.topic_id.as_ref().and_then(|id| id.parse().ok()).unwrap_or_default(),
+            leader_epoch: stored.last_record.map_or(-1, |last| last.leader_epoch),
+            offset: stored.next_offset,
+        };
+        let continuity = prober.check(partition, position).await?;
         match (stored.topic_id.clone(), &topic_id) {
             (_, Some(id)) if stored.former_topic_ids.contains(id) => Err(Error::task(format_args!(
                 "a broker still describes a deleted topic {topic}, or another cluster writes to this topics.dir. If that topic was \
                  attached again, write it to another topics.dir"
             ))),
-            (Some(former), Some(id)) if former != *id && is_same_cluster => {
+            (Some(former), Some(id))
+                if former != *id && is_same_cluster && continuity == Continuity::Gone =>
+            {
                 let mut former_topic_ids = stored.former_topic_ids;
                 former_topic_ids.push(former);
                 let warning = format!(
@@ -210,13 +220,15 @@ impl<E: Env> S3Sink<E> {
                 })
             }
             (known, _) => {
-                if let (Some(last), Some(prober)) = (stored.last_record, &self.context.prober) {
-                    let probe = prober(partition.clone(), stored.next_offset - 1, last.leader_epoch).await?;
-                    let is_same_topic = is_same_cluster || known.is_some() && known == topic_id;
-                    if let Some(how) = difference(stored.next_offset, last, is_same_topic, &probe) {
+                if let Some(last) = stored.last_record {
+                    let probe = prober.probe(partition, stored.next_offset - 1).await?;
+                    if let Some(how) = difference(last, continuity, &probe) {
                         return Err(diverged(partition, stored.next_offset, how));
                     }
-                    stored.last_record = probe.record.as_ref().map(Fingerprint::of);
+                    stored.last_record = match &probe {
+                        Probe::Record(record) => Some(Fingerprint::of(record)),
+                        _ => None,
+                    };
                 }
                 Ok(Progress { topic_id: topic_id.or(known), ..stored })
             }

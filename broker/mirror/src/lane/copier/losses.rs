@@ -1,7 +1,13 @@
 //! What a lane does with a partition that cannot go on from its position.
 
 use ottla_base::env::Env;
-use ottla_client::{ClientError, ErrorCode, Uuid, batches::Place, group_admin::Offsets, offsets::EARLIEST};
+use ottla_client::{
+    ClientError, ErrorCode, Uuid,
+    batches::Place,
+    group_admin::Offsets,
+    offsets::EARLIEST,
+    position::{Continuity, LogPosition},
+};
 
 use super::Copier;
 use crate::{
@@ -34,18 +40,24 @@ impl<E: Env> Copier<'_, E> {
 
     /// Returns the loss, if the source has replaced records that were read in this leader epoch.
     async fn confirm(&mut self, place: &Place, epoch: i32) -> Result<Option<Loss>, ClientError> {
-        let end = match self.flow.source.end_of_epoch(place, epoch).await {
-            Err(ClientError::Broker(ErrorCode::UnknownLeaderEpoch, _)) => {
-                return Ok(Some(Loss::Truncated(0)));
-            }
-            end => end?,
-        };
+        let end = self.common_end(place, epoch).await?.unwrap_or(0);
         let position = &mut self.partitions.get_mut(place).expect("it was just read").position;
         if end < position.next {
             return Ok(Some(Loss::Truncated(end)));
         }
         position.epoch = None;
         Ok(None)
+    }
+
+    /// The offset up to which the source has what was read in this leader epoch, unless it has never reached that epoch.
+    async fn common_end(&self, place: &Place, leader_epoch: i32) -> Result<Option<i64>, ClientError> {
+        let reached = LogPosition { leader_epoch, ..LogPosition::at(self.partitions[place].position.next) };
+
+        match self.flow.source.try_check_positions_afresh(&[(place.clone(), reached)]).await.remove(0) {
+            Ok(Continuity::Same(position) | Continuity::Diverged(position)) => Ok(Some(position.offset)),
+            Ok(Continuity::Gone) | Err(ClientError::Broker(ErrorCode::UnknownLeaderEpoch, _)) => Ok(None),
+            Err(e) => Err(e),
+        }
     }
 
     /// Whether a partition's copy serves only the source's own groups, once they move there. Kafka Streams deletes the records
@@ -103,11 +115,11 @@ impl<E: Env> Copier<'_, E> {
                 self.flow.source.list_offset(topic, place.1, EARLIEST).await
             }
             (Loss::Overtaken(start), _) => Ok(start),
-            (Loss::Truncated(end), Some(epoch)) => match self.flow.source.end_of_epoch(place, epoch).await {
-                // The source was restored from a backup that is older than the epoch.
-                Err(ClientError::Broker(ErrorCode::UnknownLeaderEpoch, _)) => Ok(end.min(position.next)),
-                found => found.map(|end| end.min(position.next)),
-            },
+            // A source that lacks the epoch was restored from an older backup.
+            (Loss::Truncated(end), Some(epoch)) => self
+                .common_end(place, epoch)
+                .await
+                .map(|common_end| common_end.unwrap_or(end.min(position.next))),
             (Loss::Truncated(end), None) => Ok(end),
             (Loss::Unconfirmed(_), _) => Ok(position.next),
         };

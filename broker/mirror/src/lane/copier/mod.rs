@@ -219,7 +219,7 @@ impl<'a, E: Env> Copier<'a, E> {
         let Some(partition) = self.partitions.get_mut(place) else { return Ok(Vec::new()) };
         let fetched = match event {
             Event::Fetched(fetched) => fetched,
-            Event::OutOfRange { topic_id, start, end } => {
+            Event::OutOfRange { topic_id, start, end, .. } => {
                 self.reader.seek(place, partition.out_of_range(topic_id, start, end)?);
                 return Ok(Vec::new());
             }
@@ -291,7 +291,8 @@ impl<'a, E: Env> Copier<'a, E> {
                 return Err(why);
             }
         };
-        for ((place, prepared), bases) in writes.into_iter().zip(offsets) {
+        for ((place, prepared), appended) in writes.into_iter().zip(offsets) {
+            let bases = Vec::from_iter(appended.iter().map(|batch| batch.offset));
             if self.partitions[&place]
                 .position
                 .last

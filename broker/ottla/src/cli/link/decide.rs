@@ -9,7 +9,7 @@ use ottla_admin::{
 use ottla_client::Client;
 use serde_json::json;
 
-use super::show::access_notes;
+use super::show::move_notes;
 use crate::cli::{
     Failure, Output,
     consent::apply,
@@ -40,7 +40,7 @@ pub(super) async fn promote(
     let plan = links::promote(client, name, only, cutover, timeout, note_waiting()).await?;
     let Outcome { topics, status, notes } = apply(plan, false, output).await?;
     notes.iter().for_each(|text| note(printable(text)));
-    access_notes(&status).into_iter().for_each(note);
+    move_notes(&status).into_iter().for_each(note);
     let names = if topics.is_empty() { "none was following".into() } else { topics.join(", ") };
     let text = format!("promoted {}: {names}", counted(topics.len(), "topic"));
     print_result(output, text, json!({ "promoted": topics }))

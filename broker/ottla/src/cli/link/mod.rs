@@ -187,7 +187,7 @@ async fn create(client: &Client, name: &str, source: Source, output: Output) -> 
     if topics.is_empty() {
         note("no topic of the source matches yet: those that do later are followed then");
     }
-    show::access_notes(&status).into_iter().for_each(note);
+    show::move_notes(&status).into_iter().for_each(note);
     note_problems(&status);
     Ok(())
 }

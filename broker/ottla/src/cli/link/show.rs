@@ -74,9 +74,11 @@ fn offsets_age(link: &LinkStatus) -> Option<f64> {
     link.details.offsets_age.map(|age| age.as_millis() as f64 / 1e3)
 }
 
-/// Says what an operator has to look at, if the link copies ACLs or quotas.
-pub(super) fn access_notes(link: &LinkStatus) -> Vec<String> {
-    let (details, mut notes) = (&link.details, Vec::new());
+/// Says what an operator has to look at before applications move.
+pub(super) fn move_notes(link: &LinkStatus) -> Vec<String> {
+    let details = &link.details;
+    let mut notes =
+        Vec::from_iter(details.uncopied.iter().map(|need| format!("not copied: {}", printable(need))));
     if let Some(users) = details.missing_users.as_ref().filter(|users| !users.is_empty()) {
         notes.push(format!(
             "passwords cannot be copied: create these users with `ottla user create`, unless they log in otherwise: {}",
@@ -108,7 +110,7 @@ fn to_json(link: &LinkStatus) -> Value {
         "name": link.name, "source": link.source, "healthy": link.problem().is_none(), "problems": problems(link),
         "offsets_age_seconds": offsets_age(link), "offsets_may_be_older": link.details.may_be_older,
         "missing_users": link.details.missing_users, "access_differences": link.details.access_differences,
-        "credentials_encrypted": link.details.is_encrypted,
+        "not_copied": link.details.uncopied, "credentials_encrypted": link.details.is_encrypted,
         "topics": Value::from_iter(topics(link).into_iter().map(topic)),
         "partitions": Value::from_iter(link.partitions.values().map(partition)),
     })
@@ -171,7 +173,7 @@ pub(super) fn status(links: &[LinkStatus], by_partition: bool, output: Output) -
         if PROBLEMS_MAX < all.len() {
             writeln!(stdout(), "\n{}: {} more, which `-o json` shows", link.name, all.len() - PROBLEMS_MAX)?;
         }
-        for note in access_notes(link) {
+        for note in move_notes(link) {
             writeln!(stdout(), "\n{}: {note}", link.name)?;
         }
     }

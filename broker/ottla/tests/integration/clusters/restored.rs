@@ -45,7 +45,7 @@ fn a_mirror_stops_if_the_restored_source_has_grown_past_its_position() {
     pair.b.has("A.t --read-committed", "old lost");
     mirror.stop();
     let _mirror = pair.start(&["--http", "", "--resume", "t"]);
-    pair.b.has("A.t --read-committed", "old lost old new newer");
+    pair.b.has("A.t --read-committed", "old lost new newer");
 }
 
 #[test]

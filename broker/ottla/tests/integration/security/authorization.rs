@@ -173,7 +173,13 @@ fn cve_2018_17196_and_cve_2023_50976_transactions_need_their_own_permission() {
                 .call_version(
                     ApiKey::Produce,
                     9,
-                    &ProduceRequest { transactional_id, acks: 1, timeout_ms: 30_000, topic_data },
+                    &ProduceRequest {
+                        transactional_id,
+                        acks: 1,
+                        timeout_ms: 30_000,
+                        topic_data,
+                        ..Default::default()
+                    },
                 )
                 .await
                 .unwrap();

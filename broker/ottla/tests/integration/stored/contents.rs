@@ -125,8 +125,13 @@ async fn send_batch(
     let partition = PartitionProduceData { index: 0, records: Some(builder.build()) };
     let topic =
         TopicProduceData { name: Str::from(SEQUENCES), topic_id: info.id, partition_data: vec![partition] };
-    let request =
-        ProduceRequest { transactional_id: None, acks: -1, timeout_ms: 30_000, topic_data: vec![topic] };
+    let request = ProduceRequest {
+        transactional_id: None,
+        acks: -1,
+        timeout_ms: 30_000,
+        topic_data: vec![topic],
+        ..Default::default()
+    };
     let cluster = client.describe_cluster().await?;
     let leader =
         cluster.brokers.iter().find(|b| b.broker_id == info.leaders[0].0).ok_or(ClientError::Decode)?;

@@ -130,6 +130,7 @@ impl Wire {
                 timeout_ms: 60_000,
                 topic_data,
                 transactional_id: None,
+                ..Default::default()
             }),
         )
     }

@@ -24,7 +24,6 @@ use ottla_core::{
     },
     raft::{LogEnd, Membership},
     record::{BatchBuilder, Codec},
-    shard::LogRecord,
     types::{
         BrokerEpoch, ClusterId, LeaderEpoch, NodeId, Offset, PartitionId, PartitionIndex, Timestamp, Uuid,
     },
@@ -175,7 +174,12 @@ impl<D: Disk> Locked<D> {
                 }
             }
         }
-        let new = NewCluster { id: self.cluster.clone(), founder: self.founder, epoch: MARK };
+        let new = NewCluster {
+            id: self.cluster.clone(),
+            founder: self.founder,
+            epoch: MARK,
+            renews_epochs_at: None,
+        };
         let (restored, _) = restore(&image, &new, &plan.nodes.iter().copied().collect_tree(), &copies);
         let bytes = snapshot::write(&restored, &Membership::default(), FIRST_SNAPSHOT, env.wall());
         for node in &self.nodes {
@@ -239,7 +243,7 @@ fn contents<'a>(
     }
     for (id, records) in plan.groups.records(&plan.image, now)? {
         let mut batches = Batches::default();
-        for (key, value) in records.iter().map(LogRecord::encode) {
+        for (key, value) in records {
             batches.push(now.0, key.as_deref(), value.as_deref());
         }
         contents.entry(id).or_default().batches = batches.finish();

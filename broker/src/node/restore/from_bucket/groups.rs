@@ -11,7 +11,11 @@ use ottla_core::{
         share::restored_records,
     },
     log::retention_clock::Expiry,
-    shard::Now,
+    shard::{LogRecord, Now},
+    share::{
+        config::STATE_TOPIC,
+        state::{ShareKey, finished_below, restored_state},
+    },
     types::{Mono, Offset, PartitionId, PartitionIndex, Timestamp},
 };
 
@@ -21,11 +25,15 @@ use crate::{
     common::{StartError, settings::OFFSETS_TOPIC},
 };
 
+type Encoded = (Option<Vec<u8>>, Option<Vec<u8>>);
+
 /// A group's offsets, each with its metadata.
 #[derive(Default)]
 pub(super) struct Group {
     pub(super) is_share_group: bool,
     offsets: BTreeMap<PartitionId, (Offset, String)>,
+    /// What a share group has finished of the restored records after its offsets.
+    finished: BTreeMap<PartitionId, Vec<u8>>,
 }
 
 /// The restored groups by name.
@@ -60,6 +68,11 @@ impl Groups {
                 for stored in &positions.offsets {
                     let offset = is_chosen.then(|| (Offset(stored.offset), stored.metadata.clone()));
                     group.offsets.insert(stored.id(), offset.unwrap_or((Offset(i64::MIN), String::new())));
+                    if let Some(restored) =
+                        offsets_of(stored.id()).filter(|_| is_chosen && !stored.finished.is_empty())
+                    {
+                        group.finished.insert(stored.id(), finished_below(&stored.finished, restored.end));
+                    }
                 }
             }
         }
@@ -98,38 +111,53 @@ impl Groups {
 
     /// The groups as a restore point stores them.
     pub(super) fn positions(&self) -> Vec<GroupPositions> {
-        let offset = |(id, (offset, metadata)): (&PartitionId, &(Offset, String))| GroupOffset {
-            topic_id: id.topic.0.to_vec(),
-            index: id.index.0,
-            offset: offset.0,
-            metadata: metadata.clone(),
-        };
+        let offset =
+            |group: &Group, (id, (offset, metadata)): (&PartitionId, &(Offset, String))| GroupOffset {
+                finished: group.finished.get(id).cloned().unwrap_or_default(),
+                topic_id: id.topic.0.to_vec(),
+                index: id.index.0,
+                offset: offset.0,
+                metadata: metadata.clone(),
+            };
         let positions = |(name, group): (&String, &Group)| GroupPositions {
             group: name.clone(),
             is_share_group: group.is_share_group,
-            offsets: group.offsets.iter().map(offset).collect(),
+            offsets: group.offsets.iter().map(|entry| offset(group, entry)).collect(),
         };
         self.by_name.iter().map(positions).collect()
     }
 
-    /// The records for the partitions of `__consumer_offsets`. The offsets count as committed `now`, so that they do not
+    /// The keys and values for the coordinators' partitions. The offsets count as committed `now`, so that they do not
     /// expire before the groups are back.
     pub(super) fn records(
         &self,
         image: &Image,
         now: Timestamp,
-    ) -> Result<BTreeMap<PartitionId, Vec<Record>>, StartError> {
-        let mut by_partition = BTreeMap::<_, Vec<Record>>::new();
+    ) -> Result<BTreeMap<PartitionId, Vec<Encoded>>, StartError> {
+        let mut by_partition = BTreeMap::<_, Vec<Encoded>>::new();
         for (name, group) in &self.by_name {
             let refused = |why: &str| StartError::Refused(format!("group {name} cannot be restored: {why}"));
-            let topic = image.topic(OFFSETS_TOPIC).ok_or_else(|| refused("the metadata lacks its topic"))?;
-            let index = PartitionIndex(partition_of(name, topic.partitions.len() as i32));
-            let records = by_partition.entry(PartitionId { topic: topic.id, index }).or_default();
+            let mut push = |topic: &str, key: &str, record: Encoded| {
+                let topic = image.topic(topic).ok_or_else(|| refused("the metadata lacks its topic"))?;
+                let index = PartitionIndex(partition_of(key, topic.partitions.len() as i32));
+                by_partition.entry(PartitionId { topic: topic.id, index }).or_default().push(record);
+                Ok::<_, StartError>(())
+            };
             if group.is_share_group {
                 let starts =
                     group.offsets.iter().map(|(id, (offset, _))| (*id, Some(*offset))).collect_tree();
                 let now = Now { mono: Mono(0), wall: now, expiry: Expiry::by(now) };
-                records.extend(restored_records(name, &starts, image, now).map_err(|e| refused(&e.why))?);
+                let (records, state_epoch) =
+                    restored_records(name, &starts, image, now).map_err(|e| refused(&e.why))?;
+                records.iter().try_for_each(|record| push(OFFSETS_TOPIC, name, LogRecord::encode(record)))?;
+                for (id, finished) in &group.finished {
+                    let key = ShareKey { group: name.as_str().into(), partition: *id };
+                    if let Some(state) =
+                        restored_state(key.clone(), state_epoch, group.offsets[id].0, finished, now.wall)
+                    {
+                        push(STATE_TOPIC, &key.to_string(), state.encode())?;
+                    }
+                }
                 continue;
             }
             for (id, (offset, metadata)) in &group.offsets {
@@ -144,7 +172,7 @@ impl Groups {
                     expires: None,
                     topic_id: id.topic,
                 };
-                records.push(Record::Offset(key, Some(committed)));
+                push(OFFSETS_TOPIC, name, LogRecord::encode(&Record::Offset(key, Some(committed))))?;
             }
         }
         Ok(by_partition)

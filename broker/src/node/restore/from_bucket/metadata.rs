@@ -9,8 +9,9 @@ use ottla_core::{
     controller::{
         Image, TopicImage,
         records::{Partition, Record, uuid},
+        restore::unused_epoch,
     },
-    types::{LeaderEpoch, PartitionId, PartitionIndex},
+    types::{LeaderEpoch, PartitionId, PartitionIndex, Timestamp},
 };
 
 pub(super) fn partitions_of(topic: &TopicImage) -> impl Iterator<Item = PartitionId> {
@@ -78,9 +79,14 @@ pub(super) fn add_partitions(image: &mut Image, last: PartitionId) {
     }
 }
 
-/// Places every partition on `nodes`, without a leader, and in an epoch that is later than its own and the one in `used`.
+/// Places every partition on `nodes`, without a leader, and in an unused epoch that is later than the one in `used`.
 /// Partitions stay where they were if the nodes are the same, which preserves their spread over racks.
-pub(super) fn place(image: &Image, nodes: &[i32], used: &BTreeMap<PartitionId, LeaderEpoch>) -> Image {
+pub(super) fn place(
+    image: &Image,
+    nodes: &[i32],
+    used: &BTreeMap<PartitionId, LeaderEpoch>,
+    now: Timestamp,
+) -> Image {
     let are_same = nodes_of(image) == nodes.iter().copied().collect_tree::<BTreeSet<_>>();
     let (mut placed, mut turn) = (Image::default(), 0);
     for mut record in image.snapshot() {
@@ -94,7 +100,8 @@ pub(super) fn place(image: &Image, nodes: &[i32], used: &BTreeMap<PartitionId, L
                 turn = (turn + 1) % nodes.len();
             }
             let id = PartitionId { topic: uuid(&topic_id), index: PartitionIndex(index) };
-            let leader_epoch = leader_epoch.max(used.get(&id).map_or(0, |epoch| epoch.0)) + 1;
+            let known = LeaderEpoch(leader_epoch).max(used.get(&id).copied().unwrap_or_default());
+            let leader_epoch = unused_epoch(known, now).0;
             *partition = Partition {
                 topic_id,
                 index,

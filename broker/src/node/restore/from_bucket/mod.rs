@@ -129,7 +129,7 @@ pub async fn restore<E: Env>(
     if copy.is_some() && !is_repeated && (previous.is_some() || !target.list_folders("").await?.is_empty()) {
         return refused(format!("--to: {} is in use: specify an empty prefix", target.url()));
     }
-    let mut plan = Plan::make(&source, &points, options).await?;
+    let mut plan = Plan::make(&source, &points, options, env.wall()).await?;
     let mut report = Report::of(&plan, options);
     progress(&report.to_string());
     if options.is_dry_run {
@@ -156,7 +156,7 @@ pub async fn restore<E: Env>(
             break logs;
         }
         let same_nodes = Options { nodes: plan.nodes.clone(), ..options.clone() };
-        plan = Plan::make(&source, &Points::list(&source).await?, &same_nodes).await?;
+        plan = Plan::make(&source, &Points::list(&source).await?, &same_nodes, env.wall()).await?;
         report = Report::of(&plan, options);
         progress(&format!(
             "The original cluster was still uploading, and is now fenced. The new plan:\n{report}"

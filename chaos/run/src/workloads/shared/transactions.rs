@@ -143,8 +143,8 @@ impl Writer {
         let (mut channel, places) =
             (GroupChannel::new(self.client.clone(), &self.group), [(TOPIC.into(), 0)]);
         let offsets = channel.stable_offsets(&Membership::alone(&self.group), &places).await.ok()?;
-        let (offset, _) = offsets.into_values().next()?.ok()?;
-        Some(Some(offset).filter(|offset| 0 <= *offset))
+        let (position, _) = offsets.into_values().next()?.ok()?;
+        Some(Some(position.offset).filter(|offset| 0 <= *offset))
     }
 
     /// Sometimes asks for a stable offset, and says whether there is one.

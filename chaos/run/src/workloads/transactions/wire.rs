@@ -149,6 +149,7 @@ impl<E: Env> Wire<E> {
                 partition_data,
                 ..Default::default()
             }],
+            ..Default::default()
         };
         let code = |answer: &ProduceResponse| answer.responses[0].partition_responses[0].error_code;
         let answer =

@@ -118,6 +118,7 @@ impl Plan {
         bucket: &Bucket<E>,
         points: &Points,
         options: &Options,
+        now: Timestamp,
     ) -> Result<Plan, StartError> {
         let (mut notes, until) = (Vec::new(), options.until);
         let mut names = points.up_to(until)?.into_iter();
@@ -172,7 +173,7 @@ impl Plan {
         let controllers = metadata::controllers(&catalog, &nodes, !options.nodes.is_empty());
         let brokers = Vec::from_iter(nodes.iter().copied().filter(|node| !controllers.contains(node)));
         let mut image =
-            metadata::place(&original, &brokers, &partitions.iter().map(used_epoch).collect_tree());
+            metadata::place(&original, &brokers, &partitions.iter().map(used_epoch).collect_tree(), now);
         let settings = metadata::apply_settings(&mut image, &catalog);
         let groups = Groups::new(
             chosen.as_ref().map_or(&[][..], |point| &point.positions.groups),

@@ -1,0 +1,197 @@
+//! Notices when a repartition topic loses records that were written to it, perhaps before any task has read them.
+//!
+//! An instance knows how far it has written each partition. A commit has room for one position in each topic, which shows a topic
+//! that was deleted, or was not copied or restored together with the offsets. In turn, the task that reads a repartition topic
+//! commits the ids of the inputs behind it, which shows one that was deleted and created again.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use ottla_base::{
+    env::Env,
+    types::{Mono, Uuid},
+};
+use ottla_client::{
+    Str,
+    batches::Place,
+    messages::generated::metadata::response::MetadataResponseTopic,
+    position::{Continuity, LogPosition, ReadHistory},
+};
+
+use super::{
+    continuity::{CAUSES, check_stored},
+    progress::{Progress, StoredPosition},
+    worker::{Setback, Worker},
+};
+use crate::{
+    Error, ErrorKind, TaskId,
+    engine::{Graph, TopicName},
+};
+
+const RETRY_AFTER: Duration = Duration::from_millis(200);
+
+/// How far the repartition topics have been written.
+#[derive(Default)]
+pub(super) struct Repartitions {
+    written: BTreeMap<Place, ReadHistory>,
+    /// The latest write to each topic, with its partition.
+    latest: BTreeMap<Str, (i32, StoredPosition)>,
+    /// No record is processed until these have been checked.
+    unchecked: BTreeMap<Place, StoredPosition>,
+    /// The ids that the upstream inputs had when they were checked.
+    upstream: BTreeMap<Str, Uuid>,
+    retry_at: Mono,
+}
+
+/// The repartition topics that a task writes.
+fn topics_of(graph: &Graph, task: TaskId, application: &str) -> Vec<String> {
+    let is_written = |sink: usize| graph.part(task).sinks.contains(&sink);
+    let sources = graph.sources.iter().filter(|source| source.written_by.is_some_and(is_written));
+    sources.map(|source| source.topic.of(application)).collect()
+}
+
+/// The named inputs whose records reach a task's stores through repartition topics.
+fn upstream_of(graph: &Graph, task: TaskId) -> BTreeSet<&str> {
+    let (mut inputs, own) = (BTreeSet::new(), graph.part(task));
+    let sources = own.sources.iter().filter(|_| !own.stores.is_empty());
+    let mut sinks = Vec::from_iter(sources.filter_map(|source| graph.sources[*source].written_by));
+    let mut seen = BTreeSet::new();
+    while let Some(sink) = sinks.pop() {
+        let writers = graph.subtopologies.iter().filter(|part| part.sinks.contains(&sink));
+        for source in writers.flat_map(|part| &part.sources).filter(|source| seen.insert(**source)) {
+            let source = &graph.sources[*source];
+            match (source.written_by, &source.topic) {
+                (Some(sink), _) => sinks.push(sink),
+                (None, TopicName::External(name)) if source.pattern.is_none() => _ = inputs.insert(&**name),
+                _ => {}
+            }
+        }
+    }
+    inputs
+}
+
+impl Repartitions {
+    pub(super) fn are_checked(&self) -> bool {
+        self.unchecked.is_empty()
+    }
+
+    /// Notes a write that ends at `end`.
+    pub(super) fn note_write(&mut self, place: &Place, end: LogPosition) {
+        if let Some(earlier) = self.written.insert(place.clone(), ReadHistory::new(end))
+            && earlier.needs_check(end.topic_id, end.leader_epoch)
+        {
+            self.unchecked.entry(place.clone()).or_insert(earlier.end().into());
+        }
+        self.latest.insert(place.0.clone(), (place.1, end.into()));
+    }
+
+    /// Has the partitions checked whose leader or topic has changed, by metadata that was just looked up.
+    pub(super) fn watch(&mut self, topics: &[MetadataResponseTopic]) {
+        for topic in topics {
+            let Some(name) = &topic.name else { continue };
+            for partition in &topic.partitions {
+                let (place, epoch) = ((name.clone(), partition.partition_index), partition.leader_epoch);
+                let Some(history) = self.written.get_mut(&place) else { continue };
+                let end = history.end();
+                if epoch > end.leader_epoch && history.needs_check(topic.topic_id, epoch)
+                    || end.is_of_other_topic(topic.topic_id)
+                {
+                    self.unchecked.entry(place).or_insert(end.into());
+                    history.confirm(end, epoch);
+                }
+            }
+        }
+    }
+
+    /// Takes over the positions of a task's last commit.
+    pub(super) fn resume(&mut self, graph: &Graph, task: TaskId, application: &str, progress: &Progress) {
+        for topic in topics_of(graph, task, application) {
+            let Some(write @ (partition, position)) = progress.last_write(&topic) else { continue };
+            self.unchecked.entry((topic.as_str().into(), partition)).or_insert(position);
+            self.latest.entry(topic.into()).or_insert(write);
+        }
+        for topic in upstream_of(graph, task) {
+            let known = self.upstream.entry(topic.into()).or_default();
+            let start = progress.upstream(topic).unwrap_or(LogPosition::at(0).into());
+            if *known == Uuid::ZERO || start.among([*known]).is_none() {
+                self.unchecked.insert((topic.into(), 0), start);
+            }
+        }
+    }
+
+    /// Adds the positions to a task's commit.
+    pub(super) fn note(&self, graph: &Graph, task: TaskId, application: &str, progress: &mut Progress) {
+        for topic in topics_of(graph, task, application) {
+            if let Some((partition, position)) = self.latest.get(topic.as_str()) {
+                progress.set_last_write(&topic, *partition, *position);
+            }
+        }
+        for topic in upstream_of(graph, task) {
+            self.upstream.get(topic).into_iter().for_each(|id| progress.set_upstream(topic, *id));
+        }
+    }
+}
+
+impl<E: Env> Worker<E> {
+    /// Makes the checks that are due.
+    pub(super) async fn check_repartitions(&mut self) -> Result<(), Setback> {
+        if self.repartitions.retry_at > self.env.now() {
+            return Ok(());
+        }
+        while let Some((place, stored)) = self.repartitions.unchecked.first_key_value() {
+            let (client, stored) = (&self.client, *stored);
+            let checked = async {
+                client.partitions(&place.0).await?;
+                check_stored(client, place, stored, client.topic_id(&place.0).unwrap_or_default()).await
+            };
+            let checked = checked.await;
+            let checked = self.unless_failed(checked, place)?;
+            let is_upstream = self.repartitions.upstream.contains_key(&place.0);
+            let (what, offset) = match checked {
+                None => {
+                    self.repartitions.retry_at = self.env.now() + RETRY_AFTER;
+
+                    return Ok(());
+                }
+                Some(Continuity::Same(position)) => {
+                    let (place, _) = self.repartitions.unchecked.pop_first().expect("it was just checked");
+                    self.repartitions
+                        .upstream
+                        .entry(place.0.clone())
+                        .and_modify(|id| *id = position.topic_id);
+                    // After a switch, the next commit names this cluster's topic.
+                    let latest = self.repartitions.latest.get_mut(&place.0);
+                    if let Some((_, latest)) = latest.filter(|(partition, latest)| {
+                        (*partition, latest.offset) == (place.1, position.offset)
+                    }) {
+                        *latest = position.into();
+                    }
+                    continue;
+                }
+                Some(Continuity::Gone) if is_upstream => {
+                    let message = format!(
+                        "the topic was deleted and created again, but the state has its earlier records. To keep them, stop all instances \
+                         and run `ottla group reset-offsets {} --shift-by 0 --execute`. Otherwise {}",
+                        self.shared.config.application_id,
+                        self.shared.config.how_to_reset()
+                    );
+                    return Err(Error::new(ErrorKind::DataLost, message).at(&place.0, 0, 0).into());
+                }
+                Some(Continuity::Gone) => {
+                    ("was deleted, or was not copied together with the group's offsets".into(), 0)
+                }
+                Some(Continuity::Diverged(common)) => {
+                    (format!("has lost its records from here on, {CAUSES}"), common.offset)
+                }
+            };
+            let message = format!(
+                "the repartition topic {what}, so the results would lack input that counts as processed. To compute them again, {}",
+                self.shared.config.how_to_reset()
+            );
+            return Err(Error::new(ErrorKind::DataLost, message).at(&place.0, place.1, offset).into());
+        }
+        Ok(())
+    }
+}
