@@ -3,6 +3,7 @@
 //!
 //! They live apart from `ottla-chaos-run`, which would otherwise depend on every subsystem.
 
+mod applications;
 mod backup;
 mod cluster;
 mod connect;
@@ -16,6 +17,7 @@ mod plans;
 mod queues;
 mod registry;
 mod security;
+mod site;
 pub mod streams;
 
 use std::collections::BTreeMap;
@@ -108,6 +110,7 @@ pub static ALL: &[Scenario] = &[
     backup::SCENARIO,
     queues::SCENARIO,
     health::placement::SCENARIO,
+    applications::SCENARIO,
 ];
 
 /// The result of one seed.

@@ -8,7 +8,6 @@ use ottla_core::{collect::FromItems, env::Env};
 use super::{
     model::{LOGS, PLAIN, TABLE, TIERED},
     operator::Operator,
-    site::host,
 };
 use crate::cluster::insist;
 
@@ -53,7 +52,7 @@ async fn pause_compaction(run: &Control, operator: &mut Operator) -> Result<(), 
     operator.write().await?;
     insist(run.env(), "pausing", || client.alter_broker_config(None, BACKOFF, Some("86400000"))).await?;
     run.env().sleep(SETTLING).await;
-    let node = host(operator.pick(&operator.site.nodes));
+    let node = operator.site.host(operator.pick(&operator.site.nodes));
     let mut listed = BTreeMap::<String, u64>::new();
     // Each record has the group's name, so a long one fills a segment of the coordinator's log.
     let group = "g".repeat(operator.pick(&[10, 10_000]));

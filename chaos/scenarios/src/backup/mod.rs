@@ -6,7 +6,6 @@
 mod chores;
 mod model;
 mod operator;
-mod site;
 
 use ottla_chaos_run::run::scenario::Control;
 

@@ -9,7 +9,6 @@ use ottla_admin::{
 use ottla_chaos_run::run::scenario::{Control, TopicChecks};
 use ottla_client::{
     Client, ClientConfig, ClientError,
-    link::{Link, settings},
     offsets::{EARLIEST, LATEST},
     producer::{Producer, ProducerConfig},
     transaction::{TransactionError, TransactionalProducer},
@@ -21,13 +20,11 @@ use ottla_sim::{
     objects::{Outage, StoreFaults},
 };
 
-use super::{
-    model::{LAST, LOGS, Model, PLAIN, Place, TABLE, TIERED, Write},
-    site::{BACKUP_RETENTION, SCRUB_INTERVAL, Site, host},
-};
+use super::model::{LAST, LOGS, Model, PLAIN, Place, TABLE, TIERED, Write};
 use crate::{
     cluster::{client_of, create_topic, eventually, insist},
     features::Features,
+    site::{BACKUP_RETENTION, SCRUB_INTERVAL, Site, switch},
 };
 
 /// Objects of an S3 sink, whose topic's name is also a valid topic id.
@@ -60,7 +57,7 @@ pub(super) struct Operator {
 
 impl Operator {
     pub(super) async fn start(run: &Control) -> Result<Operator, String> {
-        let site = Site::new(run, run.plan().number("brokers") as usize);
+        let site = Site::new(run, "site", run.plan().number("brokers") as usize);
         FOREIGN_KEYS.iter().for_each(|key| site.bucket.overwrite(key, "of another program".into()));
         site.boot_all();
         site.replicated().await?;
@@ -263,9 +260,9 @@ impl Operator {
         }
         let images = Vec::from_iter(victims.iter().map(|node| {
             if disaster == "old-image" {
-                world.copy_disks(&host(*node))
+                world.copy_disks(&self.site.host(*node))
             } else {
-                world.copy_files(&host(*node))
+                world.copy_files(&self.site.host(*node))
             }
         }));
         for _ in 0..3 {
@@ -275,7 +272,7 @@ impl Operator {
         if disaster == "lose-controller" || disaster == "lose-disk" && self.site.nodes.len() == 1 {
             self.site.crash_all().await;
             if let ([node], Some(backup)) = (&self.site.nodes[..], images.into_iter().next()) {
-                world.put_disks(&host(*node), backup);
+                world.put_disks(&self.site.host(*node), backup);
             }
             self.site.restore_last_broker().await?;
             self.site.boot_all();
@@ -286,9 +283,9 @@ impl Operator {
             world.sleep(Duration::from_secs(3)).await;
             for (node, image) in victims.into_iter().zip(images) {
                 if disaster == "lose-disk" {
-                    world.lose_disks(&host(node))
+                    world.lose_disks(&self.site.host(node))
                 } else {
-                    world.put_disks(&host(node), image)
+                    world.put_disks(&self.site.host(node), image)
                 }
                 self.site.boot(node);
             }
@@ -381,33 +378,11 @@ impl Operator {
     /// The tiered topic switches to the standby, gets records there, and switches back.
     async fn fail_back(&mut self) -> Result<(), String> {
         let standby = client_of(&self.run, self.run.env(), self.run.brokers());
-        switch(&standby, &self.site.bootstrap()).await?;
+        switch(&standby, &self.site.bootstrap(), TIERED.0).await?;
         for _ in 0..3 {
             self.append(&standby, TIERED).await?;
         }
-        switch(&self.site.client(), &self.run.bootstrap(self.run.brokers())).await?;
+        switch(&self.site.client(), &self.run.bootstrap(self.run.brokers()), TIERED.0).await?;
         insist(self.run.env(), "deleting", || standby.delete_topic(TIERED.0)).await
     }
-}
-
-/// Copies the tiered topic from `source` over a link, and promotes it.
-async fn switch(target: &Client<SimEnv>, source: &str) -> Result<(), String> {
-    let link = Link::new(target.clone(), "switch");
-    let given: settings::Settings = [(settings::SOURCE, source), (settings::TOPICS, TIERED.0)]
-        .map(|(name, value)| (name.into(), value.into()))
-        .into();
-    insist(target.env(), "creating a link", || link.create(&given)).await?;
-    eventually(target.env(), async || {
-        link.promote_all(Duration::from_secs(20), |_| {}).await.map_err(|e| format!("promoting: {e}"))
-    })
-    .await?;
-    eventually(target.env(), async || {
-        link.remove().await.ok();
-        if target.links().await.is_ok_and(|links| links.is_empty()) {
-            Ok(())
-        } else {
-            Err("the link stays".into())
-        }
-    })
-    .await
 }

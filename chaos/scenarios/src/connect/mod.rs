@@ -4,7 +4,7 @@
 mod operator;
 pub(crate) mod s3;
 mod systems;
-mod workers;
+pub(crate) mod workers;
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -6,7 +6,7 @@ use ottla_chaos_plan::Plan;
 use ottla_chaos_run::run::scenario::Control;
 use ottla_connect::{Plugins, Worker, WorkerConfig};
 use ottla_core::env::{Env, until};
-use ottla_http::{client::Endpoint, header};
+use ottla_http::{StatusCode, client::Endpoint, header};
 use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 use serde_json::Value as Json;
@@ -35,6 +35,46 @@ pub(super) fn broker_settings(_: &Plan) -> Settings {
     .into()
 }
 
+/// Runs a worker until it is told to stop.
+pub(crate) async fn serve(
+    env: &SimEnv,
+    bootstrap: &str,
+    listener: &str,
+    plugins: Plugins,
+    stopping: &CancellationToken,
+) -> Result<(), String> {
+    let settings = [
+        ("bootstrap.servers", bootstrap),
+        ("listeners", listener),
+        ("ottla.connect.allow.anonymous", "true"),
+        ("offset.storage.partitions", "4"),
+        ("status.storage.partitions", "1"),
+        ("key.converter.schemas.enable", "false"),
+        ("value.converter.schemas.enable", "false"),
+        ("session.timeout.ms", "2000"),
+        ("request.timeout.ms", "3000"),
+    ];
+    let config = WorkerConfig::new(env, settings).expect("the settings are valid");
+    let worker = Worker::new(env, config, plugins);
+    worker.listen(stopping).await.map_err(|e| e.to_string())?;
+    worker.run(stopping).await.map_err(|e| e.to_string())
+}
+
+pub(crate) async fn call(
+    env: &SimEnv,
+    url: &str,
+    method: &str,
+    path: &str,
+    body: &Json,
+) -> Result<(StatusCode, Json), String> {
+    let endpoint = Endpoint::new(&format!("{url}{path}"), &Default::default(), &|_| Ok(Vec::new()))?;
+    let mut request = endpoint.request(method.parse().expect("the method is valid"), body.to_string());
+    request.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static("application/json"));
+    let response =
+        until(env.sleep(TIMEOUT), endpoint.send(env, request)).await.ok_or("no worker responds")??;
+    Ok((response.status(), serde_json::from_slice(response.body()).unwrap_or_default()))
+}
+
 impl Workers {
     pub(super) fn start(
         run: &Control,
@@ -50,22 +90,9 @@ impl Workers {
 
     async fn work(self, node: usize, plugins: Plugins, env: SimEnv) -> Result<(), String> {
         let (bootstrap, listener) = (self.run.bootstrap(self.run.brokers()), self.url(node));
-        let settings = [
-            ("bootstrap.servers", bootstrap.as_str()),
-            ("listeners", listener.as_str()),
-            ("ottla.connect.allow.anonymous", "true"),
-            ("offset.storage.partitions", "4"),
-            ("status.storage.partitions", "1"),
-            ("key.converter.schemas.enable", "false"),
-            ("value.converter.schemas.enable", "false"),
-            ("session.timeout.ms", "2000"),
-            ("request.timeout.ms", "3000"),
-        ];
-        let config = WorkerConfig::new(&env, settings).expect("the settings are valid");
-        let (worker, stopping) = (Worker::new(&env, config, plugins), CancellationToken::new());
+        let stopping = CancellationToken::new();
         self.stopping.lock().insert(node, stopping.clone());
-        worker.listen(&stopping).await.map_err(|e| e.to_string())?;
-        worker.run(&stopping).await.map_err(|e| e.to_string())
+        serve(&env, &bootstrap, &listener, plugins, &stopping).await
     }
 
     fn url(&self, node: usize) -> String {
@@ -101,16 +128,8 @@ impl Workers {
     /// Sends a request to any worker.
     pub(super) async fn call(&self, method: &str, path: &str, body: Json) -> Result<Json, String> {
         let (env, node) = (self.run.env(), self.any());
-        let endpoint =
-            Endpoint::new(&format!("{}{path}", self.url(node)), &Default::default(), &|_| Ok(Vec::new()))?;
-        let mut request = endpoint.request(method.parse().expect("the method is valid"), body.to_string());
-        request
-            .headers_mut()
-            .insert(header::CONTENT_TYPE, header::HeaderValue::from_static("application/json"));
-        let response =
-            until(env.sleep(TIMEOUT), endpoint.send(env, request)).await.ok_or("no worker responds")??;
-        let (host, status) = (self.run.plan().host(node), response.status());
-        let reply: Json = serde_json::from_slice(response.body()).unwrap_or_default();
+        let (status, reply) = call(env, &self.url(node), method, path, &body).await?;
+        let host = self.run.plan().host(node);
         if status == 409 {
             self.run.fail(format!("CONNECT-4: {host} responds to {method} {path} with 409: {reply}"));
         }

@@ -114,6 +114,7 @@ async fn send(connection: &Connection<SimEnv>, action: Action, id: &str) -> Resu
                 acks: -1,
                 timeout_ms: 2_000,
                 topic_data: vec![topic],
+                ..Default::default()
             };
             connection.call_version::<_, ProduceResponse>(ApiKey::Produce, 9, &request).await?.responses[0]
                 .partition_responses[0]

@@ -31,7 +31,8 @@ fn names(sentence: &str) -> impl Iterator<Item = &str> {
 
 /// Whether a check of the scenario has found a violation, and not one of the cluster.
 fn is_of_scenario(violation: &str) -> bool {
-    const IDS: [&str; 13] = [
+    const IDS: [&str; 14] = [
+        "APP-",
         "JOB-",
         "HEALTH-",
         "SEC-",

@@ -1,29 +1,34 @@
-//! The brokers of the cluster that is backed up, and their bucket.
+//! A cluster beside the plan's, which may lose what the invariants of that one forbid, and its bucket.
 
 use std::{sync::Arc, time::Duration};
 
 use ottla_admin::{nodes::Nodes, status::Status, store, tiers};
 use ottla_broker::restore::from_bucket::{Options, Report};
 use ottla_chaos_run::{restore_directory, restore_from_bucket, run::scenario::Control, start_broker};
-use ottla_client::Client;
+use ottla_client::{
+    Client,
+    link::{Link, settings},
+};
 use ottla_core::{config::BrokerConfig, env::objects::StoreConfig};
 use ottla_sim::{Crash, SimEnv, objects::SimBucket};
 use parking_lot::Mutex;
 
-use crate::cluster::{client_at, eventually};
+use crate::cluster::{client_at, eventually, insist};
 
 const URL: &str = "file:///site";
 /// The host on which a restore writes all directories.
 const WORKBENCH: &str = "workbench";
-pub(super) const BACKUP_RETENTION: Duration = Duration::from_secs(20);
-pub(super) const SCRUB_INTERVAL: Duration = Duration::from_secs(8);
+pub(crate) const BACKUP_RETENTION: Duration = Duration::from_secs(20);
+pub(crate) const SCRUB_INTERVAL: Duration = Duration::from_secs(8);
 
-const SETTINGS: [(&str, &str); 20] = [
+const BACKUP_SETTINGS: &[(&str, &str)] = &[
     ("remote.log.storage.system.enable", "true"),
     ("ottla.remote.storage.url", URL),
     ("ottla.remote.backup.all.topics", "true"),
     ("ottla.remote.upload.max.delay.ms", "1000"),
     ("ottla.remote.backup.interval.ms", "1000"),
+];
+const SETTINGS: &[(&str, &str)] = &[
     ("log.retention.ms", "-1"),
     ("log.retention.check.interval.ms", "1000"),
     ("log.segment.delete.delay.ms", "100"),
@@ -41,15 +46,13 @@ const SETTINGS: [(&str, &str); 20] = [
     ("ottla.http.listener", ""),
 ];
 
-pub(super) struct Site {
+pub(crate) struct Site {
     run: Control,
-    pub(super) bucket: SimBucket,
+    name: &'static str,
+    settings: Vec<(&'static str, &'static str)>,
+    pub(crate) bucket: SimBucket,
     /// The first is also the only controller.
-    pub(super) nodes: Vec<usize>,
-}
-
-pub(super) fn host(node: usize) -> String {
-    format!("site{node}")
+    pub(crate) nodes: Vec<usize>,
 }
 
 fn dir(node: usize) -> String {
@@ -57,22 +60,38 @@ fn dir(node: usize) -> String {
 }
 
 impl Site {
-    pub(super) fn new(run: &Control, brokers: usize) -> Site {
-        Site { run: run.clone(), bucket: run.world().bucket(URL), nodes: (1..=brokers).collect() }
+    /// A cluster that backs up all its topics.
+    pub(crate) fn new(run: &Control, name: &'static str, brokers: usize) -> Site {
+        let settings = [BACKUP_SETTINGS, SETTINGS].concat();
+        Site {
+            run: run.clone(),
+            name,
+            settings,
+            bucket: run.world().bucket(URL),
+            nodes: (1..=brokers).collect(),
+        }
     }
 
-    pub(super) fn bootstrap(&self) -> String {
-        Vec::from_iter(self.nodes.iter().map(|node| format!("{}:9092", host(*node)))).join(",")
+    pub(crate) fn with(self, more: &[(&'static str, &'static str)], is_backed_up: bool) -> Site {
+        Site { settings: [if is_backed_up { BACKUP_SETTINGS } else { &[] }, SETTINGS, more].concat(), ..self }
+    }
+
+    pub(crate) fn host(&self, node: usize) -> String {
+        format!("{}{node}", self.name)
+    }
+
+    pub(crate) fn bootstrap(&self) -> String {
+        Vec::from_iter(self.nodes.iter().map(|node| format!("{}:9092", self.host(*node)))).join(",")
     }
 
     /// A new client, since the cluster may have another id or older metadata than before.
-    pub(super) fn client(&self) -> Client<SimEnv> {
+    pub(crate) fn client(&self) -> Client<SimEnv> {
         client_at(self.run.env(), &self.bootstrap(), Default::default())
     }
 
     fn config(&self, node: usize) -> BrokerConfig {
-        let controller = format!("{}:9093", host(self.nodes[0]));
-        let clients = format!("PLAINTEXT://{}:9092", host(node));
+        let controller = format!("{}:9093", self.host(self.nodes[0]));
+        let clients = format!("PLAINTEXT://{}:9092", self.host(node));
         let (roles, listeners) = if node == self.nodes[0] {
             ("broker,controller", format!("{clients},CONTROLLER://{controller}"))
         } else {
@@ -86,22 +105,23 @@ impl Site {
             ("controller.quorum.bootstrap.servers", controller),
             ("transaction.state.log.replication.factor", self.nodes.len().to_string()),
             ("offsets.topic.replication.factor", self.nodes.len().to_string()),
+            ("share.coordinator.state.topic.replication.factor", self.nodes.len().to_string()),
             ("ottla.remote.backup.retention.ms", BACKUP_RETENTION.as_millis().to_string()),
             ("ottla.remote.scrub.interval.ms", SCRUB_INTERVAL.as_millis().to_string()),
         ];
         let mut config = BrokerConfig::default();
         for (name, value) in
-            SETTINGS.into_iter().chain(own.iter().map(|(name, value)| (*name, value.as_str())))
+            self.settings.iter().copied().chain(own.iter().map(|(name, value)| (*name, value.as_str())))
         {
             config.set(name, value).expect("the settings are valid");
         }
         config
     }
 
-    pub(super) fn boot(&self, node: usize) {
-        let starting = start_broker(self.run.world().boot(&host(node)), self.config(node));
+    pub(crate) fn boot(&self, node: usize) {
+        let starting = start_broker(self.run.world().boot(&self.host(node)), self.config(node));
         let run = self.run.clone();
-        self.run.world().spawn(&host(node), async move {
+        self.run.world().spawn(&self.host(node), async move {
             match starting.await {
                 Ok(_running) => std::future::pending().await,
                 Err(e) => run.fail(format!("BACKUP-4: broker {node} does not start: {e}")),
@@ -109,22 +129,22 @@ impl Site {
         });
     }
 
-    pub(super) fn boot_all(&self) {
+    pub(crate) fn boot_all(&self) {
         self.nodes.iter().for_each(|node| self.boot(*node));
     }
 
-    pub(super) async fn crash(&self, node: usize) {
-        self.run.world().crash(&host(node), Crash::Power).await;
+    pub(crate) async fn crash(&self, node: usize) {
+        self.run.world().crash(&self.host(node), Crash::Power).await;
     }
 
-    pub(super) async fn crash_all(&self) {
+    pub(crate) async fn crash_all(&self) {
         for node in &self.nodes {
             self.crash(*node).await;
         }
     }
 
     /// Waits until all replicas are in sync.
-    pub(super) async fn replicated(&self) -> Result<Status, String> {
+    pub(crate) async fn replicated(&self) -> Result<Status, String> {
         eventually(self.run.env(), async || {
             let (status, _) = Status::ask(&self.client()).await.map_err(|e| e.to_string())?;
             let is_whole = status.responding().len() == self.nodes.len()
@@ -139,7 +159,7 @@ impl Site {
     }
 
     /// Waits until health has no complaint about the store, and says that the present state can be restored.
-    pub(super) async fn backed_up(&self) -> Result<(), String> {
+    pub(crate) async fn backed_up(&self) -> Result<(), String> {
         let brokers = self.replicated().await?.responding();
         // The next point may have begun already. Its time is by a broker's clock, which may be ahead.
         let points = self.bucket.objects("backup/points/");
@@ -157,7 +177,7 @@ impl Site {
     }
 
     /// Replaces all disks of the stopped cluster with a restore from the bucket.
-    pub(super) async fn restore(&self) -> Result<Report, String> {
+    pub(crate) async fn restore(&self) -> Result<Report, String> {
         let world = self.run.world();
         let mut options = Options::new(StoreConfig::new(URL)?, self.nodes.iter().copied().map(dir).collect());
         (options.accepts_loss, options.takes_over) = (true, true);
@@ -166,7 +186,7 @@ impl Site {
             .await?;
         for node in &self.nodes {
             world.replace_disk(
-                &host(*node),
+                &self.host(*node),
                 &dir(*node),
                 Some(world.replace_disk(WORKBENCH, &dir(*node), None)),
             );
@@ -175,11 +195,12 @@ impl Site {
     }
 
     /// Makes a cluster of the stopped cluster's last broker alone.
-    pub(super) async fn restore_last_broker(&mut self) -> Result<(), String> {
+    pub(crate) async fn restore_last_broker(&mut self) -> Result<(), String> {
         let node = self.nodes[self.nodes.len() - 1];
         self.nodes = vec![node];
-        let restoring = restore_directory(self.run.world().boot(&host(node)), self.config(node), dir(node));
-        self.run_on(&host(node), restoring)
+        let restoring =
+            restore_directory(self.run.world().boot(&self.host(node)), self.config(node), dir(node));
+        self.run_on(&self.host(node), restoring)
             .await?
             .map(drop)
             .map_err(|e| format!("BACKUP-4: the restore is refused: {e}"))
@@ -204,4 +225,26 @@ impl Site {
         self.run.world().crash(host, Crash::Power).await;
         done
     }
+}
+
+/// Copies topics from `source` over a link, and promotes them.
+pub(crate) async fn switch(target: &Client<SimEnv>, source: &str, topics: &str) -> Result<(), String> {
+    let link = Link::new(target.clone(), "switch");
+    let given: settings::Settings = [(settings::SOURCE, source), (settings::TOPICS, topics)]
+        .map(|(name, value)| (name.into(), value.into()))
+        .into();
+    insist(target.env(), "creating a link", || link.create(&given)).await?;
+    eventually(target.env(), async || {
+        link.promote_all(Duration::from_secs(20), |_| {}).await.map_err(|e| format!("promoting: {e}"))
+    })
+    .await?;
+    eventually(target.env(), async || {
+        link.remove().await.ok();
+        if target.links().await.is_ok_and(|links| links.is_empty()) {
+            Ok(())
+        } else {
+            Err("the link stays".into())
+        }
+    })
+    .await
 }

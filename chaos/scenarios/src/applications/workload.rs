@@ -1,0 +1,146 @@
+//! The kinds of applications, and what they have outside the cluster.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use ottla_chaos_plan::Plan;
+use ottla_client::{Client, consumer::ConsumerRecord, position::LogPosition};
+use ottla_core::collect::FromItems;
+use ottla_sim::SimEnv;
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
+
+use super::{EVENTS, queue, readers, sink, streams};
+use crate::{features::Features, logs::read};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Workload {
+    Consumer,
+    Table,
+    Streams,
+    Sink,
+    Queue,
+}
+
+/// What outlives an application's process: its database, and the reason why it has stopped.
+#[derive(Default)]
+pub(super) struct Outside {
+    /// The numbers of the records that it has, by partition and offset.
+    pub(super) rows: Vec<((i32, i64), u64)>,
+    pub(super) positions: BTreeMap<i32, LogPosition>,
+    /// How often each job has succeeded, and the jobs that have failed once.
+    pub(super) runs: BTreeMap<u64, u32>,
+    pub(super) rejected: BTreeSet<u64>,
+    pub(super) stop: Option<String>,
+}
+
+/// What an application's process is started with.
+#[derive(Clone)]
+pub(super) struct Process {
+    pub(super) client: Client<SimEnv>,
+    pub(super) outside: Arc<Mutex<Outside>>,
+    pub(super) stopping: CancellationToken,
+}
+
+macro_rules! pairs {
+    ($($workload:literal),+) => {
+        [$([
+            concat!($workload, " with quota"),
+            concat!($workload, " with revoke"),
+            concat!($workload, " with partitions"),
+            concat!($workload, " with recreate"),
+            concat!($workload, " with unclean"),
+            concat!($workload, " with restore"),
+            concat!($workload, " with restore-files"),
+            concat!($workload, " with switch"),
+        ]),+]
+    };
+}
+
+impl Workload {
+    pub(super) const ALL: [Workload; 5] =
+        [Workload::Consumer, Workload::Table, Workload::Streams, Workload::Sink, Workload::Queue];
+
+    pub(super) fn of(plan: &Plan) -> Vec<Workload> {
+        Workload::ALL.into_iter().filter(|workload| plan.is_on(workload.name())).collect()
+    }
+
+    /// Also the name of its feature, its host and its input topic.
+    pub(super) fn name(self) -> &'static str {
+        ["consumer", "table", "streams", "sink", "queue"][self as usize]
+    }
+
+    /// The name under which a sweep counts this combination.
+    pub(super) fn paired_with(self, event: &str) -> &'static str {
+        let at = EVENTS.iter().position(|known| *known == event).expect("the plan is valid");
+        pairs!("consumer", "table", "streams", "sink", "queue")[self as usize][at]
+    }
+
+    /// Its topics of the kind that the feature `victim` names.
+    pub(super) fn topics(self, victim: &str) -> Vec<&'static str> {
+        Vec::from_iter(match (self, victim) {
+            (_, "input") => Some(self.name()),
+            (Workload::Streams | Workload::Sink | Workload::Queue, "offsets") => Some("__consumer_offsets"),
+            (Workload::Streams, "changelog") => Some(streams::CHANGELOG),
+            (Workload::Streams, "repartition") => Some(streams::REPARTITION),
+            (Workload::Queue, "letters") => Some(queue::LETTERS),
+            (Workload::Queue, "share-state") => Some("__share_group_state"),
+            _ => None,
+        })
+    }
+
+    /// Runs the application until it is told to stop. An error is the cause that it names.
+    pub(super) async fn run(self, process: Process) -> Result<(), String> {
+        match self {
+            Workload::Consumer => Box::pin(readers::consume(process)).await,
+            Workload::Table => Box::pin(readers::follow_table(process)).await,
+            Workload::Streams => Box::pin(streams::run(process)).await,
+            Workload::Sink => Box::pin(sink::run(process)).await,
+            Workload::Queue => Box::pin(queue::work(process)).await,
+        }
+    }
+
+    /// Says how its result differs from a batch computation over its input.
+    pub(super) async fn compare(
+        self,
+        client: &Client<SimEnv>,
+        outside: &Mutex<Outside>,
+    ) -> Result<(), String> {
+        let input = Vec::from_iter(read_all(client, self.name()).await?.iter().map(number_of));
+        match self {
+            Workload::Streams => streams::compare(client, &input).await,
+            Workload::Queue => queue::compare(&outside.lock(), &input),
+            _ => {
+                let mut rows = Vec::from_iter(outside.lock().rows.iter().map(|(_, number)| *number));
+                rows.sort_unstable();
+                let (ours, theirs) =
+                    (BTreeSet::from_items(rows.iter().copied()), BTreeSet::from_items(input));
+                match ours == theirs && rows.len() == ours.len() {
+                    true => Ok(()),
+                    false => Err(format!(
+                        "lacks the records {:?}, has {:?} which are lost, and has {} twice",
+                        &theirs - &ours,
+                        &ours - &theirs,
+                        rows.len() - ours.len()
+                    )),
+                }
+            }
+        }
+    }
+}
+
+/// The committed records of all partitions.
+pub(super) async fn read_all(client: &Client<SimEnv>, topic: &str) -> Result<Vec<ConsumerRecord>, String> {
+    let mut records = Vec::new();
+    for index in 0..client.partitions(topic).await.map_err(|e| format!("{topic}: {e}"))? {
+        records.extend(read(client, topic, index, true).await?);
+    }
+    Ok(records)
+}
+
+/// A record's value is its number in JSON, with spaces after it.
+pub(super) fn number_of(record: &ConsumerRecord) -> u64 {
+    serde_json::from_slice(record.value.as_deref().unwrap_or_default()).expect("the operator has written it")
+}
