@@ -5,6 +5,7 @@
 
 mod events;
 mod operator;
+mod process;
 mod queue;
 mod readers;
 mod sink;

@@ -13,8 +13,9 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    process::{Outside, Process},
     queue, streams,
-    workload::{Outside, Process, Workload},
+    workload::Workload,
 };
 use crate::{
     cluster::{client_at, create_topic, eventually},
@@ -108,7 +109,7 @@ impl Operator {
         let (client, replicas) = (self.client(), self.site.nodes.len());
         for workload in self.workloads() {
             match workload {
-                Workload::Queue => Box::pin(queue::create(&client, replicas)).await?,
+                Workload::Queue => Box::pin(queue::create(&client, workload.name(), replicas)).await?,
                 Workload::Table => {
                     create_topic(&client, workload.name(), (2, replicas), &[("cleanup.policy", "compact")])
                         .await?
@@ -139,7 +140,12 @@ impl Operator {
                 (application.workload, [(); 2].map(|()| CancellationToken::new()));
             application.process = Some([stopping.clone(), ended.clone()]);
             let client = client_at(&world.boot(workload.name()), &self.site.bootstrap(), Default::default());
-            let process = Process { client, outside: application.outside.clone(), stopping };
+            let process = Process {
+                client,
+                input: application.workload.name(),
+                outside: application.outside.clone(),
+                stopping,
+            };
             world.spawn(workload.name(), async move {
                 if let Err(cause) = workload.run(process.clone()).await {
                     process.outside.lock().stop = Some(cause);

@@ -15,7 +15,7 @@ use ottla_client::{
 use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 
-use super::workload::{Outside, Process, Workload, number_of};
+use super::process::{Outside, Process, number_of};
 use crate::cluster::insist;
 
 pub(super) const GROUP: &str = "workers";
@@ -23,8 +23,8 @@ pub(super) const LETTERS: &str = "dlq.workers";
 /// The number of the job that is not due.
 const DELAYED: u64 = 0;
 
-pub(super) async fn create(client: &Client<SimEnv>, replicas: usize) -> Result<(), String> {
-    let (env, topic) = (client.env(), Workload::Queue.name());
+pub(super) async fn create(client: &Client<SimEnv>, topic: &str, replicas: usize) -> Result<(), String> {
+    let env = client.env();
     let settings = [
         ("share.record.lock.duration.ms", "3000"),
         ("share.delivery.count.limit", "10"),
@@ -43,10 +43,9 @@ pub(super) async fn create(client: &Client<SimEnv>, replicas: usize) -> Result<(
         .await
 }
 
-pub(super) async fn work(Process { client, outside, stopping }: Process) -> Result<(), String> {
+pub(super) async fn work(Process { client, input, outside, stopping }: Process) -> Result<(), String> {
     let mut consumer =
-        ShareConsumer::join(client.clone(), ShareConfig::new(GROUP, &[Workload::Queue.name()]))
-            .map_err(|e| e.to_string())?;
+        ShareConsumer::join(client.clone(), ShareConfig::new(GROUP, &[input])).map_err(|e| e.to_string())?;
     while !stopping.is_cancelled() {
         let Ok(records) = consumer.poll().await else {
             client.env().sleep(Duration::from_millis(200)).await;

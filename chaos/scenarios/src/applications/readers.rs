@@ -10,7 +10,7 @@ use ottla_client::{
 };
 use ottla_core::env::Env;
 
-use super::workload::{Process, Workload, number_of};
+use super::process::{Process, number_of};
 
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -18,9 +18,10 @@ fn row(record: &ConsumerRecord) -> ((i32, i64), u64) {
     ((record.partition, record.offset), number_of(record))
 }
 
-pub(super) async fn consume(Process { client, outside, stopping }: Process) -> Result<(), String> {
-    let (topic, mut consumer) =
-        (Workload::Consumer.name(), Consumer::new(client.clone(), ConsumerConfig::default()));
+pub(super) async fn consume(
+    Process { client, input: topic, outside, stopping }: Process,
+) -> Result<(), String> {
+    let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
     while !stopping.is_cancelled() {
         let poll = async {
             let described = client.describe_topics(Some(&[topic])).await?;
@@ -68,11 +69,12 @@ impl Replay for Rows {
     }
 }
 
-pub(super) async fn follow_table(Process { client, outside, stopping }: Process) -> Result<(), String> {
+pub(super) async fn follow_table(
+    Process { client, input, outside, stopping }: Process,
+) -> Result<(), String> {
     let mut config = ReaderConfig::default();
     config.accepts_recreation = true;
-    let (mut reader, mut rows) =
-        (TopicReader::new(client.clone(), Workload::Table.name(), config), Rows(Vec::new()));
+    let (mut reader, mut rows) = (TopicReader::new(client.clone(), input, config), Rows(Vec::new()));
     while !stopping.is_cancelled() {
         if reader.refresh(&mut rows).await.is_ok() {
             outside.lock().rows.clone_from(&rows.0);

@@ -10,7 +10,7 @@ use ottla_connect::{
 use ottla_core::env::Env;
 use serde_json::{Value as Json, json};
 
-use super::workload::{Process, Workload};
+use super::process::Process;
 use crate::connect::workers::{call, serve};
 
 const URL: &str = "http://sink:8083";
@@ -71,7 +71,8 @@ pub(super) async fn run(process: Process) -> Result<(), String> {
     plugins.add_connector(Connector::sink("Rows", Vec::new(), start));
     // The worker goes on after its task has stopped, so the cause is taken from the status.
     let watch = async {
-        let config = json!({"connector.class": "Rows", "topics": Workload::Sink.name(), "key.converter": "StringConverter"});
+        let config =
+            json!({"connector.class": "Rows", "topics": process.input, "key.converter": "StringConverter"});
         while process.stopping.run_until_cancelled(env.sleep(Duration::from_secs(1))).await.is_some() {
             let Ok((status, reply)) = call(env, URL, "GET", "/connectors/rows/status", &Json::Null).await
             else {

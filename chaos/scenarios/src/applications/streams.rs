@@ -6,28 +6,28 @@ use ottla_client::Client;
 use ottla_sim::SimEnv;
 use ottla_streams::{Builder, Config, Storage, Streams, Topology};
 
-use super::workload::{Process, Workload, read_all};
+use super::process::{Process, read_all};
 
 pub(super) const OUTPUT: &str = "counts";
 pub(super) const CHANGELOG: &str = "counter-counts-changelog";
 pub(super) const REPARTITION: &str = "counter-counts-repartition";
 const KEYS: u64 = 7;
 
-fn topology() -> Topology {
+fn topology(input: &str) -> Topology {
     let builder = Builder::new();
-    let numbers = builder.stream::<String, String>(Workload::Streams.name());
+    let numbers = builder.stream::<String, String>(input);
     let keyed = numbers.key_by(|_, number| (number.trim().parse::<u64>().unwrap_or(0) % KEYS).to_string());
     keyed.count("counts").updates().map(|key, count| (key.clone(), count.to_string())).to(OUTPUT);
     builder.build().expect("the topology is valid")
 }
 
-pub(super) async fn run(Process { client, stopping, .. }: Process) -> Result<(), String> {
+pub(super) async fn run(Process { client, input, stopping, .. }: Process) -> Result<(), String> {
     let mut config = Config::new("counter");
     config.storage = Storage::Directory("state".into());
     (config.checkpoint_interval, config.transaction_timeout) =
         (Duration::from_secs(1), Duration::from_secs(10));
 
-    let streams = Streams::start_in(&topology(), client, config).map_err(|e| e.to_string())?;
+    let streams = Streams::start_in(&topology(input), client, config).map_err(|e| e.to_string())?;
     streams.run_until(stopping.cancelled()).await.map_err(|e| e.to_string())
 }
 

@@ -65,7 +65,11 @@ impl Builder {
         let (name, at) = (topic.name.clone(), self.graph.borrow().sources.len());
         let changes = self.stream::<K, Option<V>>(topic);
         let store = self.store(&name, Layout::KeyValue, definition::<K, V>("a table"), changes.node);
-        self.graph.borrow_mut().sources[at].global = Some(store);
+        {
+            // The partitions are merged by the records' own timestamps, so that a key's later row comes last.
+            let source = &mut self.graph.borrow_mut().sources[at];
+            (source.global, source.time_of) = (Some(store), None);
+        }
         changes.port.attach(Box::new(move |cx, key, value, time| match key.is_null() {
             true => cx.drop_record(),
             false => cx.store(store, &encoded(key)?, value.as_ref().filter(|value| !value.is_null()), time),

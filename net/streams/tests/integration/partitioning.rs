@@ -239,3 +239,18 @@ fn a_key_that_moves_under_an_unknown_partitioner_stops_the_instance() {
     assert_says(site.failure(streams), &["partition 1, offset 50", "partition 0", REMEDY]);
     assert_eq!(site.committed("out").len(), KEYS);
 }
+
+#[test]
+fn a_global_table_has_the_later_row_of_a_key_in_two_partitions() {
+    let site = Site::start(&[]);
+    site.create("in", 1);
+    site.create("rows", 2);
+    let rows = [(1, "a", "old", 1), (0, "b", "old", 2), (0, "a", "new", 3), (1, "b", "new", 4)];
+    site.produce("rows", rows.map(|(partition, key, row, time)| (partition, key.into(), row.into(), time)));
+    site.write("in", "a=x b=x");
+    let builder = Builder::new();
+    let rows = builder.global_table::<String, String>("rows");
+    let input = builder.stream::<String, String>("in");
+    input.join_global(&rows, |key, _| Some(key.clone()), |_, row| row.clone()).to("out");
+    assert_eq!(site.run_until(&builder.build().unwrap(), site.config("a"), 2), ["a=new", "b=new"]);
+}
