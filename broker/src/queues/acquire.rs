@@ -234,6 +234,9 @@ impl<E: Env> Queue<E> {
     /// Follows the log without a fetch: counts deleted records, and passes markers and compacted and delayed records up to the next
     /// job. These would otherwise look like work. Returns where to go on, if it has not reached that job.
     pub(super) fn follow_log(&self) -> Result<Option<Offset>, Refusal> {
+        if self.follows_link() {
+            return Ok(None);
+        }
         self.follow_log_start()?;
         let positions = self.positions()?;
         self.with(|active, now| {

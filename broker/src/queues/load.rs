@@ -58,11 +58,13 @@ pub(super) async fn load<E: Env>(queue: &Queue<E>) -> Result<(), Refusal> {
             choose_start(queue).await?
         }
     };
-    let log_start = queue.positions()?.log_start;
+    let (log_start, follows_link) = (queue.positions()?.log_start, queue.follows_link());
     queue.activate(stored.state_epoch, log.history(), totals, |config| {
         // A start that is chosen only now has not lost the records that were deleted meanwhile.
         let mut machine = SharePartition::load(config, queue.epoch, &stored, start.max(log_start));
-        machine.advance_log_start(log_start);
+        if !follows_link {
+            machine.advance_log_start(log_start);
+        }
         machine
     });
     queue.pass(check);

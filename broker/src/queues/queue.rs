@@ -376,6 +376,13 @@ impl<E: Env> Queue<E> {
         if positions.epoch == self.epoch { Ok(positions) } else { Err(NOT_LEADER) }
     }
 
+    /// Whether its topic follows a link. That deletes what the source has finished, possibly before it has copied the progress.
+    pub(super) fn follows_link(&self) -> bool {
+        let (image, id) = (self.context.common.channel.quorum.image(), self.key.partition.topic);
+        let entry = image.topic_by_id(id).and_then(|topic| image.links().topic(topic.name.as_str(), id));
+        entry.is_some_and(|entry| entry.is_following())
+    }
+
     /// Counts the records that were deleted from the log since the last look.
     pub(super) fn follow_log_start(&self) -> Result<(), Refusal> {
         let positions = self.positions().inspect_err(|why| self.end(*why))?;

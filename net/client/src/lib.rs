@@ -46,6 +46,7 @@ pub mod offsets;
 mod outlined;
 pub mod partitioner;
 pub mod position;
+mod position_check;
 pub mod producer;
 mod reach;
 pub mod security;

@@ -22,6 +22,13 @@ struct Queue {
 
 impl Queue {
     fn start() -> Queue {
+        let queue = Queue::without_topics();
+        queue.run("topic create jobs");
+        queue.alter("share.auto.offset.reset=earliest");
+        queue
+    }
+
+    fn without_topics() -> Queue {
         let (dir, http) = (tempfile::tempdir().unwrap(), port());
         let counts = [
             "share.coordinator.state.topic.num.partitions",
@@ -31,10 +38,13 @@ impl Queue {
         let mut settings = counts.map(|name| format!("{name}=1")).to_vec();
         settings.push(format!("ottla.http.listener=127.0.0.1:{http}"));
         let (node, at) = broker(&dir, &settings);
-        let queue = Queue { _node: node, _dir: dir, at, http };
-        queue.run("topic create jobs");
-        queue.alter("share.auto.offset.reset=earliest");
-        queue
+        Queue { _node: node, _dir: dir, at, http }
+    }
+
+    fn switch_to(&self, target: &Queue) {
+        target.run(&format!("link create old --source 127.0.0.1:{} --topics .*", self.at));
+        target.run("link promote old");
+        target.run("link remove old");
     }
 
     fn run(&self, line: &str) -> String {
@@ -314,4 +324,32 @@ fn topics_that_are_added_at_once_beside_a_worker_are_held_and_counted() {
     assert!(said.contains("`ottla topic delete a --yes`"), "{said}");
     queue.run("topic trim a --before 1");
     assert!(queue.fails("health").contains("dropped records"));
+}
+
+#[test]
+fn a_job_with_a_letter_from_each_cluster_is_sent_back_once() {
+    let (east, west) = (Queue::without_topics(), Queue::without_topics());
+    east.run("queue create jobs --group workers");
+    east.produce("a=1\n");
+    east.acknowledge(1, Acknowledgement::Reject);
+    east.until_figure("lag", 0);
+    east.switch_to(&west);
+    west.run("group reset-offsets workers --to-earliest --execute --yes");
+    west.acknowledge(1, Acknowledgement::Reject);
+    wait_for("both letters", || (west.run("consume dlq.workers") == "1\n1\n").then_some(()));
+    west.run("group redrive workers --execute");
+    assert_eq!(west.run("consume jobs --read-committed"), "1\n1\n");
+}
+
+#[test]
+fn jobs_that_were_finished_and_deleted_in_the_other_cluster_are_not_reported_as_lost() {
+    let (east, west) = (Queue::start(), Queue::without_topics());
+    east.produce("a=1\nb=2\nc=3\n");
+    east.acknowledge(1, Acknowledgement::Accept);
+    east.switch_to(&west);
+    west.acknowledge(2, Acknowledgement::Accept);
+    west.until_figure("lag", 0);
+    west.run("topic trim jobs --partition 0 --before 3");
+    west.switch_to(&east);
+    assert_eq!(east.until_figure("lag", 0)["removed_unfinished"], 0);
 }

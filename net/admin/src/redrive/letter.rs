@@ -68,11 +68,12 @@ impl Origin {
 
     /// Tells the record from others at its offset: by its leader epoch, or by its copy if the letter has no epoch.
     pub(super) fn version(&self, letter: &ConsumerRecord) -> u64 {
-        self.leader_epoch.map_or_else(
-            || BuildHasherDefault::<DefaultHasher>::new().hash_one((&letter.key, &letter.value)),
-            |epoch| epoch as u64,
-        )
+        self.leader_epoch.map_or_else(|| hash_of_copy(letter), |epoch| epoch as u64)
     }
+}
+
+pub(super) fn hash_of_copy(letter: &ConsumerRecord) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one((&letter.key, &letter.value))
 }
 
 /// The record to send back, or why there is none. A request that fails is an outer error instead.
@@ -147,6 +148,18 @@ impl<E: Env> Records<E> {
                 origin.offset
             )),
         })
+    }
+
+    /// Whether links have copied the record at this origin from or to the topic with the id `other`.
+    pub(super) async fn is_linked(&mut self, origin: &Origin, other: &str) -> Result<bool, Failure> {
+        let (Some(own), None) = (&origin.topic_id, self.check_topic(origin).await?) else { return Ok(false) };
+        let present = self.client.topic(&origin.place.0).await?.id.to_string();
+        for id in [own.as_str(), other].into_iter().filter(|id| *id != present) {
+            if self.copied_end(&origin.place, id).await?.is_none_or(|end| end <= origin.offset) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Says why the letter's partition cannot take its record.

@@ -21,7 +21,7 @@ use ottla_core::collect::CollectTree;
 
 use self::{
     aborted::Aborted,
-    letter::{MARK, Origin, Records, header},
+    letter::{MARK, Origin, Records, hash_of_copy, header},
     progress::Progress,
     range::{LEADER_WITHIN, RangeReader, offset_at},
 };
@@ -78,8 +78,9 @@ enum Verdict {
     Postponed,
 }
 
-/// The offsets and versions of the records that have a letter, by partition and topic id. A broker can write a letter twice.
-type Seen = BTreeMap<(Place, Option<String>), BTreeSet<(i64, u64)>>;
+/// The records that have a letter, by partition, topic id, offset and version, with the hash of their copy. A broker can write a letter
+/// twice.
+type Seen = BTreeMap<Place, BTreeMap<Option<String>, BTreeMap<(i64, u64), u64>>>;
 
 struct Redrive<'a, E: Env> {
     client: &'a Client<E>,
@@ -205,7 +206,7 @@ impl<E: Env> Redrive<'_, E> {
             for letters in read.chunks(LETTERS_AT_ONCE) {
                 let mut open = Vec::new();
                 for letter in letters {
-                    let is_first = self.is_first(letter);
+                    let is_first = self.is_first(letter).await?;
                     if letter.offset >= next || self.is_postponed(letter)? {
                         open.push((letter, self.judge(letter, is_first).await?));
                     }
@@ -276,13 +277,25 @@ impl<E: Env> Redrive<'_, E> {
     }
 
     /// Notes a letter, and returns whether the group has no earlier one for its record.
-    fn is_first(&mut self, letter: &ConsumerRecord) -> bool {
-        Origin::of(letter).filter(|_| header(letter, "group") == Some(self.options.group)).is_none_or(
-            |origin| {
-                let record = (origin.offset, origin.version(letter));
-                self.seen.entry((origin.place, origin.topic_id)).or_default().insert(record)
-            },
-        )
+    async fn is_first(&mut self, letter: &ConsumerRecord) -> Result<bool, Failure> {
+        let origin = Origin::of(letter).filter(|_| header(letter, "group") == Some(self.options.group));
+        let Some(origin) = origin else { return Ok(true) };
+        let (offset, copy) = (origin.offset, hash_of_copy(letter));
+        let by_id = self.seen.entry(origin.place.clone()).or_default();
+        let own = by_id.entry(origin.topic_id.clone()).or_default();
+        if own.insert((offset, origin.version(letter)), copy).is_some() {
+            return Ok(false);
+        }
+        // In each cluster that a link has copied it to, the record has another topic id and leader epoch.
+        for (id, records) in by_id.iter().filter(|(id, _)| **id != origin.topic_id) {
+            if let Some(id) = id
+                && records.range((offset, 0)..=(offset, u64::MAX)).any(|(_, other)| *other == copy)
+                && Box::pin(self.records.is_linked(&origin, id)).await?
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     async fn judge(&mut self, letter: &ConsumerRecord, is_first: bool) -> Result<Verdict, Failure> {

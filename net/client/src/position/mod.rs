@@ -18,7 +18,6 @@
 //! # }
 //! ```
 
-mod check;
 mod history;
 
 use ottla_base::types::Uuid;

@@ -25,6 +25,7 @@ mod partitioning;
 mod processing;
 mod progress;
 mod queries;
+mod repartition_checks;
 mod repartitions;
 mod restore;
 mod rewinds;

@@ -4,45 +4,33 @@
 //! that was deleted, or was not copied or restored together with the offsets. In turn, the task that reads a repartition topic
 //! commits the ids of the inputs behind it, which shows one that was deleted and created again.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::{
-    env::Env,
-    types::{Mono, Uuid},
-};
+use ottla_base::types::{Mono, Uuid};
 use ottla_client::{
     Str,
     batches::Place,
     messages::generated::metadata::response::MetadataResponseTopic,
-    position::{Continuity, LogPosition, ReadHistory},
+    position::{LogPosition, ReadHistory},
 };
 
-use super::{
-    continuity::{CAUSES, check_stored},
-    progress::{Progress, StoredPosition},
-    worker::{Setback, Worker},
-};
+use super::progress::{Progress, StoredPosition};
 use crate::{
-    Error, ErrorKind, TaskId,
+    TaskId,
     engine::{Graph, TopicName},
 };
-
-const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 /// How far the repartition topics have been written.
 #[derive(Default)]
 pub(super) struct Repartitions {
     written: BTreeMap<Place, ReadHistory>,
     /// The latest write to each topic, with its partition.
-    latest: BTreeMap<Str, (i32, StoredPosition)>,
+    pub(super) latest: BTreeMap<Str, (i32, StoredPosition)>,
     /// No record is processed until these have been checked.
-    unchecked: BTreeMap<Place, StoredPosition>,
+    pub(super) unchecked: BTreeMap<Place, StoredPosition>,
     /// The ids that the upstream inputs had when they were checked.
-    upstream: BTreeMap<Str, Uuid>,
-    retry_at: Mono,
+    pub(super) upstream: BTreeMap<Str, Uuid>,
+    pub(super) retry_at: Mono,
 }
 
 /// The repartition topics that a task writes.
@@ -131,67 +119,5 @@ impl Repartitions {
         for topic in upstream_of(graph, task) {
             self.upstream.get(topic).into_iter().for_each(|id| progress.set_upstream(topic, *id));
         }
-    }
-}
-
-impl<E: Env> Worker<E> {
-    /// Makes the checks that are due.
-    pub(super) async fn check_repartitions(&mut self) -> Result<(), Setback> {
-        if self.repartitions.retry_at > self.env.now() {
-            return Ok(());
-        }
-        while let Some((place, stored)) = self.repartitions.unchecked.first_key_value() {
-            let (client, stored) = (&self.client, *stored);
-            let checked = async {
-                client.partitions(&place.0).await?;
-                check_stored(client, place, stored, client.topic_id(&place.0).unwrap_or_default()).await
-            };
-            let checked = checked.await;
-            let checked = self.unless_failed(checked, place)?;
-            let is_upstream = self.repartitions.upstream.contains_key(&place.0);
-            let (what, offset) = match checked {
-                None => {
-                    self.repartitions.retry_at = self.env.now() + RETRY_AFTER;
-
-                    return Ok(());
-                }
-                Some(Continuity::Same(position)) => {
-                    let (place, _) = self.repartitions.unchecked.pop_first().expect("it was just checked");
-                    self.repartitions
-                        .upstream
-                        .entry(place.0.clone())
-                        .and_modify(|id| *id = position.topic_id);
-                    // After a switch, the next commit names this cluster's topic.
-                    let latest = self.repartitions.latest.get_mut(&place.0);
-                    if let Some((_, latest)) = latest.filter(|(partition, latest)| {
-                        (*partition, latest.offset) == (place.1, position.offset)
-                    }) {
-                        *latest = position.into();
-                    }
-                    continue;
-                }
-                Some(Continuity::Gone) if is_upstream => {
-                    let message = format!(
-                        "the topic was deleted and created again, but the state has its earlier records. To keep them, stop all instances \
-                         and run `ottla group reset-offsets {} --shift-by 0 --execute`. Otherwise {}",
-                        self.shared.config.application_id,
-                        self.shared.config.how_to_reset()
-                    );
-                    return Err(Error::new(ErrorKind::DataLost, message).at(&place.0, 0, 0).into());
-                }
-                Some(Continuity::Gone) => {
-                    ("was deleted, or was not copied together with the group's offsets".into(), 0)
-                }
-                Some(Continuity::Diverged(common)) => {
-                    (format!("has lost its records from here on, {CAUSES}"), common.offset)
-                }
-            };
-            let message = format!(
-                "the repartition topic {what}, so the results would lack input that counts as processed. To compute them again, {}",
-                self.shared.config.how_to_reset()
-            );
-            return Err(Error::new(ErrorKind::DataLost, message).at(&place.0, place.1, offset).into());
-        }
-        Ok(())
     }
 }

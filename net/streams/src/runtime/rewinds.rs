@@ -114,6 +114,7 @@ impl<E: Env> Worker<E> {
         let config = &self.shared.config;
         let place @ (topic, partition) = &input.backlog.place;
         let offset = input.committed.unwrap_or(0);
+        let is_repartition = |source: usize| self.shared.topology.0.sources[source].written_by.is_some();
 
         let undecided = || {
             Setback::Retry(ClientError::Misuse(format!(
@@ -146,6 +147,16 @@ impl<E: Env> Worker<E> {
                 "a tool has set the offset, but the state has some of the records from there to {common_end}, and lacks others: {}",
                 config.how_to_reset()
             ))
+        } else if has_lost_commits && input.source().is_some_and(is_repartition) {
+            // The tasks that write it have lost their offsets too, and would write their records again.
+            Error::new(
+                ErrorKind::DataLost,
+                format!(
+                    "the group has lost its offsets, as in an unclean election or a forced promotion, but the state has the records \
+                     before {whole_until} already, and would count them twice: {}",
+                    config.how_to_reset()
+                ),
+            )
         } else if has_lost_commits || input.committed.is_none() {
             Error::new(
                 ErrorKind::DataLost,

@@ -252,7 +252,7 @@ impl Sink for PostgresSink {
         match committed {
             Some(committed) => offsets.resume(&self.writer.session, partition, committed).await,
             // The partition's topic was recreated, or has lost records.
-            None => offsets.read(&self.writer.session, partition).await,
+            None => offsets.read(&self.writer.session, partition, None).await,
         }
     }
 }

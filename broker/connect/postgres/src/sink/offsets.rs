@@ -21,6 +21,8 @@ const ADDED_COLUMNS: [(&str, &str); 3] =
     [("topic_id", "text"), ("leader_epoch", "integer"), ("epoch_offset", "bigint")];
 const RESTORED: &str = "the target has lost the sink's offsets, as in a restore, and may lack rows: see `ottla connect repair`. The topic";
 
+const OTHER_COPY: &str = "the sink's stored offsets are from another copy of the topic, as after a move between clusters without a link. \
+    It would continue at its group's offsets here, and may repeat or lack the rows around them. The topic";
 /// The default table has had a row for the partition `TOPIC-INDEX`.
 #[derive(Serialize, Deserialize)]
 struct Tracked {}
@@ -121,13 +123,13 @@ impl Offsets {
         partition: &Partition,
         committed: Option<i64>,
     ) -> Result<Option<i64>> {
-        let stored = self.read(session, partition).await?;
-        if !self.is_default {
-            return Ok(stored);
-        }
         let notes = self.context.notes().clone();
         let subject = format!("{}-{}", partition.0, partition.1);
         let is_altered = notes.get::<AlteredOffset>(&subject).is_some();
+        let stored = self.read(session, partition, committed.filter(|_| !is_altered)).await?;
+        if !self.is_default {
+            return Ok(stored);
+        }
         if let Some(committed) = committed.filter(|_| is_altered || stored.is_none()) {
             if stored.is_none() && !is_altered && notes.get::<Tracked>(&subject).is_some() {
                 notes.add_stop(RESTORED, &partition.0, &partition.0);
@@ -160,11 +162,12 @@ impl Offsets {
         }
     }
 
-    /// Returns the stored offset, after moving it back to what the partition still has.
+    /// Returns the stored offset, after moving it back to what the partition still has. `committed` is the group's offset.
     pub(super) async fn read(
         &mut self,
         session: &Session,
         partition @ (topic, index): &Partition,
+        committed: Option<i64>,
     ) -> Result<Option<i64>> {
         let sql = format!(
             "SELECT next_offset, whole ->> 'topic_id',
@@ -185,6 +188,12 @@ impl Offsets {
         let Some(stored) = stored else { return Ok(None) };
         let position = match self.context.check_position(partition, stored).await? {
             Continuity::Same(position) | Continuity::Diverged(position) => position,
+            // A topic that was created again has no offsets yet, so the sink has read this one before.
+            Continuity::Gone if let Some(offset @ 1..) = committed => {
+                self.context.notes().add_stop(OTHER_COPY, topic, topic);
+                self.context.notes().flush().await?;
+                self.position_at(partition, offset)
+            }
             Continuity::Gone => {
                 // It is reported once, so that a stop can be dismissed.
                 self.context.notes().add_recreated(topic, self.keeps_copy);

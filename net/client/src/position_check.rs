@@ -24,7 +24,6 @@ use ottla_net::{
     wire::Str,
 };
 
-use super::{Continuity, LogPosition};
 use crate::{
     Client, ClientError,
     batches::{Scan, Scanner},
@@ -32,6 +31,7 @@ use crate::{
     link::Origin,
     metadata::about,
     outlined::outlined,
+    position::{Continuity, LogPosition},
     topic_partition::Place,
 };
 
