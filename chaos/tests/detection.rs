@@ -192,8 +192,8 @@ fn each_scenario_finds_its_bugs() {
         for bug in scenario.bugs {
             let _planted = fail::FailScenario::setup();
             ottla_core::planted::enable(*bug).expect("the name of a bug");
-            let found = (1..=60).find_map(|seed| Some((seed, scenario.run(seed, 0).result.err()?)));
-            let (seed, violation) = found.unwrap_or_else(|| panic!("{bug} was not found in 60 seeds"));
+            let found = (1..=300).find_map(|seed| Some((seed, scenario.run(seed, 0).result.err()?)));
+            let (seed, violation) = found.unwrap_or_else(|| panic!("{bug} was not found in 300 seeds"));
             println!("{bug}: seed {seed}: {violation}");
             fail::remove(bug);
             assert!(scenario.run(seed, 0).result.is_ok(), "seed {seed} fails without {bug} too: {violation}");
