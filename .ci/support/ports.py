@@ -10,6 +10,7 @@ import threading
 BLOCK_SIZE = 100
 # The first port of each script's block.
 BLOCKS = {
+    "files": 21000,
     "publishing": 21200,
     "platforms": 21300,
     "kerberos": 21400,
