@@ -2,7 +2,7 @@
 //!
 //! Bytes travel in segments that arrive in order after a drawn latency. A blocked link holds them back until
 //! it heals; nobody is told. A process that crashes resets its connections; a node that loses power falls
-//! silent, and its peer learns of it only when it sends to the kernel that came back. Connecting to a node
+//! silent, and its peer learns of it only when it sends to the kernel that came back, or by a keepalive. Connecting to a node
 //! that is down, or across a block, hangs and tries again as SYNs are.
 
 use std::{
@@ -476,7 +476,8 @@ impl Stream for SimStream {
         poll_fn(|cx| {
             self.network.alive()?;
             let (now, mut inner) = (self.network.world.now_ns(), self.inn.lock());
-            let (readable_ns, reset_ns) = (inner.readable_ns(low_water), inner.reset_ns.unwrap_or(u64::MAX));
+            let readable_ns = inner.readable_ns(low_water);
+            let reset_ns = inner.reset_ns.unwrap_or(u64::MAX).min(inner.keepalive_ns.unwrap_or(u64::MAX));
             if reset_ns <= now {
                 return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
             }

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use ottla_client::{
     ClientError,
     link::{
-        Inquiry, KeyReport, Origin, PartitionProgress,
+        Inquiry, KeyReport, Origin, PartitionProgress, SourceEpochs,
         settings::{ACLS, QUOTAS, SECURITY, check_change},
     },
 };
@@ -99,6 +99,11 @@ impl<'a, E: Env> LinkApis<'a, E> {
                         source_id: entry.source_id(),
                         copied_ends: ends.collect(),
                         copied_epochs: epochs.collect(),
+                        source_epochs: topic
+                            .indexed()
+                            .map(|(index, _)| SourceEpochs::parse(entry.source_epochs(index)))
+                            .collect(),
+                        is_forced: entry.is_forced(),
                         source_lineage: entry.source_lineage().into(),
                     })
                 })))

@@ -4,7 +4,7 @@ use ottla_client::{
     check,
     link::{
         Operation,
-        settings::{PARTIAL, SECURITY, check_change},
+        settings::{FORCED, PARTIAL, SECURITY, check_change},
     },
 };
 use ottla_core::{
@@ -77,10 +77,11 @@ fn change(request: &AlterLinkRequest, config: &BrokerConfig) -> Result<LinkChang
         Some(Operation::Create) => LinkChange::Create(settings()?, topics.map(topic).collect()),
         Some(Operation::Alter) => LinkChange::Alter(settings()?),
         Some(Operation::Follow) => LinkChange::Follow(topics.map(topic).collect()),
-        Some(Operation::Promote) => LinkChange::Promote(
-            topics.map(|topic| (topic.name.to_string(), topic.end_offsets.clone())).collect(),
-            request.settings.iter().any(|setting| setting.name == PARTIAL),
-        ),
+        Some(Operation::Promote) => LinkChange::Promote {
+            topics: topics.map(|topic| (topic.name.to_string(), topic.end_offsets.clone())).collect(),
+            keeps_searching: request.settings.iter().any(|setting| setting.name == PARTIAL),
+            is_forced: request.settings.iter().any(|setting| setting.name == FORCED),
+        },
         Some(Operation::Remove) => LinkChange::Remove,
         Some(Operation::Mark) => LinkChange::Mark(
             partitions
@@ -97,6 +98,9 @@ fn change(request: &AlterLinkRequest, config: &BrokerConfig) -> Result<LinkChang
         Some(Operation::NoteLineage) => LinkChange::NoteLineage(
             settings()?.into_iter().map(|(topic, lineage)| (topic, lineage.expose().to_owned())).collect(),
         ),
+        Some(Operation::NoteEpochs) => {
+            LinkChange::NoteEpochs(partitions.map(|p| (at(p), p.reason.to_string())).collect())
+        }
         Some(Operation::CopyAccess) => LinkChange::CopyAccess(changes()),
         Some(Operation::CopyGroupSettings) => LinkChange::CopyGroupSettings(changes(), config.clone().into()),
         _ => {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use ottla_client::{ClientError, group_admin::OffsetsWithMetadata, link::State};
+use ottla_client::{ClientError, group_admin::Commits, link::State};
 use ottla_core::{
     collect::{CollectTree, FromItems},
     env::Env,
@@ -26,7 +26,7 @@ use ottla_net::messages::{
 };
 
 use super::{
-    group_offsets::{may_lower, truncated_at},
+    group_offsets::{lost_from, may_lower, truncated_at},
     link::{CopiedOffsets, Link},
     queues::{QueueCopy, QueueStore},
     source::{Source, SourceGroups},
@@ -154,9 +154,9 @@ impl<'a, E: Env> Round<'a, E> {
                 Err(why) => is_complete &= !matches!(why, ShardError::Loading),
             }
         }
-        let mut theirs = source.client.committed_of_groups(&own, self.is_final).await;
+        let mut theirs = source.client.commits_of_groups(&own, self.is_final).await;
         for name in self.groups_after_resync().await {
-            theirs.entry(name).or_insert(Ok(OffsetsWithMetadata::new()));
+            theirs.entry(name).or_insert(Ok(Commits::new()));
         }
         let mut changes = Vec::new();
         for (at, (name, offsets)) in theirs.into_iter().enumerate() {
@@ -252,7 +252,7 @@ impl<'a, E: Env> Round<'a, E> {
     async fn plan(
         &mut self,
         group: &str,
-        mut theirs: OffsetsWithMetadata,
+        mut theirs: Commits,
         copied: &mut BTreeMap<Key, i64>,
     ) -> Result<Option<Change<E>>, String> {
         let common = &self.link.common;
@@ -283,7 +283,21 @@ impl<'a, E: Env> Round<'a, E> {
                 && own
                     .zip(entry.divergence(index))
                     .is_some_and(|(own, divergence)| own.committed <= divergence.at);
-            let (offset, metadata) = match (theirs.remove(&key), truncated_at) {
+            let theirs = match theirs.remove(&key) {
+                Some((offset, metadata, epoch)) => match lost_from(entry, index, offset, epoch) {
+                    Some(end) if self.is_final => {
+                        let (topic, index) = key;
+                        return Err(format!(
+                            "it has read records of {topic}-{index} that the source has lost. Run its application there first, or \
+                             accept the loss there with `ottla group reset-offsets {group} --topic {topic} --partition {index} \
+                             --to-offset {end} --execute`"
+                        ));
+                    }
+                    end => Some((end.unwrap_or(offset), metadata)),
+                },
+                None => None,
+            };
+            let (offset, metadata) = match (theirs, truncated_at) {
                 (Some((offset, metadata)), _)
                     if !predates_truncation
                         && own.is_some_and(|own| (own.offset, &*own.metadata) == (offset, &*metadata)) =>

@@ -33,6 +33,8 @@ pub(super) enum Lookup {
     Suspicion(Option<String>),
     /// Stores or removes its mark.
     Mark(Option<Unverified>),
+    /// Stores the epochs that its records have in the source.
+    Epochs(String),
     /// Whether the source was promoted from a copy of this partition.
     Origin,
     /// The lowest offset of the source's groups.
@@ -112,7 +114,8 @@ impl<E: Env, T> Queue<E, T> {
 pub(super) struct Lookups<'a, E: Env> {
     link: &'a Link<E>,
     source: &'a Source<E>,
-    suspicions: Queue<E, Option<String>>,
+    suspicions: Queue<E, String>,
+    epochs: Queue<E, String>,
     marks: Queue<E, Option<Unverified>>,
     origins: Queue<E, ()>,
     consumed: Queue<E, ()>,
@@ -123,13 +126,24 @@ pub(super) struct Lookups<'a, E: Env> {
 impl<'a, E: Env> Lookups<'a, E> {
     pub(super) fn new(link: &'a Link<E>, source: &'a Source<E>) -> Self {
         let (suspicions, marks, keys) = (Queue::new(), Queue::new(), Queue::new());
-        let (origins, consumed) = (Queue::new(), Queue::new());
-        Lookups { link, source, suspicions, marks, origins, consumed, keys, replies: Mutex::default() }
+        let (epochs, origins, consumed) = (Queue::new(), Queue::new(), Queue::new());
+        Lookups {
+            link,
+            source,
+            suspicions,
+            epochs,
+            marks,
+            origins,
+            consumed,
+            keys,
+            replies: Mutex::default(),
+        }
     }
 
     pub(super) fn ask(&self, place: &Place, asker: Asker<E>, lookup: Lookup) {
         match lookup {
-            Lookup::Suspicion(reason) => self.suspicions.add(place, asker, reason),
+            Lookup::Suspicion(reason) => self.suspicions.add(place, asker, reason.unwrap_or_default()),
+            Lookup::Epochs(epochs) => self.epochs.add(place, asker, epochs),
             Lookup::Mark(mark) => self.marks.add(place, asker, mark),
             Lookup::Origin => self.origins.add(place, asker, ()),
             Lookup::Consumed => self.consumed.add(place, asker, ()),
@@ -149,7 +163,11 @@ impl<'a, E: Env> Lookups<'a, E> {
     /// Serves the requests for ever.
     pub(super) async fn run(&self) {
         let of_source = join3(self.find_origins(), self.find_consumed(), self.compare_keys());
-        join(join(self.store_suspicions(), self.store_marks()), of_source).await;
+        let texts = join(
+            self.store(Operation::Mark, &self.suspicions),
+            self.store(Operation::NoteEpochs, &self.epochs),
+        );
+        join3(texts, self.store_marks(), of_source).await;
     }
 
     async fn submit(&self, operation: Operation, partitions: Vec<LinkPartition>) -> Result<(), String> {
@@ -157,13 +175,12 @@ impl<'a, E: Env> Lookups<'a, E> {
             .await
     }
 
-    async fn store_suspicions(&self) {
+    async fn store(&self, operation: Operation, queue: &Queue<E, String>) {
         loop {
-            let asked = self.suspicions.take().await;
-            let partitions =
-                asked.values().map(|(asker, why)| asker.on_the_wire(why.as_deref().unwrap_or(""))).collect();
-            if self.submit(Operation::Mark, partitions).await.is_err() {
-                self.suspicions.retry(&self.link.common.env, asked).await;
+            let asked = queue.take().await;
+            let partitions = asked.values().map(|(asker, text)| asker.on_the_wire(text)).collect();
+            if self.submit(operation, partitions).await.is_err() {
+                queue.retry(&self.link.common.env, asked).await;
             }
         }
     }

@@ -8,7 +8,7 @@ use std::{mem::take, sync::Arc, time::Duration};
 use ottla_client::{
     ClientError,
     batches::{Fetched, Place},
-    link::{KeyReport, State},
+    link::{KeyReport, SourceEpochs, State},
 };
 use ottla_core::{
     controller::{
@@ -102,6 +102,9 @@ pub(super) struct PartitionCopy<E: Env> {
     may_skip_at: Option<Offset>,
     /// The tail, and the log end offset that it belongs to.
     tail: Option<(Tail, Offset)>,
+    /// The epochs, and whether they have changed since they were last passed on.
+    source_epochs: SourceEpochs,
+    has_new_epochs: bool,
     /// Why the last batch must be found in the source before more is copied. Otherwise one that compaction has changed passes.
     suspicion: Option<String>,
     /// Whether the metadata has a suspicion, or has been asked to store one.
@@ -165,6 +168,8 @@ impl<E: Env> PartitionCopy<E> {
             may_skip_at: entry.resync(partition.index).map(|resync| resync.offset),
             initial_end: entry.initial_end(partition.index),
             tail: None,
+            source_epochs: SourceEpochs::parse(entry.source_epochs(partition.index)),
+            has_new_epochs: false,
             open: Vec::new(),
             checked_open: None,
             suspicion: entry.stopped(partition.index).map(str::to_owned),
@@ -216,6 +221,7 @@ impl<E: Env> PartitionCopy<E> {
             self.keys.begin_empty(now);
         }
         self.prepare_adoption(start, end)?;
+        self.has_new_epochs |= self.source_epochs.truncate(end.0);
         let tail = match self.tail.take().filter(|(_, of)| *of == end) {
             Some((tail, _)) => tail,
             None => self.read_tail(reads, start, end).await.map_err(failed_here)?,
@@ -278,6 +284,10 @@ impl<E: Env> PartitionCopy<E> {
         if self.is_marked_suspect != self.suspicion.is_some() {
             self.is_marked_suspect = self.suspicion.is_some();
             self.lookups.push(Lookup::Suspicion(self.suspicion.clone()));
+        }
+        planted!("link/forgets-source-epochs", self.has_new_epochs = false);
+        if take(&mut self.has_new_epochs) {
+            self.lookups.push(Lookup::Epochs(self.source_epochs.to_string()));
         }
         if let Some(number) = self.suspicion.is_none().then(|| self.keys.begin(false)).flatten() {
             self.lookups.push(Lookup::Keys(number, self.keys.mark == Some(Unverified::CopyAgain)));
@@ -631,6 +641,8 @@ impl<E: Env> PartitionCopy<E> {
             self.has_found_remnant |= 0 < batch.record_count() && batch.last_offset() + 1 == end;
             if finding == Finding::Same {
                 (self.suspicion, self.has_found_tail) = (None, true);
+                // The previous leader may have failed before it could store the epoch.
+                self.has_new_epochs |= self.source_epochs.note(batch.leader_epoch().0, batch.base_offset().0);
             }
         }
         Ok((end, &[]))
@@ -646,10 +658,11 @@ impl<E: Env> PartitionCopy<E> {
             );
         }
         let (tail, end) = self.tail.as_mut().expect("an attempt begins with a tail");
-        batches(source.batches)
-            .filter(|(_, batch)| !is_filler(batch))
-            .last()
-            .inspect(|(_, batch)| tail.push_copied(batch));
+        let copied = batches(source.batches).map(|(_, batch)| batch).filter(|batch| !is_filler(batch));
+        let note = |batch: &BatchView<'_>| {
+            self.has_new_epochs |= self.source_epochs.note(batch.leader_epoch().0, batch.base_offset().0);
+        };
+        copied.inspect(note).last().inspect(|batch| tail.push_copied(batch));
         *end = source.end;
         self.copied_bytes += source.batches.len() as u64;
         self.uncommitted_bytes += source.batches.len();
@@ -690,7 +703,7 @@ impl<E: Env> PartitionCopy<E> {
         let silence = now.since(heard_at.unwrap_or(self.progress.1));
         let problem = offsets.as_ref().err().or(self.problem.as_ref()).cloned().or_else(|| {
             if QUIET_MAX < silence {
-                return Some(stalled(format!("nothing has arrived from the source for {} s: check the network and the source", silence.as_secs())));
+                return Some(stalled(format!("nothing has arrived from the source for {} s: check the network, the source and its quotas", silence.as_secs())));
             }
             (end < self.source_end && NO_PROGRESS_MAX < now.since(self.progress.1))
                 .then(|| stalled("no record has been committed for a minute: check this cluster with `ottla cluster status`"))

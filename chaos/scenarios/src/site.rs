@@ -4,16 +4,23 @@ use std::{sync::Arc, time::Duration};
 
 use ottla_admin::{nodes::Nodes, status::Status, store, tiers};
 use ottla_broker::restore::from_bucket::{Options, Report};
-use ottla_chaos_run::{restore_directory, restore_from_bucket, run::scenario::Control, start_broker};
+use ottla_chaos_run::{
+    restore_directory, restore_from_bucket,
+    run::scenario::{Brokers, Control},
+    start_broker,
+};
 use ottla_client::{
     Client,
     link::{Link, settings},
 };
-use ottla_core::{config::BrokerConfig, env::objects::StoreConfig};
+use ottla_core::{
+    config::BrokerConfig,
+    env::{Env, objects::StoreConfig},
+};
 use ottla_sim::{Crash, SimEnv, objects::SimBucket};
 use parking_lot::Mutex;
 
-use crate::cluster::{client_at, eventually, insist};
+use crate::cluster::{client_at, eventually};
 
 const URL: &str = "file:///site";
 /// The host on which a restore writes all directories.
@@ -53,6 +60,7 @@ pub(crate) struct Site {
     pub(crate) bucket: SimBucket,
     /// The first is also the only controller.
     pub(crate) nodes: Vec<usize>,
+    pub(crate) brokers: Brokers,
 }
 
 fn dir(node: usize) -> String {
@@ -69,6 +77,7 @@ impl Site {
             settings,
             bucket: run.world().bucket(URL),
             nodes: (1..=brokers).collect(),
+            brokers: Brokers::default(),
         }
     }
 
@@ -120,10 +129,10 @@ impl Site {
 
     pub(crate) fn boot(&self, node: usize) {
         let starting = start_broker(self.run.world().boot(&self.host(node)), self.config(node));
-        let run = self.run.clone();
+        let (run, brokers) = (self.run.clone(), self.brokers.clone());
         self.run.world().spawn(&self.host(node), async move {
             match starting.await {
-                Ok(_running) => std::future::pending().await,
+                Ok(running) => brokers.add(node, running),
                 Err(e) => run.fail(format!("BACKUP-4: broker {node} does not start: {e}")),
             }
         });
@@ -134,7 +143,45 @@ impl Site {
     }
 
     pub(crate) async fn crash(&self, node: usize) {
-        self.run.world().crash(&self.host(node), Crash::Power).await;
+        self.end(node, Crash::Power).await;
+    }
+
+    async fn end(&self, node: usize, how: Crash) {
+        let _running = self.brokers.remove(node);
+        self.run.world().crash(&self.host(node), how).await;
+    }
+
+    /// Gives one broker a fault for up to four seconds, and waits until the cluster is whole again.
+    pub(crate) async fn disturb(&self) -> Result<(), String> {
+        let (world, below) = (self.run.world(), |bound: u64| self.run.env().random_u64() % bound);
+        let node = self.nodes[below(self.nodes.len() as u64) as usize];
+        let (host, time, kind) = (self.host(node), Duration::from_millis(below(4_000)), below(8));
+        let set_network = |is_faulty: bool| {
+            for other in world.nodes().iter().filter(|other| **other != host) {
+                match kind {
+                    5 => world.set_loss(&host, other, if is_faulty { 100_000 } else { 0 }),
+                    6 => world.block(&host, other, is_faulty),
+                    _ => [(&host, other), (other, &host)]
+                        .iter()
+                        .for_each(|(from, to)| world.block(from, to, is_faulty)),
+                }
+            }
+        };
+        match kind {
+            0..3 => {
+                self.end(node, if kind == 0 { Crash::Process } else { Crash::Power }).await;
+                world.sleep(time).await;
+                self.boot(node);
+            }
+            3 => world.pause(&host, time).await,
+            4 => world.reset_connections(&host),
+            _ => {
+                set_network(true);
+                world.sleep(time).await;
+                set_network(false);
+            }
+        }
+        self.replicated().await.map(drop)
     }
 
     pub(crate) async fn crash_all(&self) {
@@ -179,6 +226,7 @@ impl Site {
     /// Replaces all disks of the stopped cluster with a restore from the bucket.
     pub(crate) async fn restore(&self) -> Result<Report, String> {
         let world = self.run.world();
+        self.brokers.forget();
         let mut options = Options::new(StoreConfig::new(URL)?, self.nodes.iter().copied().map(dir).collect());
         (options.accepts_loss, options.takes_over) = (true, true);
         let restored = self
@@ -198,6 +246,7 @@ impl Site {
     pub(crate) async fn restore_last_broker(&mut self) -> Result<(), String> {
         let node = self.nodes[self.nodes.len() - 1];
         self.nodes = vec![node];
+        self.brokers.forget();
         let restoring =
             restore_directory(self.run.world().boot(&self.host(node)), self.config(node), dir(node));
         self.run_on(&self.host(node), restoring)
@@ -227,17 +276,35 @@ impl Site {
     }
 }
 
-/// Copies topics from `source` over a link, and promotes them.
-pub(crate) async fn switch(target: &Client<SimEnv>, source: &str, topics: &str) -> Result<(), String> {
+/// Has a cluster follow topics of `source`.
+pub(crate) async fn follow(
+    target: &Client<SimEnv>,
+    source: &str,
+    topics: &str,
+) -> Result<Link<SimEnv>, String> {
     let link = Link::new(target.clone(), "switch");
     let given: settings::Settings = [(settings::SOURCE, source), (settings::TOPICS, topics)]
         .map(|(name, value)| (name.into(), value.into()))
         .into();
-    insist(target.env(), "creating a link", || link.create(&given)).await?;
+    // The response to an attempt may be lost.
+    let create =
+        || async { if link.status().await.is_ok() { Ok(()) } else { link.create(&given).await.map(drop) } };
+    eventually(target.env(), async || create().await.map_err(|e| format!("creating a link: {e}"))).await?;
+    Ok(link)
+}
+
+/// Copies topics from `source` over a link, and promotes them.
+pub(crate) async fn switch(target: &Client<SimEnv>, source: &str, topics: &str) -> Result<(), String> {
+    let link = follow(target, source, topics).await?;
     eventually(target.env(), async || {
         link.promote_all(Duration::from_secs(20), |_| {}).await.map_err(|e| format!("promoting: {e}"))
     })
     .await?;
+    unlink(target, &link).await
+}
+
+/// Removes a link. That promotes its topics as they are.
+pub(crate) async fn unlink(target: &Client<SimEnv>, link: &Link<SimEnv>) -> Result<(), String> {
     eventually(target.env(), async || {
         link.remove().await.ok();
         if target.links().await.is_ok_and(|links| links.is_empty()) {

@@ -10,9 +10,9 @@ use super::{
     ConfigChange, Image, NewTopic, PartitionImage, Refusal, Subject, TopicDefaults, TopicImage,
     alter_configs, create_topics, link_access,
     links::{
-        COPIED_END, CREATED, DIVERGED, FOLLOWING, FOLLOWING_SINCE, INITIAL_END, LinkSettings, LinkedTopic,
-        OF_LINK, RESYNC, SEARCHING, SOURCE_ID, SOURCE_LINEAGE, STOPPED, TOPIC_ID, UNVERIFIED, Unverified,
-        WRITABLE_FROM, access_record, setting_record, topic_record,
+        COPIED_END, CREATED, DIVERGED, FOLLOWING, FOLLOWING_SINCE, FORCED, INITIAL_END, LinkSettings,
+        LinkedTopic, OF_LINK, RESYNC, SEARCHING, SOURCE_EPOCHS, SOURCE_ID, SOURCE_LINEAGE, STOPPED, TOPIC_ID,
+        UNVERIFIED, Unverified, WRITABLE_FROM, access_record, setting_record, topic_record,
     },
     records::{Nodes, PartitionChange, Record},
     refuse,
@@ -64,9 +64,15 @@ pub enum LinkChange {
     Alter(LinkSettings),
     /// Creates topics, and updates the partitions and configuration of those that follow.
     Follow(Vec<SourceTopic>),
-    /// Makes topics writable. Each comes with the offsets below which its partitions are known to have the
-    /// source's records, or -1. With the flag, the link goes on looking for topics even if none follows any more.
-    Promote(Vec<(String, Vec<i64>)>, bool),
+    /// Makes topics writable.
+    Promote {
+        /// Each has the offsets below which its partitions are known to have the source's records, or -1.
+        topics: Vec<(String, Vec<i64>)>,
+        /// The link goes on looking for topics even if none follows any more.
+        keeps_searching: bool,
+        /// Nobody has waited for the source.
+        is_forced: bool,
+    },
     /// Makes all its topics writable, and forgets it.
     Remove,
     /// Records why partitions have stopped or, without a reason, that they match the source again.
@@ -82,6 +88,8 @@ pub enum LinkChange {
     CopyAccess(Vec<(String, Option<String>)>),
     /// Stores the [lineage](LinkedTopic::source_lineage) of these topics in the source.
     NoteLineage(Vec<(String, String)>),
+    /// Stores the [epochs](LinkedTopic::source_epochs) of these partitions in the source.
+    NoteEpochs(Vec<(LinkedPartition, String)>),
     /// Changes settings of share groups, within the bounds of this configuration. A key is a setting's name, a space and a group.
     CopyGroupSettings(Vec<(String, Option<String>)>, Box<crate::config::BrokerConfig>),
 }
@@ -133,8 +141,8 @@ pub fn change_link(
             }
         }
         LinkChange::Follow(topics) => decision.follow(topics, defaults, new_id)?,
-        LinkChange::Promote(topics, keeps_searching) => {
-            topics.iter().try_for_each(|(topic, ends)| decision.promote(topic, ends))?;
+        LinkChange::Promote { topics, keeps_searching, is_forced } => {
+            topics.iter().try_for_each(|(topic, ends)| decision.promote(topic, ends, *is_forced))?;
             decision.search(*keeps_searching);
         }
         LinkChange::Remove => decision.remove()?,
@@ -165,6 +173,13 @@ pub fn change_link(
             for (topic, lineage) in topics {
                 if image.links().named(topic).is_some_and(|entry| entry.link() == Some(link)) {
                     decision.set(topic, SOURCE_LINEAGE, Some(lineage.clone()));
+                }
+            }
+        }
+        LinkChange::NoteEpochs(partitions) => {
+            for (at, epochs) in partitions {
+                if decision.current(at).is_ok() {
+                    decision.set(&at.topic, &format!("{SOURCE_EPOCHS}{}", at.index), Some(epochs.clone()));
                 }
             }
         }
@@ -442,7 +457,7 @@ impl Decision<'_> {
         }
     }
 
-    fn promote(&mut self, name: &str, copied_ends: &[i64]) -> Result<(), Refusal> {
+    fn promote(&mut self, name: &str, copied_ends: &[i64], is_forced: bool) -> Result<(), Refusal> {
         // A request may be repeated after its response was lost.
         if self
             .image
@@ -464,6 +479,9 @@ impl Decision<'_> {
             );
             self.extend([Record::PartitionChange(next_epoch(&topic, index, partition))]);
         }
+        if is_forced {
+            self.set(name, FORCED, Some(String::new()));
+        }
         let ends = copied_ends.iter().enumerate().take(topic.partitions.len());
         for (index, end) in ends.filter(|(_, end)| **end >= 0) {
             self.set(name, &format!("{COPIED_END}{index}"), Some(end.to_string()));
@@ -476,7 +494,7 @@ impl Decision<'_> {
         for (name, entry) in before.links().topics_of(link) {
             let exists = before.topic_by_id(entry.id()).is_some();
             if exists {
-                self.promote(name, &[])?;
+                self.promote(name, &[], true)?;
             }
             // The log of a topic is still replayed by the epochs from which it was writable.
             self.clear(name, |field| field == OF_LINK || !exists);

@@ -28,6 +28,8 @@ pub(super) const DIVERGED: &str = "diverged.";
 pub(super) const UNVERIFIED: &str = "unverified.";
 pub(super) const COPIED_END: &str = "copied.end.";
 pub(super) const SOURCE_LINEAGE: &str = "source.lineage";
+pub(super) const SOURCE_EPOCHS: &str = "source.epochs.";
+pub(super) const FORCED: &str = "forced";
 
 /// The settings of a link. They include the credentials for its source.
 pub type LinkSettings = BTreeMap<String, Secret>;
@@ -206,6 +208,16 @@ impl LinkedTopic {
     /// The topics that the source's one continues, as the source has reported them. It is empty if that is no copy.
     pub fn source_lineage(&self) -> &str {
         self.0.get(SOURCE_LINEAGE).map_or("", String::as_str)
+    }
+
+    /// The leader epochs that a partition's records have in the source, as its leaders have reported them.
+    pub fn source_epochs(&self, index: PartitionIndex) -> &str {
+        self.of(SOURCE_EPOCHS, index).unwrap_or_default()
+    }
+
+    /// Whether it was promoted without waiting for the source.
+    pub fn is_forced(&self) -> bool {
+        self.0.contains_key(FORCED)
     }
 
     /// The last leader epoch in which a partition gets the source's records. There is none if it may have others below those.

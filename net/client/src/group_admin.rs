@@ -62,6 +62,8 @@ pub type Offsets = BTreeMap<(String, i32), i64>;
 
 /// The same, each with the text that a consumer stored beside it.
 pub type OffsetsWithMetadata = BTreeMap<(String, i32), (i64, Str)>;
+/// The same, with the leader epoch of each offset, or -1.
+pub type Commits = BTreeMap<(String, i32), (i64, Str, i32)>;
 
 /// The description of a consumer group, for either protocol.
 ///
@@ -332,6 +334,7 @@ impl<E: Env> Client<E> {
     ) -> Result<OffsetsWithMetadata, ClientError> {
         let request = fetch_request(group, require_stable);
         fetched_offsets(&self.ask_coordinator(group, UpTo(ApiKey::OffsetFetch, 7), &request).await?)
+            .map(without_epochs)
     }
 
     /// Returns a group's lag in each partition: the end offset minus the committed offset.
@@ -413,28 +416,38 @@ pub(crate) fn fetch_request(group: &str, require_stable: bool) -> OffsetFetchReq
     OffsetFetchRequest { group_id: group.into(), topics: None, require_stable, ..Default::default() }
 }
 
-pub(crate) fn fetched_offsets(response: &OffsetFetchResponse) -> Result<OffsetsWithMetadata, ClientError> {
+pub(crate) fn fetched_offsets(response: &OffsetFetchResponse) -> Result<Commits, ClientError> {
     check(response.error_code, None)?;
     collect_offsets(response.topics.iter().flat_map(|topic| {
-        topic
-            .partitions
-            .iter()
-            .map(|p| (&topic.name, p.partition_index, p.error_code, p.committed_offset, &p.metadata))
+        topic.partitions.iter().map(|p| {
+            (
+                &topic.name,
+                p.partition_index,
+                p.error_code,
+                p.committed_offset,
+                &p.metadata,
+                p.committed_leader_epoch,
+            )
+        })
     }))
 }
 
-/// Each entry has a topic, a partition, an error code, an offset and its metadata.
+/// Each entry has a topic, a partition, an error code, an offset, its metadata and its leader epoch.
 pub(crate) fn collect_offsets<'a>(
-    entries: impl Iterator<Item = (&'a Str, i32, i16, i64, &'a Option<Str>)>,
-) -> Result<OffsetsWithMetadata, ClientError> {
-    let mut offsets = OffsetsWithMetadata::new();
-    for (topic, index, code, offset, metadata) in entries {
+    entries: impl Iterator<Item = (&'a Str, i32, i16, i64, &'a Option<Str>, i32)>,
+) -> Result<Commits, ClientError> {
+    let mut offsets = Commits::new();
+    for (topic, index, code, offset, metadata, epoch) in entries {
         check(code, None)?;
         if 0 <= offset {
-            offsets.insert((topic.to_string(), index), (offset, metadata.clone().unwrap_or_default()));
+            offsets.insert((topic.to_string(), index), (offset, metadata.clone().unwrap_or_default(), epoch));
         }
     }
     Ok(offsets)
+}
+
+pub(crate) fn without_epochs(commits: Commits) -> OffsetsWithMetadata {
+    commits.into_iter().map(|(key, (offset, metadata, _))| (key, (offset, metadata))).collect_tree()
 }
 
 pub(crate) fn commit_request(group: &str, offsets: &OffsetsWithMetadata) -> OffsetCommitRequest {

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use ottla_base::{env::Env, errors::ErrorCode};
+use ottla_base::{collect::CollectTree, env::Env, errors::ErrorCode};
 use ottla_net::{
     messages::{
         ApiKey,
@@ -27,7 +27,8 @@ use crate::{
     connection::Connection,
     coordinator::commit_error,
     group_admin::{
-        Offsets, OffsetsWithMetadata, collect_offsets, commit_request, fetch_request, fetched_offsets,
+        Commits, Offsets, OffsetsWithMetadata, collect_offsets, commit_request, fetch_request,
+        fetched_offsets, without_epochs,
     },
 };
 
@@ -48,6 +49,12 @@ impl<E: Env> Client<E> {
         groups: &[String],
         require_stable: bool,
     ) -> ByGroup<OffsetsWithMetadata> {
+        let commits = self.commits_of_groups(groups, require_stable).await;
+        commits.into_iter().map(|(group, commits)| (group, commits.map(without_epochs))).collect_tree()
+    }
+
+    /// Also returns the leader epochs.
+    pub async fn commits_of_groups(&self, groups: &[String], require_stable: bool) -> ByGroup<Commits> {
         let (by_address, mut results) = self.groups_by_coordinator(groups).await;
         let fetch = |(address, groups): (String, Vec<String>)| async move {
             let fetched = self.fetch_at(&address, &groups, require_stable).await;
@@ -57,7 +64,7 @@ impl<E: Env> Client<E> {
         results.extend(join_all(fetches).await.into_iter().flatten());
         for result in results.values_mut() {
             if matches!(result, Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _))) {
-                *result = Ok(OffsetsWithMetadata::new());
+                *result = Ok(Commits::new());
             }
         }
         results
@@ -142,12 +149,7 @@ impl<E: Env> Client<E> {
         Ok(in_order(groups, found))
     }
 
-    async fn fetch_at(
-        &self,
-        address: &str,
-        groups: &[String],
-        require_stable: bool,
-    ) -> Results<OffsetsWithMetadata> {
+    async fn fetch_at(&self, address: &str, groups: &[String], require_stable: bool) -> Results<Commits> {
         let (connection, api) = (self.connect(address).await?, UpTo(ApiKey::OffsetFetch, FETCHES_MANY));
         if connection.version(ApiKey::OffsetFetch)? < FETCHES_MANY {
             let requests: Vec<_> = groups.iter().map(|group| fetch_request(group, require_stable)).collect();
@@ -213,12 +215,18 @@ fn in_order<T: Clone>(
         .collect()
 }
 
-fn offsets_of(group: &OffsetFetchResponseGroup) -> Result<OffsetsWithMetadata, ClientError> {
+fn offsets_of(group: &OffsetFetchResponseGroup) -> Result<Commits, ClientError> {
     check(group.error_code, None)?;
     collect_offsets(group.topics.iter().flat_map(|topic| {
-        topic
-            .partitions
-            .iter()
-            .map(|p| (&topic.name, p.partition_index, p.error_code, p.committed_offset, &p.metadata))
+        topic.partitions.iter().map(|p| {
+            (
+                &topic.name,
+                p.partition_index,
+                p.error_code,
+                p.committed_offset,
+                &p.metadata,
+                p.committed_leader_epoch,
+            )
+        })
     }))
 }

@@ -28,7 +28,7 @@ use crate::{
     Client, ClientError,
     batches::{Scan, Scanner},
     check,
-    link::Origin,
+    link::{Copied, Origin},
     metadata::about,
     outlined::outlined,
     position::{Continuity, LogPosition},
@@ -48,10 +48,8 @@ struct Query<'a> {
     current_epoch: i32,
     /// The epoch whose end is asked for.
     epoch: i32,
-    /// For a position in a link's source: the offset below which the link is known to have copied it.
-    copied_end: Option<i64>,
-    /// The link still copies, so the topic may yet reach the position.
-    is_following: bool,
+    /// Set for a position in a link's source.
+    copied: Option<Copied>,
 }
 
 enum Step<'a> {
@@ -71,11 +69,18 @@ impl Query<'_> {
         let position = self.position;
         let at = |offset, leader_epoch| LogPosition { offset, leader_epoch, ..position };
         let in_epoch = |offset| at(offset, if offset == end.offset && offset > 0 { end.epoch } else { -1 });
-        if let Some(copied_end) = self.copied_end {
-            let common_end = copied_end.min(end.offset.max(0));
+        if let Some(copied) = self.copied {
+            let common_end = copied.end.min(end.offset.max(0));
+            // The copy has kept records that the source had lost and replaced, and it is unknown from where.
+            if let Some(start) =
+                copied.last_start.filter(|start| (start + 1..common_end).contains(&position.offset))
+            {
+                return Ok(Continuity::Diverged(at(start, -1)));
+            }
             return match position.offset <= common_end {
                 true => Ok(Continuity::Same(in_epoch(position.offset))),
-                false if self.is_following => {
+                // The link still copies, so the topic may yet reach the position.
+                false if copied.last_epoch >= self.current_epoch && !copied.is_lost => {
                     let (topic, index) = self.place;
                     let why = format!(
                         "the link has not copied {topic}-{index} up to offset {} yet",
@@ -222,26 +227,16 @@ impl<E: Env> Client<E> {
         let topic_id = self.topic_id(topic).unwrap_or_default();
         let current_epoch = self.leader_epoch(topic, index).unwrap_or(-1);
         let position = LogPosition { topic_id, ..stored };
-        let mut query = Query {
-            place,
-            position,
-            leader,
-            current_epoch,
-            epoch: position.leader_epoch,
-            copied_end: None,
-            is_following: false,
-        };
+        let mut query =
+            Query { place, position, leader, current_epoch, epoch: position.leader_epoch, copied: None };
         if stored.is_of_other_topic(topic_id) {
             if !origins.contains_key(topic) {
                 origins.insert(topic.clone(), self.topic_origin(topic).await?);
             }
-            let copied =
-                origins[topic].as_ref().and_then(|origin| origin.copied_from(stored.topic_id, index));
-            let Some((end, epoch)) = copied else { return Ok(Step::Decided(Continuity::Gone)) };
+            query.copied = origins[topic].as_ref().and_then(|origin| origin.copied_from(stored, index));
+            let Some(copied) = query.copied else { return Ok(Step::Decided(Continuity::Gone)) };
             query.position.leader_epoch = -1;
-            query.copied_end = Some(end);
-            query.is_following = epoch >= current_epoch;
-            query.epoch = epoch.min(current_epoch);
+            query.epoch = copied.last_epoch.min(current_epoch);
         } else if current_epoch < 0 || position.offset <= 0 {
             // Brokers before Kafka 2.1 report no epochs.
             return Ok(Step::Decided(Continuity::Same(LogPosition { leader_epoch: -1, ..position })));

@@ -42,10 +42,6 @@ const EXHAUSTED_PAUSE: Duration = Duration::from_millis(10);
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 /// Connections that wait to be accepted.
 const BACKLOG: i32 = 1024;
-/// A peer that is silent for so long is asked whether it lives; one that acknowledges nothing for as long
-/// is given up.
-const DEAD_PEER: Duration = Duration::from_secs(60);
-
 static MARKED: OnceLock<(Vec<SocketAddr>, u8)> = OnceLock::new();
 
 /// Makes this process begin each connection to one of `peers` with the byte `mark`. The proxy of `ottla test`
@@ -95,8 +91,8 @@ impl TokioStream {
     fn new(stream: Arc<std::net::TcpStream>) -> io::Result<TokioStream> {
         stream.set_nodelay(true)?;
         let socket = SockRef::from(&*stream);
-        socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(DEAD_PEER))?;
-        platform::set_send_timeout(&stream, DEAD_PEER)?;
+        socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(ottla_base::env::net::KEEPALIVE))?;
+        platform::set_send_timeout(&stream, ottla_base::env::net::KEEPALIVE)?;
         Ok(TokioStream(watch(stream, Interest::READABLE)?, None))
     }
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use bytes::{Buf, Bytes, BytesMut};
-
+use ottla_base::env::net::KEEPALIVE;
 use tokio::sync::Notify;
 
 use super::{Crash, timers::IoWaiter};
@@ -60,6 +60,8 @@ pub(crate) struct PipeState {
     /// Whether the peer's socket is gone, as after a power loss. Sent data is discarded, and causes a reset
     /// once the peer's kernel is up.
     pub(crate) is_peer_gone: bool,
+    /// The time at which the reader's keepalive finds that out.
+    pub(crate) keepalive_ns: Option<u64>,
     pub(crate) reader: IoWaiter,
     /// The number of bytes that the reader is waiting for.
     pub(crate) awaited_bytes: usize,
@@ -223,7 +225,11 @@ impl NetState {
                     let latency = self.latency_ns(pipe.link);
                     pipe.reset(now_ns + latency);
                 }
-                Crash::Process | Crash::Power => pipe.lock().is_peer_gone = true,
+                Crash::Process | Crash::Power => {
+                    let mut inner = pipe.lock();
+                    (inner.is_peer_gone, inner.keepalive_ns) =
+                        (true, Some(now_ns + KEEPALIVE.as_nanos() as u64));
+                }
             }
             pipe.lock().reader.wake();
             pipe.writable.notify_one();

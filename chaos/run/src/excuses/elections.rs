@@ -26,6 +26,11 @@ impl Elections {
         }
     }
 
+    /// Notes one that a scenario's operator has asked for.
+    pub(crate) fn forced(&mut self, partition: String) {
+        self.unclean.insert(partition);
+    }
+
     pub(super) fn unclean(&self) -> impl Iterator<Item = &str> {
         self.unclean.iter().map(String::as_str)
     }

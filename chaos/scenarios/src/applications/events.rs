@@ -10,17 +10,16 @@ use ottla_client::{
 use ottla_core::{collect::FromItems, env::Env};
 
 use super::{
-    operator::{OPERATOR, Operator, new_site},
-    workload::Workload,
+    operator::{OPERATOR, Operator},
+    switches,
 };
 use crate::{
     cluster::{eventually, insist, insist_once},
     features::Features,
-    site::switch,
 };
 
 /// What the message of a stop says after a loss of records, after a new topic of the same name, and after added partitions.
-const LOSSES: &[&str] = &["lost", "later commits"];
+pub(super) const LOSSES: &[&str] = &["lost", "later commits", "forced promotion"];
 const RECREATIONS: &[&str] = &["created again"];
 const ADDITIONS: &[&str] = &["partitions"];
 
@@ -32,7 +31,8 @@ pub(super) async fn carry_out(operator: &mut Operator, event: &str) -> Result<()
         "partitions" => add_partitions(operator).await,
         "recreate" => recreate(operator).await,
         "unclean" => elect_uncleanly(operator).await,
-        "switch" => switch_and_return(operator).await,
+        "switch" => switches::switch_and_return(operator).await,
+        "forced-switch" => switches::force(operator).await,
         _ => restore(operator, event == "restore").await,
     }
 }
@@ -121,6 +121,7 @@ async fn elect_uncleanly(operator: &mut Operator) -> Result<(), String> {
         })
         .await?;
         moves.push(((topic.to_owned(), 0), Some(vec![2, 3])));
+        operator.site.brokers.excuse_unclean(format!("{topic}-0"));
     }
     insist(env, "reassigning", || client.reassign(&moves)).await?;
     eventually(env, async || match client.reassignments().await {
@@ -167,26 +168,4 @@ async fn restore(operator: &mut Operator, is_from_bucket: bool) -> Result<(), St
     }
     operator.site.boot_all();
     operator.site.replicated().await.map(drop)
-}
-
-/// Each switch leaves records that are not processed yet, and letters that are not sent back.
-async fn switch_and_return(operator: &mut Operator) -> Result<(), String> {
-    let mut other = new_site(&operator.run, "west");
-    other.boot_all();
-    other.replicated().await?;
-    for is_return in [false, true] {
-        operator.write().await?;
-        operator.stop_applications().await?;
-        operator.write().await?;
-        Box::pin(switch(&other.client(), &operator.site.bootstrap(), ".*")).await?;
-        std::mem::swap(&mut operator.site, &mut other);
-        // Retention has its turn before a worker comes.
-        operator.sleep_ms(if operator.workloads().contains(&Workload::Queue) { 3_000 } else { 0 }).await;
-        if !is_return {
-            operator.start_applications();
-            operator.settle().await?;
-        }
-    }
-    other.crash_all().await;
-    Ok(())
 }

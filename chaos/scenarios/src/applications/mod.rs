@@ -1,6 +1,6 @@
 //! Applications of several subsystems run on one cluster, while an operator restores it, switches it or changes their topics.
 //!
-//! The clusters run on hosts of their own, because the invariants of the plan's cluster forbid such losses. One rule judges every
+//! The clusters run on hosts of their own, because the plan's cluster cannot be replaced by a restore. One rule judges every
 //! workload: its result equals a batch computation over the records that have survived, or it has stopped and named the cause.
 
 mod events;
@@ -10,6 +10,7 @@ mod queue;
 mod readers;
 mod sink;
 mod streams;
+mod switches;
 mod workload;
 
 use ottla_chaos_plan::Plan;
@@ -19,14 +20,28 @@ use ottla_sim::draw::Stream;
 use self::{operator::Operator, workload::Workload};
 use crate::{Feature, Scenario, faults::pick, features::Features};
 
-const EVENTS: &[&str] =
-    &["quota", "revoke", "partitions", "recreate", "unclean", "restore", "restore-files", "switch"];
+const EVENTS: &[&str] = &[
+    "quota",
+    "revoke",
+    "partitions",
+    "recreate",
+    "unclean",
+    "restore",
+    "restore-files",
+    "switch",
+    "forced-switch",
+];
 const VICTIMS: &[&str] = &["input", "input", "offsets", "changelog", "repartition", "letters", "share-state"];
 
 pub(crate) const SCENARIO: Scenario = Scenario {
     name: "applications",
     about: "consumers, tables, streams, sinks and queues get the batch result through restores, elections and switches",
-    bugs: &["client/ignores-divergence", "restore/reuses-epochs", "streams/ignores-divergence"],
+    bugs: &[
+        "client/ignores-divergence",
+        "link/forgets-source-epochs",
+        "restore/reuses-epochs",
+        "streams/ignores-divergence",
+    ],
     features: &[
         Feature::flag("consumer", "A consumer stores its positions with its results"),
         Feature::flag("table", "A table follows a topic"),
@@ -43,9 +58,14 @@ pub(crate) const SCENARIO: Scenario = Scenario {
             "The applications are stopped during the event, and new records pass their positions",
         ),
         Feature::of(
-            "crashes",
+            "moves",
             &["false", "true"],
-            "Brokers and applications lose power while records are written",
+            "A planned switch to a new cluster follows the event, before the applications start",
+        ),
+        Feature::of(
+            "faults",
+            &["false", "true"],
+            "Brokers and applications have faults during writes and switches",
         ),
     ],
     nodes: &[1],
@@ -87,6 +107,9 @@ async fn main(run: Control) -> Result<(), String> {
         run.note("operator", format_args!("begins the event {event}"));
         Box::pin(events::carry_out(&mut operator, event)).await?;
         operator.write().await?;
+        if run.plan().is_on("moves") {
+            Box::pin(switches::move_on(&mut operator)).await?;
+        }
         operator.start_applications();
         operator.settle().await?;
         operator.write().await?;

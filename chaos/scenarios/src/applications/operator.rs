@@ -71,8 +71,10 @@ pub(super) struct Operator {
 
 pub(super) fn new_site(run: &Control, name: &'static str) -> Site {
     let event = run.plan().word("event");
-    let brokers = if event == "unclean" || run.plan().is_on("crashes") { 3 } else { 1 };
-    Site::new(run, name, brokers).with(SETTINGS, event == "restore")
+    let brokers = if event == "unclean" || run.plan().is_on("faults") { 3 } else { 1 };
+    let site = Site::new(run, name, brokers).with(SETTINGS, event == "restore" && name == "east");
+    site.brokers.check_throughout(run, name);
+    site
 }
 
 impl Operator {
@@ -120,7 +122,7 @@ impl Operator {
         Ok(())
     }
 
-    fn below(&self, bound: u64) -> u64 {
+    pub(super) fn below(&self, bound: u64) -> u64 {
         self.run.env().random_u64() % bound
     }
 
@@ -170,10 +172,32 @@ impl Operator {
         Ok(())
     }
 
+    pub(super) async fn crash_applications(&mut self) {
+        for application in &mut self.applications {
+            if application.process.take().is_some() {
+                self.run.world().crash(application.workload.name(), Crash::Power).await;
+            }
+        }
+    }
+
     /// Forgets the stops that have one of these words, since their cause has been removed.
     pub(super) fn forget_stops(&self, words: &[&str]) {
         for application in &self.applications {
             application.outside.lock().stop.take_if(|cause| words.iter().any(|word| cause.contains(word)));
+        }
+    }
+
+    /// The groups of the applications that have stopped for a cause.
+    pub(super) fn abandoned_groups(&self) -> Vec<&'static str> {
+        let stopped = self.applications.iter().filter(|own| own.outside.lock().stop.is_some());
+        stopped.filter_map(|own| own.workload.group()).collect()
+    }
+
+    /// Counts the jobs as finished whose dead letters may have been lost with their cluster.
+    pub(super) fn excuse_letters(&self) {
+        for application in &self.applications {
+            let Outside { rejected, runs, .. } = &mut *application.outside.lock();
+            rejected.iter().for_each(|job| _ = runs.entry(*job).or_default());
         }
     }
 
@@ -190,8 +214,8 @@ impl Operator {
             }
             self.sleep_ms(self.below(100)).await;
         }
-        if self.run.plan().is_on("crashes") && self.is_durable {
-            self.crash_one().await?;
+        if self.run.plan().is_on("faults") && self.is_durable {
+            self.disturb().await?;
         }
         for receipt in receipts {
             receipt.await.map_err(failed)?;
@@ -199,16 +223,10 @@ impl Operator {
         Ok(())
     }
 
-    async fn crash_one(&mut self) -> Result<(), String> {
-        let (node, at) = (
-            self.below(2 * self.site.nodes.len() as u64) as usize,
-            self.below(self.applications.len() as u64) as usize,
-        );
-        if let Some(&node) = self.site.nodes.get(node) {
-            self.site.crash(node).await;
-            self.sleep_ms(self.below(3_000)).await;
-            self.site.boot(node);
-            self.site.replicated().await?;
+    async fn disturb(&mut self) -> Result<(), String> {
+        let at = self.below(self.applications.len() as u64) as usize;
+        if self.below(3) > 0 {
+            self.site.disturb().await?;
         } else if self.applications[at].process.take().is_some() {
             self.run.world().crash(self.applications[at].workload.name(), Crash::Power).await;
             self.start_applications();

@@ -35,6 +35,7 @@ macro_rules! pairs {
             concat!($workload, " with restore"),
             concat!($workload, " with restore-files"),
             concat!($workload, " with switch"),
+            concat!($workload, " with forced-switch"),
         ]),+]
     };
 }
@@ -50,6 +51,15 @@ impl Workload {
     /// Also the name of its feature, its host and its input topic.
     pub(super) fn name(self) -> &'static str {
         ["consumer", "table", "streams", "sink", "queue"][self as usize]
+    }
+
+    /// The group that commits its offsets.
+    pub(super) fn group(self) -> Option<&'static str> {
+        match self {
+            Workload::Streams => Some("counter"),
+            Workload::Sink => Some("connect-rows"),
+            _ => None,
+        }
     }
 
     /// The name under which a sweep counts this combination.

@@ -13,6 +13,9 @@ pub const DISCONNECT_INTERVAL: Duration = Duration::from_millis(100);
 /// half a second for a refusal, which would hide that the node is silent.
 #[doc(hidden)]
 pub const DISCONNECT_AGE_MIN: Duration = Duration::from_millis(600);
+/// A connection that is silent for this long sends a TCP keepalive. One whose data is not acknowledged for as long is closed.
+#[doc(hidden)]
+pub const KEEPALIVE: Duration = Duration::from_secs(60);
 
 /// Data to send: bytes in memory, or a range of a file that never passes through our memory.
 #[derive(Clone, Debug)]

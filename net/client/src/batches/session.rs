@@ -257,6 +257,7 @@ async fn exchange<E: Env>(
         Duration::from_millis(request.max_wait_ms as u64) + SILENCE_MAX.min(client.config().request_timeout);
     let mut response: FetchResponse =
         leader.call_while_heard((ApiKey::Fetch, version), &request, silence, RESPONSE_MAX).await?;
+    leader.throttled(response.throttle_time_ms);
     let mut outside = Vec::new();
     for topic in &mut response.responses {
         if BY_NAME < version {
@@ -274,7 +275,7 @@ async fn exchange<E: Env>(
         ranges = outside.into_iter().zip(starts.into_iter().zip(ends).map(range)).collect_tree();
     }
     if 0 < response.throttle_time_ms {
-        client.env().sleep(Duration::from_millis(response.throttle_time_ms as u64).min(RESPONSE_MAX)).await;
+        client.env().sleep_until(leader.heard_at().min(client.env().now() + RESPONSE_MAX)).await;
     }
     Ok(Exchange { response, ranges, connection: own })
 }

@@ -17,12 +17,10 @@ use ottla_net::messages::{
     },
 };
 
+use super::{origin::Origin, source_epochs::SourceEpochs};
 use crate::{Client, ClientError, Str, batches::Place, check};
 
 const INQUIRY: &str = "inquiry";
-/// The limits of an [`Origin::lineage`].
-const ANCESTORS_MAX: usize = 8;
-const LINEAGE_MAX_BYTES: usize = 30_000;
 
 /// A question to a broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -239,26 +237,14 @@ impl PartitionProgress {
     }
 }
 
-/// Where a promoted topic was copied from.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Origin {
-    /// The id that the topic has in the link's source.
-    pub source_id: Uuid,
-    /// For each partition, the offset below which it had the source's records at the promotion, or -1 if that is unknown.
-    pub copied_ends: Vec<i64>,
-    /// For each partition, the last leader epoch in which it got the source's records, or -1 if it may have others.
-    pub copied_epochs: Vec<i32>,
-    /// The [`lineage`](Self::lineage) of the source's topic, if that was a copy too.
-    pub source_lineage: String,
-}
-
 impl Origin {
     /// Writes the response. A topic that never followed a link has no origin.
     pub fn response(origin: Option<Origin>) -> ProbeLinkResponse {
         respond(origin.map(|origin| {
             let mut configs =
                 Vec::from_iter(origin.copied_epochs.iter().map(|epoch| field("copied.epoch", epoch)));
-            configs.push(field("lineage", origin.source_lineage));
+            configs.extend(origin.source_epochs.iter().map(|epochs| field("source.epochs", epochs)));
+            configs.extend([field("forced", origin.is_forced), field("lineage", origin.source_lineage)]);
             ProbedTopic {
                 id: origin.source_id,
                 end_offsets: origin.copied_ends,
@@ -268,64 +254,16 @@ impl Origin {
         }))
     }
 
-    fn of(fields: ProbedTopic) -> Origin {
-        let copied_epochs = values(&fields, "copied.epoch").collect();
-        let source_lineage = values(&fields, "lineage").next().unwrap_or_default();
-        Origin { source_id: fields.id, copied_ends: fields.end_offsets, copied_epochs, source_lineage }
-    }
-
-    /// The topics that this one continues, latest first. Each has the offsets up to which it was copied into the next.
-    fn ancestors(&self) -> impl Iterator<Item = (Uuid, Vec<i64>)> {
-        let parse = |word: &str| {
-            let (id, ends) = word.split_once(':')?;
-            Some((id.parse().ok()?, ends.split(',').map(|end| end.parse().unwrap_or(-1)).collect()))
-        };
-        let earlier = self.source_lineage.split(' ').filter_map(parse);
-        [(self.source_id, self.copied_ends.clone())].into_iter().chain(earlier)
-    }
-
-    /// The ids of the topics that this one continues.
-    pub fn ancestor_ids(&self) -> impl Iterator<Item = Uuid> {
-        self.ancestors().map(|(id, _)| id)
-    }
-
-    /// The topics that this one continues, as text that a copy of it stores: `ID:END,END ID:END,END`, latest first.
-    pub fn lineage(&self) -> String {
-        let mut text = String::new();
-        for (id, ends) in self.ancestors().take(ANCESTORS_MAX) {
-            let word = format!("{id}:{} ", Vec::from_iter(ends.iter().map(i64::to_string)).join(","));
-            if text.len() + word.len() > LINEAGE_MAX_BYTES {
-                break;
-            }
-            text += &word;
+    fn of(fields: &ProbedTopic) -> Origin {
+        let source_epochs = values::<String>(&fields, "source.epochs").map(|text| SourceEpochs::parse(&text));
+        Origin {
+            source_id: fields.id,
+            copied_ends: fields.end_offsets.clone(),
+            copied_epochs: values(&fields, "copied.epoch").collect(),
+            source_epochs: source_epochs.collect(),
+            is_forced: values(&fields, "forced").next() == Some(true),
+            source_lineage: values(&fields, "lineage").next().unwrap_or_default(),
         }
-        text.trim_end().into()
-    }
-
-    /// If a partition continues that of the topic with this id, returns two bounds of their common records: an offset, and the last
-    /// of this cluster's leader epochs.
-    pub(crate) fn copied_from(&self, topic_id: Uuid, index: i32) -> Option<(i64, i32)> {
-        let index = usize::try_from(index).ok()?;
-        let epoch = self.copied_epochs.get(index).copied().filter(|epoch| *epoch >= 0)?;
-        let mut common_end = i64::MAX;
-        for (step, (id, ends)) in self.ancestors().enumerate() {
-            match ends.get(index) {
-                Some(end @ 0..) => common_end = common_end.min(*end),
-                // The epoch bounds only the latest copy.
-                _ if step == 0 => {}
-                _ => return None,
-            }
-            if id == topic_id {
-                return Some((common_end, epoch));
-            }
-        }
-        None
-    }
-
-    /// The offset below which a partition is known to have been copied from the topic with this id.
-    pub fn copied_end(&self, topic_id: Uuid, index: i32) -> Option<i64> {
-        let end = self.copied_ends.get(usize::try_from(index).ok()?)?;
-        (topic_id != Uuid::ZERO && topic_id == self.source_id && 0 <= *end).then_some(*end)
     }
 }
 
@@ -373,13 +311,7 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// The cluster is unavailable.
     pub async fn topic_origin(&self, topic: &str) -> Result<Option<Origin>, ClientError> {
-        Ok(self
-            .ask_any_cluster(Inquiry::Origin(topic.into()))
-            .await?
-            .into_iter()
-            .flatten()
-            .next()
-            .map(Origin::of))
+        Ok(self.ask_any_cluster(Inquiry::Origin(topic.into())).await?.iter().flatten().next().map(Origin::of))
     }
 
     /// Returns a share group's state in the partitions of a topic, unless the cluster is Kafka, or an Ottla before 0.4.0.

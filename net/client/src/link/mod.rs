@@ -4,8 +4,10 @@
 
 mod comparison;
 mod inquiry;
+mod origin;
 mod promotion;
 pub mod settings;
+mod source_epochs;
 mod status;
 
 use std::time::Duration;
@@ -24,11 +26,14 @@ use ottla_net::messages::{
     },
 };
 
+pub(crate) use self::origin::Copied;
 use self::settings::Settings;
 pub use self::{
     comparison::{ResyncPlan, Verification},
-    inquiry::{Details, Inquiry, KeyReport, Origin, PartitionProgress},
+    inquiry::{Details, Inquiry, KeyReport, PartitionProgress},
+    origin::Origin,
     promotion::Promotion,
+    source_epochs::SourceEpochs,
     status::{LinkStatus, State, lag},
 };
 use crate::{Client, ClientError, TokioEnv, check};
@@ -65,6 +70,8 @@ pub enum Operation {
     NoteLineage = 10,
     /// From a broker: changes settings of share groups as the source has them.
     CopyGroupSettings = 11,
+    /// From a broker: stores the [`SourceEpochs`] of partitions, each as its reason.
+    NoteEpochs = 12,
 }
 
 impl Operation {
@@ -84,6 +91,7 @@ impl Operation {
             CopyAccess,
             NoteLineage,
             CopyGroupSettings,
+            NoteEpochs,
         ]
         .into_iter()
         .find(|operation| *operation as i8 == code)

@@ -14,7 +14,7 @@ use ottla_net::messages::generated::alter_link::{AlterLinkRequest, request::Link
 
 use super::{
     Link, LinkStatus, Operation, State,
-    settings::{PARTIAL, Settings, TOPICS},
+    settings::{FORCED, PARTIAL, Settings, TOPICS},
 };
 use crate::{ClientError, batches::Place};
 
@@ -110,7 +110,7 @@ impl<E: Env> Link<E> {
         let ends = ends.unwrap_or_default();
         let topics = names(ends.keys());
         // A topic that appears at the last moment must not be left behind, so the link looks on until that is ruled out.
-        self.send_promotion(&topics, &ends, true).await?;
+        self.send_promotion(&topics, &ends, &[PARTIAL]).await?;
         // The promotion has succeeded, also if the source is shut down right now.
         let mut now = self.ends_of(&topics).await.unwrap_or_default();
         if only.is_none() {
@@ -125,7 +125,7 @@ impl<E: Env> Link<E> {
             ),
             None => {
                 if only.is_none() {
-                    self.send_promotion(&[], &ends, false).await?;
+                    self.send_promotion(&[], &ends, &[]).await?;
                 }
                 return Ok(Promotion { topics, groups });
             }
@@ -145,7 +145,7 @@ impl<E: Env> Link<E> {
         let ends = copied.map(|(place, partition)| (place.clone(), partition.end_offset)).collect_tree();
         // A selected topic that cannot follow must still be reported afterwards.
         let hides_problem = status.problems.iter().any(|why| why.contains("--topics"));
-        self.send_promotion(topics, &ends, hides_problem).await
+        self.send_promotion(topics, &ends, if hides_problem { &[FORCED, PARTIAL] } else { &[FORCED] }).await
     }
 
     /// `ends` has the offsets below which partitions are known to have the source's records.
@@ -153,7 +153,7 @@ impl<E: Env> Link<E> {
         &self,
         topics: &[String],
         ends: &Ends,
-        is_partial: bool,
+        flags: &[&str],
     ) -> Result<(), ClientError> {
         let topic = |name: &String| {
             let mut end_offsets = Vec::new();
@@ -164,7 +164,7 @@ impl<E: Env> Link<E> {
             }
             LinkTopic { name: name.as_str().into(), end_offsets, ..Default::default() }
         };
-        let settings = Settings::from_items(is_partial.then(|| (PARTIAL.into(), "true".into())));
+        let settings = Settings::from_items(flags.iter().map(|flag| ((*flag).into(), "true".into())));
         let request = self.with_settings(Operation::Promote, &settings);
         self.send(&AlterLinkRequest { topics: topics.iter().map(topic).collect(), ..request }).await
     }

@@ -22,6 +22,8 @@ pub const ACLS: &str = "acls";
 pub const QUOTAS: &str = "quotas";
 /// In a promotion: it covers only some topics, so the link goes on looking for others.
 pub const PARTIAL: &str = "partial";
+/// In a promotion: it has not waited for the source.
+pub const FORCED: &str = "forced";
 
 /// The client's TLS and SASL properties, as one value so that they are replaced together.
 pub const SECURITY: &str = "security";

@@ -13,11 +13,16 @@ use crate::engine::{Layout, NodeId, StoreId};
 pub(super) struct Settings {
     pub(super) store: OnceLock<StoreId>,
     sends_old: OnceLock<()>,
+    sends_skipped: OnceLock<()>,
 }
 
 impl Settings {
     pub(super) fn sends_old(&self) -> bool {
         self.sends_old.get().is_some()
+    }
+
+    pub(super) fn sends_skipped(&self) -> bool {
+        self.sends_skipped.get().is_some()
     }
 }
 
@@ -62,6 +67,16 @@ impl Lineage {
             self.settings.sends_old.get_or_init(|| ());
         }
         sends
+    }
+
+    /// Has the table, and those from which it is computed, send their [skipped changes](super::table::Publisher::skipped).
+    pub(super) fn send_skipped(&self) {
+        self.settings.sends_skipped.get_or_init(|| ());
+        match &self.origin {
+            Origin::Derived(parent) | Origin::Suppressed(parent, _) => parent.send_skipped(),
+            Origin::Join(left, right) => [left, right].iter().for_each(|side| side.send_skipped()),
+            Origin::Changes { .. } | Origin::Aggregate => {}
+        }
     }
 
     /// Adds the stores from which the table's rows can be read or computed.

@@ -59,6 +59,12 @@ impl<'b, K: Data, V: Data> Table<'b, K, V> {
             }
         });
         let (table, out) = Table::new(changes, Origin::Suppressed(self.lineage.clone(), store), Some(lookup));
+        let own = out.clone();
+        self.skipped.attach(Box::new(move |cx, key, row, time| {
+            let is_held =
+                cx.stores[store].get(&Buffer::tagged(ROWS).with(&encoded(key)?), |row| Ok(row.is_some()))?;
+            if is_held { Ok(()) } else { own.skip(cx, key, row.clone(), time) }
+        }));
         let release =
             move |cx: &mut Cx<'_>, now: i64| release(cx, store, now - wait, closes_within.is_some(), &out);
         builder.timer(

@@ -49,6 +49,7 @@ pub struct Table<'b, K, V> {
     pub(super) changes: Stream<'b, K, Change<V>>,
     pub(super) lineage: Rc<Lineage>,
     pub(super) lookup: Lookup<K, V>,
+    pub(super) skipped: Arc<Port<K, Option<V>>>,
     /// The windows, if its keys are those of a windowed aggregation.
     pub(super) closing: Option<Closing>,
 }
@@ -59,6 +60,7 @@ impl<K, V> Clone for Table<'_, K, V> {
             changes: self.changes.clone(),
             lineage: self.lineage.clone(),
             lookup: self.lookup.clone(),
+            skipped: self.skipped.clone(),
             closing: self.closing,
         }
     }
@@ -87,11 +89,14 @@ pub(super) fn read<V: Data>(
 pub(super) struct Publisher<K, V> {
     pub(super) settings: Arc<Settings>,
     pub(super) port: Arc<Port<K, Change<V>>>,
+    /// Gets the present row where an input has changed without effect on it. That is judged by the present closures, and earlier ones
+    /// may have given another row.
+    pub(super) skipped: Arc<Port<K, Option<V>>>,
 }
 
 impl<K, V> Clone for Publisher<K, V> {
     fn clone(&self) -> Self {
-        Publisher { settings: self.settings.clone(), port: self.port.clone() }
+        Publisher { settings: self.settings.clone(), port: self.port.clone(), skipped: self.skipped.clone() }
     }
 }
 
@@ -108,6 +113,10 @@ impl<K: Data, V: Data> Publisher<K, V> {
             Some(store) => Ok(read(cx, *store, &encoded(key)?, Version::Latest)?.map(|(value, _)| value)),
             None => Ok(computed()),
         }
+    }
+
+    pub(super) fn skip(&self, cx: &mut Cx<'_>, key: &K, row: Option<V>, time: i64) -> Result<()> {
+        if self.settings.sends_skipped() { self.skipped.send(cx, key, &row, time) } else { Ok(()) }
     }
 
     pub(super) fn publish(&self, cx: &mut Cx<'_>, key: &K, mut change: Change<V>, time: i64) -> Result<()> {
@@ -137,7 +146,8 @@ impl<'b, K: Data, V: Data> Table<'b, K, V> {
         computed: Option<Lookup<K, V>>,
     ) -> (Self, Publisher<K, V>) {
         let settings = Arc::<Settings>::default();
-        let publisher = Publisher { settings: settings.clone(), port: changes.port.clone() };
+        let publisher =
+            Publisher { settings: settings.clone(), port: changes.port.clone(), skipped: Arc::default() };
         let lineage = Rc::new(Lineage {
             node: changes.node,
             origin,
@@ -150,7 +160,7 @@ impl<'b, K: Data, V: Data> Table<'b, K, V> {
                 (None, Some(computed)) => computed(cx, key, version),
                 (None, None) => unreachable!("a table that is looked up was made readable"),
             });
-        (Table { changes, lineage, lookup, closing: None }, publisher)
+        (Table { changes, lineage, lookup, skipped: publisher.skipped.clone(), closing: None }, publisher)
     }
 
     /// The table's changes, for a further operator.
@@ -214,11 +224,15 @@ impl<'b, K: Data, V: Data> Table<'b, K, V> {
         }
         // A version's deletion matters even if the latest one is deleted already.
         let skips = is_filter && !self.lineage.is_versioned(builder);
+        let (own, row_of) = (out.clone(), of.clone());
+        self.skipped.attach(Box::new(move |cx, key, row, time| {
+            own.skip(cx, key, row.as_ref().and_then(|value| row_of(key, value)), time)
+        }));
         self.changes.port.attach(Box::new(move |cx, key, change, time| {
             let new = change.new.as_ref().and_then(|value| of(key, value));
             let old = out.old(cx, key, || change.old.as_ref().and_then(|value| of(key, value)))?;
             if skips && out.settings.sends_old() && new.is_none() && old.is_none() {
-                return Ok(());
+                return out.skip(cx, key, None, time);
             }
             out.publish(cx, key, Change { new, old, is_latest: change.is_latest }, time)
         }));

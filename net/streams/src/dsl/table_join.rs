@@ -84,6 +84,9 @@ impl<'b, K: Data, V: Data> Table<'b, K, V> {
         });
         let (table, out) = Table::new(changes, origin, Some(lookup));
         let on_left = Arc::new(Join { node, sides, stands_alone, is_deferred, out });
+        let [after_left, after_right] = [on_left.clone(), on_left.clone()];
+        self.skipped.attach(Box::new(move |cx, key, _, time| after_left.skipped(cx, key, time)));
+        other.skipped.attach(Box::new(move |cx, key, _, time| after_right.skipped(cx, key, time)));
         let on_right = on_left.clone();
         self.changes
             .port
@@ -174,6 +177,18 @@ impl<K: Data, A: Data, B: Data, R: Data> Join<K, A, B, R> {
         self.changed(cx, key, (change, time), &self.sides.lefts, self.stands_alone[1], join)
     }
 
+    fn skipped(self: &Arc<Self>, cx: &mut Cx<'_>, key: &K, time: i64) -> Result<()> {
+        if !self.out.settings.sends_skipped() {
+            Ok(())
+        } else if self.is_deferred {
+            // It must not move the time of a result.
+            self.deferred(cx, key, -1).map(drop)
+        } else {
+            let (left, right, _) = self.sides.read(cx, key, Version::Latest)?;
+            self.out.skip(cx, key, (self.sides.join)(left.as_ref(), right.as_ref()), time)
+        }
+    }
+
     fn changed<Own, Other>(
         &self,
         cx: &mut Cx<'_>,
@@ -188,7 +203,7 @@ impl<K: Data, A: Data, B: Data, R: Data> Join<K, A, B, R> {
         }
         let (other, other_time) = others(cx, key, Version::Latest)?.unzip();
         if other.is_none() && (!stands_alone || change.new.is_none() && change.old.is_none()) {
-            return Ok(());
+            return self.out.skip(cx, key, None, time);
         }
         let new = join(change.new.as_ref(), other.as_ref());
         let old = self.out.old(cx, key, || join(change.old.as_ref(), other.as_ref()))?;
@@ -229,10 +244,11 @@ impl<K: Data, A: Data, B: Data, R: Data> Work for BothSides<K, A, B, R> {
             (sides.join)(old_left.as_ref(), old_right.as_ref()),
             (sides.join)(left.as_ref(), right.as_ref()),
         );
-        if old.is_none() && new.is_none() {
-            return Ok(());
+        let time = self.time.max(time.unwrap_or(-1));
+        if old.is_none() && new.is_none() || self.old_left.is_none() && self.old_right.is_none() {
+            return out.skip(cx, key, new, time);
         }
         let old = out.old(cx, key, || old)?;
-        out.publish(cx, key, Change { new, old, is_latest: true }, self.time.max(time.unwrap_or(-1)))
+        out.publish(cx, key, Change { new, old, is_latest: true }, time)
     }
 }

@@ -125,6 +125,9 @@ impl Cx<'_> {
         let (graph, before) = (self.graph, self.times.stream_time);
         let input = self.input.expect("there is a record to process");
         let step = self.atomically(|cx| {
+            if cx.times.latest < 0 {
+                cx.begin_contributions(source)?;
+            }
             let step = (graph.sources[source].process)(cx, input)?;
             cx.punctuate_since(before, punctuators).map(|()| step)
         });

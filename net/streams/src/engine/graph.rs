@@ -109,6 +109,8 @@ pub(crate) struct StoreSpec {
     pub(crate) definition: String,
     /// For windows, the stores whose operators may still join a result with them.
     pub(crate) joined_with: BTreeSet<StoreId>,
+    /// Whether a `group_by` stores its [contributions](super::contributions) here.
+    pub(crate) has_contributions: bool,
     /// The operators that use it.
     pub(crate) nodes: Vec<NodeId>,
 }

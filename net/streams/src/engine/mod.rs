@@ -6,6 +6,7 @@
 mod buffer;
 pub(crate) mod calls;
 mod context;
+pub(crate) mod contributions;
 mod deferred;
 mod failure;
 pub(crate) mod flow;

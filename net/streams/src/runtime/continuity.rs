@@ -45,6 +45,21 @@ pub(super) async fn check_stored<E: Env>(
     }
 }
 
+/// Whether a position is from before a forced promotion of the topic, which has the id `topic_id` now.
+pub(super) async fn is_forced_since<E: Env>(
+    client: &Client<E>,
+    topic: &str,
+    stored: StoredPosition,
+    topic_id: Uuid,
+) -> Result<bool, ClientError> {
+    Ok(stored.among([topic_id, Uuid::ZERO]).is_none()
+        && client.topic_origin(topic).await?.is_some_and(|origin| {
+            stored
+                .among(origin.ancestor_ids())
+                .is_some_and(|position| origin.is_forced_since(position.topic_id))
+        }))
+}
+
 impl<E: Env> Worker<E> {
     /// Returns the result of a check, or `None` if that is not possible yet.
     pub(super) fn unless_failed<T>(

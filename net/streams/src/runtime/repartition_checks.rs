@@ -6,7 +6,7 @@ use ottla_base::env::Env;
 use ottla_client::position::Continuity;
 
 use super::{
-    continuity::{CAUSES, check_stored},
+    continuity::{CAUSES, check_stored, is_forced_since},
     worker::{Setback, Worker},
 };
 use crate::{Error, ErrorKind};
@@ -21,18 +21,34 @@ impl<E: Env> Worker<E> {
         }
         while let Some((place, stored)) = self.repartitions.unchecked.first_key_value() {
             let (client, stored) = (&self.client, *stored);
+            let is_upstream = self.repartitions.upstream.contains_key(&place.0);
+            let feeds_state = !is_upstream && !self.shared.topology.0.stores.is_empty();
             let checked = async {
                 client.partitions(&place.0).await?;
-                check_stored(client, place, stored, client.topic_id(&place.0).unwrap_or_default()).await
+                let topic_id = client.topic_id(&place.0).unwrap_or_default();
+                let is_forced = feeds_state && is_forced_since(client, &place.0, stored, topic_id).await?;
+                Ok((check_stored(client, place, stored, topic_id).await?, is_forced))
             };
             let checked = checked.await;
-            let checked = self.unless_failed(checked, place)?;
-            let is_upstream = self.repartitions.upstream.contains_key(&place.0);
+            let (checked, is_forced) = self.unless_failed(checked, place)?.unzip();
             let (what, offset) = match checked {
                 None => {
                     self.repartitions.retry_at = self.env.now() + RETRY_AFTER;
 
                     return Ok(());
+                }
+                Some(Continuity::Same(_)) if is_forced == Some(true) => {
+                    let config = &self.shared.config;
+                    let message = format!(
+                        "after a forced promotion, the repartition topic may have more or fewer records than the group's offsets account \
+                         for. If the application was idle before its source was lost, stop all instances and run `ottla group \
+                         reset-offsets {} --shift-by 0 --execute`. Otherwise {}",
+                        config.application_id,
+                        config.how_to_reset()
+                    );
+                    return Err(Error::new(ErrorKind::DataLost, message)
+                        .at(&place.0, place.1, stored.offset)
+                        .into());
                 }
                 Some(Continuity::Same(position)) => {
                     let (place, _) = self.repartitions.unchecked.pop_first().expect("it was just checked");

@@ -4,6 +4,7 @@
 mod backlog;
 mod bad_input;
 mod calls;
+mod changed_closures;
 mod closing;
 mod cogroup;
 mod data;

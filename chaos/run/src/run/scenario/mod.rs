@@ -1,5 +1,6 @@
 //! Runs the workload of a subsystem's scenario beside a plan's brokers, under the plan's faults and the cluster's checks.
 
+mod brokers;
 mod control;
 mod hosts;
 
@@ -26,7 +27,7 @@ use crate::{
     plan::{Oracle, Plan},
 };
 
-pub use self::control::Control;
+pub use self::{brokers::Brokers, control::Control};
 pub use crate::checks::scope::TopicChecks;
 
 /// No workload takes longer than this after the plan's faults. Each has shorter deadlines of its own.
