@@ -226,6 +226,16 @@ def tar(files: dict[str, bytes | str], directories: dict[str, tuple[int, int]]) 
     return out.getvalue()
 
 
+def libraries(*programs: Path) -> dict[str, Path]:
+    """The loader and the shared libraries of the programs, by their places in the image.
+
+    The image has no ld.so.cache. So all libraries go beside the C library, also those of a compiler in another prefix."""
+    listed = said(Path("ldd"), *map(str, programs)).decode()
+    found = {name: Path(path) for name, path in re.findall(r"(\S+) => (/\S+) \(0x", listed)}
+    loaders = {path[1:]: Path(path) for path in re.findall(r"^\s+(/\S+) \(0x", listed, re.MULTILINE)}
+    return loaders | {str(found["libc.so.6"].parent / name)[1:]: path for name, path in found.items()}
+
+
 def layer(program: Path, simulator: Path | None) -> bytes:
     """All files of the image. Testcontainers starts a node with scripts that it writes into the container."""
     if tuple(map(int, platform.libc_ver()[1].split(".")[:2])) < (2, 34):
@@ -242,7 +252,6 @@ def layer(program: Path, simulator: Path | None) -> bytes:
         programs[str(kerberos)[1:]] = kerberos
     else:
         note("the image will have no Kerberos: install libgssapi-krb5-2")
-    libraries = re.findall(r"\s(/\S+) \(0x", said(Path("ldd"), *map(str, programs.values())).decode())
     licenses = [Path("/usr/share/doc", name, "copyright") for name in SYSTEM_PACKAGES.split()]
     licenses += Path("/usr/share/common-licenses").glob("*")
     zones = [path for path in ZONES.rglob("*") if path.is_file() and not {"posix", "right", "localtime"} & set(path.parts)]
@@ -250,11 +259,12 @@ def layer(program: Path, simulator: Path | None) -> bytes:
         note("the image will lack time zones or trusted authorities: install tzdata and ca-certificates")
     # Without public authorities, a node could not verify an object store or a token issuer.
     optional = [*licenses, *zones, AUTHORITIES]
-    copied = programs | {str(path)[1:]: path for path in [*map(Path, libraries), *filter(Path.exists, optional)]}
+    copied = programs | libraries(*programs.values()) | {str(path)[1:]: path for path in optional if path.exists()}
     files: dict[str, bytes | str] = {place: path.read_bytes() for place, path in copied.items()}
     files |= {
         "bin/sh": "bash",
-        "etc/kafka/docker/run": (HERE / "container.sh").read_bytes(),
+        # A clone on Windows that is older than .gitattributes keeps its CRLF, with which the script cannot start.
+        "etc/kafka/docker/run": (HERE / "container.sh").read_bytes().replace(b"\r\n", b"\n"),
         "etc/confluent/docker/run": "/etc/kafka/docker/run",
         "etc/confluent/docker/launch": "/etc/kafka/docker/run",
         "etc/passwd": f"root:x:0:0::/:/bin/sh\nottla:x:{USER}:{USER}::/var/lib/kafka:/bin/sh\n".encode(),
