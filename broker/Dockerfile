@@ -1,4 +1,10 @@
 # Build it in the repository's root: docker build -f broker/Dockerfile -t ottla .
+
+# The Compose files run this before their nodes.
+FROM debian:bookworm-slim AS upgrade-volumes
+COPY broker/ottla/upgrade-volumes.sh /
+CMD ["bash", "/upgrade-volumes.sh"]
+
 FROM rust:1.100-slim-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates libgssapi-krb5-2 python3 tzdata
 WORKDIR /source

@@ -6,6 +6,7 @@ x-node: &node
   build: {context: .., dockerfile: broker/Dockerfile}
   healthcheck: {test: [CMD, ottla, topic, list], interval: 2s, timeout: 10s, retries: 30}
   stop_grace_period: 45s
+  depends_on: {ottla-volumes: {condition: service_completed_successfully}}
 
 x-settings: &settings
   KAFKA_PROCESS_ROLES: broker,controller
@@ -26,7 +27,7 @@ services:
   ottla-1:
     <<: *node
     ports: ["127.0.0.1:9092:9092", "127.0.0.1:8081:8081", "127.0.0.1:9644:9644"]
-    volumes: ["data-1:/var/lib/kafka/data"]
+    volumes: ["ottla-data-1:/var/lib/kafka/data"]
     environment:
       <<: *settings
       KAFKA_NODE_ID: 1
@@ -34,7 +35,7 @@ services:
   ottla-2:
     <<: *node
     ports: ["127.0.0.1:9093:9092"]
-    volumes: ["data-2:/var/lib/kafka/data"]
+    volumes: ["ottla-data-2:/var/lib/kafka/data"]
     environment:
       <<: *settings
       KAFKA_NODE_ID: 2
@@ -42,13 +43,28 @@ services:
   ottla-3:
     <<: *node
     ports: ["127.0.0.1:9094:9092"]
-    volumes: ["data-3:/var/lib/kafka/data"]
+    volumes: ["ottla-data-3:/var/lib/kafka/data"]
     environment:
       <<: *settings
       KAFKA_NODE_ID: 3
       KAFKA_ADVERTISED_LISTENERS: HOST://localhost:9094,CONTAINERS://ottla-3:19092
+  # Copies the data of 0.3.0 from its volumes once, and ends.
+  ottla-volumes:
+    build: {context: .., dockerfile: broker/Dockerfile, target: upgrade-volumes}
+    network_mode: none
+    volumes:
+      - ottla-data-1:/new/data-1
+      - data-1:/old/data-1:ro
+      - ottla-data-2:/new/data-2
+      - data-2:/old/data-2:ro
+      - ottla-data-3:/new/data-3
+      - data-3:/old/data-3:ro
 
 volumes:
+  ottla-data-1:
+  ottla-data-2:
+  ottla-data-3:
+  # The volumes of 0.3.0. They are only read, because an application that includes this file can have its own of these names.
   data-1:
   data-2:
   data-3:

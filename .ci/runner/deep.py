@@ -88,6 +88,7 @@ SUITES = [
     on_release("registry", "The schema registry with Python, JavaScript and Go clients"),
     on_release("queues", "Share groups with workers in four languages under kills", SEEDED, BOTH),
     on_release("tiered", "Tiered storage, restores and the S3 sink with SeaweedFS and Azurite", SEEDED, BOTH),
+    on_release("files", "Every type in the S3 sink's Parquet and Avro, read by Spark, DuckDB and pyarrow"),
     on_release("avro-pairs", "Verdicts on Avro compatibility beside Confluent's checker", SEEDED),
     on_release("release", "The release is stripped and has no injected bug"),
     Step(
@@ -102,6 +103,7 @@ SUITES = [
         "target/debug/ottla-compare --ottla target/release/ottla --only fetch,lines --rounds 1 --warm-up 0",
         needs=(*RELEASE, "build-references"),
     ),
+    computing("container", "The Dockerfile and Compose's volumes, with buildah", ".ci/launch container", ("programs",)),
     computing("publishing", "The crates, the workflows, release.py and `cargo install --git`", ".ci/launch publishing", BOTH),
     computing("platforms-darwin", "The code compiles for macOS", ".ci/launch platforms --only darwin", ("programs",)),
     computing("platforms-arm64", "A build for arm64 runs under QEMU", ".ci/launch platforms --only arm64", ("programs",)),

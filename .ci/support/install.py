@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from support import cache, java, versions
@@ -180,6 +180,11 @@ def conda_prefix(name: str, *packages: str) -> Path:
     return cache.entry(name, packages, fill) / "prefix"
 
 
+def compose() -> Path:
+    """Returns the program of Docker Compose, whose command `config` needs no engine."""
+    return conda_prefix("compose", "docker-compose=5.5.1") / "bin/docker-compose"
+
+
 def seaweedfs() -> Path:
     """Returns the program `weed` of SeaweedFS, an S3-compatible store. Only the program is kept of conda-forge's package."""
 
@@ -238,9 +243,9 @@ def earlier_ottla(revision: str) -> Path:
     return cache.entry("ottla", [commit, output("rustc", "--version"), CHEAP_BUILD], fill) / "ottla"
 
 
-def debian_system(release: str) -> Path:
-    """Returns a tar archive of a minimal Debian system with systemd. Needs root."""
-    command = ["debootstrap", "--variant=minbase", "--include=systemd", release]
+def debian_system(release: str, packages: Sequence[str] = ("adduser", "systemd")) -> Path:
+    """Returns a tar archive of a minimal Debian system with these packages. The default is for the deb. Needs root."""
+    command = ["debootstrap", "--variant=minbase", *([f"--include={','.join(packages)}"] if packages else []), release]
 
     def fill(folder: Path) -> None:
         with tempfile.TemporaryDirectory() as temporary:

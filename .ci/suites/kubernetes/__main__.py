@@ -10,7 +10,7 @@ its own, on the files of Ottla's image. Not implemented are seccomp profiles, ne
     features   separate controllers, several disks, tiered storage, Connect, a mirror and outside access
     values     the API server accepts the guide's values as restricted pods; bad values fail; text stays text
     decisions  the hook `prepare` keeps secrets, and refuses bad settings, deletions and changes that a cluster cannot follow
-    compose    the Dockerfile's last step, and the services of both Compose files
+    compose    the services of both Compose files, each with an address of its own
 
 --up runs no check, but keeps an empty cluster until it is interrupted, and prints how to use it.
 
@@ -100,6 +100,6 @@ sandbox.require_namespaces()
 programs = install.kubernetes()
 if not arguments.up:
     install.seaweedfs()
-    compose.program()
+    install.compose()
 with options.run_directory(arguments.work) as directory:
     sys.exit(sandbox.run_again(directory, programs))

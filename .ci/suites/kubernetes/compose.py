@@ -1,4 +1,4 @@
-"""The Dockerfile and the Compose files. Docker Compose reads each file, and its services run as pods."""
+"""The Compose files. Docker Compose reads each file, and its services run as pods."""
 
 import contextlib
 import json
@@ -15,7 +15,7 @@ from suites.kubernetes.api import Object, path_of
 from suites.kubernetes.release import Release, expect, is_ready
 
 DOCKERFILE = ROOT / "broker/Dockerfile"
-IMPLEMENTED = {"build", "environment", "healthcheck", "networks", "ports", "stop_grace_period", "volumes"}
+IMPLEMENTED = {"build", "depends_on", "environment", "healthcheck", "networks", "ports", "stop_grace_period", "volumes"}
 RESTRICTED = {
     "runAsNonRoot": True,
     "allowPrivilegeEscalation": False,
@@ -24,27 +24,12 @@ RESTRICTED = {
 }
 
 
-def program() -> Path:
-    return install.conda_prefix("compose", "docker-compose=5.5.1") / "bin/docker-compose"
-
-
-def check_dockerfile(release: Release) -> None:
-    """Runs the step after the build on the program under test. The image must start as the pods here do."""
+def check_dockerfile() -> None:
+    """The image must start as the pods here do. The suite `container` builds it."""
     text = DOCKERFILE.read_text()
     user = f"USER {images.USER}:{images.USER}"
     expect(text, user, f"CMD {json.dumps(images.COMMAND)}", f"ENV PATH={images.VARIABLES['PATH']}", "/source/rootfs/ /")
     expect((ROOT / "Cargo.toml").read_text(), *(f'rust-version = "{found}"' for found in re.findall(r"rust:([\d.]+)", text)))
-    source = release.processes.folder / "source"
-    (source / "target/release").mkdir(parents=True)
-    (source / "target/release/ottla").symlink_to(release.processes.programs.ottla)
-    (source / "broker").symlink_to(ROOT / "broker")
-    release.processes.output("sh", "-c", re.findall(r"^RUN (.*)", text, re.MULTILINE)[-1], cwd=source)
-    root = source / "rootfs"
-    expect(release.processes.output("chroot", root, "ottla", "--version"), "ottla")
-    expect((root / "usr/share/doc/ottla/NOTICES").read_text(), "tokio-", "Permission is hereby granted")
-    for pattern in ("usr/share/zoneinfo/Europe/Paris", "etc/ssl/certs/ca-certificates.crt", "usr/lib/*/libgssapi_krb5.so.2"):
-        assert list(root.glob(pattern)), f"the image lacks {pattern}"
-    assert (root / "var/lib/kafka/data").stat().st_uid == images.USER
 
 
 def start(release: Release, name: str, container: Object) -> None:
@@ -80,7 +65,9 @@ def fetch(url: str) -> str:
 
 def check_file(release: Release, file: str) -> None:
     processes = release.processes
-    services = json.loads(processes.output(program(), "-f", ROOT / "broker" / file, "config", "--format=json"))["services"]
+    model = json.loads(processes.output(install.compose(), "-f", ROOT / "broker" / file, "config", "--format=json"))
+    # These volumes are new, so there is nothing to upgrade. The suite `container` runs that service.
+    services = {name: service for name, service in model["services"].items() if name != "ottla-volumes"}
     for name, service in services.items():
         start(release, name, container_of(service))
     release.wait("a service is not healthy", lambda: all(map(is_ready, release.objects("pods").values())))
@@ -104,7 +91,7 @@ def check_file(release: Release, file: str) -> None:
 
 
 def check(release: Release) -> str:
-    check_dockerfile(release)
+    check_dockerfile()
     start(release, "client", {"command": ["sleep", "infinity"]})
     for file in ("compose.yaml", "compose.cluster.yaml"):
         check_file(release, file)
