@@ -14,11 +14,9 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/check
+        # A job that reaches its own limit is cancelled, and would upload no logs.
+        timeout-minutes: 350
         with:
           arguments: --deep
       - if: failure()
-        uses: actions/upload-artifact@v7
-        with:
-          name: logs
-          path: ~/.cache/ottla/logs
-          include-hidden-files: true
+        uses: ./.github/actions/logs

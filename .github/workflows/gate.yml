@@ -15,6 +15,9 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/check
+        timeout-minutes: 85
+      - if: failure()
+        uses: ./.github/actions/logs
   macos:
     runs-on: macos-15
     timeout-minutes: 60

@@ -23,10 +23,10 @@ runs:
         node-version: "26"
     # The deep run needs micromamba itself too.
     - id: gcc
-      uses: mamba-org/setup-micromamba@v2
+      uses: mamba-org/setup-micromamba@v3
       with:
         environment-name: gcc
-        create-args: gcc=16
+        create-args: gcc=16 gxx=16
         init-shell: none
     - shell: bash
       env:
@@ -35,8 +35,21 @@ runs:
       run: |
         curl -fsSL "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$MAVEN/apache-maven-$MAVEN-bin.tar.gz" |
           tar -xz -C "$RUNNER_TEMP"
-        mkdir "$RUNNER_TEMP/cc" && ln -s "$GCC/bin/x86_64-conda-linux-gnu-cc" "$RUNNER_TEMP/cc/cc"
+        mkdir "$RUNNER_TEMP/cc"
+        # In its own sysroot, this GCC would not find the libraries that pkg-config reports, such as zlib.
+        for name in cc c++; do
+          printf '#!/bin/sh\nexec "%s" --sysroot=/ "$@"\n' "$GCC/bin/x86_64-conda-linux-gnu-$name" >"$RUNNER_TEMP/cc/$name"
+          chmod +x "$RUNNER_TEMP/cc/$name"
+        done
         printf '%s\n' "$RUNNER_TEMP/cc" "$RUNNER_TEMP/apache-maven-$MAVEN/bin" >>"$GITHUB_PATH"
+    - name: Prepare the hosted runner
+      if: runner.environment == 'github-hosted'
+      shell: bash
+      run: |
+        # Only 14 GB are sure to be free, which is too little for the builds.
+        sudo rm -rf /usr/local/lib/android /usr/local/.ghcup /usr/share/dotnet /usr/share/swift /opt/hostedtoolcache/CodeQL
+        # Docker's policy would drop the packets between the test hosts on a bridge.
+        sudo iptables --policy FORWARD ACCEPT
     - shell: bash
       env:
         ARGUMENTS: ${{ inputs.arguments }}
