@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-from confluent_kafka import TopicPartition
+from confluent_kafka import KafkaError, TopicPartition
 from support.processes import Processes
 from support.records import assert_same
 from support.servers import Ottla
@@ -42,14 +42,21 @@ def read_across(server: Ottla, cause: str, repair: Callable[[], None]) -> None:
 
         def take() -> int:
             messages: list[Any] = reader.consume(len(VALUES), 0.1)
-            got.extend(message.error() or message.value() for message in messages)
+            # A corrupt object gives CORRUPT_MESSAGE, after which librdkafka retries.
+            others = (message for message in messages if not message.error() or message.error().code() != KafkaError.INVALID_MSG)
+            got.extend(message.error() or message.value() for message in others)
             return len(got)
 
         cluster.wait_for_problem(server, cause, "put the object back")
+        is_corrupt = cause.endswith("is damaged")
+        if is_corrupt:
+            cluster.wait_for_problem(server, "object-corrupt", "--acknowledge")
         assert take() < len(VALUES), f"all records are served although {cause}"
         repair()
         server.processes.wait(f"the reader does not go on after {cause}", lambda: len(VALUES) <= take())
     assert_same(f"after {cause}", got, VALUES)
+    if is_corrupt:
+        server.ottla("health", "--acknowledge", "object-corrupt")
     cluster.wait_until_healthy(server)
 
 

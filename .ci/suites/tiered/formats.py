@@ -53,6 +53,8 @@ def generate_value(draw: random.Random, schema: Schema) -> tuple[Any, Any]:
         return None, None
     if kind == "Timestamp" and "parameters" in schema:
         return number << 33, EPOCH.replace(tzinfo=None) + datetime.timedelta(milliseconds=number << 33)
+    if kind == "io.debezium.time.MicroTimestamp":
+        return number << 43, EPOCH.replace(tzinfo=None) + datetime.timedelta(microseconds=number << 43)
     if kind == "array":
         items = [generate_value(draw, schema["items"]) for _ in range(number % 4)]
         return [item[0] for item in items], [item[1] for item in items]
@@ -65,7 +67,6 @@ def generate_value(draw: random.Random, schema: Schema) -> tuple[Any, Any]:
         "bytes": ("AP8=", b"\0\xff"),
         "Date": (number, EPOCH.date() + datetime.timedelta(days=number)),
         "Timestamp": (number << 33, EPOCH + datetime.timedelta(milliseconds=number << 33)),
-        "io.debezium.time.MicroTimestamp": (number << 43, EPOCH + datetime.timedelta(microseconds=number << 43)),
         "Decimal": (number / 4, decimal.Decimal(number) / 4),
     }.get(kind, (same.get(kind, number), same.get(kind, number)))
 

@@ -56,6 +56,8 @@ pub(crate) struct Progress {
     pub(crate) partitions: usize,
     pub(crate) lag_records: i64,
     pub(crate) lag: Duration,
+    /// Each partition has caught up here. Until then `lag` is only a lower bound.
+    pub(crate) is_lag_exact: bool,
     pub(crate) problems: Vec<String>,
 }
 

@@ -23,10 +23,14 @@ impl<E: Env> Mirror<E> {
                 ("source", flow.config().source.alias.clone()),
                 ("target", flow.config().target.alias.clone()),
             ];
+            let lanes = Vec::from_iter(flow.lanes.lock().values().map(|lane| lane.is_lag_exact));
+            // An instance without lanes is either a spare one, or cannot join the others.
+            let is_lag_exact =
+                if lanes.is_empty() { status.problems.is_empty() } else { !lanes.contains(&false) };
             let values = [
                 status.partitions as f64,
                 status.lag().map_or(f64::NAN, |lag| lag as f64),
-                status.lag_seconds,
+                if is_lag_exact { status.lag_seconds } else { f64::NAN },
                 status.problems.len() as f64,
             ];
             gauges.iter().zip(values).for_each(|(gauge, value)| _ = gauge.get_or_create(&labels).set(value));
@@ -42,7 +46,7 @@ impl<E: Env> Mirror<E> {
         registry.register("lag_records", "Records that the source has and the target lacks", records);
         registry.register(
             "lag_seconds",
-            "Time since the slowest partition last had all records of the source",
+            "Time since the slowest partition last had all records of the source, or NaN if that is not known",
             seconds,
         );
         registry.register("problems", "Problems of the flow, which /healthz lists", problems);

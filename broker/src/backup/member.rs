@@ -165,6 +165,7 @@ impl<E: Env> Member<E> {
                 .view(partition)
                 .map_or(0, |view| view.manifest.annotations.compacted_to),
             is_linked: partition.follows_link(),
+            pending_since_ms: status.oldest_pending.map(|since| since.0),
             is_paused: partition.tiering().is_copy_disabled,
         })
     }

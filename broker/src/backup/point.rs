@@ -122,6 +122,9 @@ pub(crate) struct PartitionPosition {
     pub(crate) compacted_to: i64,
     #[prost(bool, tag = "11")]
     pub(crate) is_linked: bool,
+    /// When the oldest record arrived that is not uploaded. A restore does not use it.
+    #[prost(int64, optional, tag = "12")]
+    pub(crate) pending_since_ms: Option<i64>,
 }
 
 impl PartitionPosition {

@@ -62,8 +62,7 @@ impl Writer {
 
     /// Says why a restore would lose much more than the settings allow, if it would.
     pub(super) fn lateness(&self, image: &Image, config: &RemoteConfig) -> Option<String> {
-        let (oldest, partition) = self.progress.awaited()?;
-        let since_ms = self.progress.uploaded().unwrap_or(oldest).time_ms;
+        let (since_ms, partition) = self.progress.behind_since()?;
         let allowed = config
             .upload_max_delay
             .saturating_add(config.backup_interval)

@@ -13,7 +13,7 @@ use std::{
 
 use ottla_core::{
     controller::Image,
-    env::Env,
+    env::{Disk, Env},
     types::{NodeId, PartitionId},
 };
 use parking_lot::Mutex;
@@ -120,7 +120,10 @@ impl<E: Env> Broker<E> {
         let Parts { env, disk, settings, node, inter_broker, security, quorum, replicas, stopping } = parts;
         let (clock, metrics) =
             (Arc::<ComparedClock>::default(), Arc::new(Metrics::new(&replicas.node_wide().times)));
-        let controller = Controller::new(env.clone(), quorum.clone(), settings.clone());
+        let ignores_case = disk
+            .list(&format!("{}-0", ottla_core::types::METADATA_TOPIC.to_ascii_uppercase()))
+            .is_ok_and(|files| !files.is_empty());
+        let controller = Controller::new(env.clone(), quorum.clone(), settings.clone(), ignores_case);
         let channel = Channel::new(env.clone(), node, inter_broker, quorum.clone(), controller, &security);
         let common = Common { env, settings, clock, metrics, replicas, channel, stopping };
         let remote = Remote::new(&common);

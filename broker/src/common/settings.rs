@@ -353,6 +353,7 @@ impl Settings {
             fetch_max_bytes: count("fetch.max.bytes") as u64,
             fetch_sessions_max: count("max.incremental.fetch.session.cache.slots"),
             topic_defaults: TopicDefaults {
+                ignores_case: false,
                 partitions: config.number("num.partitions") as i32,
                 replication_factor: config.given("default.replication.factor").and_then(|n| n.parse().ok()),
             },

@@ -57,13 +57,28 @@ pub(crate) struct Controller<E: Env> {
     /// This process has skipped the producer ids that may have been allocated without its knowledge.
     has_skipped: AtomicBool,
     started_at: Mono,
+    /// Whether its own disk does. Those of the other nodes are taken to be alike.
+    ignores_case: bool,
     pub(crate) supervisor: supervisor::Supervisor<E>,
 }
 
 impl<E: Env> Controller<E> {
-    pub(crate) fn new(env: E, quorum: Arc<Quorum<E>>, settings: Arc<Published<Settings>>) -> Controller<E> {
+    pub(crate) fn new(
+        env: E,
+        quorum: Arc<Quorum<E>>,
+        settings: Arc<Published<Settings>>,
+        ignores_case: bool,
+    ) -> Controller<E> {
         let supervisor = supervisor::Supervisor::new(env.clone(), quorum.clone(), settings.latest());
-        Controller { started_at: env.now(), env, quorum, settings, supervisor, has_skipped: false.into() }
+        Controller {
+            started_at: env.now(),
+            env,
+            quorum,
+            settings,
+            supervisor,
+            ignores_case,
+            has_skipped: false.into(),
+        }
     }
 
     /// The settings that this node was started with.
@@ -73,7 +88,7 @@ impl<E: Env> Controller<E> {
 
     /// The default partition count and replication factor for new topics.
     pub(crate) fn defaults(&self) -> TopicDefaults {
-        self.settings.latest().topic_defaults
+        TopicDefaults { ignores_case: self.ignores_case, ..self.settings.latest().topic_defaults }
     }
 
     /// Runs `read` on the leader's image, and returns the result once that image is committed.

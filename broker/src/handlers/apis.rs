@@ -194,6 +194,11 @@ pub(crate) const APIS: &[Api] = &[
     api(ApiKey::DescribeLogDirs,             Clients,   Asked),
     api(ApiKey::SaslAuthenticate,            Both,      Asked),
     api(ApiKey::CreatePartitions,            Both,      Controller),
+    // They are always refused, but tools infer the release of Kafka from this list.
+    api(ApiKey::CreateDelegationToken,       Clients,   Asked),
+    api(ApiKey::RenewDelegationToken,        Clients,   Asked),
+    api(ApiKey::ExpireDelegationToken,       Clients,   Asked),
+    api(ApiKey::DescribeDelegationToken,     Clients,   Asked),
     api(ApiKey::DeleteGroups,                Clients,   Asked),
     api(ApiKey::ElectLeaders,                Both,      Controller),
     api(ApiKey::IncrementalAlterConfigs,     Both,      Controller),
@@ -271,6 +276,6 @@ mod tests {
             assert!(spec.on_broker || api.served == Nodes, "{:?}", api.key);
             assert!(spec.on_controller || api.served == Clients, "{:?}", api.key);
         }
-        assert!(Api::of(38).is_none() && Api::of(-1).is_none());
+        assert!(Api::of(71).is_none() && Api::of(-1).is_none());
     }
 }

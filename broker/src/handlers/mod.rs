@@ -129,6 +129,12 @@ pub(crate) fn refuse<E: Env>(
         }
         ApiKey::ApiVersions => with::<E, m::api_versions::ApiVersionsRequest>,
         ApiKey::CreateAcls => with::<E, m::create_acls::CreateAclsRequest>,
+        ApiKey::CreateDelegationToken => with::<E, m::create_delegation_token::CreateDelegationTokenRequest>,
+        ApiKey::RenewDelegationToken => with::<E, m::renew_delegation_token::RenewDelegationTokenRequest>,
+        ApiKey::ExpireDelegationToken => with::<E, m::expire_delegation_token::ExpireDelegationTokenRequest>,
+        ApiKey::DescribeDelegationToken => {
+            with::<E, m::describe_delegation_token::DescribeDelegationTokenRequest>
+        }
         ApiKey::CreatePartitions => with::<E, m::create_partitions::CreatePartitionsRequest>,
         ApiKey::CreateTopics => with::<E, m::create_topics::CreateTopicsRequest>,
         ApiKey::DeleteAcls => with::<E, m::delete_acls::DeleteAclsRequest>,
@@ -414,6 +420,10 @@ impl<E: Env> Broker<E> {
             ApiKey::AlterLink => serve!(|q| LinkApis::of(self).alter_link(q).await),
             ApiKey::DescribeLinks => serve!(|q| LinkApis::of(self).describe_links(q).await),
             ApiKey::ProbeLink => serve!(|q| Box::pin(LinkApis::of(self).probe_link(q)).await),
+            ApiKey::CreateDelegationToken
+            | ApiKey::RenewDelegationToken
+            | ApiKey::ExpireDelegationToken
+            | ApiKey::DescribeDelegationToken => refuse(r, ErrorCode::DelegationTokenAuthDisabled, "", reply),
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => refuse(
                 r,
                 ErrorCode::IllegalSaslState,

@@ -101,6 +101,9 @@ fn change(request: &AlterLinkRequest, config: &BrokerConfig) -> Result<LinkChang
         Some(Operation::NoteEpochs) => {
             LinkChange::NoteEpochs(partitions.map(|p| (at(p), p.reason.to_string())).collect())
         }
+        Some(Operation::NoteStop) => {
+            LinkChange::NoteStop(partitions.map(|p| (at(p), p.reason.to_string())).collect())
+        }
         Some(Operation::CopyAccess) => LinkChange::CopyAccess(changes()),
         Some(Operation::CopyGroupSettings) => LinkChange::CopyGroupSettings(changes(), config.clone().into()),
         _ => {

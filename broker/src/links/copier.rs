@@ -249,8 +249,11 @@ impl<E: Env> Copier<'_, E> {
     fn pause(&mut self, place: &Place, problem: Problem) {
         let now = self.link.common.env.now();
         let Some(copy) = self.copies.get_mut(place) else { return };
-        copy.ask(place, self.lookups);
         let is_stopped = State::Stalled < problem.state;
+        if is_stopped {
+            copy.note_stop(&problem);
+        }
+        copy.ask(place, self.lookups);
         let is_repeated = copy.problem.is_some();
         if State::Stalled <= problem.state {
             copy.interrupt();

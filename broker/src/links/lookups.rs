@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, mem::take, sync::Arc, time::Duration};
 
-use futures_util::future::{join, join3};
+use futures_util::future::join3;
 use ottla_client::{
     Str,
     batches::Place,
@@ -31,6 +31,8 @@ const GROUPS_EVERY: Duration = Duration::from_secs(3);
 pub(super) enum Lookup {
     /// Stores why it has diverged, so that its next leader knows it too. Without a reason, it matches the source again.
     Suspicion(Option<String>),
+    /// Stores why it waits for an operator. An empty text removes that.
+    Stop(String),
     /// Stores or removes its mark.
     Mark(Option<Unverified>),
     /// Stores the epochs that its records have in the source.
@@ -115,6 +117,7 @@ pub(super) struct Lookups<'a, E: Env> {
     link: &'a Link<E>,
     source: &'a Source<E>,
     suspicions: Queue<E, String>,
+    stops: Queue<E, String>,
     epochs: Queue<E, String>,
     marks: Queue<E, Option<Unverified>>,
     origins: Queue<E, ()>,
@@ -131,6 +134,7 @@ impl<'a, E: Env> Lookups<'a, E> {
             link,
             source,
             suspicions,
+            stops: Queue::new(),
             epochs,
             marks,
             origins,
@@ -143,6 +147,7 @@ impl<'a, E: Env> Lookups<'a, E> {
     pub(super) fn ask(&self, place: &Place, asker: Asker<E>, lookup: Lookup) {
         match lookup {
             Lookup::Suspicion(reason) => self.suspicions.add(place, asker, reason.unwrap_or_default()),
+            Lookup::Stop(stop) => self.stops.add(place, asker, stop),
             Lookup::Epochs(epochs) => self.epochs.add(place, asker, epochs),
             Lookup::Mark(mark) => self.marks.add(place, asker, mark),
             Lookup::Origin => self.origins.add(place, asker, ()),
@@ -163,7 +168,8 @@ impl<'a, E: Env> Lookups<'a, E> {
     /// Serves the requests for ever.
     pub(super) async fn run(&self) {
         let of_source = join3(self.find_origins(), self.find_consumed(), self.compare_keys());
-        let texts = join(
+        let texts = join3(
+            self.store(Operation::NoteStop, &self.stops),
             self.store(Operation::Mark, &self.suspicions),
             self.store(Operation::NoteEpochs, &self.epochs),
         );

@@ -22,6 +22,7 @@ mod partition_copy;
 mod queues;
 mod revived;
 pub(crate) mod source;
+mod stop;
 mod topics;
 
 use std::{collections::BTreeMap, sync::Arc};

@@ -31,6 +31,7 @@ use ottla_net::messages::generated::describe_links::response::DescribedLinkParti
 use super::{
     key_check::KeyCheck,
     lookups::{Asker, Lookup, Lookups, Reply},
+    stop::Stop,
 };
 use crate::remote::read::Reads;
 use crate::storage::partition::{
@@ -109,6 +110,8 @@ pub(super) struct PartitionCopy<E: Env> {
     suspicion: Option<String>,
     /// Whether the metadata has a suspicion, or has been asked to store one.
     is_marked_suspect: bool,
+    /// The stop that the metadata has, or has been asked to store.
+    stop: Option<Stop>,
     adoption: Option<Adoption>,
     keys: KeyCheck,
     /// The lowest offset of the source's groups, once it has been looked up.
@@ -145,8 +148,8 @@ pub(super) struct PartitionCopy<E: Env> {
     goal: Option<(Offset, [Mono; 2])>,
     /// The source answers the next fetch after this time. Its response may take much longer to arrive.
     asked_after: Mono,
-    /// When the source last had nothing that is missing here.
-    current_at: Mono,
+    /// When the source last had nothing that is missing here. It is unknown until that happens in this leader epoch.
+    current_at: Option<Mono>,
     progress: (Offset, Mono),
     copied_bytes: u64,
     /// The bytes that were appended since everything was last committed.
@@ -174,6 +177,7 @@ impl<E: Env> PartitionCopy<E> {
             checked_open: None,
             suspicion: entry.stopped(partition.index).map(str::to_owned),
             is_marked_suspect: entry.stopped(partition.index).is_some(),
+            stop: entry.waiting(partition.index).and_then(Stop::parse),
             adoption: (entry.stopped(partition.index) == Some(ADOPTED)).then_some(Adoption::Unknown),
             keys: KeyCheck::new(entry.unverified(partition.index)),
             consumed: None,
@@ -193,7 +197,7 @@ impl<E: Env> PartitionCopy<E> {
             source_end: Offset(-1),
             goal: None,
             asked_after: now,
-            current_at: now,
+            current_at: None,
             progress: (Offset(-1), now),
             copied_bytes: 0,
             uncommitted_bytes: 0,
@@ -270,6 +274,16 @@ impl<E: Env> PartitionCopy<E> {
     /// Notes that an attempt has failed.
     pub(super) fn interrupt(&mut self) {
         self.keys.interrupt();
+    }
+
+    /// Has a problem that waits for an operator stored, for the partition's next leader.
+    pub(super) fn note_stop(&mut self, &Problem { state, ref why }: &Problem) {
+        if let Ok(LinkedOffsets { end, .. }) = self.offsets()
+            && self.stop.as_ref().is_none_or(|stop| (stop.state, stop.end) != (state, end))
+        {
+            let stop = self.stop.insert(Stop { state, end, why: why.clone() });
+            self.lookups.push(Lookup::Stop(stop.to_string()));
+        }
     }
 
     /// Has the keys compared, and the partition stopped if they differ. Brokers of 0.2.0 missed tombstones without a mark.
@@ -562,6 +576,7 @@ impl<E: Env> PartitionCopy<E> {
         self.note_source_start(Offset(fetched.start));
         (self.is_verified, self.suspicion, self.short_since, self.problem) = (true, None, None, None);
         (self.source_start, self.adoption) = (Offset(fetched.start), None);
+        self.lookups.extend(self.stop.take().map(|_| Lookup::Stop(String::new())));
         let starts_earlier = self.lacks_from().is_some_and(|start| start > self.own_start_max);
         self.starts_earlier_since = starts_earlier.then(|| self.starts_earlier_since.unwrap_or(now));
         if self.lacks_from().is_some() {
@@ -677,7 +692,7 @@ impl<E: Env> PartitionCopy<E> {
             if let Some((_, [asked_after, reported_at])) =
                 self.goal.take_if(|(goal, _)| *goal <= high_watermark)
             {
-                self.current_at = reported_at;
+                self.current_at = Some(reported_at);
                 self.keys.catch_up(asked_after);
             }
         }
@@ -693,7 +708,7 @@ impl<E: Env> PartitionCopy<E> {
     /// Notes that the source has confirmed its end offset. It does not mention a partition that has not changed.
     pub(super) fn confirm(&mut self, heard_at: Option<Mono>) {
         if let Some(at) = heard_at.filter(|_| self.is_verified && self.source_end <= self.progress.0) {
-            (self.current_at, self.progress.1) = (at, at);
+            (self.current_at, self.progress.1) = (Some(at), at);
         }
     }
 
@@ -707,6 +722,14 @@ impl<E: Env> PartitionCopy<E> {
             }
             (end < self.source_end && NO_PROGRESS_MAX < now.since(self.progress.1))
                 .then(|| stalled("no record has been committed for a minute: check this cluster with `ottla cluster status`"))
+        });
+        // A new leader that cannot ask the source reports the stop that its predecessor found.
+        let stop = self.stop.as_ref().filter(|stop| offsets.as_ref().is_ok_and(|own| own.end == stop.end));
+        let problem = problem.map(|problem| match stop {
+            Some(stop) if problem.state == State::Stalled => {
+                Problem { state: stop.state, why: stop.why.clone() }
+            }
+            _ => problem,
         });
         let is_current =
             problem.is_none() && self.source_end <= end && (self.is_verified || 0 < self.copied_bytes);
@@ -725,7 +748,11 @@ impl<E: Env> PartitionCopy<E> {
             problem: problem.map(|problem| format!("{:.1000}", problem.why).into()).unwrap_or_default(),
             end_offset: end.0,
             source_end_offset: self.source_end.0,
-            lag_ms: if is_current { 0 } else { now.since(self.current_at).as_millis() as i64 },
+            lag_ms: if is_current {
+                0
+            } else {
+                self.current_at.map_or(-1, |at| now.since(at).as_millis() as i64)
+            },
             open_since: offsets.ok().and_then(|offsets| offsets.open_since).map_or(-1, |first| first.0),
             copied_bytes: self.copied_bytes as i64,
         }

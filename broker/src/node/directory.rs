@@ -372,7 +372,7 @@ pub(crate) fn check_alone(config: &BrokerConfig, topology: &Topology, dir: &str)
 fn of_kafka(dir: &str, sign: &str) -> StartError {
     StartError::Refused(format!(
         "log.dirs: {dir} belongs to Apache Kafka ({sign}). It was left as it is: Ottla cannot serve Kafka's directories. Give \
-         Ottla an empty directory, and copy the topics from the running Kafka with its MirrorMaker 2 (connect-mirror-maker)"
+         Ottla an empty directory, and copy the topics from the running Kafka with `ottla link create` (docs/operations/migration.md)"
     ))
 }
 

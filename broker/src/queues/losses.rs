@@ -59,9 +59,11 @@ fn condition<E: Env>(queue: &Queue<E>, totals: &Totals, skipped: i64) -> Conditi
         causes.join(", ")
     );
     let mut loss = Condition::loss("queue-dropped", subject, cause);
-    loss.remedy = "see `ottla group describe` for all partitions, and resend the jobs if you need them. \
-         `ottla queue create` gives a group settings that keep them. Then run `ottla health \
-         --acknowledge queue-dropped`"
-        .into();
+    let (group, topic) = (format!("{:.255}", queue.key.group).replace('\'', r"'\''"), &queue.log.topic);
+    loss.remedy = format!(
+        "see `ottla group describe -- '{group}'` for all partitions, and resend the jobs if you need them. \
+         `ottla queue create --group='{group}' -- {topic}` gives the group settings that keep them. Then run \
+         `ottla health --acknowledge queue-dropped`"
+    );
     loss
 }

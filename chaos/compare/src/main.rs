@@ -37,7 +37,7 @@ struct Options {
     /// The program to measure; by default the `ottla` in the PATH. Repeat it to compare builds: ratios are of the last.
     #[arg(long, default_value = "ottla", value_name = "PROGRAM")]
     ottla: Vec<PathBuf>,
-    /// A file of lines, plain or .xz, that librdkafka carries through three nodes. Without it, lines are generated.
+    /// A file of lines, plain or .xz, that librdkafka carries through three nodes, and that the codecs compress. Without it, lines are generated.
     #[arg(long, value_name = "FILE")]
     lines: Option<PathBuf>,
     /// Measured rounds of each load.
@@ -64,6 +64,7 @@ struct Options {
 enum Part {
     Defaults,
     Produce,
+    Codecs,
     Fetch,
     Replicate,
     Lines,
@@ -148,6 +149,9 @@ fn compare(options: &Options) -> Result<(), String> {
     };
     let mut report = Report::begin(&products);
     single::load(options, &start(1, &[Part::Produce, Part::Fetch]), &mut report);
+    if options.has(Part::Codecs) {
+        single::codecs(options, &start(1, &[Part::Codecs]), &lines, &mut report);
+    }
     let parts = [Part::Defaults, Part::Replicate, Part::Lines, Part::Latency, Part::Failover];
     replicated::load(options, start(3, &parts), &lines, &mut report);
     if options.has(Part::Wide) {

@@ -2,6 +2,7 @@
 
 use std::{thread, time::Duration};
 
+use ottla_core::record::{BatchBuilder, Codec};
 use ottla_harness::{
     Server, batch, fetch,
     load::{CONNECTIONS, fetch_cost, send},
@@ -39,6 +40,27 @@ pub(crate) fn load(options: &Options, all: &[Deployment], report: &mut Report) {
     let (request, count, connections) = (produce(0, &batch(100, 0).0), 16_000, 8);
     let load = Produce { request, count, connections, window: 64, scale: 1e6 / (count * connections) as f64 };
     load.measure("CPU µs per request of one record, 8 pipelined connections", options, all, report);
+}
+
+/// The cost of validating and storing compressed batches of lines, for each GB before compression.
+pub(crate) fn codecs(options: &Options, all: &[Deployment], lines: &[&[u8]], report: &mut Report) {
+    for codec in Codec::ALL.into_iter().filter(|codec| *codec != Codec::None) {
+        for (size, bytes) in [("16 kB", 16_000), ("500 kB", MEGABYTE / 2)] {
+            let (mut builder, mut lines) = (BatchBuilder::new(codec), lines.iter().cycle());
+            while builder.size() < bytes {
+                builder.push(-1, None, lines.next().copied(), &[]);
+            }
+            let (plain, count) = (builder.size(), ROUND_BYTES / builder.size() / CONNECTIONS);
+            let (request, scale) = (produce(0, &builder.build()), 1e9 / (count * plain * CONNECTIONS) as f64);
+            let load = Produce { request, count, connections: CONNECTIONS, window: 5, scale };
+            load.measure(
+                &format!("CPU s per GB of lines, {} batches of {size}", codec.name()),
+                options,
+                all,
+                report,
+            );
+        }
+    }
 }
 
 /// One request, sent `count` times on each connection with at most `window` in flight.

@@ -23,7 +23,7 @@ pub(super) const LIMITS: &[&[(&str, &[&str])]] = &[
     ],
     &[("log.cleaner.delete.retention.ms", &["4000", "8000"])],
     &[("ottla.scrub.interval.ms", &["3000"])],
-    &[("ottla.validate.compressed", &["true"])],
+    &[("ottla.validate.compressed", &["false"])],
     &[
         ("group.initial.rebalance.delay.ms", &["0", "1500"]),
         ("group.consumer.assignment.interval.ms", &["0", "200"]),

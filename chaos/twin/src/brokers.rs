@@ -218,7 +218,6 @@ impl Broker {
             ("controller.quorum.voters", "1@127.0.0.1:1".into()),
             ("log.dirs", dir.path().join("data").display().to_string()),
             ("ottla.http.listener", String::new()),
-            ("ottla.validate.compressed", "true".into()),
         ];
         let shared = SETTINGS.iter().map(|(name, value)| (*name, (*value).to_owned()));
         for (name, value) in own.into_iter().chain(shared) {

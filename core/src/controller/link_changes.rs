@@ -12,7 +12,7 @@ use super::{
     links::{
         COPIED_END, CREATED, DIVERGED, FOLLOWING, FOLLOWING_SINCE, FORCED, INITIAL_END, LinkSettings,
         LinkedTopic, OF_LINK, RESYNC, SEARCHING, SOURCE_EPOCHS, SOURCE_ID, SOURCE_LINEAGE, STOPPED, TOPIC_ID,
-        UNVERIFIED, Unverified, WRITABLE_FROM, access_record, setting_record, topic_record,
+        UNVERIFIED, Unverified, WAITING, WRITABLE_FROM, access_record, setting_record, topic_record,
     },
     records::{Nodes, PartitionChange, Record},
     refuse,
@@ -90,6 +90,8 @@ pub enum LinkChange {
     NoteLineage(Vec<(String, String)>),
     /// Stores the [epochs](LinkedTopic::source_epochs) of these partitions in the source.
     NoteEpochs(Vec<(LinkedPartition, String)>),
+    /// Stores why these partitions are [waiting](LinkedTopic::waiting). An empty text removes that.
+    NoteStop(Vec<(LinkedPartition, String)>),
     /// Changes settings of share groups, within the bounds of this configuration. A key is a setting's name, a space and a group.
     CopyGroupSettings(Vec<(String, Option<String>)>, Box<crate::config::BrokerConfig>),
 }
@@ -180,6 +182,14 @@ pub fn change_link(
             for (at, epochs) in partitions {
                 if decision.current(at).is_ok() {
                     decision.set(&at.topic, &format!("{SOURCE_EPOCHS}{}", at.index), Some(epochs.clone()));
+                }
+            }
+        }
+        LinkChange::NoteStop(partitions) => {
+            for (at, stop) in partitions {
+                if decision.current(at).is_ok() {
+                    let stop = (!stop.is_empty()).then(|| stop.clone());
+                    decision.set(&at.topic, &format!("{WAITING}{}", at.index), stop);
                 }
             }
         }
@@ -469,7 +479,9 @@ impl Decision<'_> {
         }
         let topic = self.following(name)?.0.clone();
         self.clear(name, |field| {
-            [FOLLOWING, STOPPED, INITIAL_END, UNVERIFIED].iter().any(|start| field.starts_with(start))
+            [FOLLOWING, STOPPED, WAITING, INITIAL_END, UNVERIFIED]
+                .iter()
+                .any(|start| field.starts_with(start))
         });
         for (index, partition) in topic.indexed() {
             self.set(
@@ -570,6 +582,9 @@ impl Decision<'_> {
             directive += &(at.epoch.0 + 2).to_string();
         }
         self.set(&at.topic, &format!("{STOPPED}{}", at.index), None);
+        if self.following(&at.topic)?.1.waiting(at.index).is_some() {
+            self.set(&at.topic, &format!("{WAITING}{}", at.index), None);
+        }
         self.set(&at.topic, &format!("{RESYNC}{}", at.index), Some(directive));
         self.extend(changes.into_iter().map(Record::PartitionChange));
         Ok(())

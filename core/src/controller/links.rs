@@ -20,6 +20,7 @@ pub(super) const FOLLOWING: &str = "following";
 pub(super) const WRITABLE_FROM: &str = "writable.from.";
 pub(super) const INITIAL_END: &str = "initial.end.";
 pub(super) const STOPPED: &str = "stopped.";
+pub(super) const WAITING: &str = "waiting.";
 pub(super) const RESYNC: &str = "resync.";
 pub(super) const FOLLOWING_SINCE: &str = "following.since";
 /// The link has created the topic.
@@ -272,6 +273,11 @@ impl LinkedTopic {
     /// Whether any partition is [`stopped`](Self::stopped).
     pub fn has_stopped(&self) -> bool {
         self.has_any(STOPPED)
+    }
+
+    /// Why a partition waits for an operator, as its last leader has reported it. This affects only its status.
+    pub fn waiting(&self, index: PartitionIndex) -> Option<&str> {
+        self.of(WAITING, index)
     }
 
     /// The latest resync of a partition.

@@ -41,6 +41,8 @@ pub struct TopicDefaults {
     pub partitions: i32,
     /// `default.replication.factor`, if it is set.
     pub replication_factor: Option<i16>,
+    /// The disk takes names that differ only in case for the same directory.
+    pub ignores_case: bool,
 }
 
 /// The replication factor where nothing sets one, if so many brokers are registered.
@@ -60,8 +62,25 @@ pub fn create_topics(
 ) -> (Vec<Record>, Vec<Result<(), Refusal>>) {
     let mut records = Vec::new();
     let mut made = 0;
-    let decide = |(new, id): &(NewTopic, Uuid)| {
+    let mut taken: BTreeMap<String, &str> = BTreeMap::new();
+    if defaults.ignores_case {
+        let names = image
+            .topics()
+            .map(|topic| topic.name.as_str())
+            .chain([METADATA_TOPIC])
+            .chain(crate::types::INTERNAL_TOPICS);
+        taken.extend(names.map(|name| (name.to_ascii_lowercase(), name)));
+    }
+    let outcomes = new.iter().map(|(new, id)| {
         let topic = create_topic(image, new, defaults, *id)?;
+        if defaults.ignores_case {
+            let (name, other) = (&new.name, *taken.entry(new.name.to_ascii_lowercase()).or_insert(&new.name));
+            if other != name {
+                let why =
+                    format!("Topic '{name}' collides with the topic {other}, because the disk ignores case.");
+                return refuse(ErrorCode::InvalidTopicException, why);
+            }
+        }
         let configs = new.configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
         super::tiering::check_topic(image, &new.name, &configs.collect_tree(), node)?;
         let count = topic.iter().filter(|r| matches!(r, Record::Partition(_))).count();
@@ -69,8 +88,8 @@ pub fn create_topics(
         made += count;
         records.extend(topic);
         Ok(())
-    };
-    let outcomes = new.iter().map(decide).collect();
+    });
+    let outcomes = outcomes.collect();
     (records, outcomes)
 }
 
@@ -393,7 +412,8 @@ pub fn allocate_producer_ids(image: &Image) -> (ProducerId, Record) {
 mod tests {
     use super::*;
 
-    const DEFAULTS: TopicDefaults = TopicDefaults { partitions: 2, replication_factor: Some(1) };
+    const DEFAULTS: TopicDefaults =
+        TopicDefaults { partitions: 2, replication_factor: Some(1), ignores_case: false };
 
     fn image() -> Image {
         let mut image = Image::default();
@@ -420,6 +440,18 @@ mod tests {
         );
         records.iter().for_each(|record| image.replay(record));
         assert_eq!(image.topic(name).unwrap().configs[POLICY], "compact");
+    }
+
+    #[test]
+    fn names_that_differ_only_in_case_collide_only_on_such_a_disk() {
+        let new = ["A.b", "__CLUSTER_METADATA", "__Consumer_Offsets", "c", "C", "__consumer_offsets"];
+        let new = Vec::from_iter((10..).zip(new).map(|(id, name)| (topic(name, 1, 1), Uuid([id; 16]))));
+        for (ignores_case, expected) in [(false, [true; 6]), (true, [false, false, false, true, false, true])]
+        {
+            let defaults = TopicDefaults { ignores_case, ..DEFAULTS };
+            let (_, outcomes) = create_topics(&image(), &new, defaults, &config::BrokerConfig::default());
+            assert_eq!(Vec::from_iter(outcomes.iter().map(Result::is_ok)), expected);
+        }
     }
 
     #[test]

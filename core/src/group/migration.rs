@@ -13,9 +13,12 @@ use super::{
     messages::{Beaten, Heartbeat, Refused},
     records::{StoredGroup, StoredMember},
     stored::{self, Change, Classic, Current, Places, Subscription},
-    subscription::{read_assignment, read_subscription, write_assignment},
+    subscription::{has_user_data, read_assignment, read_subscription, write_assignment},
 };
 use crate::{collect::CollectTree, controller::Image, shard::Now, types::Timestamp};
+
+/// The assignor of Kafka Streams. Its members depend on it before they have their first assignment.
+const STREAMS_ASSIGNOR: &str = "stream";
 
 /// A summary of a consumer group before a step that may change its membership.
 #[derive(Clone, Copy)]
@@ -34,9 +37,14 @@ struct ConvertedMember {
     has: Places,
 }
 
-/// Converts a member of the classic protocol; `None` if its subscription or assignment cannot be read.
+/// Converts a member of the classic protocol; `None` if its subscription or assignment cannot be read, or if it
+/// depends on its own assignor (KAFKA-18134).
 fn moved(id: &str, member: &Member, image: &Image) -> Option<ConvertedMember> {
-    let said = read_subscription(&member.protocols.first()?.1)?;
+    let (assignor, metadata) = member.protocols.first()?;
+    if assignor == STREAMS_ASSIGNOR || has_user_data(&member.assignment) {
+        return None;
+    }
+    let said = read_subscription(metadata)?;
     let has = partition_ids(&read_assignment(&member.assignment)?, image);
     let subscription = Subscription {
         instance: member.instance.clone(),

@@ -110,6 +110,12 @@ pub fn read_assignment(assignment: &[u8]) -> Option<Named> {
     rest.named()
 }
 
+/// Whether an assignment has user data, which only the members' own assignor can supply.
+pub fn has_user_data(assignment: &[u8]) -> bool {
+    let mut rest = Rest(assignment);
+    rest.i16().and_then(|_| rest.named()).and_then(|_| rest.i32()).is_some_and(|length| length > 0)
+}
+
 /// Writes an assignment for a member that reads this version.
 pub fn write_assignment(version: i16, assigned: &Named) -> Bytes {
     let mut out = BytesMut::new();
@@ -134,6 +140,11 @@ mod tests {
     fn an_assignment_with_user_data_is_read() {
         let assignment = b"\0\0\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\x07\0\0\0\x04data";
         assert_eq!(read_assignment(assignment), Some(vec![("t".to_owned(), vec![7])]));
+        assert!(
+            has_user_data(assignment)
+                && !has_user_data(&write_assignment(1, &Named::new()))
+                && !has_user_data(&[])
+        );
     }
 
     #[test]

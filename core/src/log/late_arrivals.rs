@@ -8,7 +8,7 @@ use std::{io, ops::Range};
 
 use prost::Message as _;
 
-use super::Log;
+use super::{Log, segment::Segment};
 use crate::{
     env::{Disk, File, disk::read_file},
     framed::{frame, unframe},
@@ -20,6 +20,8 @@ pub const LATE_ARRIVALS_FILE: &str = "late-arrival-checkpoint";
 
 /// A record that arrives within this time of its timestamp ages from the timestamp.
 const TOLERANCE_MS: i64 = 1_000;
+/// By how much the delays of live records differ at most. It is a producer's default timeout.
+const DELAY_VARIES_MS: i64 = 120_000;
 
 /// Whether records whose largest timestamp is `timestamp_ms` are late at `arrival`. Records without timestamps age by their file.
 pub(super) fn is_late(timestamp_ms: i64, arrival: Timestamp) -> bool {
@@ -35,6 +37,9 @@ struct Arrival {
     end: i64,
     #[prost(int64, tag = "3")]
     at_ms: i64,
+    /// When the first of them had arrived, or 0 if that is unknown.
+    #[prost(int64, tag = "4")]
+    first_ms: i64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -68,7 +73,7 @@ impl LateArrivals {
 
     /// Notes the arrival of the last `offsets` of the segment that begins at `base`.
     fn note(&mut self, base: Offset, offsets: Range<Offset>, at: Timestamp) {
-        let new = Arrival { start: offsets.start.0, end: offsets.end.0, at_ms: at.0 };
+        let new = Arrival { start: offsets.start.0, end: offsets.end.0, at_ms: at.0, first_ms: at.0 };
         self.join(base..offsets.end, Some(new));
     }
 
@@ -84,6 +89,7 @@ impl LateArrivals {
             start: one.start.min(other.start),
             end: one.end.max(other.end),
             at_ms: one.at_ms.max(other.at_ms),
+            first_ms: one.first_ms.min(other.first_ms),
         });
         self.is_dirty |= self.arrivals[places.clone()] != *joined.as_slice();
         self.arrivals.splice(places, joined);
@@ -117,6 +123,38 @@ impl<D: Disk> Log<D> {
         for segment in self.segments[self.segment_of(from)..].iter().filter(|s| s.base.max(from) < s.end) {
             self.late_arrivals.note(segment.base, segment.base.max(from)..segment.end, at);
         }
+    }
+
+    /// Estimates when the batch at `offset` had first arrived at a leader, from its largest timestamp. This replica had it by `latest`,
+    /// which says little after a restart or a reassignment.
+    pub(super) fn estimate_arrival(
+        &self,
+        segment: &Segment<D>,
+        offset: Offset,
+        timestamp_ms: i64,
+        latest: Option<Timestamp>,
+    ) -> io::Result<Option<Timestamp>> {
+        let all = &self.late_arrivals;
+        let estimate = match all.arrivals[all.overlapping(offset..offset + 1)].first() {
+            _ if timestamp_ms < 0 => return Ok(latest),
+            None => timestamp_ms.saturating_add(TOLERANCE_MS),
+            // This replica has seen it arrive.
+            Some(late) if latest.is_some_and(|latest| latest.0 < late.at_ms) => return Ok(latest),
+            Some(late) => {
+                // It is taken to have been as late as the last late batch. That fails for a backfill, whose timestamps run faster.
+                let mut delay_ms = 0;
+                if let Some(last) = segment.find(&self.disk, Offset(late.end - 1))? {
+                    segment.walk(&self.disk, last.position, |view, _| {
+                        delay_ms = late.at_ms.saturating_sub(view.max_timestamp());
+                        false
+                    })?;
+                }
+                let guess = timestamp_ms.saturating_add(delay_ms);
+                let is_plausible = late.first_ms > 0 && guess >= late.first_ms - DELAY_VARIES_MS;
+                if is_plausible { guess.max(late.first_ms).min(late.at_ms) } else { late.at_ms }
+            }
+        };
+        Ok(Some(latest.map_or(Timestamp(estimate), |latest| latest.min(Timestamp(estimate)))))
     }
 
     /// Reads the file if the directory `has_file`, and bounds the arrival of the records that it does not cover.

@@ -1,6 +1,6 @@
 //! Reading a log: by offset, and by time.
 
-use std::{io, sync::atomic::Ordering};
+use std::{io, ops::ControlFlow, sync::atomic::Ordering};
 
 use super::{
     Log,
@@ -13,9 +13,9 @@ use crate::{
     env::{Disk, File},
     limits::LOOKUP_BATCHES_MAX,
     record::{
-        BatchView, Codec, HEADER_BYTES,
+        BatchView, HEADER_BYTES,
         compression::DecompressError,
-        stream::{RecordHeads, StreamError},
+        stream::{StreamError, walk},
     },
     types::{LeaderEpoch, Offset, Timestamp},
 };
@@ -147,34 +147,32 @@ pub fn search_batch(
     let codec = view.codec().ok_or_else(|| corrupt("a batch names an unknown codec"))?;
     let is_append_time = view.attributes() & crate::record::batch::attributes::LOG_APPEND_TIME != 0;
     let leader_epoch = view.leader_epoch();
-    // An uncompressed batch needs no budget: its size was within the topic's own limit.
-    let bound = if codec == Codec::None { batch.len() } else { *budget };
-    let mut heads = RecordHeads::new(codec, view.payload(), bound).map_err(|e| corrupt(&e.to_string()))?;
     let mut found = None;
-    for _ in 0..view.record_count() {
-        let head = match heads.read() {
-            Ok(head) => head,
-            Err(StreamError::Malformed) => break,
-            Err(StreamError::Decompress(DecompressError::TooLarge)) => {
-                *budget = 0;
-                let (timestamp, offset) = (view.max_timestamp(), view.base_offset().max(from));
-                return Ok(Some(FoundRecord { timestamp, offset, leader_epoch }));
-            }
-            Err(StreamError::Decompress(why)) => return Err(corrupt(&why.to_string())),
-        };
-        let offset = view.base_offset() + head.offset_delta;
+    let outcome = walk(codec, view.payload(), budget, |record| {
+        let offset = view.base_offset() + record.offset_delta;
         let timestamp = if is_append_time {
             view.max_timestamp()
         } else {
-            view.base_timestamp().saturating_add(head.timestamp_delta)
+            view.base_timestamp().saturating_add(record.timestamp_delta)
         };
-        if target <= timestamp && from <= offset {
-            found = Some(FoundRecord { timestamp, offset, leader_epoch });
-            break;
+        found = (target <= timestamp && from <= offset).then_some(FoundRecord {
+            timestamp,
+            offset,
+            leader_epoch,
+        });
+        if found.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+    let (base, next) = (view.base_offset(), view.last_offset() + 1);
+    match outcome {
+        Ok(()) | Err(StreamError::Malformed) => Ok(found),
+        Err(StreamError::Decompress(DecompressError::TooLarge)) => {
+            *budget = 0;
+            Ok(Some(FoundRecord { timestamp: view.max_timestamp(), offset: base.max(from), leader_epoch }))
+        }
+        Err(StreamError::Decompress(why)) => {
+            Err(corrupt(&format!("in the batch at offset {base}, {why}; the next starts at {next}")))
         }
     }
-    *budget = budget.saturating_sub(bound - heads.left());
-    Ok(found)
 }
 
 impl<D: Disk> Log<D> {
@@ -229,22 +227,28 @@ impl<D: Disk> Log<D> {
         Ok(None)
     }
 
-    /// Finds the first batch from `offset` on that a `read_committed` consumer may get. Returns its offset, and when its segment
-    /// was last written. Inside a very long aborted transaction, the search gives up and takes the offset after the marker.
+    /// Finds the first batch from `offset` on that a `read_committed` consumer may get. Returns its offset, and about when it had
+    /// first arrived at a leader. Inside a very long aborted transaction, the search gives up and takes the offset after the marker.
+    ///
+    /// `seen_at` gives the time by which this replica had an offset.
     ///
     /// # Errors
     /// A disk read fails.
-    pub fn next_visible(&self, offset: Offset) -> io::Result<Option<(Offset, Option<Timestamp>)>> {
+    pub fn next_visible(
+        &self,
+        offset: Offset,
+        seen_at: impl Fn(Offset) -> Option<Timestamp>,
+    ) -> io::Result<Option<(Offset, Option<Timestamp>)>> {
         let (from, mut seen) = (offset.max(self.local_start()), 0);
         for segment in &self.segments[self.segment_of(from)..] {
             self.track_read(segment);
             let Some(first) = segment.find(&self.disk, from)? else { continue };
-            let mut found = None;
+            let (mut found, mut timestamp) = (None, -1);
             segment.walk(&self.disk, first.position, |view, batch| {
                 let aborted = self.abort_of(view);
                 seen += 1;
                 if batch.has_records && !view.is_control() && aborted.is_none() {
-                    found = Some(batch.base_offset);
+                    (found, timestamp) = (Some(batch.base_offset), view.max_timestamp());
                 } else if seen == LOOKUP_BATCHES_MAX {
                     found = Some(aborted.map_or(batch.last_offset, |aborted| aborted.last) + 1);
                 }
@@ -254,7 +258,9 @@ impl<D: Disk> Log<D> {
                 let is_buffered = segment.buffered_from().is_some();
                 let written_at =
                     if is_buffered { segment.written_at } else { segment.file(&self.disk)?.modified()? };
-                return Ok((offset < self.log_end).then_some((offset, written_at)));
+                let latest = written_at.into_iter().chain(seen_at(offset.max(from))).min();
+                let arrived_at = self.estimate_arrival(segment, offset, timestamp, latest)?;
+                return Ok((offset < self.log_end).then_some((offset, arrived_at)));
             }
         }
         Ok(None)
@@ -497,7 +503,7 @@ mod tests {
         let config = Arc::new(crate::log::LogConfig { segment_bytes: 1 << 20, ..CONFIG });
         let mut log = Log::create(MemDisk::default(), "t-0", config, Offset(0), NOW).unwrap();
         for (timestamp, claimed) in batches {
-            let mut builder = BatchBuilder::new(Codec::Gzip);
+            let mut builder = BatchBuilder::new(crate::record::Codec::Gzip);
             builder.push(*timestamp, None, Some(&vec![7; value_bytes]), &[]);
             let mut batch = builder.build().to_vec();
             batch[35..43].copy_from_slice(&claimed.to_be_bytes());

@@ -215,7 +215,7 @@ impl Stage {
             assignments,
             configs: settings.into_iter().filter_map(config).collect(),
         };
-        let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1) };
+        let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1), ignores_case: false };
         let (records, outcomes) =
             create_topics(&self.image, &[(new, Uuid([self.topics; 16]))], defaults, &BrokerConfig::default());
         self.write(records);
@@ -320,7 +320,7 @@ fn golden_scripts() {
 #[test]
 fn no_topic_takes_the_directory_of_the_metadata_log() {
     let new = NewTopic { name: "__cluster_metadata".into(), ..NewTopic::default() };
-    let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1) };
+    let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1), ignores_case: false };
     let (records, outcomes) =
         create_topics(&Image::default(), &[(new, Uuid([1; 16]))], defaults, &BrokerConfig::default());
     assert_eq!(records, []);

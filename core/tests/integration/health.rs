@@ -73,7 +73,7 @@ impl Cluster {
             assignments: (0..).zip(replicas.iter().map(|nodes| nodes.to_vec())).collect(),
             configs: vec![("min.insync.replicas".into(), Some("2".into()))],
         };
-        let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1) };
+        let defaults = TopicDefaults { partitions: 1, replication_factor: Some(1), ignores_case: false };
         cluster.write(
             create_topics(&cluster.image, &[(topic, Uuid([9; 16]))], defaults, &BrokerConfig::default()).0,
         );
@@ -163,7 +163,7 @@ fn placed_in_missing_rack(min_in_sync: &str) -> [usize; 2] {
         assignments: Default::default(),
         configs: vec![("min.insync.replicas".into(), Some(min_in_sync.into()))],
     };
-    let defaults = TopicDefaults { partitions: 1, replication_factor: None };
+    let defaults = TopicDefaults { partitions: 1, replication_factor: None, ignores_case: false };
     cluster.write(
         create_topics(&cluster.image, &[(topic, Uuid([8; 16]))], defaults, &BrokerConfig::default()).0,
     );

@@ -108,6 +108,44 @@ pub async fn delete<E: Env>(client: &Client<E>, group: &str) -> Result<Plan, Err
     Ok(plan.destroys(consequence).with_rechecked_risks(risks, current_risks))
 }
 
+/// Plans to delete a group's offsets in some topics. The group may have members, as long as none subscribes to those.
+///
+/// # Errors
+/// The group has no offsets in one of them.
+pub async fn delete_offsets<E: Env>(
+    client: &Client<E>,
+    group: &str,
+    topics: &[String],
+) -> Result<Plan, Error> {
+    let partitions = Vec::from_iter(
+        client.committed(group).await?.into_keys().filter(|(topic, _)| topics.contains(topic)),
+    );
+    if let Some(topic) = topics.iter().find(|topic| partitions.iter().all(|(known, _)| known != *topic)) {
+        return Err(Error::missing(format!(
+            "the group {group} has no committed offsets in {topic}: see `ottla group describe`"
+        )));
+    }
+    let (client, group, topics) = (client.clone(), group.to_owned(), topics.join(", "));
+    let plan = Plan::new(format!("Group:{group}"), async move {
+        match client.delete_offsets(&group, &partitions).await {
+            Err(
+                error @ ClientError::Broker(ErrorCode::GroupSubscribedToTopic | ErrorCode::NonEmptyGroup, _),
+            ) => {
+                Err(Error::from(error)
+                    .worded(format!("members of {group} still read {topics}: stop them first")))
+            }
+            deleted => {
+                deleted?;
+                Ok(Report::new(format!("Deleted the offsets of the group {group} in {topics}"))
+                    .with("group", group.as_str()))
+            }
+        }
+    });
+    Ok(plan.destroys(
+        "the offsets are deleted. A consumer that subscribes later starts where its `auto.offset.reset` says",
+    ))
+}
+
 async fn release_topics<E: Env>(client: &Client<E>, group: &str) -> Result<(), ClientError> {
     if !queues::retained(client, group).await?.is_empty() {
         client.alter_group_configs(group, &[(RETAINED_TOPICS, None)]).await?;

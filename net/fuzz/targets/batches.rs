@@ -33,7 +33,7 @@ fuzz_target!(|input: (bool, bool, bool, Vec<u8>)| {
         builder::seal(&mut bytes);
     }
     let mut batch = BytesMut::from(&bytes[..]);
-    if check::single_batch(&batch).is_ok() && check::check(&mut batch, &rules, Timestamp(1)).is_ok() {
+    if check::single_batch(&batch).is_ok() && check::check(&mut batch, &rules, Timestamp(1), &mut 0).is_ok() {
         let view = BatchView::new(&batch).expect("it was checked");
         assert!(view.is_intact(), "a batch that was accepted is not intact");
         if let Some(codec) = view.codec()

@@ -34,6 +34,22 @@ pub(crate) fn check_origin(head: &Parts) -> Result<(), (StatusCode, &'static str
     Ok(())
 }
 
+/// Refuses a browser that is served without a login or TLS under a name that a page's owner could have pointed here. That also
+/// covers a listener on all addresses whose port is published only on a loopback address, as in a container.
+///
+/// Other clients may use any name. A name without a dot, such as a container's, is not in the public DNS.
+pub(crate) fn check_browser(head: &Parts, configured: &str) -> Result<(), (StatusCode, &'static str)> {
+    let (named, has) = (named_host(head), |name| head.headers.contains_key(name));
+    let is_mozilla =
+        head.headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"));
+    let is_browser = has(header::ORIGIN) || is_mozilla && has(header::ACCEPT_LANGUAGE);
+    if is_browser && !has(header::AUTHORIZATION) && named.contains('.') && !is_ours(named, configured) {
+        let why = "without a login or TLS, a browser is served only under localhost, an IP address or a name without a dot";
+        return Err((StatusCode::MISDIRECTED_REQUEST, why));
+    }
+    Ok(())
+}
+
 fn named_host(head: &Parts) -> &str {
     head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default()
 }
@@ -45,7 +61,20 @@ fn is_ours(named: &str, configured: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{check, is_ours};
+    use super::{check, check_browser, is_ours};
+
+    #[test]
+    fn only_browsers_are_refused_under_a_public_name() {
+        let is_served = |host: &str, header: &str| {
+            let request =
+                hyper::Request::post("/").header("host", host).header(header, "x").body(()).unwrap();
+            check_browser(&request.into_parts().0, "0.0.0.0").is_ok()
+        };
+        assert!(!is_served("other.example:8081", "origin") && is_served("other.example:8081", "accept"));
+        assert!(
+            ["localhost:8081", "10.0.0.1:8081", "ottla:8081"].iter().all(|host| is_served(host, "origin"))
+        );
+    }
 
     #[test]
     fn only_our_own_names_are_served() {

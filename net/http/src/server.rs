@@ -186,6 +186,10 @@ impl<E: Env, S: Service> Running<E, S> {
             .and_then(|()| if self.config.checks_origin { host::check_origin(&head) } else { Ok(()) })
             .map_err(|(status, why)| self.service.refusal(status, why))?;
         let user = self.service.authenticate(&head, peer).await?;
+        if self.config.checks_origin && self.config.tls.is_none() {
+            host::check_browser(&head, &self.config.host)
+                .map_err(|(status, why)| self.service.refusal(status, why))?;
+        }
         if let Some(time) = self.config.keep_alive {
             place.extend(self.env.now() + time);
         }

@@ -392,6 +392,7 @@ impl Disk for TokioDisk {
 
     fn try_sync_all(&self) -> bool {
         platform::file_system(&self.root).is_ok_and(|kind| kind == FileSystem::Ext4OrXfs)
+            && platform::reports_sync_errors()
             && matches!(self.home.sync_file_system(), Some(Ok(())))
     }
 

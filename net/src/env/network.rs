@@ -351,6 +351,13 @@ fn unbound(address: SocketAddr) -> io::Result<(SocketAddr, Socket)> {
 
 /// Listens on an address.
 fn bound(address: SocketAddr) -> io::Result<TcpListener> {
+    // With SO_REUSEADDR, macOS binds an address beside a listener on all addresses, and takes that one's clients.
+    if cfg!(target_os = "macos")
+        && address.port() != 0
+        && std::net::TcpStream::connect_timeout(&address, Duration::from_millis(200)).is_ok()
+    {
+        return Err(io::ErrorKind::AddrInUse.into());
+    }
     let (address, socket) = unbound(address)?;
     socket.set_reuse_address(true)?;
     socket.set_nonblocking(true)?;

@@ -60,6 +60,14 @@ pub(super) fn open_cached(dir: &File, path: &str) -> io::Result<File> {
     Ok(rustix::fs::openat2(dir, path, flags, Mode::empty(), ResolveFlags::CACHED)?.into())
 }
 
+/// syncfs(2) does so since Linux 5.8.
+pub(super) fn reports_sync_errors() -> bool {
+    let system = rustix::system::uname();
+    let release = system.release().to_string_lossy();
+    let mut numbers = release.split(|c: char| !c.is_ascii_digit()).map(|number| number.parse::<u32>().ok());
+    (numbers.next().flatten(), numbers.next().flatten()) >= (Some(5), Some(8))
+}
+
 pub(super) fn sync_file_system(dir: &File) -> io::Result<()> {
     Ok(rustix::fs::syncfs(dir)?)
 }

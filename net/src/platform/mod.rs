@@ -83,6 +83,8 @@ dispatch! {
     pub(crate) fn open_cached(dir: &File, path: &str) -> io::Result<File>;
     /// Syncs the whole file system without opening a file.
     pub(crate) fn sync_file_system(dir: &File) -> io::Result<()>;
+    /// Whether that fails if an earlier write has.
+    pub(crate) fn reports_sync_errors() -> bool;
     /// Identifies the mount of a device, which changes when its page cache is lost.
     pub(crate) fn mount_id(device: u64) -> Option<u64>;
     /// The kind of the file system that has `path`.

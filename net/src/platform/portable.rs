@@ -42,6 +42,10 @@ pub(super) fn open_cached(_: &File, _: &str) -> io::Result<File> {
     Err(Unsupported.into())
 }
 
+pub(super) fn reports_sync_errors() -> bool {
+    false
+}
+
 #[cfg(target_vendor = "apple")]
 #[allow(unsafe_code)]
 pub(super) fn sync_file_system(dir: &File) -> io::Result<()> {

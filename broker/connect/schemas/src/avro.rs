@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ottla_connect::{
     Result,
-    data::{DATE, Field, Kind, Schema, TIME, TIMESTAMP},
+    data::{DATE, DECIMAL, Field, Kind, Schema, TIME, TIMESTAMP},
     json::Dialect,
 };
 use ottla_schema::{
@@ -13,32 +13,34 @@ use ottla_schema::{
 };
 
 use crate::{
-    DEPTH_MAX, TYPES_MAX, json_text,
+    DEPTH_MAX, TYPES_MAX,
+    decimals::{Digits, PRECISION_MAX, set_parameter, stated_precision},
+    json_text,
     names::{identifier, number, object, read_attributes, require_text_keys, write_attributes},
+    times::Temporal,
 };
 
-const LOGICAL: [(&str, &str); 3] = [(DATE, "date"), (TIME, "time-millis"), (TIMESTAMP, "timestamp-millis")];
-const MICROS: [(&str, &str); 2] =
-    [("io.debezium.time.MicroTime", "time-micros"), ("io.debezium.time.MicroTimestamp", "timestamp-micros")];
-/// The parameter of a timestamp without a time zone, for which Connect has no type.
-pub(crate) const LOCAL: &str = "ottla.local.timestamp";
 /// Avro needs a precision, and Connect's decimals need not have one.
 const PRECISION: i64 = 64;
 
+/// The schema for a registry. As with Confluent's converter, only Connect's own dates and times have a logical type.
+///
+/// Subjects have versions with this text, so a change would add versions, and stop sources that may not register any.
 pub(crate) fn write(schema: &Schema) -> Result<String> {
-    Ok(Writer::default().union(schema)?.to_string())
+    write_with(schema, |own| {
+        Temporal::of(own).filter(|_| matches!(own.name.as_deref(), Some(DATE | TIME | TIMESTAMP)))
+    })
 }
 
-/// The same encoding, with the logical types that a reader without Connect needs.
-pub(crate) fn write_for_file(schema: &Schema) -> Result<String> {
-    Ok(Writer { has_micros: true, ..Writer::default() }.union(schema)?.to_string())
+/// `temporal` chooses the dates and times that get a logical type, which does not change their encoding.
+pub(crate) fn write_with(schema: &Schema, temporal: fn(&Schema) -> Option<Temporal>) -> Result<String> {
+    Ok(Writer { records: Vec::new(), temporal }.union(schema)?.to_string())
 }
 
-#[derive(Default)]
 struct Writer {
     /// The records that have been defined, each with its fields.
     records: Vec<(String, Kind)>,
-    has_micros: bool,
+    temporal: fn(&Schema) -> Option<Temporal>,
 }
 
 impl Writer {
@@ -90,25 +92,15 @@ impl Writer {
             }
             kind => of(kind.name()),
         };
-        write_attributes(schema, "connect.name", &mut out);
-        let prefix = if schema.parameter(LOCAL).is_some() { "local-" } else { "" };
-        out.extend(
-            LOGICAL
-                .iter()
-                .chain(MICROS.iter().filter(|_| self.has_micros))
-                .filter(|(name, _)| schema.name.as_deref() == Some(name))
-                .map(|(_, logical)| ("logicalType".into(), format!("{prefix}{logical}").as_str().into())),
-        );
-        if let Some(scale) = schema.scale() {
-            let precision = schema
-                .parameter("connect.decimal.precision")
-                .and_then(|digits| digits.parse().ok())
-                .unwrap_or(PRECISION);
-            if !(0..=precision).contains(&scale) {
-                return Err(ottla_connect::Error::record(format_args!(
-                    "Avro has no decimal with the scale {scale} and the precision {precision}"
-                )));
-            }
+        let digits = Digits::of(schema, PRECISION)?;
+        // Confluent's converter takes the scale from the parameters, so they must not keep a negative one.
+        let rescaled =
+            digits.filter(|_| has_negative_scale(schema)).map(|digits| digits.stated_in(schema.clone()));
+        write_attributes(rescaled.as_ref().unwrap_or(schema), "connect.name", &mut out);
+        if let Some(name) = (self.temporal)(schema).and_then(Temporal::avro_name) {
+            out.extend(object([("logicalType", name.into())]));
+        }
+        if let Some(Digits { precision, scale }) = digits {
             out.extend(object([
                 ("logicalType", "decimal".into()),
                 ("precision", number(precision)),
@@ -129,8 +121,16 @@ impl Writer {
     }
 }
 
-/// Only the defaults of primitive types are kept.
+/// Avro has no such decimal, so its values are written with the scale 0.
+fn has_negative_scale(schema: &Schema) -> bool {
+    schema.scale().is_some_and(|scale| scale < 0)
+}
+
+/// Only the defaults of primitive types are kept, and only if their bytes keep their meaning.
 fn default_of(schema: &Schema) -> Option<Json> {
+    if has_negative_scale(schema) {
+        return None;
+    }
     let (mut text, mut dialect) = (Vec::new(), Dialect::default());
     dialect.has_latin1_bytes = true;
     let default = schema.default.as_ref().filter(|_| Kind::primitive(schema.kind.name()).is_some())?;
@@ -166,10 +166,10 @@ impl Reader<'_> {
             |name| own.properties.get(name).and_then(Json::number::<i64>),
         );
         let (logical, scale) = (text("logicalType").unwrap_or_default(), digits("scale").unwrap_or(0));
+        let precision = digits("precision").unwrap_or(0);
         let is_decimal = logical == "decimal"
-            && digits("precision").is_some_and(|precision| {
-                (1..=2_000).contains(&precision) && (0..=precision).contains(&scale)
-            });
+            && (1..=PRECISION_MAX).contains(&precision)
+            && (0..=precision).contains(&scale);
         let kind = match &own.kind {
             avro::Kind::Union(branches) => {
                 let others: Vec<_> =
@@ -180,7 +180,16 @@ impl Reader<'_> {
             }
             avro::Kind::Null => return json_text(),
             avro::Kind::Bytes | avro::Kind::Fixed(_) if is_decimal => {
-                return read_attributes(Schema::decimal(scale), "", &own.properties);
+                let mut schema = read_attributes(Schema::decimal(scale), "", &own.properties);
+                // A converter, Ottla's or Confluent's, writes this precision for a decimal that has none.
+                if precision == PRECISION
+                    && text("connect.name") == Some(DECIMAL)
+                    && stated_precision(&schema).is_none()
+                {
+                    set_parameter(&mut schema, "scale", scale);
+                    return schema;
+                }
+                return Digits { precision, scale }.stated_in(schema);
             }
             avro::Kind::Fixed(16) | avro::Kind::String if logical == "uuid" => {
                 return Schema::logical(Kind::String, "io.debezium.data.Uuid");
@@ -198,18 +207,11 @@ impl Reader<'_> {
                 fields.iter().map(|field| Field::new(&*field.name, Arc::new(self.read(field.of)))).collect(),
             ),
         };
-        let schema = match LOGICAL
-            .iter()
-            .chain(&MICROS)
-            .find(|(_, name)| *name == logical.trim_start_matches("local-"))
-        {
-            Some((name, _)) => Schema::logical(kind, name),
-            None => Schema { name: own.name.as_ref().map(ToString::to_string), ..Schema::new(kind) },
-        };
-        let mut schema = read_attributes(schema, "connect.name", &own.properties);
-        if logical.starts_with("local-") && schema.parameter(LOCAL).is_none() {
-            schema.parameters.push((LOCAL.into(), "true".into()));
+        let plain = Schema { name: own.name.as_ref().map(ToString::to_string), ..Schema::new(kind) };
+        let schema = read_attributes(plain, "connect.name", &own.properties);
+        match Temporal::from_avro(logical) {
+            Some(temporal) => temporal.applied_to(schema),
+            None => schema,
         }
-        schema
     }
 }

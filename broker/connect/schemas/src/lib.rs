@@ -6,6 +6,7 @@
 
 mod avro;
 mod converter;
+mod decimals;
 mod files;
 mod json_schema;
 mod names;
@@ -14,6 +15,7 @@ mod protobuf;
 #[cfg(feature = "real")]
 #[doc(hidden)]
 pub mod real;
+mod times;
 
 use ottla_client::Env;
 use ottla_connect::{Plugins, WorkerConfig, connectors::s3_sink_with};

@@ -11,6 +11,7 @@ use crate::{
     DEPTH_MAX, TYPES_MAX, json_text,
     names::{identifier, require_text_keys},
     numbers::{MEANING, Numbers},
+    times::{NANOSECONDS, ZONED_TIMESTAMP},
 };
 
 pub(crate) fn write(schema: &Schema, earlier: &Numbers, records_meanings: bool) -> Result<String> {
@@ -107,7 +108,7 @@ impl Reader {
         let name = message.full_name();
         match name.strip_prefix("google.protobuf.").zip(message.get_field(1)) {
             Some(("Timestamp", _)) => {
-                return Schema::logical(Kind::String, "io.debezium.time.ZonedTimestamp");
+                return Schema::logical(Kind::String, ZONED_TIMESTAMP).with_parameter(NANOSECONDS, true);
             }
             Some(("Duration" | "FieldMask", _)) => return Schema::new(Kind::String),
             Some((wrapper, value)) if wrapper.ends_with("Value") && value.name() == "value" => {

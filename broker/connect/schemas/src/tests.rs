@@ -2,13 +2,19 @@
 
 use std::sync::Arc;
 
-use ottla_connect::data::{Field, Kind, Schema, TIMESTAMP, Value};
+use ottla_connect::{
+    connectors::{Codec, Container},
+    data::{Field, Kind, Schema, TIMESTAMP, Value},
+};
 use ottla_schema::{Direction, Policy, SchemaType};
 use ottla_serde::Serializer;
 
 use crate::{
     converter::{as_registered, define, dialect, refusal, translate},
+    decimals::{Digits, stated_precision},
+    files::new_file,
     numbers::Numbers,
+    times::{AVRO_NAMES, Temporal},
 };
 
 fn example() -> (Schema, Value) {
@@ -63,6 +69,75 @@ fn recursion_and_unions_become_json_text() {
     let text = r#"{"type":"record","name":"N","fields":[{"name":"next","type":["null","N"]},{"name":"any","type":["int","string"]}]}"#;
     let schema = translate(&ottla_schema::Schema::parse(SchemaType::Avro, text, &[]).unwrap(), &[]).unwrap();
     assert!(schema.fields().iter().all(|field| *field.schema == crate::json_text()));
+}
+
+fn from_avro(text: &str) -> Schema {
+    translate(&ottla_schema::Schema::parse(SchemaType::Avro, text, &[]).unwrap(), &[]).unwrap()
+}
+
+fn to_avro(schema: &Schema) -> String {
+    define(SchemaType::Avro, schema, &Numbers::default()).unwrap().0
+}
+
+#[test]
+fn an_avro_decimal_keeps_its_precision() {
+    let digits = |text: &str| {
+        let schema = from_avro(text);
+        (stated_precision(&schema), schema.scale())
+    };
+    for precision in [10, 64, 76] {
+        let text = format!(r#"{{"type":"bytes","logicalType":"decimal","precision":{precision},"scale":2}}"#);
+        assert_eq!(digits(&text), (Some(precision), Some(2)));
+    }
+    assert_eq!(digits(&to_avro(&Schema::decimal(2))), (None, Some(2)));
+    for (scale, expected) in [(-2, 0), (5, 5)] {
+        let schema = Digits { precision: 3, scale }.stated_in(Schema::decimal(scale));
+        assert_eq!(digits(&to_avro(&schema)), (Some(5), Some(expected)));
+    }
+}
+
+#[test]
+fn avro_times_keep_their_unit_and_zone() {
+    for (temporal, name) in AVRO_NAMES {
+        let base = if temporal.schema().kind == Kind::Int32 { "int" } else { "long" };
+        let schema = from_avro(&format!(r#"{{"type":"{base}","logicalType":"{name}"}}"#));
+        assert_eq!(Temporal::of(&schema), Some(temporal));
+        assert_eq!(schema, temporal.schema());
+    }
+    assert_eq!(from_avro(r#"{"type":"string","logicalType":"date"}"#), Schema::new(Kind::String));
+}
+
+#[test]
+fn registered_avro_schemas_keep_their_text() {
+    let micros = Schema::logical(Kind::Int64, "io.debezium.time.MicroTimestamp");
+    assert_eq!(
+        to_avro(&micros),
+        r#"{"type":"long","connect.name":"io.debezium.time.MicroTimestamp","connect.version":1}"#
+    );
+    assert_eq!(
+        to_avro(&Schema::decimal(2)),
+        concat!(
+            r#"{"type":"bytes","connect.name":"org.apache.kafka.connect.data.Decimal","connect.version":1,"#,
+            r#""connect.parameters":{"scale":"2"},"logicalType":"decimal","precision":64,"scale":2}"#,
+        )
+    );
+}
+
+#[test]
+fn an_avro_file_has_logical_types_and_takes_any_date() {
+    let schema = Schema::new(Kind::Struct(vec![
+        Field::new("day", Schema::logical(Kind::Int32, "io.debezium.time.Date")),
+        Field::new("at", Schema::logical(Kind::Int64, "io.debezium.time.MicroTimestamp")),
+        Field::new("price", Schema::decimal(2)),
+    ]));
+    let mut file = new_file(Container::Avro(Codec::None), &schema).unwrap();
+    file.push(&Value::Struct(vec![Value::Int(6_000_000), Value::Int(1), Value::decimal("1.5", 2).unwrap()]))
+        .unwrap();
+    let content = file.finish().unwrap();
+    for part in [r#""logicalType":"date""#, r#""logicalType":"local-timestamp-micros""#, r#""precision":38"#]
+    {
+        assert!(String::from_utf8_lossy(&content).contains(part), "{part}");
+    }
 }
 
 /// Adds a version that must be compatible with the last, and returns the numbers of its fields.

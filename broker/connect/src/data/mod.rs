@@ -11,7 +11,7 @@ pub use bigdecimal::BigDecimal;
 pub use ottla_client::{Bytes, Str};
 
 pub use self::{
-    schema::{DATE, DECIMAL, Field, Kind, Schema, SchemaCache, TIME, TIMESTAMP},
+    schema::{DATE, DECIMAL, Field, Kind, Schema, SchemaCache, TIME, TIMESTAMP, UTC_PARAMETER},
     value::Value,
 };
 

@@ -90,7 +90,9 @@ pub(crate) async fn run<E: Env>(
             },
             Some(false) => {
                 (lane.problems, lane.unverified) = Default::default();
-                lane.publish(|progress| *progress = Progress { is_known: true, ..Default::default() });
+                lane.publish(|progress| {
+                    *progress = Progress { is_known: true, is_lag_exact: true, ..Default::default() }
+                });
                 env.now() + copier::LOOK_EVERY
             }
             None => lane.problems.note(None, "the topics have not been listed yet".into(), false, env.now()),

@@ -71,7 +71,10 @@ pub(super) struct Partition {
     goal: Option<(i64, [Mono; 2])>,
     /// The source answers the next fetch after this time. Its response may take much longer to arrive.
     asked_after: Mono,
+    /// When it last had all that the source had, or when it began here.
     current_at: Mono,
+    /// It has caught up since it began here. Until then, its lag in time is only a lower bound.
+    pub(super) was_current: bool,
     /// The offset of the copy's next record, unless another producer writes to it or a transaction is aborted.
     pub(super) copy_end: Option<i64>,
     /// The source offset of the last offset sync.
@@ -104,6 +107,7 @@ impl Partition {
             goal: None,
             asked_after: now,
             current_at: now,
+            was_current: false,
             copy_end: None,
             synced: None,
         }
@@ -190,13 +194,14 @@ impl Partition {
         let end = fetched.high_watermark;
         self.is_blocked = config.read_committed && fetched.last_stable <= reached && reached < end;
         if self.source_end.replace(end).is_some_and(|known| known <= next) {
-            self.current_at = now;
+            (self.current_at, self.was_current) = (now, true);
         }
         self.goal.take_if(|(goal, _)| end < *goal);
         self.goal.get_or_insert((end, [self.asked_after, now]));
         self.asked_after = now;
         if let Some((_, [asked_after, reported_at])) = self.goal.take_if(|(goal, _)| *goal <= reached) {
             (self.current_at, self.has_caught_up, self.complete_at) = (reported_at, true, Some(asked_after));
+            self.was_current = true;
         }
         Ok((prepared, obstacle))
     }
@@ -252,7 +257,7 @@ impl Partition {
         let records = self.source_end.map(|end| (end - self.position.next).max(0));
         match heard_at.filter(|_| records == Some(0)) {
             Some(heard_at) => {
-                self.current_at = heard_at;
+                (self.current_at, self.was_current) = (heard_at, true);
                 (0, Duration::ZERO)
             }
             None => (records.unwrap_or(0), now.since(self.current_at)),

@@ -196,6 +196,47 @@ fn lag_in_seconds_ignores_old_timestamps_and_aborted_records() {
 }
 
 #[test]
+fn lag_in_seconds_survives_a_restart_and_ends_with_the_offsets() {
+    let http = port();
+    let settings = format!("ottla.http.listener=127.0.0.1:{http}");
+    let (node, at, dir) = start(&settings);
+    // The records of the second topic arrive an hour after their timestamps.
+    command(at, "topic create bench", "");
+    let write = || {
+        command(at, "produce prompt", "record\n");
+        let mut late = BatchBuilder::new(Codec::None);
+        late.push(
+            std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64 - 3_600_000,
+            None,
+            Some(b"late"),
+            &[],
+        );
+
+        assert_accepted(&ask(&mut connect(at), &produce(0, &late.build())));
+    };
+    write();
+    let written = std::time::Instant::now();
+    command(at, "group reset-offsets stuck --topic prompt --topic bench --to-earliest --execute", "");
+    std::thread::sleep(Duration::from_secs(3));
+    write();
+    node.stop();
+    let (_node, at) = start_in(&dir, &settings);
+    let lags = || -> Vec<f64> {
+        let (_, served) = get(http, "localhost", "/metrics");
+        let series = served.lines().filter(|line| line.starts_with("ottla_group_lag_seconds{"));
+        series.filter_map(|line| line.rsplit(' ').next()?.parse().ok()).collect()
+    };
+    command(at, "group describe stuck", "");
+    let (least, found) = (written.elapsed().as_secs_f64() - 2.0, lags());
+    assert!(
+        found.len() == 2 && found.iter().all(|lag| (least..600.0).contains(lag)),
+        "{found:?} for {least}"
+    );
+    command(at, "group delete-offsets stuck --topic bench", "");
+    assert_eq!(lags().len(), 1);
+}
+
+#[test]
 fn the_response_has_the_append_time_that_is_stored() {
     let (_node, at, _dir) = start("log.message.timestamp.type=LogAppendTime compression.type=gzip");
     command(at, "topic create bench", "");

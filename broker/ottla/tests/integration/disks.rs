@@ -7,8 +7,10 @@ use std::{
 
 use ottla_admin::{log_dirs, nodes::Nodes};
 use ottla_client::{Client, ClientConfig, TokioEnv};
-use ottla_harness::{Node, ottla, port, refused, tool, wait_for};
+use ottla_harness::{Node, ottla, port, refused, run, tool, wait_for};
 use serde_json::Value;
+
+use crate::remedies::{remedies, until_says, until_served};
 
 const RECORDS: usize = 120;
 
@@ -141,7 +143,9 @@ fn the_partitions_of_a_lost_disk_wait_for_it() {
     assert_eq!(machine.counts(), [Some(3), Some(3)]);
     fs::rename(machine.path("b"), machine.path("away")).unwrap();
     wait_for("the directory to go offline", || (machine.counts() == [Some(3), None]).then_some(()));
-    let said = machine.run(&["cluster", "status"]);
+    let [mut health, mut status] = remedies("OttlaDiskFails", &tool(machine.port, &[]), &[]);
+    until_says(&mut health, &format!("disk-failed: broker 1 {}", machine.path("b")));
+    let said = run(&mut status, "");
     assert!(said.contains(&format!("{} of broker 1 is offline", machine.path("b"))), "{said}");
     machine.fill("later");
     node.stop();
@@ -263,7 +267,10 @@ fn a_loss_fails_health_until_it_is_acknowledged() {
 
     let node = machine.serve(&["a", "b"], &[]);
     wait_for("the losses after a restart", || (ids() == ["partition-abandoned"; 3]).then_some(()));
-    machine.run(&["health", "--acknowledge", "partition-abandoned"]);
+    let [mut health, mut acknowledge] =
+        remedies("OttlaDataLost", &tool(machine.port, &[]), &[("id", "partition-abandoned")]);
+    until_says(&mut health, "partition-abandoned (loss): partition t-");
+    run(&mut acknowledge, "");
     wait_for("health to pass", || ids().is_empty().then_some(()));
     node.stop();
 }
@@ -298,9 +305,12 @@ fn a_damaged_sole_replica_is_a_loss() {
     machine.fill("t");
     node.stop();
     fs::remove_dir_all(machine.path("a/t-0")).unwrap();
-    let node = machine.serve(&["a"], &[]);
-    let health = tool(machine.port, &["health"]).output().unwrap();
-    let said = String::from_utf8_lossy(&health.stdout);
+    let http = port();
+    let node = machine.serve(&["a"], &[&format!("ottla.http.listener=127.0.0.1:{http}")]);
+    let [mut health, mut acknowledge] = remedies("OttlaPartitionsDamaged", &tool(machine.port, &[]), &[]);
+    let said = String::from_utf8(health.output().unwrap().stdout).unwrap();
     assert!(said.contains("records-corrupt (loss): partition t-0"), "{said}");
+    until_served(http, r#"ottla_condition{id="records-corrupt",subject="partition t-0""#);
+    run(&mut acknowledge, "");
     node.stop();
 }

@@ -569,11 +569,10 @@ fn a_full_disk_reads_deletes_and_starts() {
     // A restart frees a few blocks: one more request may fit.
     let is_refused = |_| ask(&mut client, &produce(0, &large))[23..25] == KAFKA_STORAGE_ERROR;
     assert!((0..2).any(is_refused), "the disk is full still");
-    let deleted = Command::new(env!("CARGO_BIN_EXE_ottla"))
-        .args(["topic", "-b", &address, "delete", "bench"])
-        .output()
-        .expect("the command runs");
-    assert!(deleted.status.success(), "{}", String::from_utf8_lossy(&deleted.stderr));
+    let operator = ottla_harness::tool(client.peer_addr().expect("it is connected").port(), &[]);
+    for mut remedy in crate::remedies::remedies::<2>("OttlaDiskFull", &operator, &[("TOPIC", "bench")]) {
+        ottla_harness::run(&mut remedy, "");
+    }
     create(&address, 1);
     let began = Instant::now();
     // The files of a deleted topic go a minute later by default: `file.delete.delay.ms` says when.

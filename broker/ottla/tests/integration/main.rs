@@ -36,6 +36,7 @@ mod readme;
 mod records;
 mod reference;
 mod registry;
+mod remedies;
 mod restore_bucket;
 mod security;
 mod settings;

@@ -7,9 +7,11 @@ use std::{
 };
 
 use ottla_core::types::Timestamp;
-use ottla_harness::{Node, broker, get, ottla, port};
+use ottla_harness::{Node, broker, get, ottla, port, run, tool};
 use ottla_security::authority::Certified;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use crate::remedies::{remedies, until_served};
 
 #[test]
 fn endpoints_answer_by_a_host_name() {
@@ -72,6 +74,8 @@ fn every_metric_of_the_dashboard_and_the_alerts_is_served() {
             .expect("it starts"),
     );
     ottla_harness::wait_for("the mirror", || std::net::TcpStream::connect(("127.0.0.1", of_mirror)).ok());
+    // Its source has never responded.
+    until_served(of_mirror, r#"ottla_mirror_lag_seconds{source="A",target="B"} NaN"#);
     let site = crate::connect::Site::start();
     site.run("connect create out connector.class=FileStreamSink topics=t file=out");
     let served = [operators, of_mirror, site.http].map(|port| get(port, "localhost", "/metrics").1).concat();
@@ -164,7 +168,9 @@ fn a_coordinator_tells_the_lag_in_partitions_of_other_brokers() {
     let write =
         || ["0", "1"].map(|partition| ottla(at, &["produce", "t", "--partition", partition], "a\nb\n"));
     write();
-    ottla(at, &["consume", "t", "-n", "4", "-g", "g"], "");
+    let group = "-it's $(g)";
+    let consume = || ottla(at, &["consume", "t", "-n", "4", &format!("--group={group}")], "");
+    consume();
     let began = std::time::Instant::now();
     write();
     ottla(at, &["consume", "t"], "");
@@ -172,6 +178,20 @@ fn a_coordinator_tells_the_lag_in_partitions_of_other_brokers() {
     assert_eq!(values(&served, "kafka_consumergroup_lag{"), [2.0, 2.0]);
     let (ages, most) = (values(&served, "ottla_group_lag_seconds{"), began.elapsed().as_secs_f64());
     assert!(ages.len() == 2 && ages.iter().all(|age| 0.0 < *age && *age <= most), "{ages:?} of {most}");
+
+    let [mut describe, mut delete_offsets, mut delete] =
+        remedies("OttlaGroupIsBehind", &tool(at, &[]), &[("consumergroup", group), ("topic", "t")]);
+    let lags = || {
+        [first, second]
+            .map(|operators| values(&get(operators, "localhost", "/metrics").1, "ottla_group_lag_seconds{"))
+            .concat()
+    };
+    assert!(run(&mut describe, "").contains(group));
+    run(&mut delete_offsets, "");
+    ottla_harness::wait_for("the end of the lag", || lags().is_empty().then_some(()));
+    consume();
+    run(&mut delete, "");
+    ottla_harness::wait_for("the end of the lag", || lags().is_empty().then_some(()));
 }
 
 #[test]

@@ -6,9 +6,11 @@ use ottla_client::{
     Client, ClientConfig,
     share::{Acknowledgement, ShareConfig, ShareConsumer},
 };
-use ottla_harness::{Node, broker, get, ottla, port, refused, tool, wait_for};
+use ottla_harness::{Node, broker, get, ottla, port, refused, run, tool, wait_for};
 use ottla_net::env::TokioEnv;
 use serde_json::{Value, json};
+
+use crate::remedies::{remedies, until_says, until_served};
 
 const LETTERS_TO: &str = "errors.deadletterqueue.topic.name=dlq.jobs";
 
@@ -136,6 +138,64 @@ fn a_record_is_accepted_only_after_it_was_written_out() {
 }
 
 #[test]
+fn a_loss_outlasts_a_restart_and_the_remedies_of_alerts_reach_their_group() {
+    let (dir, http, group) = (tempfile::tempdir().unwrap(), port(), "-it's $(g)");
+    let settings = [
+        format!("ottla.http.listener=127.0.0.1:{http}"),
+        "share.coordinator.state.topic.num.partitions=1".into(),
+        "offsets.topic.num.partitions=1".into(),
+    ];
+    let labels = [("group", group), ("topic", "jobs"), ("TOPIC", "jobs")];
+    let is_firing = || {
+        until_served(
+            http,
+            &format!(
+                r#"ottla_queue_removed_unfinished_total{{group="{group}",topic="jobs",partition="0"}} 1"#
+            ),
+        );
+        until_served(http, &format!(r#"ottla_condition{{id="queue-dropped",subject="share group {group}""#));
+    };
+    let (node, at) = broker(&dir, &settings);
+    ottla(
+        at,
+        &["queue", "create", "jobs", &format!("--group={group}"), "-c", "ottla.share.delay.header=due"],
+        "",
+    );
+    ottla(at, &["produce", "jobs"], "1\n2\n");
+    ottla(at, &words("topic trim jobs --before 1"), "");
+    is_firing();
+    node.stop();
+    let (_node, at) = broker(&dir, &settings);
+    is_firing();
+
+    let operator = tool(at, &[]);
+    let [mut describe, mut create, mut acknowledge] = remedies("OttlaQueueLostRecords", &operator, &labels);
+    until_says(&mut describe, "has removed 1 record of jobs-0");
+    run(&mut create, "");
+    run(&mut acknowledge, "");
+
+    ottla(at, &words("produce jobs -H due=junk"), "3\n");
+    ottla(at, &["consume", "jobs", &format!("--share={group}"), "-n", "1"], "");
+    until_served(
+        http,
+        &format!(r#"ottla_queue_records_total{{group="{group}",event="invalid_due_time"}} 1"#),
+    );
+    let [mut describe, mut create] = remedies("OttlaQueueDueTimesWrong", &operator, &labels);
+    until_says(&mut describe, "jobs");
+    run(&mut create, "");
+
+    ottla(at, &["produce", "jobs"], "4\n");
+    let [mut describe, mut delete] = remedies("OttlaQueueIsBehind", &operator, &labels);
+    until_says(&mut describe, "OLDEST");
+    run(&mut delete, "");
+    assert_eq!(
+        ottla(at, &words("group list -o json"), "").trim(),
+        "[]",
+        "no remedy has created another group"
+    );
+}
+
+#[test]
 fn mistakes_are_named() {
     let queue = Queue::start();
     queue.produce("a=1\n");
@@ -172,6 +232,8 @@ fn dead_letters_wait_for_their_topic_and_go_back_once() {
         health().contains("share group workers: 2 dead letters of jobs-0 cannot be written").then_some(())
     });
     queue.until_page_has("/group?group=workers", "Dead letters cannot be written");
+    let [mut describe] = remedies("OttlaDeadLettersFailing", &tool(queue.at, &[]), &[("group", "workers")]);
+    until_says(&mut describe, "'dlq.jobs' does not exist");
     let said = queue.fails("group reset-offsets workers --to-latest --execute");
     assert!(said.contains("can drop 2 failed records"), "{said}");
     assert!(queue.fails("group delete workers").contains("drops 2 failed records"));

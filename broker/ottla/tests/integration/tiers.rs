@@ -2,12 +2,15 @@
 
 use std::{
     fs,
+    io::Write,
     path::{Path, PathBuf},
 };
 
-use ottla_harness::{broker, get, ottla, port, refused, tool, wait_for};
+use ottla_harness::{broker, get, ottla, port, refused, run, tool, wait_for};
 use serde_json::Value;
 use tempfile::TempDir;
+
+use crate::remedies::{remedies, until_says, until_served};
 
 /// The settings of a broker that uploads at once, and whose metrics have all of their series soon.
 pub(crate) fn store(bucket: &TempDir) -> Vec<String> {
@@ -47,10 +50,10 @@ fn logs(dir: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn sizes_are_shown_and_a_missing_object_fails_the_health_check() {
+fn sizes_are_shown_and_a_missing_or_corrupt_object_fails_the_health_check() {
     let (dir, bucket, operators) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap(), port());
-    let (_node, at) =
-        broker(&dir, &[store(&bucket), vec![format!("ottla.http.listener=127.0.0.1:{operators}")]].concat());
+    let settings = [store(&bucket), vec![format!("ottla.http.listener=127.0.0.1:{operators}")]].concat();
+    let (node, at) = broker(&dir, &settings);
     let lines: String = (0..3_000).map(|number| format!("{number:01000}\n")).collect();
     upload(at, operators, &lines);
     let objects = logs(&bucket.path().join("topics"));
@@ -66,10 +69,13 @@ fn sizes_are_shown_and_a_missing_object_fails_the_health_check() {
     assert!(ottla(at, &["health"], "").starts_with("all is well"));
 
     objects.iter().for_each(|path| fs::remove_file(path).unwrap());
-    let mut reader = tool(at, &["consume", "tiered"]);
-    let reader = ottla_harness::Node::of(
-        reader.stdout(std::process::Stdio::null()).stderr(std::process::Stdio::null()).spawn().unwrap(),
-    );
+    let start_reader = || {
+        let mut reader = tool(at, &["consume", "tiered"]);
+        ottla_harness::Node::of(
+            reader.stdout(std::process::Stdio::null()).stderr(std::process::Stdio::null()).spawn().unwrap(),
+        )
+    };
+    let reader = start_reader();
     wait_for("the problem", || tiers(at)["partitions"][0]["problem"].is_string().then_some(()));
     drop(reader);
     let (_, said) = refused(&mut tool(at, &["health"]));
@@ -78,7 +84,36 @@ fn sizes_are_shown_and_a_missing_object_fails_the_health_check() {
         "{said}"
     );
 
-    objects.iter().zip(&bodies).for_each(|(path, body)| fs::write(path, body).unwrap());
-    wait_for("health", || tool(at, &["health"]).output().unwrap().status.success().then_some(()));
+    // Only a read finds corruption, so the restarted broker knows of it through the stored loss.
+    for (path, body) in objects.iter().zip(&bodies) {
+        fs::write(path, Vec::from_iter(body.iter().map(|byte| !byte))).unwrap();
+    }
+    let (reader, loss) =
+        (start_reader(), r#"ottla_condition{id="object-corrupt",subject="partition tiered-0""#);
+    until_served(operators, loss);
+    drop(reader);
+    node.stop();
+    let (_node, at) = broker(&dir, &settings);
+    until_served(operators, loss);
+    let [mut health, mut acknowledge] = remedies("OttlaTieredPartitionsFailing", &tool(at, &[]), &[]);
+    until_says(&mut health, ".log is damaged");
+
+    // The new leader's scrub must not see an object that is too short.
+    for (path, body) in objects.iter().zip(&bodies) {
+        fs::File::options().write(true).open(path).unwrap().write_all(body).unwrap();
+    }
+    run(&mut acknowledge, "");
+    until_says(&mut health, "all is well");
     assert!(ottla(at, &["consume", "tiered"], "") == lines, "the records differ");
+
+    ottla(
+        at,
+        &["topic", "alter", "tiered", "-c", "remote.log.copy.disable=true", "-c", "local.retention.bytes=-2"],
+        "",
+    );
+    ottla(at, &["produce", "tiered"], "late\n");
+    let [mut describe, mut find_hanging, _] =
+        remedies("OttlaUploadsAreBehind", &tool(at, &[]), &[("topic", "tiered")]);
+    until_says(&mut describe, "remote.log.copy.disable");
+    run(&mut find_hanging, "");
 }

@@ -5,6 +5,8 @@ use std::{fs, path::Path};
 use ottla_harness::{Node, neighbouring_ports, run, tool};
 use serde_json::Value;
 
+use crate::remedies::{remedies, until_says};
+
 /// Starts a node of three whose directories lie in `dir`.
 fn start(dir: &Path, first: u16, node: u16) -> Node {
     let controller = |node: u16| format!("127.0.0.1:{}", first + node - 1 + 10_000);
@@ -62,5 +64,8 @@ fn the_longest_copy_leads() {
     assert!((0..600).any(|_| !has_leader()), "no copy has everything");
     ask(&["elect", "--unclean", "pay-0"], "");
     assert_eq!(ask(&["consume", "pay"], ""), "1\n2\n3\n");
+    let [mut health, mut acknowledge] = remedies("OttlaUncleanElection", &tool(at, &[]), &[]);
+    until_says(&mut health, "unclean-election (loss)");
+    run(&mut acknowledge, "");
     drop(again);
 }

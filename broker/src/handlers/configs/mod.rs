@@ -292,6 +292,8 @@ fn group_configs(settings: &Settings, own: &BTreeMap<String, String>, keys: &Key
         let mut synonyms: Vec<_> =
             given.map(|value| (setting.name.to_owned(), value.clone(), Source::Group)).into_iter().collect();
         synonyms.extend(setting.synonyms.iter().flat_map(|name| broker_synonyms(settings, name)));
+        let default = setting.default.filter(|_| setting.synonyms.is_empty());
+        synonyms.extend(default.map(|value| (setting.name.to_owned(), value.to_owned(), Source::Default)));
         let source = synonyms.first().map_or(Source::Default, |(_, _, source)| *source);
         Entry {
             is_null: given.is_none() && setting.default.is_none(),

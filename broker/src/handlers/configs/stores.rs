@@ -1,5 +1,5 @@
-//! Validates changes of a listener's key store or trust store before the controller sees them. Only the broker that they are
-//! for has the files.
+//! Validates changes of a listener's stores and of cordoned directories before the controller sees them. Only the broker that
+//! they are for has the files.
 
 use std::collections::BTreeMap;
 
@@ -72,6 +72,7 @@ pub(in crate::handlers) async fn check<E: Env>(
         return Ok(());
     }
     for asked in asked(request).unwrap_or_default() {
+        check_cordon(broker, &asked)?;
         let names: Vec<String> = asked
             .changes
             .iter()
@@ -90,6 +91,24 @@ pub(in crate::handlers) async fn check<E: Env>(
         })?;
     }
     Ok(())
+}
+
+/// Refuses a path that would protect nothing. One that is cordoned already may belong to a disk that has been removed.
+fn check_cordon<E: Env>(broker: &Broker<E>, asked: &Asked) -> Result<(), String> {
+    let values = asked
+        .changes
+        .iter()
+        .filter(|(name, _)| name == "cordoned.log.dirs" && asked.broker.parse() == Ok(broker.node.0));
+    let settings = broker.settings.latest();
+    let is_known = |path: &str| {
+        ["", "*"].contains(&path)
+            || settings.disks.cordoned.iter().any(|known| known == path)
+            || broker.replicas.dirs.iter().any(|dir| dir.is_at(path))
+    };
+    let mut paths = values.flat_map(|(_, value)| value).flat_map(|value| value.split(',')).map(str::trim);
+    paths
+        .find(|path| !is_known(path))
+        .map_or(Ok(()), |path| Err(format!("cordoned.log.dirs: {path} is not in this broker's log.dirs")))
 }
 
 async fn check_one<E: Env>(broker: &Broker<E>, asked: &Asked, names: Vec<String>) -> Result<(), String> {

@@ -391,7 +391,7 @@ impl<E: Env> MetadataApis<'_, E> {
     /// Makes topics that a client asked for; it is told that they do not exist yet, and asks again.
     async fn create_missing(&self, names: BTreeSet<Str>) {
         // As in Kafka, a default that this broker sets counts. For the others, -1 leaves the choice to the controller.
-        let TopicDefaults { partitions, replication_factor } = self.channel.local.defaults();
+        let TopicDefaults { partitions, replication_factor, .. } = self.channel.local.defaults();
         let is_set = |name| self.settings.latest().config.given(name).is_some();
         let partitions = if is_set("num.partitions") { partitions } else { -1 };
         let replication_factor = replication_factor.unwrap_or(-1);

@@ -22,6 +22,7 @@ use ottla_core::{
     acl::{Operation, ResourceType},
     env::Env,
     errors::ErrorCode,
+    limits::DECOMPRESSED_SIZE_MAX_BYTES,
     record::{
         BatchView, Codec, Record,
         check::{self, BatchError},
@@ -153,6 +154,8 @@ pub(crate) struct Produce<E: Env> {
     /// For each partition, the last `acks=0` append that was not yet persisted when its request completed.
     unpersisted: BTreeMap<PartitionId, Unpersisted<E>>,
     gaps: Gaps,
+    /// The bytes that validating the last request has decompressed, and how many it may.
+    decompressed: (usize, usize),
 }
 
 /// A batch that begins a transaction in its partition.
@@ -235,6 +238,7 @@ impl<E: Env> Produce<E> {
             unverified: Vec::new(),
             unpersisted: BTreeMap::new(),
             gaps: Gaps::default(),
+            decompressed: (0, 0),
         }
     }
 
@@ -266,6 +270,7 @@ impl<E: Env> Produce<E> {
         wall: Timestamp,
         now: Mono,
     ) -> Result<(), DecodeError> {
+        self.decompressed = (0, DECOMPRESSED_SIZE_MAX_BYTES + EXPANSION_MAX * frame.len());
         let mut decoder = Decoder { frame, flexible: false };
         decoder.i16()?;
         let version = decoder.i16()?;
@@ -453,11 +458,22 @@ impl<E: Env> Produce<E> {
             partition.note_asked();
             return refuse(ErrorCode::KafkaStorageError);
         };
+        let (decompressed, decompressed_max) = &mut self.decompressed;
+        // Every client retries on this code, and the batch then comes earlier in its request.
+        if decompressed > decompressed_max {
+            return refuse(ErrorCode::NotEnoughReplicas);
+        }
         let validated = partition.validated.get();
         if validated.contains(&true) {
             let mut ids = schema_ids.validator(partition.topic.as_str(), validated, now);
             let visit = |index, record: &Record<'_>| ids.visit(index, record);
-            if let Err(e) = check::check_each(&mut batch, &config.rules(), wall, visit) {
+            if let Err(e) = check::check_each(
+                &mut batch,
+                &check::Rules { deep: true, ..config.rules() },
+                wall,
+                decompressed,
+                visit,
+            ) {
                 return refuse_batch(e, partition, &mut self.refused);
             }
             match ids.verdict(lookup) {
@@ -472,7 +488,7 @@ impl<E: Env> Produce<E> {
                     );
                 }
             }
-        } else if let Err(e) = check::check(&mut batch, &config.rules(), wall) {
+        } else if let Err(e) = check::check(&mut batch, &config.rules(), wall, decompressed) {
             return refuse_batch(e, partition, &mut self.refused);
         }
         if let Some(codec) = config.codec {
@@ -670,6 +686,8 @@ impl<E: Env> Produce<E> {
     }
 }
 
+/// A request may decompress to so many times its size, beside one batch of the largest size. Its core sends heartbeats too.
+const EXPANSION_MAX: usize = 16;
 /// The first version whose writes add their partitions to the transaction themselves (KIP-890).
 const IMPLICIT_FROM: i16 = 12;
 

@@ -313,7 +313,7 @@ fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {
     // Kafka's lock is of another kind than Ottla's: the directory may even be in use.
     if let Some(sign) = step("reading the quorum state", path, sign_of_vote(&disk))? {
         return refused(format!(
-            "{path} belongs to Apache Kafka ({sign}): copy its topics with MirrorMaker 2"
+            "{path} belongs to Apache Kafka ({sign}): start Kafka, and copy its topics with `ottla link create`"
         ));
     }
     disk.lock(LOCK_FILE).map_err(|e| match e.kind() {

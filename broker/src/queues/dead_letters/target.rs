@@ -125,7 +125,7 @@ async fn append<E: Env>(env: &E, partition: &Arc<Partition<E>>, batch: &[u8]) ->
     let (config, now) = (partition.config().ok_or(ErrorCode::KafkaStorageError)?, env.wall());
     let mut batch = BytesMut::from(batch);
     let code = |e: BatchError| e.code();
-    check(&mut batch, &config.rules(), now).map_err(code)?;
+    check(&mut batch, &config.rules(), now, &mut 0).map_err(code)?;
     if let Some(codec) = config.codec {
         batch = recompress(&batch, codec, config.levels, config.max_message_bytes)
             .map_err(code)?
@@ -152,7 +152,11 @@ async fn create<E: Env>(common: &Common<E>, name: &str) -> Result<(), String> {
     if let Some(Err(refusal)) = channel.create_topics(vec![(topic, id)]).await.pop()
         && refusal.code != ErrorCode::TopicAlreadyExists
     {
-        return Err(format!("The dead-letter topic '{name}' cannot be created: {}", refusal.message));
+        let cause = refusal.message.trim_end_matches('.');
+        return Err(format!(
+            "The dead-letter topic '{name}' cannot be created: {cause}. To use another topic, set the group's \
+             errors.deadletterqueue.topic.name."
+        ));
     }
     let known = async {
         while common.replicas.partition_count(name) == 0 {

@@ -58,6 +58,11 @@ impl BucketError {
         matches!(self.kind, BucketErrorKind::Missing | BucketErrorKind::Damaged)
     }
 
+    /// Whether an object has other bytes than were written. One of a later release does not count.
+    pub(crate) fn is_corruption(&self) -> bool {
+        self.kind == BucketErrorKind::Damaged && self.fix == RESTORE_THE_OBJECT
+    }
+
     pub(crate) fn other_store(url: &str, key: &str) -> BucketError {
         BucketError {
             kind: BucketErrorKind::OtherStore,

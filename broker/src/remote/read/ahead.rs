@@ -53,7 +53,7 @@ impl<E: Env> Reads<E> {
             let Some(next) = self.find(manifest, from, None) else {
                 let target = Target { from, is_stable };
                 if self.chunk_max_bytes() <= self.spare_bytes()
-                    && !self.has_just_failed(partition.id(), target)
+                    && self.fresh_failure(partition.id(), target).is_none()
                 {
                     self.start(
                         partition,

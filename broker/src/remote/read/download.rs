@@ -15,7 +15,12 @@ use ottla_core::{
 };
 use tokio::sync::{Mutex, Notify, Semaphore, oneshot};
 
-use super::{Reads, cache::ChunkKey, chunk::Chunk, failures::Target};
+use super::{
+    Reads,
+    cache::ChunkKey,
+    chunk::Chunk,
+    failures::{LoadError, Target},
+};
 use crate::{remote::bucket::BucketErrorKind, storage::partition::Partition};
 
 /// The requests for records that a broker has under way.
@@ -71,7 +76,7 @@ impl<E: Env> Reads<E> {
         // Before the readers are woken, who look for it.
         match &result {
             Ok(chunk) => self.failures.lock().clear(partition.id(), key.1..chunk.end(), target.is_stable),
-            Err(why) => self.fail(partition, target, why),
+            Err(error) => self.fail(partition, target, error),
         }
         self.cache.lock().finish(key, result.ok(), self.common.env.now());
         self.downloads.room_freed();
@@ -108,7 +113,7 @@ impl<E: Env> Reads<E> {
     }
 
     /// Returns the blocks before the first damaged one. The first block counts as damaged only if it is wrong twice.
-    async fn get(&self, partition: PartitionId, log: ObjectId, blocks: &[Block]) -> Result<Chunk, String> {
+    async fn get(&self, partition: PartitionId, log: ObjectId, blocks: &[Block]) -> Result<Chunk, LoadError> {
         let (bucket, key) = (self.bucket()?, keys::data(partition, DataKind::Log, log));
         for blocks in [blocks, &blocks[..1]] {
             let range = blocks[0].position..blocks[blocks.len() - 1].range().end;
@@ -116,13 +121,13 @@ impl<E: Env> Reads<E> {
                 Ok(bytes) => bytes,
                 // An object that is too short may still have the first block.
                 Err(e) if e.kind() == BucketErrorKind::Damaged && 1 < blocks.len() => continue,
-                Err(e) => return Err(e.to_string()),
+                Err(e) => return Err(e.into()),
             };
             if let Some(chunk) = self.verify(bytes, blocks.to_vec()).await {
                 return Ok(chunk);
             }
         }
-        Err(bucket.damaged(&key, Damage::Checksum).to_string())
+        Err(bucket.damaged(&key, Damage::Checksum).into())
     }
 
     async fn verify(&self, bytes: Bytes, blocks: Vec<Block>) -> Option<Chunk> {

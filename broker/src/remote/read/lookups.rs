@@ -12,7 +12,10 @@ use ottla_core::{
     types::Offset,
 };
 
-use super::{Reads, UNREADABLE, failures::Target};
+use super::{
+    Reads,
+    failures::{LoadError, Target, UNREADABLE},
+};
 use crate::storage::{
     partition::Partition,
     time_search::{find_latest, find_timestamp},
@@ -205,12 +208,16 @@ impl<E: Env> Reads<E> {
         let mut needed = from;
         let noting = |pages: &Pages| lookup(pages).inspect_err(|page| needed = page.start.max(from));
         let found = bucket.resolve(manifest.partition(), noting).await;
-        found.map_err(|e| e.to_string()).map_err(self.failing(partition, needed))
+        found.map_err(self.failing(partition, needed))
     }
 
-    fn failing(&self, partition: &Partition<E>, from: Offset) -> impl FnOnce(String) -> ErrorCode {
-        move |why| {
-            self.fail(partition, Target { from, is_stable: false }, &why);
+    fn failing<T: Into<LoadError>>(
+        &self,
+        partition: &Partition<E>,
+        from: Offset,
+    ) -> impl FnOnce(T) -> ErrorCode {
+        move |error| {
+            self.fail(partition, Target { from, is_stable: false }, &error.into());
             UNREADABLE
         }
     }

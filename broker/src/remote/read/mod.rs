@@ -44,7 +44,7 @@ pub(crate) use self::records::{ReadRequest, Records, TieredRead};
 use self::{
     cache::{Cache, Known, Object},
     download::Downloads,
-    failures::{Failures, Target},
+    failures::{Failures, Target, UNREADABLE},
     plan::Demand,
     status::Counters,
     waiters::Waiters,
@@ -55,8 +55,6 @@ use crate::{
     storage::partition::{Partition, Positions, ReadMode},
 };
 
-/// The error of a remote read. Clients retry after it, whereas `OFFSET_OUT_OF_RANGE` would make them skip records.
-const UNREADABLE: ErrorCode = ErrorCode::KafkaStorageError;
 /// How often a read goes on behind batches without records.
 const SKIPS_MAX: usize = 64;
 /// A reader that waits looks again after this long, in case its load was not started because too many were waiting.
@@ -94,7 +92,8 @@ impl<E: Env> Reads<E> {
     /// Reads like [`Partition::read`], from either tier. If the read is pending, `signal` is notified when another is worthwhile.
     ///
     /// # Errors
-    /// Those of a local read, or `KAFKA_STORAGE_ERROR` if the object store cannot supply the records.
+    /// Those of a local read, `CORRUPT_MESSAGE` for a corrupt object, or `KAFKA_STORAGE_ERROR` if the object store cannot
+    /// supply the records for another reason.
     pub(crate) fn read(
         self: &Arc<Self>,
         partition: &Arc<Partition<E>>,
@@ -193,8 +192,8 @@ impl<E: Env> Reads<E> {
         max_bytes: u64,
         signal: Option<&Arc<Notify>>,
     ) -> Result<(), ErrorCode> {
-        if self.has_just_failed(partition.id(), target) {
-            return Err(UNREADABLE);
+        if let Some(code) = self.fresh_failure(partition.id(), target) {
+            return Err(code);
         }
         if self.start(partition, Demand { target, max_bytes, ahead: None, streak: 0 }, signal) {
             self.counters.misses.fetch_add(1, Relaxed);
@@ -202,8 +201,8 @@ impl<E: Env> Reads<E> {
         Ok(())
     }
 
-    fn has_just_failed(&self, partition: PartitionId, target: Target) -> bool {
-        self.failures.lock().is_fresh(partition, target, self.common.env.now())
+    fn fresh_failure(&self, partition: PartitionId, target: Target) -> Option<ErrorCode> {
+        self.failures.lock().fresh(partition, target, self.common.env.now())
     }
 
     fn find(&self, manifest: &Manifest, offset: Offset, signal: Option<&Arc<Notify>>) -> Option<Known> {

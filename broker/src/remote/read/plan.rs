@@ -14,7 +14,7 @@ use super::{
     Reads,
     cache::{Aborts, Known},
     download::Download,
-    failures::Target,
+    failures::{LoadError, Target},
     object_at,
 };
 use crate::{
@@ -68,8 +68,8 @@ impl<E: Env> Reads<E> {
 
     async fn load(self: &Arc<Self>, partition: &Arc<Partition<E>>, demand: Demand) {
         let planned = self.plan(partition, demand).await;
-        if let Err(why) = &planned {
-            self.fail(partition, demand.target, why);
+        if let Err(error) = &planned {
+            self.fail(partition, demand.target, error);
         }
         self.planning.lock().remove(&(partition.id(), demand.target));
         let Ok(Some(download)) = planned else { return };
@@ -84,14 +84,17 @@ impl<E: Env> Reads<E> {
         self.download(partition, download).await;
     }
 
-    /// Enters the chunk into the cache, and returns its download unless it has one already. The error is a cause and a fix.
-    async fn plan(&self, partition: &Arc<Partition<E>>, demand: Demand) -> Result<Option<Download>, String> {
+    /// Enters the chunk into the cache, and returns its download unless it has one already.
+    async fn plan(
+        &self,
+        partition: &Arc<Partition<E>>,
+        demand: Demand,
+    ) -> Result<Option<Download>, LoadError> {
         let _permit = self.plan_permits.acquire().await;
         let (Target { from, is_stable }, id) = (demand.target, partition.id());
         let (bucket, view) = (self.bucket()?, self.view_to(partition, from + 1).await?);
         let manifest = &*view.manifest;
-        let entry =
-            bucket.resolve(id, |pages| manifest.entry_at(from, pages)).await.map_err(|e| e.to_string())?;
+        let entry = bucket.resolve(id, |pages| manifest.entry_at(from, pages)).await?;
         let (entry, object) = entry.zip(object_at(manifest, from)).ok_or_else(|| self.lacks(id, from))?;
         let index = self.index(id, &entry).await?;
         let first = index.block_at(from).ok_or_else(|| self.lacks(id, from))?;
@@ -145,7 +148,7 @@ impl<E: Env> Reads<E> {
         partition: &Arc<Partition<E>>,
         known: &Known,
         target: Target,
-    ) -> Result<(), String> {
+    ) -> Result<(), LoadError> {
         let offsets = known.key.1..known.end;
         if target.is_stable {
             let aborts = Arc::new(self.aborts(partition, offsets.clone()).await?);
@@ -158,7 +161,11 @@ impl<E: Env> Reads<E> {
     }
 
     /// Collects the aborted transactions that overlap `offsets`. Their markers may be in any later segment of either tier.
-    async fn aborts(&self, partition: &Arc<Partition<E>>, offsets: Range<Offset>) -> Result<Aborts, String> {
+    async fn aborts(
+        &self,
+        partition: &Arc<Partition<E>>,
+        offsets: Range<Offset>,
+    ) -> Result<Aborts, LoadError> {
         let changed = || {
             "its log is offline or has just changed; this passes unless the broker's log says otherwise"
                 .to_owned()
@@ -174,7 +181,7 @@ impl<E: Env> Reads<E> {
         let view = self.view_to(partition, local_start).await?;
         let entries =
             self.bucket()?.resolve(id, |pages| view.manifest.entries_with_aborts(offsets.clone(), pages));
-        let mut entries = entries.await.map_err(|e| e.to_string())?;
+        let mut entries = entries.await?;
         entries.retain(|entry| entry.start < local_start);
         planted!("remote/names-only-local-aborts": entries = Vec::new());
         for entry in &entries {
@@ -204,13 +211,13 @@ impl<E: Env> Reads<E> {
         &self,
         partition: PartitionId,
         entry: &Entry,
-    ) -> Result<Arc<SegmentIndex>, String> {
+    ) -> Result<Arc<SegmentIndex>, LoadError> {
         let (object, env) = ((partition, entry.index), &self.common.env);
         let cached = self.cache.lock().index(object, env.now());
         if let Some(index) = cached {
             return Ok(index);
         }
-        let mut index = self.bucket()?.index(partition, entry).await.map_err(|e| e.to_string())?;
+        let mut index = self.bucket()?.index(partition, entry).await?;
         index.producers = Vec::new();
         let (index, capacity) = (Arc::new(index), self.capacity());
         self.cache.lock().add_index(object, &index, capacity, env.now());

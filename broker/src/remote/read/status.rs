@@ -13,7 +13,11 @@ use ottla_core::{
     types::{Mono, Offset, PartitionId},
 };
 
-use super::{Reads, failures::Target, plan::Demand};
+use super::{
+    Reads,
+    failures::{LoadError, Target},
+    plan::Demand,
+};
 use crate::storage::partition::Partition;
 
 /// A failure of this age is tried again before it is reported. Its readers may have given up, and its cause may be gone.
@@ -44,16 +48,27 @@ pub(crate) struct ReadFigures {
 
 impl<E: Env> Reads<E> {
     /// Records a failure. It is counted and logged unless its records have been deleted meanwhile.
-    pub(super) fn fail(&self, partition: &Partition<E>, target: Target, why: &str) {
-        let now = self.common.env.now();
+    ///
+    /// Corruption is also reported as a loss. Only a read finds it, so the next leader would not know of it otherwise.
+    pub(super) fn fail(&self, partition: &Partition<E>, target: Target, error: &LoadError) {
+        let (now, &LoadError { ref why, is_corrupt }) = (self.common.env.now(), error);
         let sentence = format!("offset {} cannot be read: {why}", target.from);
-        self.failures.lock().add(partition.id(), target, sentence, now);
+        let is_new_loss = is_corrupt && !self.failures.lock().has_corruption(partition.id());
+        self.failures.lock().add(
+            partition.id(),
+            target,
+            LoadError { why: sentence.clone(), is_corrupt },
+            now,
+        );
         if partition.tier_state().is_some_and(|state| state.log_start <= target.from) {
             self.counters.failures.fetch_add(1, Relaxed);
             let (topic, index) = (&partition.topic, partition.index);
             self.common
                 .metrics
                 .warn_once(&format!("{topic}-{index} cannot be read from the object store: {why}"), now);
+            if is_new_loss {
+                partition.report_loss("object-corrupt", &format!("{topic}-{index}: {sentence}"));
+            }
         }
     }
 

@@ -13,7 +13,7 @@ pub(super) async fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
         Family::gauge("ottla_link_lag_records", "Records that the source has and a linked topic lacks"),
         Family::gauge(
             "ottla_link_lag_seconds",
-            "Time since a linked topic last had all records of the source",
+            "Time since a linked topic last had all records of the source, or NaN if that is not known",
         ),
         Family::gauge("ottla_link_partitions_stalled", "Linked partitions that cannot copy now, and retry"),
         Family::gauge(
@@ -44,7 +44,8 @@ pub(super) async fn write<E: Env>(broker: &Broker<E>, out: &mut String) {
             let [records, seconds, stalled, stopped, verifying, bytes] =
                 topics.entry(&partition.topic).or_default();
             *records += LinkStatus::lag_of([partition]).map_or(f64::NAN, |lag| lag as f64);
-            *seconds = seconds.max(partition.lag_ms as f64 / 1e3);
+            let is_unknown = seconds.is_nan() || partition.lag_ms < 0;
+            *seconds = if is_unknown { f64::NAN } else { seconds.max(partition.lag_ms as f64 / 1e3) };
             *stalled += f64::from(State::of(partition) == State::Stalled);
             *stopped += f64::from(State::Stalled < State::of(partition));
             *verifying += f64::from(State::of(partition) == State::Verifying);

@@ -666,16 +666,12 @@ impl<E: Env> Partition<E> {
         }
     }
 
-    /// Returns when the first record from `offset` on arrived here, in milliseconds since 1970; aborted records do not count.
+    /// Estimates when the first record from `offset` on arrived in the cluster, in milliseconds since 1970; aborted records do not count.
     pub(crate) fn arrival_of(&self, offset: i64) -> Option<i64> {
         let inner = self.lock();
-        let (visible, last_written) = inner.log.as_ref().ok()?.next_visible(Offset(offset)).ok()??;
-        let noted = inner
-            .arrivals
-            .of(visible)
-            .map(|at| self.env.wall().0 - self.env.now().since(at).as_millis() as i64);
-        // For a record from before this process started, the file's time may be the closer bound.
-        noted.into_iter().chain(last_written.map(|at| at.0)).min()
+        let wall = |at| Timestamp(self.env.wall().0 - self.env.now().since(at).as_millis() as i64);
+        let seen_at = |offset| inner.arrivals.of(offset).map(wall);
+        Some(inner.log.as_ref().ok()?.next_visible(Offset(offset), seen_at).ok()??.1?.0)
     }
 
     /// Searches for the first committed record at or after `timestamp`, starting at offset `from`.
@@ -717,6 +713,9 @@ impl<E: Env> Partition<E> {
         // If this broker has lost leadership, the log may have been truncated during the search. That must
         // not be treated as a disk failure.
         inner.leader_positions()?;
+        if let Err(LookupError::Unreadable(why)) = &found {
+            tracing::warn!("{}-{}: a timestamp cannot be looked up: {why}", self.topic, self.index);
+        }
         inner.looked_up(found)
     }
 

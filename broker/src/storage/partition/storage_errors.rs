@@ -572,10 +572,7 @@ impl<E: Env> Inner<E> {
                 let start = self.log.as_ref().map_or(Offset(0), |log| log.local_start());
                 Err(self.cannot_read(start, &e))
             }
-            Err(LookupError::Unreadable(why)) => {
-                tracing::warn!("a timestamp cannot be looked up: {why}");
-                Err(ErrorCode::UnknownServerError)
-            }
+            Err(LookupError::Unreadable(_)) => Err(ErrorCode::UnknownServerError),
         }
     }
 

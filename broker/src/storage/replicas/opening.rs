@@ -540,7 +540,7 @@ impl<E: Env> ReplicaManager<E> {
             return Ok(false);
         };
         let why = format!(
-            "the file system treats {dir} as a directory of topic {other}: delete one of the two topics, \
+            "the file system treats {dir} as a directory of topic {other}: delete one of the two topics and restart, \
              or use a case-sensitive file system"
         );
         Err(io::Error::new(io::ErrorKind::InvalidFilename, why))

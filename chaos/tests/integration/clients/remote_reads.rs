@@ -305,7 +305,7 @@ fn damage_stops_a_reader_at_its_block_and_the_status_names_the_object() {
         assert!(tiered.bucket.corrupt(&log, position as u64 + 7));
         tiered.bucket.overwrite(&index, body);
         tiered.until_no_problem().await;
-        assert_eq!(tiered.scan(tiered.leader, 0..40, false).await, Err((20, ErrorCode::KafkaStorageError)));
+        assert_eq!(tiered.scan(tiered.leader, 0..40, false).await, Err((20, ErrorCode::CorruptMessage)));
         assert_eq!(tiered.scan(tiered.leader, 24..40, false).await, Ok(Vec::from_iter(24..40)));
         let problem = tiered.status().await.problem.unwrap();
         assert!(problem.contains(&log) && problem.contains("damaged"), "{problem}");

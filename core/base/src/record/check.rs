@@ -1,19 +1,15 @@
 //! How a leader checks a producer's batch, and stamps it, before the batch touches the log.
 //!
-//! Uncompressed records are walked one by one. Compressed ones are believed by header, checksum and
-//! counts unless the rules ask for more (`docs/reference/differences.md` says what Kafka does there).
-//!
-//! Retention uses the header's largest timestamp. Sarama up to 1.45.0 leaves it out, and some clients write the last record's there.
-//! So the records are read where it is missing or more than a minute old.
+//! Each record is read, so that the header's largest timestamp is right, and every consumer can decode the batch.
 
-use std::fmt;
+use std::{fmt, ops::ControlFlow};
 
 use super::{
     BatchView, Codec, Record,
     batch::attributes,
     builder,
-    compression::{DecompressError, decompress, has_linked_blocks},
-    stream::{RecordHead, RecordHeads, StreamError},
+    decompression::{DecompressError, has_linked_blocks},
+    stream::{StreamError, walk},
 };
 use crate::{errors::ErrorCode, limits::DECOMPRESSED_SIZE_MAX_BYTES, types::Timestamp};
 
@@ -30,7 +26,7 @@ pub struct Rules {
     pub after_max_ms: i64,
     /// The topic is compacted: each record needs a key.
     pub key_required: bool,
-    /// Compressed records are walked too.
+    /// Compressed records are read too. Otherwise their header is trusted where that is enough.
     pub deep: bool,
 }
 
@@ -174,37 +170,23 @@ pub fn single_batch(records: &[u8]) -> Result<BatchView<'_>, BatchError> {
     }
 }
 
-/// The header of a compressed batch is believed if its largest timestamp is no older than this.
-const RECENT_MS: i64 = 60_000;
-
-/// Checks a batch against its topic's rules and stamps it where the topic sets timestamps.
+/// Checks a batch against its topic's rules and stamps it where the topic sets timestamps. The bytes that it decompresses are added
+/// to `decompressed`.
 ///
 /// `batch` holds exactly one batch ([`single_batch`] has passed). `now` is the wall clock.
 ///
 /// # Errors
 /// The first rule that it breaks; `batch` is then unchanged.
-pub fn check(batch: &mut [u8], rules: &Rules, now: Timestamp) -> Result<(), BatchError> {
-    let (view, codec) = check_envelope(batch, rules)?;
-    // Sarama up to 1.45.0 leaves the largest timestamp to the broker.
-    let lacks_max = view.max_timestamp() < view.base_timestamp();
-    // kafka-go and early franz-go write the last record's timestamp. A newer record before it would expire early.
-    let may_hide_later = 2 < view.record_count() && view.max_timestamp() < now.0.saturating_sub(RECENT_MS);
-    let max_timestamp = if codec == Codec::None {
-        check_plain(&view, view.payload(), rules, now, |_, _| ())?
-    } else if rules.deep || rules.key_required || lacks_max || may_hide_later {
-        check_compressed(codec, &view, rules, now)?
-    } else {
-        let ends = [view.base_timestamp(), view.max_timestamp()];
-        if ends.iter().any(|timestamp| !is_in_bounds(*timestamp, rules, now)) {
-            return Err(BatchError::Records(vec![BadRecord { index: 0, fault: Fault::Timestamp }]));
-        }
-        view.max_timestamp()
-    };
-    stamp(batch, rules, now, max_timestamp);
-    Ok(())
+pub fn check(
+    batch: &mut [u8],
+    rules: &Rules,
+    now: Timestamp,
+    decompressed: &mut usize,
+) -> Result<(), BatchError> {
+    check_each(batch, rules, now, decompressed, |_, _| ())
 }
 
-/// Works like [`check`], and also shows each record and its index to `visit`. Compressed records are always decompressed.
+/// Works like [`check`], and also shows each record that it reads to `visit`, with its index.
 ///
 /// # Errors
 /// Those of [`check`].
@@ -212,12 +194,20 @@ pub fn check_each(
     batch: &mut [u8],
     rules: &Rules,
     now: Timestamp,
+    decompressed: &mut usize,
     visit: impl FnMut(i32, &Record<'_>),
 ) -> Result<(), BatchError> {
     let (view, codec) = check_envelope(batch, rules)?;
-    check_blocks(codec, &view)?;
-    let records = decompress(codec, view.payload(), DECOMPRESSED_SIZE_MAX_BYTES)?;
-    let max_timestamp = check_plain(&view, &records, rules, now, visit)?;
+    // Sarama up to 1.45.0 leaves the largest timestamp to the broker.
+    let lacks_max = view.max_timestamp() < view.base_timestamp();
+    let max_timestamp = if codec == Codec::None || rules.deep || rules.key_required || lacks_max {
+        check_records(&view, codec, rules, now, decompressed, visit)?
+    } else if [view.base_timestamp(), view.max_timestamp()].iter().all(|time| is_in_bounds(*time, rules, now))
+    {
+        view.max_timestamp()
+    } else {
+        return Err(BatchError::Records(vec![BadRecord { index: 0, fault: Fault::Timestamp }]));
+    };
     stamp(batch, rules, now, max_timestamp);
     Ok(())
 }
@@ -266,103 +256,53 @@ fn check_header(view: &BatchView<'_>) -> Result<(), BatchError> {
     Ok(())
 }
 
-/// The records of a batch that break a rule, and the largest timestamp.
-struct Findings<'a> {
-    rules: &'a Rules,
-    now: Timestamp,
-    base_timestamp: i64,
-    max_timestamp: i64,
-    bad: Vec<BadRecord>,
-}
-
-impl<'a> Findings<'a> {
-    fn new(view: &BatchView<'_>, rules: &'a Rules, now: Timestamp) -> Findings<'a> {
-        let base_timestamp = view.base_timestamp();
-        Findings { rules, now, base_timestamp, max_timestamp: i64::MIN, bad: Vec::new() }
-    }
-
-    #[inline]
-    fn look_at(&mut self, index: i32, head: RecordHead) {
-        let timestamp = self.base_timestamp.saturating_add(head.timestamp_delta);
-        self.max_timestamp = self.max_timestamp.max(timestamp);
-        let fault = if head.offset_delta != i64::from(index) {
-            Some(Fault::OffsetDelta)
-        } else if self.rules.key_required && !head.has_key {
-            Some(Fault::NoKey)
-        } else {
-            (!is_in_bounds(timestamp, self.rules, self.now)).then_some(Fault::Timestamp)
-        };
-        if let Some(fault) = fault.filter(|_| self.bad.len() < BAD_RECORDS_MAX) {
-            self.bad.push(BadRecord { index, fault });
-        }
-    }
-
-    /// The largest timestamp, if no record breaks a rule and none is left over.
-    fn conclude(self, is_at_end: bool) -> Result<i64, BatchError> {
-        if !self.bad.is_empty() {
-            return Err(BatchError::Records(self.bad));
-        }
-        if !is_at_end {
-            return Err(BatchError::Invalid(
-                "Incorrect declared batch size, records still remaining in file".into(),
-            ));
-        }
-        Ok(self.max_timestamp)
-    }
-}
-
-fn malformed(index: i32) -> BatchError {
-    BatchError::Invalid(format!("Record {index} of the batch is malformed"))
-}
-
-/// Walks the records; returns their largest timestamp.
-fn check_plain(
+/// Reads the records, and returns their largest timestamp.
+fn check_records(
     view: &BatchView<'_>,
-    records: &[u8],
+    codec: Codec,
     rules: &Rules,
     now: Timestamp,
+    decompressed: &mut usize,
     mut visit: impl FnMut(i32, &Record<'_>),
 ) -> Result<i64, BatchError> {
-    let mut findings = Findings::new(view, rules, now);
-    let mut rest = records;
-    for index in 0..view.record_count() {
-        let (record, taken) = Record::read(rest).ok_or_else(|| malformed(index))?;
-        rest = &rest[taken..];
-        visit(index, &record);
-        let Record { offset_delta, timestamp_delta, key, .. } = record;
-        findings.look_at(index, RecordHead { offset_delta, timestamp_delta, has_key: key.is_some() });
-    }
-    findings.conclude(rest.is_empty())
-}
-
-/// The same for compressed records, read as a stream.
-fn check_compressed(
-    codec: Codec,
-    view: &BatchView<'_>,
-    rules: &Rules,
-    now: Timestamp,
-) -> Result<i64, BatchError> {
-    check_blocks(codec, view)?;
-    let mut findings = Findings::new(view, rules, now);
-    let heads = RecordHeads::new(codec, view.payload(), DECOMPRESSED_SIZE_MAX_BYTES);
-    let mut heads = heads?;
-    for index in 0..view.record_count() {
-        let head = heads.read().map_err(|why| match why {
-            StreamError::Malformed => malformed(index),
-            StreamError::Decompress(why) => why.into(),
-        })?;
-        findings.look_at(index, head);
-    }
-    let is_at_end = heads.is_at_end()?;
-    findings.conclude(is_at_end)
-}
-
-fn check_blocks(codec: Codec, view: &BatchView<'_>) -> Result<(), BatchError> {
+    let invalid = |why: &str| Err(BatchError::Invalid(why.into()));
     if codec == Codec::Lz4 && has_linked_blocks(view.payload()) {
-        let why = "The blocks of the LZ4 frame are linked: Java's consumers read independent blocks only";
-        return Err(BatchError::Invalid(why.into()));
+        return invalid(
+            "The blocks of the LZ4 frame are linked: Java's consumers read independent blocks only",
+        );
     }
-    Ok(())
+    let (count, base_timestamp, mut budget) =
+        (view.record_count(), view.base_timestamp(), DECOMPRESSED_SIZE_MAX_BYTES);
+    let (mut index, mut max_timestamp, mut bad, mut has_more) = (0, i64::MIN, Vec::new(), false);
+    let outcome = walk(codec, view.payload(), &mut budget, |record| {
+        if index == count {
+            has_more = true;
+            return ControlFlow::Break(());
+        }
+        visit(index, record);
+        let timestamp = base_timestamp.saturating_add(record.timestamp_delta);
+        max_timestamp = max_timestamp.max(timestamp);
+        let fault = if record.offset_delta != i64::from(index) {
+            Some(Fault::OffsetDelta)
+        } else if rules.key_required && record.key.is_none() {
+            Some(Fault::NoKey)
+        } else {
+            (!is_in_bounds(timestamp, rules, now)).then_some(Fault::Timestamp)
+        };
+        if let Some(fault) = fault.filter(|_| bad.len() < BAD_RECORDS_MAX) {
+            bad.push(BadRecord { index, fault });
+        }
+        index += 1;
+        ControlFlow::Continue(())
+    });
+    *decompressed += DECOMPRESSED_SIZE_MAX_BYTES - budget;
+    match outcome {
+        Err(StreamError::Decompress(why)) => Err(why.into()),
+        _ if index < count => invalid(&format!("Record {index} of the batch is malformed")),
+        _ if !bad.is_empty() => Err(BatchError::Records(bad)),
+        Ok(()) if !has_more => Ok(max_timestamp),
+        _ => invalid("Incorrect declared batch size, records still remaining in file"),
+    }
 }
 
 #[inline]
@@ -401,9 +341,13 @@ mod tests {
         before_max_ms: i64::MAX,
         after_max_ms: 3_600_000,
         key_required: false,
-        deep: false,
+        deep: true,
     };
     const NOW: Timestamp = Timestamp(1_000_000_000);
+
+    fn check(batch: &mut [u8], rules: &Rules, now: Timestamp) -> Result<(), BatchError> {
+        super::check(batch, rules, now, &mut 0)
+    }
 
     fn batch(codec: Codec, timestamps: &[i64]) -> Vec<u8> {
         let mut builder = BatchBuilder::new(codec);
@@ -467,7 +411,26 @@ mod tests {
     }
 
     #[test]
-    fn lz4_blocks_that_refer_to_each_other_are_refused_where_records_are_read() {
+    fn a_compressed_batch_is_checked_like_a_plain_one() {
+        let rules = Rules { before_max_ms: 1_000, ..RULES };
+        for codec in Codec::ALL {
+            let old = check(&mut batch(codec, &[NOW.0, NOW.0 - 1_001, NOW.0]), &rules, NOW);
+            assert_eq!(old, Err(BatchError::Records(vec![BadRecord { index: 1, fault: Fault::Timestamp }])));
+            let whole = batch(codec, &[NOW.0 - 9, NOW.0, NOW.0 - 5]);
+            let mut bytes = whole.clone();
+            bytes[35..43].copy_from_slice(&(NOW.0 - 5).to_be_bytes());
+            builder::seal(&mut bytes);
+            assert_eq!((check(&mut bytes, &rules, NOW), &bytes), (Ok(()), &whole));
+            bytes.pop();
+            let size = bytes.len() as i32 - 12;
+            bytes[8..12].copy_from_slice(&size.to_be_bytes());
+            builder::seal(&mut bytes);
+            assert_eq!(check(&mut bytes, &rules, NOW).map_err(|e| e.code()), Err(ErrorCode::InvalidRecord));
+        }
+    }
+
+    #[test]
+    fn lz4_blocks_that_refer_to_each_other_are_refused() {
         use std::io::Write;
 
         use lz4_flex::frame::{BlockMode, FrameEncoder, FrameInfo};
@@ -481,9 +444,9 @@ mod tests {
             bytes[8..12].copy_from_slice(&size.to_be_bytes());
             bytes[22] |= 3;
             builder::seal(&mut bytes);
-            let deep = Rules { deep: true, ..RULES };
+
             verdicts.push(
-                check(&mut bytes, &deep, NOW).map_err(|e| (e.code(), e.to_string().contains("linked"))),
+                check(&mut bytes, &RULES, NOW).map_err(|e| (e.code(), e.to_string().contains("linked"))),
             );
         }
         assert_eq!(verdicts, [Ok(()), Err((ErrorCode::InvalidRecord, true))]);

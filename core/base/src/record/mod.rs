@@ -25,6 +25,7 @@ pub mod batch;
 pub mod builder;
 pub mod check;
 pub mod compression;
+mod decompression;
 pub mod marker;
 pub mod recompression;
 pub mod retain;

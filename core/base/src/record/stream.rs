@@ -1,28 +1,22 @@
-//! The heads of compressed records, read through a window: records are judged and looked up without lying in
-//! memory as a whole, but for raw snappy, which has no parts.
+//! Visits the records of a batch while they are decompressed, so that only a part of them is in memory at a time.
+
+use std::ops::ControlFlow;
 
 use super::{
-    Codec,
-    compression::{DecompressError, Decompressor},
+    Codec, Record,
+    decompression::{DecompressError, Decompressor},
+    varint,
 };
 
-/// The head of a record: all but the bytes of its key, value and headers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RecordHead {
-    /// Offset less the batch's base offset.
-    pub offset_delta: i64,
-    /// Timestamp less the batch's base timestamp.
-    pub timestamp_delta: i64,
-    /// Whether the record has a key.
-    pub has_key: bool,
-}
+/// The longest length of a record.
+const VARINT_MAX_BYTES: usize = 10;
 
-/// Why the next record cannot be read.
+/// Why the records cannot be read.
 #[derive(Debug)]
 pub enum StreamError {
-    /// The record is not well formed, or the batch has no more.
+    /// A record is not well formed.
     Malformed,
-    /// The record cannot be decompressed.
+    /// They cannot be decompressed.
     Decompress(DecompressError),
 }
 
@@ -32,119 +26,47 @@ impl From<DecompressError> for StreamError {
     }
 }
 
-/// Bytes of records in memory at a time, beside what the codec needs.
-const WINDOW_BYTES: usize = 64 * 1024;
-
-/// The records of a batch, one head after the other.
-pub struct RecordHeads<'a> {
-    source: Decompressor<'a>,
-    window: Box<[u8]>,
-    at: usize,
-    end: usize,
+/// Shows each record to `visit`, until that breaks. The bytes that are decompressed are subtracted from `budget`.
+///
+/// # Errors
+/// The records exceed the budget, or cannot be read.
+#[inline]
+pub fn walk(
+    codec: Codec,
+    payload: &[u8],
+    budget: &mut usize,
+    mut visit: impl FnMut(&Record<'_>) -> ControlFlow<()>,
+) -> Result<(), StreamError> {
+    let mut source =
+        (codec != Codec::None).then(|| Decompressor::new(codec, payload, *budget)).transpose()?;
+    let outcome = loop {
+        let has_more = match source.as_mut().map_or(Ok(false), Decompressor::fill) {
+            Ok(has_more) => has_more,
+            Err(why) => break Err(why.into()),
+        };
+        let all = source.as_ref().map_or(payload, Decompressor::unread);
+        let (mut rest, mut flow) = (all, ControlFlow::Continue(()));
+        while flow.is_continue()
+            && let Some((record, taken)) = Record::read(rest)
+        {
+            (rest, flow) = (&rest[taken..], visit(&record));
+        }
+        if flow.is_break() || !has_more && rest.is_empty() {
+            break Ok(());
+        } else if !has_more || !is_incomplete(rest) {
+            break Err(StreamError::Malformed);
+        }
+        let consumed = all.len() - rest.len();
+        source.iter_mut().for_each(|source| source.consume(consumed));
+    };
+    *budget = budget.saturating_sub(source.map_or(0, |source| source.total()));
+    outcome
 }
 
-/// How many bytes of a record are still to come.
-type Left = u64;
-
-impl<'a> RecordHeads<'a> {
-    /// The records of a payload that become at most `bound` bytes.
-    ///
-    /// # Errors
-    /// The payload is not what the codec writes.
-    pub fn new(codec: Codec, payload: &'a [u8], bound: usize) -> Result<RecordHeads<'a>, DecompressError> {
-        let source = Decompressor::new(codec, payload, bound)?;
-        // A small batch needs no whole window, and clearing one takes longer than reading the batch.
-        let window = vec![0; (16 * payload.len()).clamp(1, WINDOW_BYTES)].into();
-        Ok(RecordHeads { source, window, at: 0, end: 0 })
-    }
-
-    /// How many bytes may still come of those that were allowed.
-    pub fn left(&self) -> usize {
-        self.source.left()
-    }
-
-    /// Reads the next record and passes over its bytes.
-    ///
-    /// # Errors
-    /// As [`StreamError`] says; there is no going on then.
-    pub fn read(&mut self) -> Result<RecordHead, StreamError> {
-        let mut unbounded = Left::MAX;
-        let length = self.varint(&mut unbounded)?;
-        let left = &mut Left::try_from(length).map_err(|_| StreamError::Malformed)?;
-        // No attribute of a record means anything yet.
-        self.byte(left)?;
-        let timestamp_delta = self.varint(left)?;
-        let offset_delta = i32::try_from(self.varint(left)?).map_err(|_| StreamError::Malformed)?.into();
-        let has_key = self.field(left)?;
-        self.field(left)?;
-        let header_count = u64::try_from(self.varint(left)?).map_err(|_| StreamError::Malformed)?;
-        for _ in 0..header_count {
-            if !self.field(left)? {
-                return Err(StreamError::Malformed);
-            }
-            self.field(left)?;
-        }
-        let is_whole = *left == 0;
-        is_whole
-            .then_some(RecordHead { offset_delta, timestamp_delta, has_key })
-            .ok_or(StreamError::Malformed)
-    }
-
-    /// Whether nothing comes behind the records that were read.
-    ///
-    /// # Errors
-    /// The bytes that follow cannot be decompressed.
-    pub fn is_at_end(&mut self) -> Result<bool, DecompressError> {
-        Ok(self.at == self.end && !self.fill()?)
-    }
-
-    /// Passes over a length and so many bytes; whether it is not null.
-    fn field(&mut self, left: &mut Left) -> Result<bool, StreamError> {
-        let length = self.varint(left)?;
-        if length == -1 {
-            return Ok(false);
-        }
-        let mut length = u64::try_from(length).map_err(|_| StreamError::Malformed)?;
-        *left = left.checked_sub(length).ok_or(StreamError::Malformed)?;
-        while 0 < length {
-            if self.at == self.end && !self.fill()? {
-                return Err(StreamError::Malformed);
-            }
-            let here = length.min((self.end - self.at) as u64);
-            self.at += here as usize;
-            length -= here;
-        }
-        Ok(true)
-    }
-
-    /// As [`super::varint::read`].
-    fn varint(&mut self, left: &mut Left) -> Result<i64, StreamError> {
-        let mut value = 0u64;
-        for index in 0..10 {
-            let byte = self.byte(left)?;
-            value |= u64::from(byte & 0x7f) << (7 * index);
-            if byte & 0x80 == 0 {
-                return Ok((value >> 1) as i64 ^ -((value & 1) as i64));
-            }
-        }
-        Err(StreamError::Malformed)
-    }
-
-    fn byte(&mut self, left: &mut Left) -> Result<u8, StreamError> {
-        *left = left.checked_sub(1).ok_or(StreamError::Malformed)?;
-        if self.at == self.end && !self.fill()? {
-            return Err(StreamError::Malformed);
-        }
-        self.at += 1;
-        Ok(self.window[self.at - 1])
-    }
-
-    /// Reads on; whether anything came.
-    fn fill(&mut self) -> Result<bool, DecompressError> {
-        (self.at, self.end) = (0, 0);
-        self.end = self.source.read(&mut self.window)?;
-        Ok(0 < self.end)
-    }
+/// Whether more bytes could make a record of these.
+fn is_incomplete(bytes: &[u8]) -> bool {
+    varint::read(bytes)
+        .map_or(bytes.len() < VARINT_MAX_BYTES, |(length, prefix)| length > (bytes.len() - prefix) as i64)
 }
 
 #[cfg(test)]
@@ -152,17 +74,10 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::record::{BatchBuilder, BatchView, Record, compression::compress};
+    use crate::record::{BatchBuilder, BatchView, batch::records, compression::compress};
 
-    /// The heads of plain records, by the slow and obvious way, up to the first that is malformed.
-    fn heads(mut plain: &[u8]) -> Vec<RecordHead> {
-        let mut heads = Vec::new();
-        while let Some((record, taken)) = Record::read(plain) {
-            let Record { offset_delta, timestamp_delta, key, .. } = record;
-            heads.push(RecordHead { offset_delta, timestamp_delta, has_key: key.is_some() });
-            plain = &plain[taken..];
-        }
-        heads
+    fn summary(record: &Record<'_>) -> (i64, Option<usize>, Option<usize>) {
+        (record.timestamp_delta, record.key.map(<[u8]>::len), record.value.map(<[u8]>::len))
     }
 
     type Field = Option<Vec<u8>>;
@@ -181,39 +96,41 @@ mod tests {
     proptest! {
         #[test]
         fn a_stream_is_read_as_a_slice_is(
-            records in prop::collection::vec(any::<Parts>(), 0..6),
+            parts in prop::collection::vec(any::<Parts>(), 1..6),
             changes in prop::collection::vec(any::<(prop::sample::Index, u8)>(), 0..3),
             codec in prop::sample::select(&Codec::ALL[..]),
+            times in prop::sample::select(&[1, 1, 1, 700][..]),
         ) {
-            let mut plain = plain(&records);
-            for (at, byte) in changes.iter().filter(|_| !records.is_empty()) {
+            let mut plain = plain(&parts).repeat(times);
+            for (at, byte) in &changes {
                 let at = at.index(plain.len());
                 plain[at] = *byte;
             }
-            let packed = compress(codec, &plain).unwrap_or(plain.clone());
-            let mut stream = RecordHeads::new(codec, &packed, 1 << 20).unwrap();
-            let expected = heads(&plain);
-            for head in &expected {
-                prop_assert_eq!(stream.read().unwrap(), *head);
+            let (packed, mut found) = (compress(codec, &plain).unwrap_or(plain.clone()), Vec::new());
+            let outcome = walk(codec, &packed, &mut plain.len(), |record| {
+                found.push(summary(record));
+                ControlFlow::Continue(())
+            });
+            prop_assert_eq!(found, Vec::from_iter(records(&plain).map(|record| summary(&record))));
+            let mut rest = &plain[..];
+            while let Some((_, taken)) = Record::read(rest) {
+                rest = &rest[taken..];
             }
-            prop_assert!(matches!(stream.read(), Err(StreamError::Malformed)));
+            prop_assert_eq!(outcome.is_ok(), rest.is_empty());
         }
     }
 
     #[test]
-    fn values_larger_than_the_window_are_passed_over() {
-        let big = Some(vec![7; 3 * WINDOW_BYTES]);
+    fn large_records_count_against_the_budget() {
+        let big = Some(vec![7; 500_000]);
         let plain = plain(&[(5, None, big.clone(), Vec::new()), (6, big, None, Vec::new())]);
-        for codec in Codec::ALL {
-            let packed = compress(codec, &plain).unwrap_or(plain.clone());
-            let mut stream = RecordHeads::new(codec, &packed, plain.len()).unwrap();
-            assert_eq!(stream.read().unwrap().offset_delta, 0);
-            assert!(!stream.is_at_end().unwrap());
-            assert!(stream.read().unwrap().has_key);
-            assert!(stream.is_at_end().unwrap());
-            let mut short = RecordHeads::new(codec, &packed, plain.len() - 1).unwrap();
-            let read = short.read().and_then(|_| short.read());
-            assert!(matches!(read, Err(StreamError::Decompress(DecompressError::TooLarge))), "{codec:?}");
+        for (codec, packed) in
+            Codec::ALL.into_iter().filter_map(|codec| Some((codec, compress(codec, &plain)?)))
+        {
+            let mut budget = 2 * plain.len() - 1;
+            let mut read = || walk(codec, &packed, &mut budget, |_| ControlFlow::Continue(()));
+            assert!(read().is_ok(), "{codec:?}");
+            assert!(matches!(read(), Err(StreamError::Decompress(DecompressError::TooLarge))), "{codec:?}");
         }
     }
 }

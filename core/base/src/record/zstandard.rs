@@ -2,9 +2,9 @@
 //! better. Without it, a program needs no C compiler.
 
 #[cfg(feature = "libzstd")]
-pub(super) use in_c::{Decoder, compress, decoder};
+pub(super) use in_c::{Decoder, compress};
 #[cfg(not(feature = "libzstd"))]
-pub(super) use in_rust::{Decoder, compress, decoder};
+pub(super) use in_rust::{Decoder, compress};
 
 /// The largest window that zstd reads by default, and with it Kafka's clients.
 const WINDOW_LOG_MAX: u32 = 27;
@@ -13,17 +13,48 @@ const WINDOW_LOG_MAX: u32 = 27;
 mod in_c {
     use std::io;
 
-    pub(in crate::record) type Decoder<'a> = zstd::Decoder<'a, &'a [u8]>;
+    use zstd::zstd_safe::{DCtx, DParameter, InBuffer, OutBuffer, ResetDirective, get_error_name};
+
+    /// Reads one frame at a time.
+    #[derive(Default)]
+    pub(in crate::record) struct Decoder(Option<DCtx<'static>>);
 
     pub(in crate::record) fn compress(plain: &[u8], level: i32) -> Vec<u8> {
         // With the size known, a high level takes no more memory than the batch needs.
         zstd::bulk::compress(plain, level).expect("writing to memory does not fail")
     }
 
-    pub(in crate::record) fn decoder(payload: &[u8]) -> io::Result<Decoder<'_>> {
-        let mut decoder = zstd::Decoder::with_buffer(payload)?;
-        decoder.window_log_max(super::WINDOW_LOG_MAX)?;
-        Ok(decoder)
+    fn failed(code: usize) -> io::Error {
+        io::Error::other(get_error_name(code))
+    }
+
+    impl Decoder {
+        pub(in crate::record) fn begin(&mut self, _input: &mut &[u8]) -> io::Result<()> {
+            let context = self.0.get_or_insert_with(DCtx::create);
+            context.reset(ResetDirective::SessionOnly).map_err(failed)?;
+            context.set_parameter(DParameter::WindowLogMax(super::WINDOW_LOG_MAX)).map(drop).map_err(failed)
+        }
+
+        /// Returns how many bytes it has written, and whether the frame has ended.
+        pub(in crate::record) fn read(
+            &mut self,
+            input: &mut &[u8],
+            out: &mut [u8],
+        ) -> io::Result<(usize, bool)> {
+            let (mut from, mut to) = (InBuffer::around(input), OutBuffer::around(out));
+            let context = self.0.as_mut().expect("a frame has begun");
+            let left = context.decompress_stream(&mut to, &mut from).map_err(failed)?;
+            if left > 0 && from.pos() + to.pos() == 0 {
+                return Err(io::Error::other("they are truncated"));
+            }
+            *input = &input[from.pos()..];
+            Ok((to.pos(), left == 0))
+        }
+
+        /// The memory that it has.
+        pub(in crate::record) fn bytes(&self) -> usize {
+            self.0.as_ref().map_or(0, DCtx::sizeof)
+        }
     }
 }
 
@@ -32,38 +63,48 @@ mod in_rust {
     use std::io::{self, Read};
 
     use ruzstd::{
-        decoding::{FrameDecoder, StreamingDecoder},
+        decoding::{BlockDecodingStrategy, FrameDecoder},
         encoding::{CompressionLevel, compress_to_vec},
     };
 
-    /// Reads one frame after the other: the library ends with the first.
-    pub(in crate::record) struct Decoder<'a>(Box<StreamingDecoder<&'a [u8], FrameDecoder>>);
+    #[derive(Default)]
+    pub(in crate::record) struct Decoder(Option<FrameDecoder>);
 
     pub(in crate::record) fn compress(plain: &[u8], _level: i32) -> Vec<u8> {
         compress_to_vec(plain, CompressionLevel::Fastest)
     }
 
-    pub(in crate::record) fn decoder(payload: &[u8]) -> io::Result<Decoder<'_>> {
-        let frame = StreamingDecoder::new_with_max_window_size(payload, 1 << super::WINDOW_LOG_MAX);
-        Ok(Decoder(Box::new(frame.map_err(io::Error::other)?)))
-    }
+    impl Decoder {
+        pub(in crate::record) fn begin(&mut self, input: &mut &[u8]) -> io::Result<()> {
+            let frame = self.0.insert(FrameDecoder::new());
+            frame.set_max_window_size(1 << super::WINDOW_LOG_MAX);
+            frame.init(input).map_err(io::Error::other)
+        }
 
-    impl Read for Decoder<'_> {
-        fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-            loop {
-                let (read, rest) = (self.0.read(out)?, *self.0.get_ref());
-                if 0 < read || out.is_empty() || rest.is_empty() {
-                    return Ok(read);
-                }
-                *self = decoder(rest)?;
+        pub(in crate::record) fn read(
+            &mut self,
+            input: &mut &[u8],
+            out: &mut [u8],
+        ) -> io::Result<(usize, bool)> {
+            let frame = self.0.as_mut().expect("a frame has begun");
+            if frame.can_collect() == 0 && !frame.is_finished() {
+                frame.decode_blocks(input, BlockDecodingStrategy::UptoBlocks(1)).map_err(io::Error::other)?;
             }
+            let read = (frame.read(out)?, frame.is_finished() && frame.can_collect() == 0);
+            // The library does not tell how much memory it has.
+            self.0.take_if(|_| read.1);
+            Ok(read)
+        }
+
+        pub(in crate::record) fn bytes(&self) -> usize {
+            if self.0.is_some() { usize::MAX } else { 0 }
         }
     }
 }
 
 #[cfg(all(test, feature = "libzstd"))]
 mod tests {
-    use std::io::{self, Read, Write};
+    use std::io::Write;
 
     use proptest::prelude::*;
 
@@ -71,11 +112,25 @@ mod tests {
 
     /// The results of the library in C and of the one in Rust; `None` is a refusal.
     fn read_by_both(payload: &[u8]) -> [Option<Vec<u8>>; 2] {
-        fn all(decoder: io::Result<impl Read>) -> Option<Vec<u8>> {
-            let mut plain = Vec::new();
-            decoder.ok()?.read_to_end(&mut plain).ok().map(|_| plain)
+        macro_rules! read_by {
+            ($library:ident) => {
+                (|| {
+                    let (mut decoder, mut input, mut plain) =
+                        ($library::Decoder::default(), payload, Vec::new());
+                    let (mut out, mut has_ended) = ([0; 4096], true);
+                    while !has_ended || !input.is_empty() {
+                        if has_ended {
+                            decoder.begin(&mut input).ok()?;
+                        }
+                        let count;
+                        (count, has_ended) = decoder.read(&mut input, &mut out).ok()?;
+                        plain.extend(&out[..count]);
+                    }
+                    (decoder.bytes() < usize::MAX).then_some(plain)
+                })()
+            };
         }
-        [all(in_c::decoder(payload)), all(in_rust::decoder(payload))]
+        [read_by!(in_c), read_by!(in_rust)]
     }
 
     proptest! {

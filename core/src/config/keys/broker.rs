@@ -143,9 +143,9 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.service.memory.max.bytes", Long, Some("1073741824"), AtLeast(67_108_864), false)
         .effect(Node, "The memory that the schema registry and the console may each use. Each runs in a child process, which is \
             restarted if it needs more. The default is at most a quarter of the cgroup's memory limit."),
-    row("ottla.validate.compressed", Boolean, Some("false"), Any, false)
+    row("ottla.validate.compressed", Boolean, Some("true"), Any, false)
         .effect(Records, "Whether the broker decompresses every compressed batch to validate its records, as Kafka does. With \
-            `false`, most are checked only by header, checksum and counts, which saves CPU."),
+            `false`, it trusts their headers. That saves CPU, but a faulty producer can then evade the bounds on timestamps, or stop consumers."),
     row("sasl.oauthbearer.groups.claim.name", String, Some(""), Any, false)
         .effect(Authorization, "The claim of a token that lists its user's groups, such as `groups` or `realm_access.roles`. \
             ACLs and `super.users` name them as `Group:NAME`."),

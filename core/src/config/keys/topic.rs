@@ -5,9 +5,9 @@ use super::{Check::*, Key, Kind::*, Subject::*, topic};
 /// Ottla's own keys.
 #[rustfmt::skip]
 pub(in crate::config) const OTTLA: &[Key] = &[
-    topic("ottla.validate.compressed", Boolean, "false", Any, &["ottla.validate.compressed"])
+    topic("ottla.validate.compressed", Boolean, "true", Any, &["ottla.validate.compressed"])
         .effect(Records, "Whether the broker decompresses every compressed batch to validate its records, as Kafka does. With \
-            `false`, most are checked only by header, checksum and counts, which saves CPU."),
+            `false`, it trusts their headers. That saves CPU, but a faulty producer can then evade the bounds on timestamps, or stop consumers."),
 ];
 
 /// The only subject name strategy that needs no schema parser.

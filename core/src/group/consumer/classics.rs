@@ -90,14 +90,15 @@ impl Group<'_> {
         if join.protocol_type != CONSUMER || !self.stored.supports_any(&join.protocols) {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
-        let said = join.protocols.first().and_then(|(_, metadata)| read_subscription(metadata));
-        let said = said.ok_or(ErrorCode::InconsistentGroupProtocol)?;
+
         if let (Some(instance), false) = (&join.instance, join.member.is_empty()) {
             self.check_owner(instance, &join.member)?;
         }
         if join.member.is_empty() && join.instance.is_none() && join.knows_member_ids {
             return Ok(Joined::refused(ErrorCode::MemberIdRequired, &join.new_id));
         }
+        let said = join.protocols.first().and_then(|(_, metadata)| read_subscription(metadata));
+        let said = said.ok_or(ErrorCode::InconsistentGroupProtocol)?;
         let id = if join.member.is_empty() { &join.new_id } else { &join.member };
         let beat = Heartbeat {
             member: id.clone(),

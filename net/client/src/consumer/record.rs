@@ -131,31 +131,40 @@ pub(crate) fn read_batch(
             format!("{topic}-{partition} at offset {}", view.base_offset()),
         ));
     }
-    let codec = view.codec().ok_or(ClientError::Decode)?;
+    let unreadable = |code: ErrorCode, why: String| {
+        let (base, next) = (view.base_offset(), view.last_offset() + 1);
+        ClientError::Broker(
+            code,
+            format!("the batch at offset {base} of {topic}-{partition} {why}; the next starts at {next}"),
+        )
+    };
+    let codec =
+        view.codec().ok_or_else(|| unreadable(ErrorCode::InvalidRecord, "has an unknown codec".into()))?;
     let payload = bytes.slice(ottla_base::record::HEADER_BYTES..);
-    let unreadable = |why: compression::DecompressError| {
-        let batch = format!("the batch at offset {} of {topic}-{partition}", view.base_offset());
-        match why {
-            compression::DecompressError::TooLarge => {
-                let limit = DECOMPRESSED_SIZE_MAX_BYTES >> 20;
-                let next = view.last_offset() + 1;
-                ClientError::Broker(
-                    ErrorCode::MessageTooLarge,
-                    format!(
-                        "{batch} decompresses to more than the limit of {limit} MiB; the next starts at {next}"
-                    ),
-                )
-            }
-            _ => ClientError::Decode,
+    let undecodable = |why| match why {
+        compression::DecompressError::TooLarge => {
+            let limit = DECOMPRESSED_SIZE_MAX_BYTES >> 20;
+            unreadable(
+                ErrorCode::MessageTooLarge,
+                format!("decompresses to more than the limit of {limit} MiB"),
+            )
+        }
+        compression::DecompressError::Corrupt(why) => {
+            unreadable(ErrorCode::InvalidRecord, format!("cannot be decompressed: {why}"))
         }
     };
+    if view.record_count() == 0 || view.is_control() {
+        return Ok(());
+    }
     let plain =
-        match compression::decompress(codec, &payload, DECOMPRESSED_SIZE_MAX_BYTES).map_err(unreadable)? {
+        match compression::decompress(codec, &payload, DECOMPRESSED_SIZE_MAX_BYTES).map_err(undecodable)? {
             std::borrow::Cow::Borrowed(_) => payload.clone(),
             std::borrow::Cow::Owned(plain) => Bytes::from(plain),
         };
     let append_time = view.attributes() & batch::attributes::LOG_APPEND_TIME != 0;
-    for record in batch::records(&plain).filter(|_| !view.is_control()) {
+    let (before, mut count) = (ready.len(), 0);
+    for record in batch::records(&plain) {
+        count += 1;
         let offset = view.base_offset().0 + record.offset_delta;
         if offset < from {
             continue;
@@ -176,6 +185,10 @@ pub(crate) fn read_batch(
             value: own(record.value),
             headers: record.headers().map(|(k, v)| (plain.slice_ref(k), own(v))).collect(),
         });
+    }
+    if count < view.record_count() {
+        ready.truncate(before);
+        return Err(unreadable(ErrorCode::InvalidRecord, "has a malformed record".into()));
     }
     Ok(())
 }

@@ -72,6 +72,8 @@ pub enum Operation {
     CopyGroupSettings = 11,
     /// From a broker: stores the [`SourceEpochs`] of partitions, each as its reason.
     NoteEpochs = 12,
+    /// From a broker: stores why partitions wait for an operator. An empty reason removes that.
+    NoteStop = 13,
 }
 
 impl Operation {
@@ -92,6 +94,7 @@ impl Operation {
             NoteLineage,
             CopyGroupSettings,
             NoteEpochs,
+            NoteStop,
         ]
         .into_iter()
         .find(|operation| *operation as i8 == code)

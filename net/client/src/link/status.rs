@@ -120,11 +120,12 @@ impl LinkStatus {
         partitions.into_iter().map(known).sum()
     }
 
-    /// The milliseconds since the slowest of some partitions had everything. `None` if one has not heard from its source.
+    /// The milliseconds since the slowest of some partitions had everything. `None` if one has not caught up since its
+    /// leader started.
     pub fn lag_ms_of<'a>(partitions: impl IntoIterator<Item = &'a DescribedLinkPartition>) -> Option<i64> {
         let mut most = 0_i64;
         for partition in partitions {
-            if partition.source_end_offset < 0 {
+            if partition.source_end_offset < 0 || partition.lag_ms < 0 {
                 return None;
             }
             most = most.max(partition.lag_ms);

@@ -49,7 +49,9 @@ fn from_connection_string(text: &str) -> Option<MicrosoftAzureBuilder> {
     let field = |name: &str| {
         text.split([';', '\n']).find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
     };
-    let account = field("AccountName")?;
+    // The string for a shared access signature has only endpoints. The account's name is then used for nothing.
+    let account = field("AccountName")
+        .or(field("BlobEndpoint").filter(|_| field("AccountKey").is_none()).map(|_| "account"))?;
     let usual =
         || format!("https://{account}.blob.{}", field("EndpointSuffix").unwrap_or("core.windows.net"));
     let endpoint = field("BlobEndpoint").map_or_else(usual, str::to_owned);

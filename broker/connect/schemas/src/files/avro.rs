@@ -11,7 +11,7 @@ use ottla_connect::{
 use ottla_schema::SchemaType;
 use ottla_serde::Serializer;
 
-use crate::converter::{define, dialect};
+use crate::{avro::write_with, converter::dialect, names::with_identifiers, times::Temporal};
 
 const BLOCK_BYTES: usize = 64 << 10;
 /// The magic byte and the schema id, which a serializer puts before each record.
@@ -29,10 +29,13 @@ pub(super) struct AvroFile {
 
 impl AvroFile {
     pub(super) fn new(schema: &Schema, codec: Codec) -> Result<AvroFile> {
-        let (text, schema) = define(SchemaType::Avro, schema, &Default::default())?;
-        let parsed = ottla_schema::Schema::parse(SchemaType::Avro, &text, &[]).map_err(Error::record)?;
+        // A null value is a tombstone, so the outermost type is never optional.
+        let schema = Schema { is_optional: false, ..with_identifiers(schema) };
+        // With the logical type, the serializer would take a date after the year 9999 for a mistake.
+        let plain = write_with(&schema, |_| None)?;
+        let parsed = ottla_schema::Schema::parse(SchemaType::Avro, &plain, &[]).map_err(Error::record)?;
         let serializer = Serializer::new(1, &parsed).map_err(Error::record)?;
-        let text = crate::avro::write_for_file(&schema)?;
+        let text = write_with(&schema, Temporal::of)?;
         Ok(AvroFile { text, schema, serializer, codec, blocks: Vec::new(), json: Vec::new() })
     }
 

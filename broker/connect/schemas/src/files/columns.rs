@@ -11,12 +11,17 @@ use parquet::{
     file::writer::SerializedRowGroupWriter,
 };
 
-/// The digits of a decimal whose schema states none. Most query engines read no more.
-const PRECISION: i32 = 38;
+use super::conversion::PRECISION;
+use crate::decimals::stated_precision;
 
 pub(super) fn precision(schema: &Schema) -> i32 {
-    schema.parameter("connect.decimal.precision").and_then(|digits| digits.parse().ok()).unwrap_or(PRECISION)
+    stated_precision(schema).unwrap_or(PRECISION) as i32
 }
+
+/// The most digits of a decimal that is stored as an integer of 32 and of 64 bits. Spark fails on a nested one that has so few
+/// and is stored as bytes.
+pub(super) const INT32_DIGITS: i32 = 9;
+pub(super) const INT64_DIGITS: i32 = 18;
 
 /// The rows of one schema.
 pub(super) struct Columns {
@@ -179,12 +184,14 @@ fn split_present(
             let decimal = fitting.ok_or_else(|| {
                 Error::record(format_args!("the decimal has more than {} digits", precision(schema)))
             })?;
-            // Readers refuse an empty or a padded number.
-            row.push((
-                first,
-                levels,
-                Value::Bytes(decimal.into_bigint_and_exponent().0.to_signed_bytes_be().into()),
-            ));
+            let unscaled = decimal.into_bigint_and_exponent().0;
+            let cell = if precision(schema) <= INT64_DIGITS {
+                Value::Int(i64::try_from(unscaled).map_err(Error::record)?)
+            } else {
+                // Readers refuse an empty or a padded number.
+                Value::Bytes(unscaled.to_signed_bytes_be().into())
+            };
+            row.push((first, levels, cell));
         }
         (Kind::String, Value::String(text)) => {
             row.push((first, levels, Value::Bytes(text.as_bytes().clone())))

@@ -7,7 +7,7 @@ use ottla_base::env::objects::check_key;
 
 use crate::{
     Error, Partition, Result,
-    data::{DATE, Data, Record, Value},
+    data::{DATE, Data, Record, UTC_PARAMETER, Value},
     error::shown,
     transforms::DatePattern,
 };
@@ -63,9 +63,23 @@ impl Layout {
             Clock::Field(name) => name,
         };
         let data = field(&record.value, name)?;
+        // A date or a time without a zone is what a clock in the configured zone shows.
+        let in_zone = |millis| {
+            if data.schema.as_ref().is_some_and(|schema| schema.parameter(UTC_PARAMETER).is_some()) {
+                return Some(millis);
+            }
+            let shown = TimeZone::UTC.to_datetime(Timestamp::from_millisecond(millis).ok()?);
+            self.zone.to_timestamp(shown).ok().map(Timestamp::as_millisecond)
+        };
         let time = match &data.value {
-            Value::Int(days) if data.name() == DATE => days.checked_mul(DAY_MS),
-            Value::Int(millis) => Some(*millis),
+            Value::Int(number) => match data.name() {
+                DATE => number.checked_mul(DAY_MS),
+                "io.debezium.time.Date" => number.checked_mul(DAY_MS).and_then(in_zone),
+                "io.debezium.time.Timestamp" => in_zone(*number),
+                "io.debezium.time.MicroTimestamp" => in_zone(number.div_euclid(1_000)),
+                "io.debezium.time.NanoTimestamp" => in_zone(number.div_euclid(1_000_000)),
+                _ => Some(*number),
+            },
             Value::Float(millis) if millis.abs() < i64::MAX as f64 => Some(*millis as i64),
             Value::String(text) => {
                 let in_zone = |_| self.zone.to_timestamp(text.parse()?);

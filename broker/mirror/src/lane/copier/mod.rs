@@ -379,6 +379,8 @@ impl<'a, E: Env> Copier<'a, E> {
             progress.lag_records = if is_known { records } else { records.max(progress.lag_records) };
             (progress.partitions, progress.lag) = (self.partitions.len(), time);
             progress.is_known |= is_known;
+            progress.is_lag_exact =
+                progress.is_known && self.partitions.values().all(|partition| partition.was_current);
         });
     }
 }

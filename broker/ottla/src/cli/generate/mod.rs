@@ -243,3 +243,22 @@ pub(super) fn text(arguments: &GenerateArguments) -> Result<Vec<u8>, Failure> {
         What::Man { command } => manual(command)?,
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_of_the_alerts_parses() {
+        let rules = String::from_iter(
+            ALERTS.split_inclusive('\n').filter(|line| !line.trim_start().starts_with('#')),
+        );
+        for command in rules.split('`').skip(1).step_by(2) {
+            let line = command.replace("{{ ", "").replace(" }}", "");
+            assert!(line.starts_with("ottla "), "{command}");
+            if let Err(error) = crate::cli::Arguments::command().try_get_matches_from(line.split(' ')) {
+                panic!("{command}: {error}");
+            }
+        }
+    }
+}

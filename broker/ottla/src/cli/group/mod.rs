@@ -72,6 +72,15 @@ enum GroupCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Deletes a group's offsets in topics that it no longer reads. Its members can go on reading others.
+    DeleteOffsets {
+        /// The group's name.
+        #[arg(add = complete::groups())]
+        name: String,
+        /// The topic; can be repeated.
+        #[arg(long, required = true, add = complete::topics())]
+        topic: Vec<String>,
+    },
     /// Previews new offsets for a group without members. Add --execute to commit them.
     ResetOffsets {
         /// The group's name.
@@ -133,6 +142,9 @@ pub(super) async fn main(env: TokioEnv, arguments: GroupArguments, output: Outpu
         GroupCommand::Redrive(arguments) => redrive::main(&client, &arguments, output).await,
         GroupCommand::Delete { name, yes } => {
             consent::carry_out(groups::delete(&client, &name).await?, yes, output).await
+        }
+        GroupCommand::DeleteOffsets { name, topic } => {
+            consent::carry_out(groups::delete_offsets(&client, &name, &topic).await?, false, output).await
         }
         GroupCommand::ResetOffsets { name, topic, partition, target, share, yes, execute } => {
             let target = target.read(client.env().wall().0)?;

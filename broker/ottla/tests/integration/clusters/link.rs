@@ -1,6 +1,7 @@
 //! `ottla link`.
 
 use super::Broker;
+use crate::remedies::{remedies, until_says, until_served};
 
 pub(super) fn linked(topics: &str, prepare: impl FnOnce(&Broker)) -> (Broker, Broker) {
     let (source, target) = (Broker::start(), Broker::start());
@@ -87,6 +88,34 @@ fn each_mishap_of_the_source_is_named_and_other_topics_go_on() {
     target.says("link status", "replaced-0: the source's topic was deleted and created again");
     assert!(target.refuses("link promote old --timeout 1").contains("nothing was promoted"));
     target.has("trimmed", "a");
+
+    // A new leader that cannot ask the source still reports the stops, and does not take its lag for small.
+    ottla_harness::wait_for("the stops to be stored", || {
+        let log =
+            std::fs::read(target.data.path().join("__cluster_metadata-0/00000000000000000000.log")).unwrap();
+        let text = String::from_utf8_lossy(&log);
+        (text.contains("before they were copied") && text.contains("created again")).then_some(())
+    });
+    source.node = None;
+    target.restart();
+    for series in [
+        r#"partitions_stopped{link="old",topic="trimmed"} 1"#,
+        r#"partitions_stopped{link="old",topic="replaced"} 1"#,
+        r#"partitions_stalled{link="old",topic="kept"} 1"#,
+        r#"lag_seconds{link="old",topic="kept"} NaN"#,
+    ] {
+        until_served(target.http, &format!("ottla_link_{series}"));
+    }
+    for (alert, cause) in [
+        ("OttlaLinkStopped", "the source has deleted offsets 1 to 2"),
+        ("OttlaLinkStalled", "is unreachable"),
+        ("OttlaLinkIsBehind", "SECONDS"),
+    ] {
+        let [mut status] = remedies(alert, &ottla_harness::tool(target.at, &[]), &[("link", "old")]);
+        until_says(&mut status, cause);
+    }
+    source.restart();
+    until_served(target.http, r#"ottla_link_lag_seconds{link="old",topic="kept"} 0"#);
 
     target.run("link resync old --yes");
     target.run("topic delete replaced --yes");

@@ -54,6 +54,7 @@ fn two_clusters_copy_each_other_without_an_echo() {
     assert!(
         get(http, "localhost", "/metrics").1.contains(r#"ottla_mirror_partitions{source="A",target="B"} 2"#)
     );
+    crate::remedies::until_served(http, r#"ottla_mirror_lag_seconds{source="A",target="B"} 0"#);
     assert_eq!(get(http, "localhost", "/healthz").0, "200");
     mirror.stop();
 

@@ -59,7 +59,9 @@ fn a_timestamp_limit_is_copied_and_a_stricter_one_is_reported_with_its_remedy() 
     a.produce("past --timestamp=-1h", "b");
     let _mirror = pair.start(&["--http", ""]);
     b.has("A.future --read-committed", "a");
-    b.says("health", "raise message.timestamp.after.max.ms or message.timestamp.before.max.ms on the copy");
+    let [mut health] = crate::remedies::remedies("OttlaMirrorStalled", &ottla_harness::tool(b.at, &[]), &[]);
+    let cause = "raise message.timestamp.after.max.ms or message.timestamp.before.max.ms on the copy";
+    crate::remedies::until_says(&mut health, cause);
     assert_eq!(b.run("consume A.past"), "");
 }
 

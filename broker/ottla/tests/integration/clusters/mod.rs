@@ -31,11 +31,12 @@ struct Broker {
     node: Option<Node>,
     data: tempfile::TempDir,
     at: u16,
+    http: u16,
 }
 
 impl Broker {
     fn start() -> Broker {
-        let mut broker = Broker { node: None, data: tempfile::tempdir().unwrap(), at: port() };
+        let mut broker = Broker { node: None, data: tempfile::tempdir().unwrap(), at: port(), http: port() };
         broker.restart();
         broker
     }
@@ -46,6 +47,7 @@ impl Broker {
         let settings = [
             format!("log.dirs={}", self.data.path().display()),
             format!("listeners=PLAINTEXT://{}", self.address()),
+            format!("ottla.http.listener=127.0.0.1:{}", self.http),
             "offsets.topic.num.partitions=1".into(),
             "transaction.state.log.num.partitions=1".into(),
             "group.initial.rebalance.delay.ms=0".into(),

@@ -1,6 +1,7 @@
 //! Records that cannot be copied, and how a task's status reports them.
 
 use super::Site;
+use crate::remedies::{remedies, until_says};
 
 #[test]
 fn a_sink_stops_at_records_that_were_trimmed_before_it_read_them() {
@@ -33,6 +34,8 @@ fn a_failed_task_fails_health_until_its_connector_is_deleted() {
         (!output.status.success() && text.contains("connector-failed: connector strict")).then_some(text)
     });
     assert!(report.contains("offset 0 of t-0") && !report.contains("Attempt"), "{report}");
+    let [mut status] = remedies("OttlaConnectTaskFailed", &site.command(""), &[("connector", "strict")]);
+    until_says(&mut status, "offset 0 of t-0");
     site.call("DELETE /connectors/strict");
     ottla_harness::wait_for("health", || health().status.success().then_some(()));
 }

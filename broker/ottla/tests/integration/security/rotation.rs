@@ -20,6 +20,7 @@ use ottla_harness::{Node, manual, neighbouring_ports, port, refused, run, wait_f
 use ottla_security::authority::{Certificate, Certified};
 
 use super::node::{Secured, client, command, spawn};
+use crate::remedies::remedies;
 
 /// Copies a file in one step, as a running program must never see half of it.
 fn install(from: &Path, to: &Path) {
@@ -216,9 +217,13 @@ fn no_certificate_is_issued_with_a_wrong_key_or_an_expired_authority() {
     fs::write(secured.path("ca.pem"), secured.read("ca.pem") + &expired.certificate).unwrap();
     refusals("has expired");
 
+    std::os::unix::fs::symlink(".", secured.path("ottla-secure")).unwrap();
+    let [mut renew, mut replace_ca] =
+        remedies("OttlaCertificateExpiresSoon", &command(secured.dir.path(), ""), &[]);
     for _ in 0..3 {
-        secured.run("secure replace-ca --dir .");
+        run(&mut replace_ca, "");
     }
+    run(&mut renew, "");
     secured.run("secure renew --dir . --days 3650");
     let [trusted, renewed] = ["ca.pem", "node-1.pem"].map(|file| Certificate::all_in(&secured.read(file)));
     assert!(trusted.len() == 1 && renewed[0].is_issued_by(&trusted[0]));

@@ -214,6 +214,7 @@ pub(super) async fn write_point<E: Env>(
         is_compacted: partition.is_compacted,
         compacted_to: 0,
         is_linked: false,
+        pending_since_ms: None,
         uploaded_end: partition.offsets.end.0,
     };
     let partitions = plan.partitions.iter().map(position).collect();
