@@ -423,7 +423,13 @@ impl<E: Env> Broker<E> {
             ApiKey::CreateDelegationToken
             | ApiKey::RenewDelegationToken
             | ApiKey::ExpireDelegationToken
-            | ApiKey::DescribeDelegationToken => refuse(r, ErrorCode::DelegationTokenAuthDisabled, "", reply),
+            | ApiKey::DescribeDelegationToken => {
+                let code = match origin.requester.principal == ottla_core::acl::ANONYMOUS {
+                    true => ErrorCode::DelegationTokenRequestNotAllowed,
+                    false => ErrorCode::DelegationTokenAuthDisabled,
+                };
+                refuse(r, code, "", reply)
+            }
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => refuse(
                 r,
                 ErrorCode::IllegalSaslState,

@@ -86,7 +86,9 @@ impl GroupCoordinator {
             return Refused::not_found(format!("Group {name} not found."));
         };
         let Some(members) = upgradable(group, &self.config, &beat.image) else {
-            return Refused::not_found(format!("Group {name} is not a consumer group."));
+            return Refused::not_found(format!(
+                "Group {name} is a classic group that cannot be upgraded. Its members may depend on their own assignor, or group.consumer.migration.policy may forbid it."
+            ));
         };
         let epoch = group.generation().max(1);
         let members = members.into_iter().map(|m| (m.id, m.subscription, m.has));

@@ -125,21 +125,21 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// Estimates when the batch at `offset` had first arrived at a leader, from its largest timestamp. This replica had it by `latest`,
+    /// Estimates when the batch at `offset` had first arrived at a leader, from its largest timestamp. This replica had it by `seen_at`,
     /// which says little after a restart or a reassignment.
     pub(super) fn estimate_arrival(
         &self,
         segment: &Segment<D>,
         offset: Offset,
         timestamp_ms: i64,
-        latest: Option<Timestamp>,
+        seen_at: Option<Timestamp>,
     ) -> io::Result<Option<Timestamp>> {
         let all = &self.late_arrivals;
         let estimate = match all.arrivals[all.overlapping(offset..offset + 1)].first() {
-            _ if timestamp_ms < 0 => return Ok(latest),
+            _ if timestamp_ms < 0 => return Ok(None),
             None => timestamp_ms.saturating_add(TOLERANCE_MS),
             // This replica has seen it arrive.
-            Some(late) if latest.is_some_and(|latest| latest.0 < late.at_ms) => return Ok(latest),
+            Some(late) if seen_at.is_some_and(|seen_at| seen_at.0 < late.at_ms) => return Ok(None),
             Some(late) => {
                 // It is taken to have been as late as the last late batch. That fails for a backfill, whose timestamps run faster.
                 let mut delay_ms = 0;
@@ -154,7 +154,7 @@ impl<D: Disk> Log<D> {
                 if is_plausible { guess.max(late.first_ms).min(late.at_ms) } else { late.at_ms }
             }
         };
-        Ok(Some(latest.map_or(Timestamp(estimate), |latest| latest.min(Timestamp(estimate)))))
+        Ok(Some(Timestamp(estimate)))
     }
 
     /// Reads the file if the directory `has_file`, and bounds the arrival of the records that it does not cover.

@@ -258,8 +258,9 @@ impl<D: Disk> Log<D> {
                 let is_buffered = segment.buffered_from().is_some();
                 let written_at =
                     if is_buffered { segment.written_at } else { segment.file(&self.disk)?.modified()? };
-                let latest = written_at.into_iter().chain(seen_at(offset.max(from))).min();
-                let arrived_at = self.estimate_arrival(segment, offset, timestamp, latest)?;
+                let seen_at = seen_at(offset.max(from));
+                let estimate = self.estimate_arrival(segment, offset, timestamp, seen_at)?;
+                let arrived_at = [written_at, seen_at, estimate].into_iter().flatten().min();
                 return Ok((offset < self.log_end).then_some((offset, arrived_at)));
             }
         }

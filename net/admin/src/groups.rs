@@ -137,7 +137,7 @@ pub async fn delete_offsets<E: Env>(
             deleted => {
                 deleted?;
                 Ok(Report::new(format!("Deleted the offsets of the group {group} in {topics}"))
-                    .with("group", group.as_str()))
+                    .with("deleted", format!("the offsets of {group} in {topics}")))
             }
         }
     });

@@ -15,9 +15,9 @@ mod protobuf;
 #[cfg(feature = "real")]
 #[doc(hidden)]
 pub mod real;
-mod times;
 
 use ottla_client::Env;
+use ottla_connect::data::temporal as times;
 use ottla_connect::{Plugins, WorkerConfig, connectors::s3_sink_with};
 use ottla_schema::SchemaType;
 

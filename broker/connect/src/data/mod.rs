@@ -2,6 +2,8 @@
 
 mod decimal;
 mod schema;
+#[doc(hidden)]
+pub mod temporal;
 mod text;
 mod value;
 
@@ -11,7 +13,7 @@ pub use bigdecimal::BigDecimal;
 pub use ottla_client::{Bytes, Str};
 
 pub use self::{
-    schema::{DATE, DECIMAL, Field, Kind, Schema, SchemaCache, TIME, TIMESTAMP, UTC_PARAMETER},
+    schema::{DATE, DECIMAL, Field, Kind, Schema, SchemaCache, TIME, TIMESTAMP},
     value::Value,
 };
 

@@ -13,8 +13,6 @@ pub const DATE: &str = "org.apache.kafka.connect.data.Date";
 pub const TIME: &str = "org.apache.kafka.connect.data.Time";
 /// The logical type of the milliseconds since 1970.
 pub const TIMESTAMP: &str = "org.apache.kafka.connect.data.Timestamp";
-/// The parameter of one of Debezium's timestamps if it is in UTC. Otherwise it has no time zone.
-pub const UTC_PARAMETER: &str = "ottla.utc.timestamp";
 
 /// Connect's types.
 #[derive(Clone, Debug, PartialEq, Eq)]

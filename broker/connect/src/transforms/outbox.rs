@@ -50,10 +50,8 @@ struct Outbox {
 
 /// Milliseconds since 1970.
 fn timestamp(data: &Data) -> Option<i64> {
-    match (&data.value, data.name()) {
-        (Value::Int(micros), "io.debezium.time.MicroTimestamp") => Some(micros / 1_000),
-        (Value::Int(nanos), "io.debezium.time.NanoTimestamp") => Some(nanos / 1_000_000),
-        (Value::Int(millis), _) => Some(*millis),
+    match (&data.value, data.temporal()) {
+        (_, Some((_, millis))) | (&Value::Int(millis), _) => Some(millis),
         (Value::String(text), _) => Some(text.parse::<jiff::Timestamp>().ok()?.as_millisecond()),
         _ => None,
     }

@@ -123,9 +123,8 @@ struct Conversion {
 
 impl Conversion {
     fn millis(&self, data: &Data) -> Result<i64> {
-        let millis = match (&data.value, data.name(), &self.pattern) {
-            (Value::Int(days), DATE, _) => days.checked_mul(DAY_MS),
-            (Value::Int(millis), TIME | TIMESTAMP, _) => Some(*millis),
+        let millis = match (&data.value, data.temporal(), &self.pattern) {
+            (_, Some((_, millis)), _) => Some(millis),
             (Value::Int(number), ..) => (i128::from(*number) * self.unit / 1_000_000).try_into().ok(),
             (Value::String(text), _, Some(pattern)) => Some(pattern.parse(text).map_err(|e| {
                 Error::record(format_args!("'{}' does not match `format`: {e}", shown(text)))

@@ -88,7 +88,7 @@ fn a_directory_of_kafka_is_left_as_it_was() {
         write(dir.path(), files);
         let before = tree(dir.path());
         let said = Node::start(&alone(dir.path(), 0, &[])).refuses();
-        assert!(said.contains("belongs to Apache Kafka") && said.contains("MirrorMaker"), "{said}");
+        assert!(said.contains("belongs to Apache Kafka") && said.contains("ottla link create"), "{said}");
         let mut restore = std::process::Command::new(env!("CARGO_BIN_EXE_ottla"));
         let restored = restore.args(["restore", "--accept-loss", "--dir"]).arg(dir.path()).output();
         assert!(!restored.expect("it runs").status.success());

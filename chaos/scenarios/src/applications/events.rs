@@ -10,7 +10,7 @@ use ottla_client::{
 use ottla_core::{collect::FromItems, env::Env};
 
 use super::{
-    operator::{OPERATOR, Operator},
+    operator::{LOSSES, OPERATOR, Operator},
     switches,
 };
 use crate::{
@@ -18,8 +18,8 @@ use crate::{
     features::Features,
 };
 
-/// What the message of a stop says after a loss of records, after a new topic of the same name, and after added partitions.
-pub(super) const LOSSES: &[&str] = &["lost", "later commits", "forced promotion"];
+/// What the message of a stop says after a new topic of the same name, and after added partitions.
+
 const RECREATIONS: &[&str] = &["created again"];
 const ADDITIONS: &[&str] = &["partitions"];
 

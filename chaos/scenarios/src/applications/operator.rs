@@ -25,6 +25,8 @@ use crate::{
 
 /// The client id of the operator, which has no quota.
 pub(super) const OPERATOR: &str = "operator";
+/// What the message of a stop says after a loss of records.
+pub(super) const LOSSES: &[&str] = &["lost", "later commits", "forced promotion"];
 /// The remedy of a stop that is not final.
 const RESTART: &str = "start the instance again";
 const VALUE_BYTES: usize = 600;

@@ -6,8 +6,7 @@ use futures_util::future::try_join;
 use ottla_client::{ErrorCode, link::State};
 
 use super::{
-    events::LOSSES,
-    operator::{Operator, new_site},
+    operator::{LOSSES, Operator, new_site},
     workload::Workload,
 };
 use crate::{

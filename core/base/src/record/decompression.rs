@@ -72,7 +72,7 @@ thread_local! {
     static REUSED: Cell<Option<Box<Reused>>> = const { Cell::new(None) };
 }
 
-/// A member of a gzip file, or a frame of LZ4 or zstd, that has begun. A payload may have several.
+/// A member of a gzip file, or a frame of LZ4 or zstd, that has begun. Only LZ4 cannot have several.
 enum Frame {
     Gzip(Crc),
     Lz4 { flags: u8, block_bytes: usize, size: u64, content: XxHash32 },
@@ -231,6 +231,10 @@ impl<'a> Decompressor<'a> {
                 let has_size = flags & LZ4_CONTENT_SIZE == 0 || size == (self.total - start) as u64;
                 let is_intact = flags & LZ4_CONTENT_CHECKSUM == 0 || self.input.u32()? == content.finish_32();
                 require(has_size && is_intact, "the LZ4 frame has a wrong size or checksum")?;
+                require(
+                    self.input.0.is_empty(),
+                    "Java's consumers would not read what follows the LZ4 frame",
+                )?;
             }
         }
         Ok(())
@@ -330,40 +334,41 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn frames_are_read_as_their_libraries_read_them(
-            word in prop::collection::vec(any::<u8>(), 1..3_000),
-            times in 1..60usize,
-            options in any::<[bool; 5]>(),
-            change in any::<(prop::sample::Index, u8)>(),
-        ) {
-            let plain = word.repeat(times);
-            let info = FrameInfo::new()
-                .block_size(if options[0] { BlockSize::Max64KB } else { BlockSize::Max4MB })
-                .block_mode(if options[1] { BlockMode::Linked } else { BlockMode::Independent })
-                .block_checksums(options[2])
-                .content_checksum(options[3])
-                .content_size(options[4].then_some(plain.len() as u64));
-            let mut lz4 = FrameEncoder::with_frame_info(info, Vec::new());
-            lz4.write_all(&plain).unwrap();
-            let mut gzip = flate2::GzBuilder::new();
-            gzip = if options[0] { gzip.filename("name") } else { gzip };
-            gzip = if options[1] { gzip.comment("comment") } else { gzip };
-            gzip = if options[2] { gzip.extra([1, 0, 2]) } else { gzip };
-            let mut gzip = gzip.write(Vec::new(), flate2::Compression::fast());
-            gzip.write_all(&plain).unwrap();
-            for (codec, mut frame) in [(Codec::Lz4, lz4.finish().unwrap()), (Codec::Gzip, gzip.finish().unwrap())] {
-                let ours = |payload: &[u8]| decompress(codec, payload, 1 << 24).ok().map(Vec::from);
-                prop_assert_eq!(ours(&frame.repeat(2)), Some(plain.repeat(2)));
-                prop_assert_eq!(ours(&frame[..change.0.index(frame.len())]), None);
-                let at = change.0.index(frame.len());
-                frame[at] ^= change.1;
-                let theirs = match codec {
-                    Codec::Lz4 => read_all(FrameDecoder::new(&frame[..])),
-                    _ => read_all(flate2::bufread::MultiGzDecoder::new(&frame[..])),
-                };
-                prop_assert!(ours(&frame).is_none_or(|ours| Some(ours) == theirs));
-            }
-        }
-    }
+           #[test]
+           fn frames_are_read_as_their_libraries_read_them(
+               word in prop::collection::vec(any::<u8>(), 1..3_000),
+               times in 1..60usize,
+               options in any::<[bool; 5]>(),
+               change in any::<(prop::sample::Index, u8)>(),
+           ) {
+               let plain = word.repeat(times);
+               let info = FrameInfo::new()
+                   .block_size(if options[0] { BlockSize::Max64KB } else { BlockSize::Max4MB })
+                   .block_mode(if options[1] { BlockMode::Linked } else { BlockMode::Independent })
+                   .block_checksums(options[2])
+                   .content_checksum(options[3])
+                   .content_size(options[4].then_some(plain.len() as u64));
+               let mut lz4 = FrameEncoder::with_frame_info(info, Vec::new());
+               lz4.write_all(&plain).unwrap();
+               let mut gzip = flate2::GzBuilder::new();
+               gzip = if options[0] { gzip.filename("name") } else { gzip };
+               gzip = if options[1] { gzip.comment("comment") } else { gzip };
+               gzip = if options[2] { gzip.extra([1, 0, 2]) } else { gzip };
+               let mut gzip = gzip.write(Vec::new(), flate2::Compression::fast());
+               gzip.write_all(&plain).unwrap();
+               for (codec, mut frame) in [(Codec::Lz4, lz4.finish().unwrap()), (Codec::Gzip, gzip.finish().unwrap())] {
+                   let ours = |payload: &[u8]| decompress(codec, payload, 1 << 24).ok().map(Vec::from);
+                   prop_assert_eq!(ours(&frame), Some(plain.clone()));
+    prop_assert_eq!(ours(&frame.repeat(2)), (codec == Codec::Gzip).then(|| plain.repeat(2)));
+                   prop_assert_eq!(ours(&frame[..change.0.index(frame.len())]), None);
+                   let at = change.0.index(frame.len());
+                   frame[at] ^= change.1;
+                   let theirs = match codec {
+                       Codec::Lz4 => read_all(FrameDecoder::new(&frame[..])),
+                       _ => read_all(flate2::bufread::MultiGzDecoder::new(&frame[..])),
+                   };
+                   prop_assert!(ours(&frame).is_none_or(|ours| Some(ours) == theirs));
+               }
+           }
+       }
 }

@@ -7,7 +7,7 @@ use ottla_base::env::objects::check_key;
 
 use crate::{
     Error, Partition, Result,
-    data::{DATE, Data, Record, UTC_PARAMETER, Value},
+    data::{Data, Record, Value, temporal::Temporal},
     error::shown,
     transforms::DatePattern,
 };
@@ -65,20 +65,15 @@ impl Layout {
         let data = field(&record.value, name)?;
         // A date or a time without a zone is what a clock in the configured zone shows.
         let in_zone = |millis| {
-            if data.schema.as_ref().is_some_and(|schema| schema.parameter(UTC_PARAMETER).is_some()) {
-                return Some(millis);
-            }
             let shown = TimeZone::UTC.to_datetime(Timestamp::from_millisecond(millis).ok()?);
             self.zone.to_timestamp(shown).ok().map(Timestamp::as_millisecond)
         };
         let time = match &data.value {
-            Value::Int(number) => match data.name() {
-                DATE => number.checked_mul(DAY_MS),
-                "io.debezium.time.Date" => number.checked_mul(DAY_MS).and_then(in_zone),
-                "io.debezium.time.Timestamp" => in_zone(*number),
-                "io.debezium.time.MicroTimestamp" => in_zone(number.div_euclid(1_000)),
-                "io.debezium.time.NanoTimestamp" => in_zone(number.div_euclid(1_000_000)),
-                _ => Some(*number),
+            Value::Int(number) => match data.temporal() {
+                Some((Temporal::Date | Temporal::Local(_), millis)) => in_zone(millis),
+                Some((Temporal::Instant(_), millis)) => Some(millis),
+                Some((Temporal::MilliTime | Temporal::MicroTime, _)) => None,
+                None => Some(*number),
             },
             Value::Float(millis) if millis.abs() < i64::MAX as f64 => Some(*millis as i64),
             Value::String(text) => {
@@ -129,7 +124,10 @@ impl Layout {
                         )));
                     }
                     out.push('/');
-                    escape(&format!("{name}={data}"), out);
+                    escape(
+                        &format!("{name}={}", data.debezium_time().unwrap_or_else(|| data.to_string())),
+                        out,
+                    );
                 }
             }
             Partitioner::Time { pattern, duration_ms } => {
