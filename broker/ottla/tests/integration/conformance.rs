@@ -233,7 +233,7 @@ fn lag_in_seconds_survives_a_restart_and_ends_with_the_offsets() {
         "{found:?} for {least}"
     );
     command(at, "group delete-offsets stuck --topic bench", "");
-    assert_eq!(lags().len(), 1);
+    ottla_harness::wait_for("the series to end", || (lags().len() == 1).then_some(()));
 }
 
 #[test]
