@@ -13,7 +13,7 @@ use ottla_client::{
     ClientError,
     batches::{
         Place, Scanner,
-        keys::{Extent, KeyState, Verdict, compare_keys},
+        keys::{Extent, KeyState, Latest, Verdict, compare_keys},
     },
 };
 use tokio::sync::oneshot;
@@ -79,8 +79,14 @@ async fn find<E: Env>(
     let mut source = Scanner::new(flow.source.clone(), place, position.lineage.source_id, STEP_BYTES);
     let mut copy = Scanner::new(flow.target.clone(), copy, position.lineage.target_id, STEP_BYTES);
     let Fork { common_end, own_end } = position.lineage.fork;
-    let rule = |KeyState { source, copy, .. }: &KeyState, _: &Extent| match (source, copy) {
-        (None, Some(own)) if own.value.is_some() && !(common_end..own_end).contains(&own.offset) => {
+    // The present leader may still have a tombstone that the one from which the mirror read had removed.
+    let is_missed = |latest: Latest| latest.value.is_none() && latest.committed_at < position.next;
+    let rule = |KeyState { source, copy, .. }: &KeyState, _: &Extent| match copy {
+        Some(own)
+            if source.is_none_or(is_missed)
+                && own.value.is_some()
+                && !(common_end..own_end).contains(&own.offset) =>
+        {
             Verdict::Different
         }
         _ => Verdict::Equal,
