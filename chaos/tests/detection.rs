@@ -192,10 +192,8 @@ fn each_scenario_finds_its_bugs() {
         for bug in scenario.bugs {
             let _planted = fail::FailScenario::setup();
             ottla_core::planted::enable(*bug).expect("the name of a bug");
-            // This one needs a restart, a restore from files and stopped readers in one plan.
-            let seeds = if *bug == "restore/reuses-epochs" { 300 } else { 60 };
-            let found = (1..=seeds).find_map(|seed| Some((seed, scenario.run(seed, 0).result.err()?)));
-            let (seed, violation) = found.unwrap_or_else(|| panic!("{bug} was not found in {seeds} seeds"));
+            let found = (1..=60).find_map(|seed| Some((seed, scenario.run(seed, 0).result.err()?)));
+            let (seed, violation) = found.unwrap_or_else(|| panic!("{bug} was not found in 60 seeds"));
             println!("{bug}: seed {seed}: {violation}");
             fail::remove(bug);
             assert!(scenario.run(seed, 0).result.is_ok(), "seed {seed} fails without {bug} too: {violation}");

@@ -149,12 +149,10 @@ async fn restore(operator: &mut Operator, is_from_bucket: bool) -> Result<(), St
         operator.site.backed_up().await?;
         operator.site.bucket.set_outage(Some(ottla_sim::objects::Outage::Refused));
     } else {
-        // The copy lacks the leader epochs that these restarts begin.
-        for _ in 0..operator.run.env().random_u64() % 3 {
-            operator.site.crash_all().await;
-            operator.site.boot_all();
-            operator.site.replicated().await?;
-        }
+        // The copy lacks the leader epoch that this restart begins, which a restore must not use again.
+        operator.site.crash_all().await;
+        operator.site.boot_all();
+        operator.site.replicated().await?;
     }
     write_in_vain(operator).await?;
     operator.site.crash_all().await;
