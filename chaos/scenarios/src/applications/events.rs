@@ -7,7 +7,7 @@ use ottla_client::{
     acl::{Acl, AclFilter, Operation, Permission, ResourceType},
     quota::{Entity, QuotaKind, Selector},
 };
-use ottla_core::{collect::FromItems, env::Env};
+use ottla_core::collect::FromItems;
 
 use super::{
     operator::{LOSSES, OPERATOR, Operator},
@@ -19,7 +19,6 @@ use crate::{
 };
 
 /// What the message of a stop says after a new topic of the same name, and after added partitions.
-
 const RECREATIONS: &[&str] = &["created again"];
 const ADDITIONS: &[&str] = &["partitions"];
 
@@ -149,10 +148,12 @@ async fn restore(operator: &mut Operator, is_from_bucket: bool) -> Result<(), St
         operator.site.backed_up().await?;
         operator.site.bucket.set_outage(Some(ottla_sim::objects::Outage::Refused));
     } else {
-        // The copy lacks the leader epoch that this restart begins, which a restore must not use again.
-        operator.site.crash_all().await;
-        operator.site.boot_all();
-        operator.site.replicated().await?;
+        // The copy lacks the leader epochs that these restarts begin. A restore that only counted on would reach the last of them.
+        for _ in 0..2 {
+            operator.site.crash_all().await;
+            operator.site.boot_all();
+            operator.site.replicated().await?;
+        }
     }
     write_in_vain(operator).await?;
     operator.site.crash_all().await;

@@ -236,7 +236,7 @@ impl<'a> Record<'a> {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn number(rest: &mut &[u8]) -> Option<i64> {
     let (value, taken) = varint::read(rest)?;
     *rest = &rest[taken..];
@@ -244,7 +244,7 @@ fn number(rest: &mut &[u8]) -> Option<i64> {
 }
 
 /// Reads a length and so many bytes; -1 is null. The outer `None` says that they are not there.
-#[inline]
+#[inline(always)]
 fn field<'a>(rest: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     let length = number(rest)?;
     if length == -1 {

@@ -255,14 +255,14 @@ impl Origin {
     }
 
     fn of(fields: &ProbedTopic) -> Origin {
-        let source_epochs = values::<String>(&fields, "source.epochs").map(|text| SourceEpochs::parse(&text));
+        let source_epochs = values::<String>(fields, "source.epochs").map(|text| SourceEpochs::parse(&text));
         Origin {
             source_id: fields.id,
             copied_ends: fields.end_offsets.clone(),
-            copied_epochs: values(&fields, "copied.epoch").collect(),
+            copied_epochs: values(fields, "copied.epoch").collect(),
             source_epochs: source_epochs.collect(),
-            is_forced: values(&fields, "forced").next() == Some(true),
-            source_lineage: values(&fields, "lineage").next().unwrap_or_default(),
+            is_forced: values(fields, "forced").next() == Some(true),
+            source_lineage: values(fields, "lineage").next().unwrap_or_default(),
         }
     }
 }
