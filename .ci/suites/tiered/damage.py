@@ -43,7 +43,9 @@ def read_across(server: Ottla, cause: str, repair: Callable[[], None]) -> None:
         def take() -> int:
             messages: list[Any] = reader.consume(len(VALUES), 0.1)
             # A corrupt object gives CORRUPT_MESSAGE, after which librdkafka retries.
-            others = (message for message in messages if not message.error() or message.error().code() != KafkaError.INVALID_MSG)
+            others = (
+                message for message in messages if not message.error() or message.error().code() != KafkaError.INVALID_MSG
+            )
             got.extend(message.error() or message.value() for message in others)
             return len(got)
 
