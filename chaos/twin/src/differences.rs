@@ -122,6 +122,18 @@ pub const MEANT: &[Meant] = &[
         },
     },
     Meant {
+        id: "refused-tokens",
+        kafka: "names the requester, or gives the expiry -1, when it refuses a request for a delegation token",
+        ottla: "sets only the same error code",
+        why: "clients read no other field of such a response",
+        matches: |d| {
+            ["CreateDelegationToken", "RenewDelegationToken", "ExpireDelegationToken"]
+                .iter()
+                .any(|api| asks(d, api))
+                && (d.path.contains("principal_") || d.path == "expiry_timestamp_ms")
+        },
+    },
+    Meant {
         id: "own-settings",
         kafka: "has no Ottla-specific settings",
         ottla: "lists `cluster.id`, `sasl.oauthbearer.groups.claim.name` and the settings that begin with `ottla.` or `schema.registry.`",
