@@ -123,14 +123,14 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "refused-tokens",
-        kafka: "names the requester, or gives the expiry -1, when it refuses a request for a delegation token",
-        ottla: "sets only the same error code",
+        kafka: "fills further fields when it refuses a request for a delegation token, and returns UNKNOWN_SERVER_ERROR (-1) for an owner without a type",
+        ottla: "sets only the specific error code",
         why: "clients read no other field of such a response",
         matches: |d| {
             ["CreateDelegationToken", "RenewDelegationToken", "ExpireDelegationToken"]
                 .iter()
                 .any(|api| asks(d, api))
-                && (d.path.contains("principal_") || d.path == "expiry_timestamp_ms")
+                && (d.path != "error_code" || d.reference == "-1")
         },
     },
     Meant {
