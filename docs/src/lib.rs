@@ -6,6 +6,9 @@ mod readme {}
 #[doc = include_str!("../guides/client.md")]
 mod client {}
 
+#[doc = include_str!("../guides/produce-consume.md")]
+mod produce_consume {}
+
 #[doc = include_str!("../guides/queues.md")]
 mod queues {}
 
