@@ -56,6 +56,7 @@ SUITES = [
         "OTTLA=target/release/ottla .ci/launch console --kafka",
         needs=RELEASE,
     ),
+    Step("site", "The manual's site: links, search and diagrams, in Chromium", ".ci/launch site", needs=("programs",)),
     on_release("streams", "The streams library beside Kafka Streams", SEEDED, BOTH),
     *[
         Step(
