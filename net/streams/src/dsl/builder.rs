@@ -139,7 +139,6 @@ impl Builder {
             layout,
             definition,
             joined_with: BTreeSet::new(),
-            has_contributions: false,
             nodes: vec![node],
         });
         stores.len() - 1

@@ -1,11 +1,18 @@
 //! Aggregations of a table's rows by another key. A change subtracts the old row from its group and adds the new one.
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    cell::Cell,
+    sync::{Arc, OnceLock},
+};
 
-use super::{Shared, Stream, Table, aggregate::update, table::unless_null};
+use super::{
+    Shared, Stream, Table,
+    aggregate::update,
+    table::{Version, unless_null},
+};
 use crate::{
     Data, Result,
-    engine::{Buffer, Cx, Layout, Port, StoreId, contributions, encoded},
+    engine::{Contributions, Cx, Layout, Port, decoded, encoded},
 };
 
 /// The value to subtract, and the value to add.
@@ -17,40 +24,38 @@ type Contribution<K, V> = Option<(K, V)>;
 pub struct GroupedTable<'b, K, V> {
     moves: Stream<'b, K, Move<V>>,
     grouping: Arc<Grouping<K, V>>,
+    /// The first aggregation gives these its name, and adds them to the graph.
+    unnamed: Cell<Option<Contributions>>,
 }
 
 /// The operator of `group_by`.
 struct Grouping<K, V> {
-    /// The store for its [contributions]. Windows have none, because they expire without a change.
-    store: Option<StoreId>,
-    /// The name of its first aggregation.
-    name: OnceLock<String>,
+    /// The position of its contributions in the graph. It has none unless an aggregation follows.
+    contributions: OnceLock<usize>,
     out: Arc<Port<K, Move<V>>>,
 }
 
 impl<K: Data, V: Data> Grouping<K, V> {
-    /// The store and the key of a row's contribution, if those are stored.
-    fn entry(&self, cx: &Cx<'_>, key: &impl Data) -> Result<Option<(StoreId, Buffer)>> {
-        let Some((store, name)) = self.store.zip(self.name.get()) else { return Ok(None) };
-        let entry = contributions::entry(name, &encoded(key)?);
-        Ok(cx.has_contributions(store)?.then_some((store, entry)))
-    }
-
-    /// Stores a contribution. Returns the one before, and whether that differs.
+    /// Stores a row's contribution. Returns the one before and whether that differs, unless the backfill is incomplete.
     fn replace(
+        &self,
         cx: &mut Cx<'_>,
-        (store, entry): &(StoreId, Buffer),
+        key: &impl Data,
         new: &Contribution<K, V>,
         time: i64,
-    ) -> Result<(Contribution<K, V>, bool)> {
+    ) -> Result<Option<(Contribution<K, V>, bool)>> {
+        let Some(contributions) = self.contributions.get().map(|at| &cx.graph.contributions[*at]) else {
+            return Ok(None);
+        };
         let bytes = new.as_ref().map(encoded).transpose()?;
-        if cx.stores[*store]
-            .get(entry, |row| Ok(row.map(|row| row.value) == bytes.as_ref().map(|bytes| &bytes[..])))?
-        {
-            return Ok((new.clone(), false));
-        }
-        let old = cx.read(*store, entry)?.map(|(old, _)| old);
-        cx.store(*store, entry, new.as_ref(), time).map(|()| (old, true))
+        let old = contributions.replace(cx, &encoded(key)?, bytes.as_ref().map(|bytes| &bytes[..]), time)?;
+        Ok(if !contributions.are_complete(cx)? {
+            None
+        } else if old.as_deref() == bytes.as_deref() {
+            Some((new.clone(), false))
+        } else {
+            Some((old.map(|old| decoded(&old)).transpose()?, true))
+        })
     }
 
     fn send(
@@ -80,8 +85,8 @@ impl<'b, K: Data, V: Data> Table<'b, K, V> {
     ) -> GroupedTable<'b, K2, V2> {
         self.lineage.send_old(self.changes.builder, true);
         let moves = self.used().child("group by");
-        let store = self.store_for_contributions();
-        let grouping = Arc::new(Grouping { store, name: OnceLock::new(), out: moves.port.clone() });
+        self.lineage.send_skipped();
+        let grouping = Arc::new(Grouping { contributions: OnceLock::new(), out: moves.port.clone() });
         let contribution = Arc::new(move |key: &K, row: &Option<V>| {
             let (group, value) = group_of(key, row.as_ref()?);
             Some((unless_null(group)?, unless_null(value)?))
@@ -92,32 +97,33 @@ impl<'b, K: Data, V: Data> Table<'b, K, V> {
                 return Ok(());
             }
             let new = of(key, &change.new);
-            let old = match own.entry(cx, key)? {
-                Some(entry) => Grouping::replace(cx, &entry, &new, time)?.0,
-                None => of(key, &change.old),
-            };
-            own.send(cx, old, new, time)
+            let stored = own.replace(cx, key, &new, time)?;
+            own.send(cx, stored.map_or_else(|| of(key, &change.old), |(old, _)| old), new, time)
         }));
-        let own = grouping.clone();
+        let (own, of) = (grouping.clone(), contribution.clone());
         self.skipped.attach(Box::new(move |cx, key, row, time| {
-            let Some(entry) = own.entry(cx, key)? else { return Ok(()) };
-            let new = contribution(key, row);
-            let (old, differs) = Grouping::replace(cx, &entry, &new, time)?;
-            if differs { own.send(cx, old, new, time.max(0)) } else { Ok(()) }
+            let (new, time) = (of(key, row), time.max(0));
+            match own.replace(cx, key, &new, time)? {
+                Some((old, true)) => own.send(cx, old, new, time),
+                _ => Ok(()),
+            }
         }));
-        GroupedTable { moves: moves.with_new_keys(), grouping }
-    }
-
-    fn store_for_contributions(&self) -> Option<StoreId> {
-        let stores = &mut self.changes.builder.graph.borrow_mut().stores;
-        let has_rows = |store: &StoreId| {
-            let layout = stores.get(*store).map(|spec| spec.layout);
-            self.closing.is_none() && matches!(layout, Some(Layout::KeyValue | Layout::Versioned { .. }))
-        };
-        let store = self.lineage.stores_read().into_iter().find(has_rows)?;
-        stores[store].has_contributions = true;
-        self.lineage.send_skipped();
-        Some(store)
+        let lookup = self.lookup.clone();
+        let compute = Box::new(move |cx: &mut Cx<'_>, key: &[u8]| {
+            let key = decoded(key)?;
+            let row = lookup(cx, &key, Version::Latest)?.map(|(row, _)| row);
+            contribution(&key, &row).as_ref().map(encoded).transpose()
+        });
+        let sources = self.lineage.stores_read();
+        let graph = self.changes.builder.graph.borrow();
+        // A table of another builder has stores that this graph lacks. That topology is refused.
+        let layouts = || sources.iter().filter_map(|store| Some((*store, graph.stores.get(*store)?.layout)));
+        let has_windows = layouts().any(|(_, layout)| matches!(layout, Layout::Windows(_)));
+        let store = layouts().find(|(_, layout)| *layout != Layout::Internal).map(|(store, _)| store);
+        let unnamed =
+            store.map(|store| Contributions { name: String::new(), store, sources, has_windows, compute });
+        drop(graph);
+        GroupedTable { moves: moves.with_new_keys(), grouping, unnamed: Cell::new(unnamed) }
     }
 }
 
@@ -165,7 +171,11 @@ impl<'b, K: Data, V: Data> GroupedTable<'b, K, V> {
         add: impl Fn(Option<A>, &K, &V) -> A + Shared,
         subtract: impl Fn(A, &K, &V) -> A + Shared,
     ) -> Table<'b, K, A> {
-        self.grouping.name.get_or_init(|| name.into());
+        if let Some(unnamed) = self.unnamed.take() {
+            let all = &mut self.moves.builder.graph.borrow_mut().contributions;
+            self.grouping.contributions.get_or_init(|| all.len());
+            all.push(Contributions { name: name.into(), ..unnamed });
+        }
         let input = self.moves.by_key(name);
         let (table, out, store) = Table::aggregated(input.child(label), name, Layout::KeyValue);
         input.port.attach(Box::new(move |cx, key, (old, new), time| {

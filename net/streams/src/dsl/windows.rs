@@ -11,7 +11,7 @@ use crate::{
     Result,
     engine::{
         Buffer, Cx, StoreId,
-        keys::{INDEX, ROWS, between, time_at},
+        keys::{INDEX, ROWS, between, time_at, time_before},
         millis,
     },
     store::Row,
@@ -207,6 +207,17 @@ impl Shape {
             }
             _ => (between(entry, 17, 0), Span { start: time_at(entry, 9), end: time_at(entry, 1) }),
         }
+    }
+
+    /// The bytes of the [`Windowed`](crate::Windowed) key for such a store key.
+    pub(crate) fn windowed_key(self, entry: &[u8]) -> Buffer {
+        let (key, span) = self.parse(entry);
+        Buffer::of(key).time(span.end).time(span.start)
+    }
+
+    /// The store key of the window with those bytes.
+    pub(crate) fn row_of_windowed(self, bytes: &[u8]) -> Buffer {
+        self.row(between(bytes, 0, 16), Span { start: time_before(bytes, 0), end: time_before(bytes, 8) })
     }
 
     /// Adds a sliding window or a session to the index, or removes it.

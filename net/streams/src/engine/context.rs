@@ -126,7 +126,10 @@ impl Cx<'_> {
         let input = self.input.expect("there is a record to process");
         let step = self.atomically(|cx| {
             if cx.times.latest < 0 {
-                cx.begin_contributions(source)?;
+                // This completes the backfill of an empty table.
+                for part in graph.subtopologies.iter().filter(|part| part.sources.contains(&source)) {
+                    cx.backfill_contributions(part)?;
+                }
             }
             let step = (graph.sources[source].process)(cx, input)?;
             cx.punctuate_since(before, punctuators).map(|()| step)

@@ -109,8 +109,6 @@ pub(crate) struct StoreSpec {
     pub(crate) definition: String,
     /// For windows, the stores whose operators may still join a result with them.
     pub(crate) joined_with: BTreeSet<StoreId>,
-    /// Whether a `group_by` stores its [contributions](super::contributions) here.
-    pub(crate) has_contributions: bool,
     /// The operators that use it.
     pub(crate) nodes: Vec<NodeId>,
 }
@@ -167,6 +165,7 @@ pub(crate) struct Subtopology {
     pub(crate) punctuators: Vec<usize>,
     pub(crate) timers: Vec<usize>,
     pub(crate) calls: Vec<usize>,
+    pub(crate) contributions: Vec<usize>,
 }
 
 #[derive(Default)]
@@ -179,6 +178,7 @@ pub(crate) struct Graph {
     /// In the order of their operators.
     pub(crate) timers: Vec<Timer>,
     pub(crate) calls: Vec<AsyncOperator>,
+    pub(crate) contributions: Vec<super::Contributions>,
     pub(crate) processors: BTreeSet<NodeId>,
     pub(crate) lookups: Vec<LookupJoin>,
     pub(crate) foreign_key_joins: Vec<ForeignKeyJoin>,
@@ -271,6 +271,8 @@ impl Graph {
             part.sinks = within(self.sinks.iter().map(|sink| sink.node).collect());
             part.stores = within(self.stores.iter().map(|store| store.nodes[0]).collect());
             part.timers = within(self.timers.iter().map(|timer| self.stores[timer.store].nodes[0]).collect());
+            part.contributions =
+                within(self.contributions.iter().map(|own| self.stores[own.store].nodes[0]).collect());
             part.calls = within(self.calls.iter().map(|calls| calls.node).collect());
             part.punctuators = within(self.punctuators.iter().map(|punctuator| punctuator.node).collect());
             if part.sources.iter().any(|source| self.sources[*source].global.is_some()) {

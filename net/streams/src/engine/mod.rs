@@ -6,7 +6,7 @@
 mod buffer;
 pub(crate) mod calls;
 mod context;
-pub(crate) mod contributions;
+mod contributions;
 mod deferred;
 mod failure;
 pub(crate) mod flow;
@@ -24,6 +24,7 @@ use std::pin::Pin;
 pub(crate) use buffer::Buffer;
 pub(crate) use calls::AsyncOperator;
 pub(crate) use context::{Counters, Outgoing, Output, Rules, WRITER_HEADER};
+pub(crate) use contributions::Contributions;
 pub(crate) use deferred::{Deferred, Work};
 pub(crate) use failure::Staged;
 pub(crate) use flow::Flow;

@@ -132,6 +132,7 @@ impl Cx<'_> {
         for store in &part.stores {
             has_moved |= self.expire_history(*store)?;
         }
+        has_moved |= self.expire_contributions(part)?;
         if before < self.times.latest.min(self.times.limit) {
             has_moved = true;
             self.atomically(|cx| {

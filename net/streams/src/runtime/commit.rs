@@ -147,6 +147,9 @@ impl Task {
         if !is_exact {
             progress.set(Note::Commit, 0, self.last_commit + 1);
         }
+        if !graph.part(self.id).contributions.is_empty() {
+            progress.set(Note::Contributions, 0, 0);
+        }
         self.note_times(graph, &mut progress)?;
         let mut holding = std::mem::take(&mut self.holding);
         let noted = holding.note(graph, &self.positions(), &self.stores, &self.calls, &mut progress);

@@ -286,6 +286,19 @@ impl Task {
         Ok(())
     }
 
+    /// Takes one step of the backfills of `group_by`. Returns whether there may be more.
+    pub(super) fn backfill(&mut self, around: &mut Surroundings<'_>) -> Result<bool> {
+        let part = around.graph.part(self.id);
+        if part.contributions.is_empty() || !self.has_positions() || around.pacing.is_full() {
+            return Ok(false);
+        }
+        let bytes =
+            context!(self, around, None).atomically(|cx| cx.backfill_contributions(part))?.unwrap_or(0);
+        around.pacing.take(bytes);
+        self.has_uncommitted |= bytes > 0;
+        Ok(bytes > 0)
+    }
+
     /// Runs the wall-clock punctuations that are due.
     pub(super) fn punctuate(&mut self, around: &mut Surroundings<'_>) -> Result<()> {
         let (may_commit, now, graph) = (self.has_positions(), around.now, around.graph);

@@ -69,6 +69,8 @@ pub(super) enum Note<'a> {
     Epoch(&'a str),
     /// For an input that reaches the task through repartition topics, the hash of its id. Its own offsets are deleted with it.
     Upstream(&'a str),
+    /// The release that has made the commit maintains the contributions of `group_by`.
+    Contributions,
 }
 
 impl Note<'_> {
@@ -76,6 +78,7 @@ impl Note<'_> {
         let name = match self {
             Note::Task => "the task".into(),
             Note::Commit => "the commit".into(),
+            Note::Contributions => "the contributions".into(),
             Note::LastWrite(topic) => format!("last write {topic}"),
             Note::Epoch(topic) => format!("epoch {topic}"),
             Note::Upstream(topic) => format!("upstream {topic}"),

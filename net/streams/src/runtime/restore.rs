@@ -38,7 +38,16 @@ impl Task {
     }
 
     pub(super) fn run_if_restored(&mut self, graph: &Graph, now: Mono) {
-        if matches!(self.phase, Phase::Restoring(_)) && self.is_restored() {
+        if let Phase::Restoring(progress) = &self.phase
+            && self.is_restored()
+        {
+            // In a rolling upgrade or after a rollback, release 0.3.0 has changed rows without their contributions.
+            if !progress.entries.is_empty() && progress.note(Note::Contributions).is_none() {
+                for at in &graph.part(self.id).contributions {
+                    graph.contributions[*at].invalidate(&mut self.stores);
+                    self.has_uncommitted = true;
+                }
+            }
             let alarm = |at: &usize| match graph.punctuators[*at].schedule {
                 Schedule::WallClock(interval) => Some((
                     *at,

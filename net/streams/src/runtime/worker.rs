@@ -313,6 +313,7 @@ impl<E: Env> Worker<E> {
             task.start_calls(around)?;
             task.follow_upstream(graph, &self.topics, &self.upstream);
             task.advance_time(around, task.idle_until(graph, &shared.config, &self.upstream, now, wall))?;
+            is_busy |= task.backfill(around)?;
             is_busy |= task.complete_calls(around, is_time_up)?;
             match task.process(around, is_time_up)? {
                 Pause::Idle => {}

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use ottla_client::producer::{Producer, ProducerConfig, ProducerRecord};
+use ottla_client::{
+    consumer::{Consumer, ConsumerConfig, ConsumerRecord, Position},
+    producer::{Producer, ProducerConfig, ProducerRecord},
+};
 use ottla_harness::{Node, broker, ottla, wait_for};
 use ottla_streams::{Builder, Client, Config, Storage, Streams, TaskMetrics, TaskState, Topology};
 
@@ -120,6 +123,35 @@ impl Site {
                 receipt.await.unwrap();
             }
         });
+    }
+
+    /// Writes a tombstone for each key to partition 0.
+    pub(crate) fn delete_keys(&self, topic: &str, keys: Vec<Vec<u8>>) {
+        let client = self.client();
+        self.runtime.block_on(async {
+            let producer = Producer::create(client, ProducerConfig::default()).unwrap();
+            let mut receipts = Vec::new();
+            for key in keys {
+                let record = ProducerRecord::new(topic, "").with_key(key);
+                receipts
+                    .push(producer.post(ProducerRecord { partition: Some(0), value: None, ..record }).await);
+            }
+            futures_util::future::try_join_all(receipts).await.unwrap();
+        });
+    }
+
+    /// The committed records of partition 0.
+    pub(crate) fn records(&self, topic: &str) -> Vec<ConsumerRecord> {
+        let client = self.client();
+        self.runtime.block_on(async {
+            let end = client.list_offset(topic, 0, ottla_client::offsets::LATEST).await.unwrap();
+            let (mut consumer, mut records) = (Consumer::new(client, ConsumerConfig::default()), Vec::new());
+            consumer.assign(topic, 0, Position::Offset(0)).await.unwrap();
+            while consumer.position(topic, 0) < Some(end) {
+                records.extend(consumer.poll().await.unwrap());
+            }
+            records
+        })
     }
 
     /// The committed records of a topic, as `key=value`.
