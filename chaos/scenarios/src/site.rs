@@ -17,7 +17,7 @@ use ottla_core::{
     config::BrokerConfig,
     env::{Env, objects::StoreConfig},
 };
-use ottla_sim::{Crash, SimEnv, objects::SimBucket};
+use ottla_sim::{Crash, SimEnv, disk::DiskFaults, objects::SimBucket};
 use parking_lot::Mutex;
 
 use crate::cluster::{client_at, eventually};
@@ -155,7 +155,7 @@ impl Site {
     pub(crate) async fn disturb(&self) -> Result<(), String> {
         let (world, below) = (self.run.world(), |bound: u64| self.run.env().random_u64() % bound);
         let node = self.nodes[below(self.nodes.len() as u64) as usize];
-        let (host, time, kind) = (self.host(node), Duration::from_millis(below(4_000)), below(8));
+        let (host, time, kind) = (self.host(node), Duration::from_millis(below(4_000)), below(12));
         let set_network = |is_faulty: bool| {
             for other in world.nodes().iter().filter(|other| **other != host) {
                 match kind {
@@ -175,13 +175,41 @@ impl Site {
             }
             3 => world.pause(&host, time).await,
             4 => world.reset_connections(&host),
-            _ => {
+            5..8 => {
                 set_network(true);
                 world.sleep(time).await;
                 set_network(false);
             }
+            // The only controller has no other copy of its log.
+            8 if node != self.nodes[0] => {
+                self.replicated().await?;
+                self.crash(node).await;
+                world.lose_disks(&host);
+                world.sleep(time).await;
+                self.boot(node);
+            }
+            _ => self.disturb_disk(node, time).await,
         }
         self.replicated().await.map(drop)
+    }
+
+    /// Makes a broker's disk slow, hang or fail for a while. After failures, the broker is restarted.
+    async fn disturb_disk(&self, node: usize, time: Duration) {
+        let (world, host, normal) = (self.run.world(), self.host(node), DiskFaults::default());
+        let kind = self.run.env().random_u64() % 4;
+        let faults = match kind {
+            0 => DiskFaults { sync_max_us: 400_000, ..normal },
+            1 => DiskFaults { syncs_from_ns: (world.elapsed() + time).as_nanos() as u64, ..normal },
+            2 => DiskFaults { sync_fails: 100_000, ..normal },
+            _ => DiskFaults { write_fails: 100_000, ..normal },
+        };
+        world.set_disk_faults(&host, faults);
+        world.sleep(time).await;
+        world.set_disk_faults(&host, normal);
+        if kind >= 2 {
+            self.crash(node).await;
+            self.boot(node);
+        }
     }
 
     pub(crate) async fn crash_all(&self) {

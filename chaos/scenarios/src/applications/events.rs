@@ -94,15 +94,20 @@ async fn recreate(operator: &mut Operator) -> Result<(), String> {
         insist_once(client.env(), "deleting", ErrorCode::UnknownTopicOrPartition, delete).await?;
     }
     operator.causes = RECREATIONS;
+    operator.inputs.may_lose_after(0);
     operator.sleep_ms(1_000).await;
     operator.create_inputs().await
 }
 
 /// Has the applications process records that the event is about to lose.
 async fn write_in_vain(operator: &mut Operator) -> Result<(), String> {
+    let last_durable = operator.number;
     operator.is_durable = false;
     operator.write().await?;
     operator.settle().await?;
+    if operator.run.plan().word("victim") == "input" {
+        operator.inputs.may_lose_after(last_durable);
+    }
     stop_if_planned(operator).await?;
     operator.causes = LOSSES;
     Ok(())

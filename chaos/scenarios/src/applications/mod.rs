@@ -4,6 +4,7 @@
 //! workload: its result equals a batch computation over the records that have survived, or it has stopped and named the cause.
 
 mod events;
+mod inputs;
 mod operator;
 mod process;
 mod queue;

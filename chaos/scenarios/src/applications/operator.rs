@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    inputs::Inputs,
     process::{Outside, Process},
     queue, streams,
     workload::Workload,
@@ -62,7 +63,8 @@ pub(super) struct Operator {
     pub(super) site: Site,
     applications: Vec<Application>,
     /// The number of the last record.
-    number: u64,
+    pub(super) number: u64,
+    pub(super) inputs: Inputs,
     /// The words of which a stop must have one. It is empty unless the event gives an application reason to stop.
     pub(super) causes: &'static [&'static str],
     /// How often the jobs had run whose end no event may undo.
@@ -87,6 +89,7 @@ impl Operator {
             site: new_site(run, "east"),
             applications: Workload::of(run.plan()).into_iter().map(application).collect(),
             number: 0,
+            inputs: Inputs::default(),
             causes: &[],
             finished: BTreeMap::new(),
             is_durable: true,
@@ -195,12 +198,17 @@ impl Operator {
         stopped.filter_map(|own| own.workload.group()).collect()
     }
 
-    /// Counts the jobs as finished whose dead letters may have been lost with their cluster.
-    pub(super) fn excuse_letters(&self) {
-        for application in &self.applications {
-            let Outside { rejected, runs, .. } = &mut *application.outside.lock();
-            rejected.iter().for_each(|job| _ = runs.entry(*job).or_default());
-        }
+    /// Counts the rejected jobs as finished whose dead letters the link had not copied when its source was lost.
+    pub(super) async fn excuse_letters(&self) -> Result<(), String> {
+        let Some(workers) = self.applications.iter().find(|own| own.workload == Workload::Queue) else {
+            return Ok(());
+        };
+        let client = self.client();
+        let offsets = eventually(client.env(), async || queue::offsets_with_letters(&client).await).await?;
+        let copied = Vec::from_iter(offsets.into_iter().filter_map(|offset| self.inputs.job_at(offset)));
+        let Outside { rejected, runs, .. } = &mut *workers.outside.lock();
+        rejected.iter().filter(|job| !copied.contains(job)).for_each(|job| _ = runs.entry(*job).or_default());
+        Ok(())
     }
 
     /// Writes some records to each input, in about two seconds.
@@ -212,15 +220,17 @@ impl Operator {
             self.number += 1;
             for workload in self.workloads() {
                 let record = ProducerRecord::new(workload.name(), format!("{:<VALUE_BYTES$}", self.number));
-                receipts.push(producer.post(record.with_key(self.number.to_string())).await);
+                let receipt = producer.post(record.with_key(self.number.to_string())).await;
+                receipts.push((workload, self.number, receipt));
             }
             self.sleep_ms(self.below(100)).await;
         }
         if self.run.plan().is_on("faults") && self.is_durable {
             self.disturb().await?;
         }
-        for receipt in receipts {
-            receipt.await.map_err(failed)?;
+        for (workload, number, receipt) in receipts {
+            let written = receipt.await.map_err(failed)?;
+            self.inputs.acknowledge(workload, number, written.partition, written.offset);
         }
         Ok(())
     }
@@ -251,6 +261,12 @@ impl Operator {
     async fn judge(&mut self) -> Result<(), String> {
         for Application { workload, outside, .. } in &self.applications {
             let (name, mut equal) = (workload.name(), 0);
+            let checked = eventually(self.run.env(), async || {
+                self.inputs.check(&self.client(), *workload, outside).await
+            });
+            Box::pin(checked).await.map_err(|why| {
+                format!("APP-3: the input of the {name} {}", why.trim_start_matches("STUCK: "))
+            })?;
             // A result that is right only for a moment does not count.
             let settled = eventually(self.run.env(), async || {
                 if outside.lock().stop.is_some() {

@@ -15,7 +15,7 @@ use ottla_client::{
 use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 
-use super::process::{Outside, Process, number_of};
+use super::process::{Outside, Process, number_of, read_all};
 use crate::cluster::insist;
 
 pub(super) const GROUP: &str = "workers";
@@ -73,6 +73,13 @@ pub(super) async fn send_letters_back(client: &Client<SimEnv>) -> Result<(), Str
     Box::pin(redrive::run(client, options, &mut Report::default()))
         .await
         .map_err(|e| format!("has a redrive that fails: {e}"))
+}
+
+pub(super) async fn offsets_with_letters(client: &Client<SimEnv>) -> Result<Vec<i64>, String> {
+    let letters = read_all(client, LETTERS).await?;
+    let offsets =
+        letters.iter().flat_map(|letter| &letter.headers).filter(|(name, _)| name == "__dlq.errors.offset");
+    Ok(offsets.filter_map(|(_, offset)| serde_json::from_slice(offset.as_deref()?).ok()).collect())
 }
 
 pub(super) fn compare(outside: &Outside, jobs: &[u64]) -> Result<(), String> {

@@ -65,15 +65,18 @@ pub(super) async fn force(operator: &mut Operator) -> Result<(), String> {
         if follows && status.problems.is_empty() { Ok(()) } else { Err("the link does not follow".into()) }
     })
     .await?;
+    let copied = operator.number;
     operator.write().await?;
     (operator.is_durable, operator.causes) = (false, LOSSES);
     operator.sleep_ms(operator.below(1_000)).await;
     operator.site.crash_all().await;
     operator.crash_applications().await;
-    operator.excuse_letters();
     unlink(&client, &link).await?;
     operator.site = standby;
-    operator.site.replicated().await.map(drop)
+    operator.site.replicated().await?;
+    operator.excuse_letters().await?;
+    operator.inputs.may_lose_after(copied);
+    Ok(())
 }
 
 /// Moves away from a cluster that may have lost records. A promotion is refused while a group has read some of those.
