@@ -166,7 +166,14 @@ impl<'a, E: Env> LinkApis<'a, E> {
             request.max_bytes,
         )
         .await;
-        let comparison = compared.or_else(|(code, why)| refuse(code, why))?;
+        let mut comparison = compared.or_else(|(code, why)| refuse(code, why))?;
+        // A copy that was promoted by force may have compacted away all that both had. The partition's leader finds the divergence.
+        if !is_linked && comparison.differs_at >= 0 {
+            let origin = source.client.topic_origin(topic).await.unwrap_or_default();
+            if origin.is_some_and(|origin| origin.ancestor_ids().any(|id| id == partition.topic_id)) {
+                comparison.differs_at = -1;
+            }
+        }
         Ok(ProbeLinkResponse { comparison, error_message: None, ..Default::default() })
     }
 }

@@ -146,6 +146,20 @@ fn a_link_that_cannot_work_is_not_created() {
 }
 
 #[test]
+fn a_link_back_is_created_although_no_common_record_is_left() {
+    let (source, target) = linked("t", |source| source.produce("t", "a"));
+    target.has("t", "a");
+    target.run("link promote old --force");
+    source.produce("t", "lost");
+    target.produce("t", "new");
+    target.delete_records("t", 1);
+    source.run(&format!("link create back --source {} --topics t", target.address()));
+    source.says("link status", "stopped");
+    source.run("link resync back --yes");
+    source.has("t", "new");
+}
+
+#[test]
 fn a_link_back_is_refused_while_the_first_one_follows() {
     let (source, target) = linked("t", |source| source.produce("t", "a"));
     target.has("t", "a");
