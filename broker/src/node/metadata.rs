@@ -185,6 +185,8 @@ impl<E: Env> Broker<E> {
 
     /// Rebuilds a replica once more if the controller marks it as damaged after it was rebuilt, because a copy of the report arrived
     /// late. The leader ignores a marked replica until it fetches from the log start.
+    ///
+    /// It also reports a damaged replica again that has lost its mark. A fetch from before the damage does that if the log is empty.
     fn follow_late_damage_report(&self, partition: &Partition<E>, before: &Image, image: &Image) {
         planted!("broker/ignores-late-damage-report", return;);
         let is_marked = |image: &Image| {
@@ -195,6 +197,8 @@ impl<E: Env> Broker<E> {
         let is_about_this_process = image.broker(self.node).is_some_and(|b| b.epoch == self.channel.epoch());
         if is_about_this_process && is_marked(image) && !is_marked(before) {
             partition.discard("the controller has marked it as damaged");
+        } else if is_marked(before) && !is_marked(image) && partition.is_damaged() {
+            self.replicas.node_wide().alerts.needs_repair.notify_one();
         }
     }
 

@@ -322,6 +322,29 @@ fn what_is_deleted_stays_deleted_when_its_leader_is_lost() {
     }
 }
 
+#[test]
+fn an_empty_replica_whose_directory_is_removed_is_rebuilt() {
+    for seed in 1..=6 {
+        simulate(seed, 0, move |world| async move {
+            let client = cluster(&world, 2).await;
+            let within = Duration::from_secs(60);
+            let topic = ottla_client::table::NewTopic::new(6, Some(3));
+            client.retry_for(within, || client.ensure_topic("t", &topic)).await.expect("it is made");
+            super::nodes::all_are_in_sync(&client).await;
+            let (name, dirs) =
+                (NODES[seed as usize % 3], Vec::from_iter((0..6).map(|index| format!("t-{index}"))));
+            world.sleep(Duration::from_secs(2)).await;
+            assert!(dirs.iter().all(|dir| world.lose_dir(name, dir)));
+            // The leader takes a delayed fetch from the log start for the beginning of the rebuild.
+            for other in NODES.into_iter().filter(|other| *other != name) {
+                world.set_loss(name, other, 200_000);
+            }
+            let is_rebuilt = |dir: &String| world.read_file(name, &format!("{dir}/{:020}.log", 0)).is_some();
+            until_so(client.env(), within, "the rebuild", || async { dirs.iter().all(is_rebuilt) }).await;
+        });
+    }
+}
+
 /// The checkpoint named a log only a minute after its first records. If its directory was gone after a loss of power, an
 /// empty one took its place and led.
 #[test]
