@@ -5,7 +5,8 @@ use std::sync::Arc;
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
-    types::{LeaderEpoch, NodeId, Offset, PartitionId, PartitionIndex, Timestamp},
+    log::late_arrivals::Arrival,
+    types::{LeaderEpoch, NodeId, Offset, PartitionId, PartitionIndex},
 };
 use ottla_net::{messages::generated::fetch::FetchRequest, wire::Str};
 
@@ -24,8 +25,8 @@ pub(super) struct PartitionResponse<E: Env> {
     pub(super) last_stable: i64,
     pub(super) log_start: i64,
     pub(super) records: Option<Records<E>>,
-    /// The time by which late records among them had first arrived at a leader.
-    pub(super) arrived_at: Option<Timestamp>,
+    /// When late records among them had arrived at a leader.
+    pub(super) arrival: Option<Arrival>,
     /// The partition that `records` come from.
     pub(super) partition: Option<Arc<Partition<E>>>,
     /// The diverging epoch and its end offset, if the fetcher's log has diverged from this one (KIP-595).
@@ -49,7 +50,7 @@ impl<E: Env> PartitionResponse<E> {
         let mut answer = PartitionResponse {
             error,
             high_watermark: -1,
-            arrived_at: None,
+            arrival: None,
             last_stable: -1,
             log_start: -1,
             records: None,

@@ -24,7 +24,7 @@ use ottla_core::{
         batch::batches,
         retain::{hides_marker, is_filler},
     },
-    types::{LeaderEpoch, Mono, Offset, Timestamp, Uuid},
+    types::{LeaderEpoch, Mono, Offset, Uuid},
 };
 use ottla_net::messages::generated::describe_links::response::DescribedLinkPartition;
 
@@ -33,11 +33,11 @@ use super::{
     lookups::{Asker, Lookup, Lookups, Reply},
     stop::Stop,
 };
-use crate::remote::read::Reads;
 use crate::storage::partition::{
     Partition,
     linked::{LinkedOffsets, SourceBatches},
 };
+use crate::{remote::read::Reads, replication::fetcher::arrival_of};
 
 /// A new leader's high watermark is briefly lower than the old one's. One that stays lower for this long has lost records.
 const SHORT_MAX: Duration = Duration::from_secs(5);
@@ -561,7 +561,7 @@ impl<E: Env> PartitionCopy<E> {
             self.append(&SourceBatches {
                 after: end,
                 batches: new,
-                arrived_at: fetched.arrived_ms.map(Timestamp),
+                arrival: fetched.arrived_ms.and_then(|at_ms| arrival_of(at_ms, &fetched.late_range)),
                 end: next,
                 follow_loss: self.has_skipped,
             })?;

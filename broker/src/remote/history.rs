@@ -10,6 +10,7 @@ use ottla_core::record::{BatchView, retain::is_filler};
 use ottla_core::{
     controller::store::{Change, RaiseEpoch},
     env::Env,
+    log::late_arrivals::Arrival,
     log::local_start::LocalStart,
     record::batch::batches,
     remote::Manifest,
@@ -233,7 +234,13 @@ impl<E: Env> History<'_, E> {
                 }
                 let reached = partition
                     .as_follower()
-                    .append_fetched(log.epoch, &records.slice(at..), entry.arrived_at, end, common.env.wall())
+                    .append_fetched(
+                        log.epoch,
+                        &records.slice(at..),
+                        entry.arrived_at.map(Arrival::at),
+                        end,
+                        common.env.wall(),
+                    )
                     .map_err(changed)?;
                 partition.wait_until_persisted(reached).await.map_err(changed)?;
             }

@@ -23,9 +23,11 @@ use ottla_core::{
     controller::PartitionImage,
     env::{Env, until},
     errors::ErrorCode,
+    log::late_arrivals::Arrival,
     planted,
     types::{LeaderEpoch, Mono, NodeId, Offset, PartitionId, PartitionIndex, Timestamp, Uuid},
 };
+use ottla_net::messages::generated::fetch::response::LateRange;
 use ottla_net::messages::{
     ApiKey,
     generated::fetch::{
@@ -792,11 +794,10 @@ impl<E: Env> Fetcher<E> {
         if let Some(to) = partition.as_follower().missed_deletion(&records, at.epoch, high_watermark) {
             return self.copy_again(all, partition, at, to).await.map(|()| None);
         }
-        let arrived_at = (data.arrived_ms >= 0).then_some(Timestamp(data.arrived_ms));
         let appended = partition.as_follower().append_fetched(
             at.epoch,
             &records,
-            arrived_at,
+            arrival_of(data.arrived_ms, &data.late_range),
             high_watermark,
             all.env.wall(),
         );
@@ -907,4 +908,12 @@ mod tests {
         outage.record_attempt(Mono(300 * SECOND));
         assert_eq!(outage.ends(Mono(301 * SECOND)), None);
     }
+}
+
+/// Reads the fields of a fetch response about late records. Without a range, the time applies to all records.
+pub(crate) fn arrival_of(at_ms: i64, range: &LateRange) -> Option<Arrival> {
+    let &LateRange { start, end, first_ms } = range;
+    (at_ms >= 0).then(|| {
+        if start >= 0 { Arrival { start, end, at_ms, first_ms } } else { Arrival::at(Timestamp(at_ms)) }
+    })
 }

@@ -123,14 +123,12 @@ pub const MEANT: &[Meant] = &[
     },
     Meant {
         id: "refused-tokens",
-        kafka: "fills further fields when it refuses a request for a delegation token, and returns UNKNOWN_SERVER_ERROR (-1) for an owner without a type",
-        ottla: "sets only the specific error code",
+        kafka: "names the owner and the requester when it refuses to create a delegation token, and returns UNKNOWN_SERVER_ERROR (-1) for an owner without a type",
+        ottla: "leaves the names empty, and returns the specific error code",
         why: "clients read no other field of such a response",
         matches: |d| {
-            ["CreateDelegationToken", "RenewDelegationToken", "ExpireDelegationToken"]
-                .iter()
-                .any(|api| asks(d, api))
-                && (d.path != "error_code" || d.reference == "-1")
+            asks(d, "CreateDelegationToken")
+                && (d.path.contains("principal_") || d.path == "error_code" && d.reference == "-1")
         },
     },
     Meant {

@@ -2,7 +2,7 @@
 //!
 //! A record ages from the later of its timestamp and its first arrival at a leader. Most records arrive within a moment of
 //! their timestamps and need no entry, so most logs have neither entries nor a file. A segment gets at most one entry, with the
-//! latest such arrival. Followers, links, uploads and restores copy that time instead of using their own clocks.
+//! latest such arrival. Followers and links copy the entry, and uploads and restores that time, instead of using their own clocks.
 
 use std::{io, ops::Range};
 
@@ -28,18 +28,37 @@ pub(super) fn is_late(timestamp_ms: i64, arrival: Timestamp) -> bool {
     timestamp_ms >= 0 && arrival.0.saturating_sub(timestamp_ms) > TOLERANCE_MS
 }
 
-/// The records from `start` up to `end` had arrived by `at_ms`.
+/// When a range of late records had arrived at a leader.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
-struct Arrival {
+pub struct Arrival {
+    /// The first offset.
     #[prost(int64, tag = "1")]
-    start: i64,
+    pub start: i64,
+    /// The offset after the last.
     #[prost(int64, tag = "2")]
-    end: i64,
+    pub end: i64,
+    /// The time by which all had arrived.
     #[prost(int64, tag = "3")]
-    at_ms: i64,
+    pub at_ms: i64,
     /// When the first of them had arrived, or 0 if that is unknown.
     #[prost(int64, tag = "4")]
-    first_ms: i64,
+    pub first_ms: i64,
+}
+
+impl Arrival {
+    /// The arrival of all records that come with it.
+    pub fn at(at: Timestamp) -> Arrival {
+        Arrival { start: 0, end: i64::MAX, at_ms: at.0, first_ms: at.0 }
+    }
+
+    fn joined(self, other: Arrival) -> Arrival {
+        Arrival {
+            start: self.start.min(other.start),
+            end: self.end.max(other.end),
+            at_ms: self.at_ms.max(other.at_ms),
+            first_ms: self.first_ms.min(other.first_ms),
+        }
+    }
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -66,15 +85,22 @@ impl LateArrivals {
         self.arrivals[self.overlapping(offsets)].iter().map(|arrival| Timestamp(arrival.at_ms)).max()
     }
 
+    /// The entry for some offsets of one segment.
+    pub(super) fn within(&self, offsets: Range<Offset>) -> Option<Arrival> {
+        self.arrivals[self.overlapping(offsets)].iter().copied().reduce(Arrival::joined)
+    }
+
     fn overlapping(&self, offsets: Range<Offset>) -> Range<usize> {
         let first = self.arrivals.partition_point(|arrival| arrival.end <= offsets.start.0);
         first..first + self.arrivals[first..].partition_point(|arrival| arrival.start < offsets.end.0)
     }
 
-    /// Notes the arrival of the last `offsets` of the segment that begins at `base`.
-    fn note(&mut self, base: Offset, offsets: Range<Offset>, at: Timestamp) {
-        let new = Arrival { start: offsets.start.0, end: offsets.end.0, at_ms: at.0, first_ms: at.0 };
-        self.join(base..offsets.end, Some(new));
+    /// Notes an arrival, as far as it concerns the last `offsets` of the segment that begins at `base`.
+    fn note(&mut self, base: Offset, offsets: Range<Offset>, arrival: Arrival) {
+        let (start, end) = (arrival.start.max(offsets.start.0), arrival.end.min(offsets.end.0));
+        if start < end {
+            self.join(base..offsets.end, Some(Arrival { start, end, ..arrival }));
+        }
     }
 
     /// Joins the entries of segments that compaction has merged.
@@ -85,12 +111,7 @@ impl LateArrivals {
     /// Replaces the entries that overlap `offsets`, and `new`, by one.
     fn join(&mut self, offsets: Range<Offset>, new: Option<Arrival>) {
         let places = self.overlapping(offsets);
-        let joined = self.arrivals[places.clone()].iter().copied().chain(new).reduce(|one, other| Arrival {
-            start: one.start.min(other.start),
-            end: one.end.max(other.end),
-            at_ms: one.at_ms.max(other.at_ms),
-            first_ms: one.first_ms.min(other.first_ms),
-        });
+        let joined = self.arrivals[places.clone()].iter().copied().chain(new).reduce(Arrival::joined);
         self.is_dirty |= self.arrivals[places.clone()] != *joined.as_slice();
         self.arrivals.splice(places, joined);
     }
@@ -118,10 +139,10 @@ impl LateArrivals {
 }
 
 impl<D: Disk> Log<D> {
-    /// Notes that the staged records from offset `from` on had first arrived at a leader by `at`, later than their timestamps.
-    pub fn note_late_arrival(&mut self, from: Offset, at: Timestamp) {
+    /// Notes that the staged records from offset `from` on had arrived at a leader later than their timestamps.
+    pub fn note_late_arrival(&mut self, from: Offset, arrival: Arrival) {
         for segment in self.segments[self.segment_of(from)..].iter().filter(|s| s.base.max(from) < s.end) {
-            self.late_arrivals.note(segment.base, segment.base.max(from)..segment.end, at);
+            self.late_arrivals.note(segment.base, segment.base.max(from)..segment.end, arrival);
         }
     }
 
@@ -176,7 +197,7 @@ impl<D: Disk> Log<D> {
                 self.late_arrivals.note(
                     segment.base,
                     segment.base.max(unknown_from)..segment.end,
-                    written_at,
+                    Arrival::at(written_at),
                 );
             }
         }

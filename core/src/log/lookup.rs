@@ -29,8 +29,8 @@ pub struct Slice<D: Disk> {
     pub len: u64,
     /// Whether compaction has left no record in the first batch.
     pub begins_empty: bool,
-    /// The time by which the range's late records had first arrived at a leader, if it may have any.
-    pub arrived_at: Option<Timestamp>,
+    /// When the range's late records had arrived at a leader, if it may have any.
+    pub arrival: Option<super::late_arrivals::Arrival>,
     /// What [`Slice::check`] has seen in the batch headers.
     pub(super) contents: Contents,
     /// A later segment has more that may be read.
@@ -321,7 +321,7 @@ impl<D: Disk> Log<D> {
                 at: first.position,
                 len,
                 begins_empty: !first.has_records,
-                arrived_at: self.late_arrivals.latest(from..segment.end),
+                arrival: self.late_arrivals.within(from..segment.end),
                 contents: Contents::default(),
                 is_followed: segment.end < limit,
                 until: end,
@@ -468,7 +468,7 @@ impl<D: Disk> Log<D> {
         let file = segment.reader(&self.disk)?;
         let (at, len, epoch) = (batch.position, batch.size, self.latest_epoch());
         let slice = Slice {
-            arrived_at: None,
+            arrival: None,
             file,
             at,
             len,

@@ -476,7 +476,7 @@ impl<D: Disk> Log<D> {
             BatchView::new(&batch).is_some_and(|view| late_arrivals::is_late(view.max_timestamp(), now));
         self.place(batch.freeze(), now)?;
         if is_late {
-            self.note_late_arrival(base, now);
+            self.note_late_arrival(base, late_arrivals::Arrival::at(now));
         }
         Ok(base)
     }

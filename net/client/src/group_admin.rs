@@ -416,20 +416,23 @@ pub(crate) fn fetch_request(group: &str, require_stable: bool) -> OffsetFetchReq
     OffsetFetchRequest { group_id: group.into(), topics: None, require_stable, ..Default::default() }
 }
 
-pub(crate) fn fetched_offsets(response: &OffsetFetchResponse) -> Result<Commits, ClientError> {
-    check(response.error_code, None)?;
-    collect_offsets(response.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|p| {
-            (
-                &topic.name,
-                p.partition_index,
-                p.error_code,
-                p.committed_offset,
-                &p.metadata,
-                p.committed_leader_epoch,
-            )
+/// Reads one group's offsets. The responses for one group and for several have the same fields, in different types.
+macro_rules! offsets_in {
+    ($group:expr) => {
+        $crate::check($group.error_code, None).and_then(|()| {
+            $crate::group_admin::collect_offsets($group.topics.iter().flat_map(|topic| {
+                topic.partitions.iter().map(|p| {
+                    let (offset, epoch) = (p.committed_offset, p.committed_leader_epoch);
+                    (&topic.name, p.partition_index, p.error_code, offset, &p.metadata, epoch)
+                })
+            }))
         })
-    }))
+    };
+}
+pub(crate) use offsets_in;
+
+pub(crate) fn fetched_offsets(response: &OffsetFetchResponse) -> Result<Commits, ClientError> {
+    offsets_in!(response)
 }
 
 /// Each entry has a topic, a partition, an error code, an offset, its metadata and its leader epoch.

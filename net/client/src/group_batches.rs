@@ -27,8 +27,8 @@ use crate::{
     connection::Connection,
     coordinator::commit_error,
     group_admin::{
-        Commits, Offsets, OffsetsWithMetadata, collect_offsets, commit_request, fetch_request,
-        fetched_offsets, without_epochs,
+        Commits, Offsets, OffsetsWithMetadata, commit_request, fetch_request, fetched_offsets, offsets_in,
+        without_epochs,
     },
 };
 
@@ -216,17 +216,5 @@ fn in_order<T: Clone>(
 }
 
 fn offsets_of(group: &OffsetFetchResponseGroup) -> Result<Commits, ClientError> {
-    check(group.error_code, None)?;
-    collect_offsets(group.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|p| {
-            (
-                &topic.name,
-                p.partition_index,
-                p.error_code,
-                p.committed_offset,
-                &p.metadata,
-                p.committed_leader_epoch,
-            )
-        })
-    }))
+    offsets_in!(group)
 }

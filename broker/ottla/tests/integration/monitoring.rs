@@ -11,7 +11,7 @@ use ottla_harness::{Node, broker, get, ottla, port, run, tool};
 use ottla_security::authority::Certified;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::remedies::{remedies, until_served};
+use crate::remedies::{remedies, until_says, until_served};
 
 #[test]
 fn endpoints_answer_by_a_host_name() {
@@ -192,6 +192,61 @@ fn a_coordinator_tells_the_lag_in_partitions_of_other_brokers() {
     consume();
     run(&mut delete, "");
     ottla_harness::wait_for("the end of the lag", || lags().is_empty().then_some(()));
+}
+
+#[test]
+fn lag_in_seconds_survives_a_reassignment() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let [(_one, at, first), (_two, _, second)] = two_brokers(&dir);
+    ottla(at, &["topic", "create", "t", "--partitions", "1", "--replication-factor", "1"], "");
+    let write = || ottla(at, &["produce", "t", "--timestamp=-1h"], "late\n");
+    write();
+    let written = std::time::Instant::now();
+    ottla(at, &["group", "reset-offsets", "stuck", "--topic", "t", "--to-earliest", "--execute"], "");
+    std::thread::sleep(std::time::Duration::from_secs(4));
+    write();
+    let target = if dir.path().join("1/t-0").exists() { "t-0=2" } else { "t-0=1" };
+    ottla(at, &["reassign", "move", target, "--wait"], "");
+    ottla(at, &["consume", "t"], "");
+    let (least, lag) = ottla_harness::wait_for("the lag", || {
+        let least = written.elapsed().as_secs_f64() - 2.0;
+        let served = [first, second].map(|operators| get(operators, "localhost", "/metrics").1).concat();
+        Some((least, values(&served, "ottla_group_lag_seconds{").pop()?))
+    });
+    assert!((least..600.0).contains(&lag), "{lag} for {least}");
+}
+
+#[test]
+fn the_remedies_for_a_missing_broker_name_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let [(_one, at, operators), (two, ..)] = two_brokers(&dir);
+    ottla(at, &["topic", "create", "single", "--partitions", "2", "--replication-factor", "1"], "");
+    ottla(at, &["topic", "create", "both", "--replication-factor", "2", "-c", "min.insync.replicas=2"], "");
+    two.stop();
+    for (alert, series, said) in [
+        (
+            "OttlaPartitionsWithoutLeader",
+            "kafka_controller_kafkacontroller_offlinepartitionscount 1",
+            "single-",
+        ),
+        ("OttlaUnderMinInSync", "kafka_server_replicamanager_underminisrpartitioncount 1", "2  fenced"),
+        ("OttlaUnderReplicated", "kafka_server_replicamanager_underreplicatedpartitions 1", "2  fenced"),
+    ] {
+        until_served(operators, series);
+        let [mut status] = remedies(alert, &tool(at, &[]), &[]);
+        until_says(&mut status, said);
+    }
+}
+
+#[test]
+fn the_remedy_for_a_warning_names_its_cause() {
+    let (dir, operators) = (tempfile::tempdir().expect("a directory"), port());
+    broker(&dir, &[]).0.stop();
+    std::fs::create_dir(dir.path().join("old-0.GUrGMBqXT3qRQSCJiN_Rdw-stray")).unwrap();
+    let (_node, at) = broker(&dir, &[format!("ottla.http.listener=127.0.0.1:{operators}")]);
+    until_served(operators, "ottla_condition{id=\"stray");
+    let [mut health] = remedies("OttlaLastingWarning", &tool(at, &[]), &[]);
+    until_says(&mut health, "old-0");
 }
 
 #[test]

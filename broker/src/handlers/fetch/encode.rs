@@ -105,8 +105,8 @@ fn encode_partition<E: Env>(
     };
     let mut w = Writer::new(&mut reply.out, 12 <= v);
     let (diverging, leader) = (answer.diverging.filter(|_| 12 <= v), answer.leader.filter(|_| 12 <= v));
-    let arrived_at = answer.arrived_at.filter(|_| wants_arrivals);
-    if diverging.is_none() && leader.is_none() && arrived_at.is_none() {
+    let arrival = answer.arrival.filter(|_| wants_arrivals);
+    if diverging.is_none() && leader.is_none() && arrival.is_none() {
         w.no_tags();
         return in_file;
     }
@@ -125,8 +125,12 @@ fn encode_partition<E: Env>(
                 w.no_tags();
             });
         }
-        if let Some(at) = arrived_at {
-            tags.put(1000, |w| w.i64(at.0));
+        if let Some(arrival) = arrival {
+            tags.put(1000, |w| w.i64(arrival.at_ms));
+            tags.put(1001, |w| {
+                [arrival.start, arrival.end, arrival.first_ms].into_iter().for_each(|field| w.i64(field));
+                w.no_tags();
+            });
         }
     });
     in_file

@@ -99,7 +99,7 @@ fn read_as_follower<E: Env>(
     };
     match partition.as_leader().serve_fetch(&fetch, max_bytes, first) {
         Ok(Fetched::Records(positions, slice)) => Ok(PartitionResponse {
-            arrived_at: slice.as_ref().and_then(|slice| slice.arrived_at),
+            arrival: slice.as_ref().and_then(|slice| slice.arrival),
             ..answered(positions, slice.map(Records::Local), None)
         }),
         Ok(Fetched::Diverges(positions, epoch, end)) => Ok(answered(positions, None, Some((epoch, end)))),
@@ -186,10 +186,10 @@ pub(super) fn read<E: Env>(
 }
 
 fn records<E: Env>(read: TieredRead<E>, request: ReadRequest) -> PartitionResponse<E> {
-    let TieredRead { positions, records, arrived_at, aborted, is_pending } = read;
+    let TieredRead { positions, records, arrival, aborted, is_pending } = read;
     let is_limited = request.max_bytes > 0 && !request.at_least_one;
     let is_batch_too_large =
         is_limited && records.is_none() && !is_pending && request.from < positions.last_stable;
     let aborted = aborted.iter().map(|aborted| (aborted.producer.0, aborted.first.0)).collect();
-    PartitionResponse { arrived_at, aborted, is_batch_too_large, ..answered(positions, records, None) }
+    PartitionResponse { arrival, aborted, is_batch_too_large, ..answered(positions, records, None) }
 }

@@ -33,8 +33,8 @@ refusable! {
     create_delegation_token: CreateDelegationTokenRequest => CreateDelegationTokenResponse {
         ; issue_timestamp_ms: -1, expiry_timestamp_ms: -1, max_timestamp_ms: -1
     },
-    renew_delegation_token: RenewDelegationTokenRequest => RenewDelegationTokenResponse {},
-    expire_delegation_token: ExpireDelegationTokenRequest => ExpireDelegationTokenResponse {},
+    renew_delegation_token: RenewDelegationTokenRequest => RenewDelegationTokenResponse { ; expiry_timestamp_ms: -1 },
+    expire_delegation_token: ExpireDelegationTokenRequest => ExpireDelegationTokenResponse { ; expiry_timestamp_ms: -1 },
     describe_delegation_token: DescribeDelegationTokenRequest => DescribeDelegationTokenResponse {},
     describe_acls: DescribeAclsRequest => DescribeAclsResponse { error_message },
     describe_client_quotas: DescribeClientQuotasRequest => DescribeClientQuotasResponse { error_message; entries: None },

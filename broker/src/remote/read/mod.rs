@@ -33,6 +33,7 @@ use bytes::{Bytes, BytesMut};
 use ottla_core::{
     env::{Env, until},
     errors::ErrorCode,
+    log::late_arrivals::Arrival,
     record::batch::batches,
     remote::{Manifest, Pages},
     types::{Offset, PartitionId},
@@ -178,7 +179,7 @@ impl<E: Env> Reads<E> {
         Ok(TieredRead {
             positions,
             records: Some(Records::Remote(excerpt.bytes)),
-            arrived_at: chunk.arrived_at,
+            arrival: chunk.arrived_at.map(Arrival::at),
             aborted,
             is_pending: false,
         })

@@ -5,9 +5,10 @@ use std::{io, ops::Range};
 use bytes::{Bytes, BytesMut};
 use ottla_core::{
     env::Env,
+    log::late_arrivals::Arrival,
     log::{aborted::Aborted, lookup::Slice},
     record::{BatchView, batch::batches},
-    types::{Offset, Timestamp},
+    types::Offset,
 };
 
 use crate::storage::partition::{Positions, Read, ReadMode};
@@ -34,8 +35,8 @@ pub(crate) enum Records<E: Env> {
 pub(crate) struct TieredRead<E: Env> {
     pub(crate) positions: Positions,
     pub(crate) records: Option<Records<E>>,
-    /// The time by which late records among them had first arrived at a leader.
-    pub(crate) arrived_at: Option<Timestamp>,
+    /// When late records among them had arrived at a leader.
+    pub(crate) arrival: Option<Arrival>,
     pub(crate) aborted: Vec<Aborted>,
     /// There are no records because they are still being loaded from the object store.
     pub(crate) is_pending: bool,
@@ -43,14 +44,14 @@ pub(crate) struct TieredRead<E: Env> {
 
 impl<E: Env> TieredRead<E> {
     pub(super) fn empty(positions: Positions, is_pending: bool) -> Self {
-        TieredRead { positions, records: None, arrived_at: None, aborted: Vec::new(), is_pending }
+        TieredRead { positions, records: None, arrival: None, aborted: Vec::new(), is_pending }
     }
 }
 
 impl<E: Env> From<Read<E>> for TieredRead<E> {
     fn from(Read { positions, slice, aborted }: Read<E>) -> Self {
-        let arrived_at = slice.as_ref().and_then(|slice| slice.arrived_at);
-        TieredRead { positions, records: slice.map(Records::Local), arrived_at, aborted, is_pending: false }
+        let arrival = slice.as_ref().and_then(|slice| slice.arrival);
+        TieredRead { positions, records: slice.map(Records::Local), arrival, aborted, is_pending: false }
     }
 }
 

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use ottla_core::{
     env::{Env, disk::Trouble},
     errors::ErrorCode,
+    log::late_arrivals::Arrival,
     log::{retention::Reason, truncate::RejectedBatch},
     planted,
     record::batch::batches,
@@ -59,7 +60,7 @@ impl<E: Env> FollowerReplica<'_, E> {
         }
     }
 
-    /// Appends records that were fetched in `epoch` and applies the leader's high watermark. `arrived_at` is
+    /// Appends records that were fetched in `epoch` and applies the leader's high watermark. `arrival` is
     /// when late ones among them had arrived. Returns the new log end offset.
     ///
     /// # Errors
@@ -68,7 +69,7 @@ impl<E: Env> FollowerReplica<'_, E> {
         &self,
         epoch: LeaderEpoch,
         records: &Bytes,
-        arrived_at: Option<Timestamp>,
+        arrival: Option<Arrival>,
         high_watermark: Offset,
         now: Timestamp,
     ) -> Result<Offset, ErrorCode> {
@@ -137,7 +138,7 @@ impl<E: Env> FollowerReplica<'_, E> {
                 }
             }
         }
-        if let (Some(at), Ok(log)) = (arrived_at, &mut inner.log) {
+        if let (Some(at), Ok(log)) = (arrival, &mut inner.log) {
             log.note_late_arrival(before, at);
         }
         if !records.is_empty() {

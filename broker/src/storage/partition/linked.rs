@@ -7,9 +7,10 @@ use ottla_core::{
     controller::links::Resync,
     env::Env,
     errors::ErrorCode,
+    log::late_arrivals::Arrival,
     log::{retention::Reason, truncate::RejectedBatch},
     record::{batch::batches, retain::is_filler},
-    types::{LeaderEpoch, Offset, Timestamp},
+    types::{LeaderEpoch, Offset},
 };
 
 use super::{Inner, Partition};
@@ -29,8 +30,8 @@ pub(crate) struct SourceBatches<'a> {
     /// The log end offset that the caller has compared with the source.
     pub(crate) after: Offset,
     pub(crate) batches: &'a [u8],
-    /// The time by which late records among them had first arrived at a leader.
-    pub(crate) arrived_at: Option<Timestamp>,
+    /// When late records among them had arrived at a leader.
+    pub(crate) arrival: Option<Arrival>,
     /// The source has nothing else below this offset.
     pub(crate) end: Offset,
     /// The source has deleted the records before `batches`, which may have included transaction markers.
@@ -174,7 +175,7 @@ impl<E: Env> LinkTarget<'_, E> {
                     return Ok(Err(why));
                 }
             }
-            if let Some(at) = source.arrived_at {
+            if let Some(at) = source.arrival {
                 log.note_late_arrival(source.after, at);
             }
             log.stage_gap(source.end, epoch, now)

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::entry::{Entry, EntryReader};
 use crate::{
     env::Disk,
-    log::late_arrivals::is_late,
+    log::late_arrivals::{Arrival, is_late},
     log::{Log, recovery::Report},
     planted,
     record::batch::batches,
@@ -108,7 +108,7 @@ impl<D: Disk> Log<D> {
             }
             // The journal does not say when the batch arrived.
             if is_late(batch.max_timestamp(), now) {
-                self.note_late_arrival(batch.base_offset(), now);
+                self.note_late_arrival(batch.base_offset(), Arrival::at(now));
             }
             report.scanned_bytes += size as u64;
         }

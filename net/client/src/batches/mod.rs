@@ -104,6 +104,8 @@ pub struct Fetched {
     /// The time by which the records had first arrived, in milliseconds since 1970. Only Ottla reports it, and only if some
     /// records were older than that by their timestamps.
     pub arrived_ms: Option<i64>,
+    /// The offsets to which that time applies, and when the first of them had arrived.
+    pub late_range: ottla_net::messages::generated::fetch::response::LateRange,
     aborted: Vec<AbortedTransaction>,
 }
 

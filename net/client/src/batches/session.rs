@@ -301,6 +301,7 @@ fn fetched(route: Route, offset: i64, data: PartitionData) -> Result<Fetched, Cl
     }
     Ok(Fetched {
         arrived_ms: Some(data.arrived_ms).filter(|ms| *ms >= 0),
+        late_range: data.late_range.clone(),
         topic_id: route.topic_id,
         leader_epoch: route.epoch,
         offset,

@@ -550,6 +550,8 @@ pub mod response {
         pub aborted_transactions: Option<Vec<AbortedTransaction>>,
         /// Version 12 and later, tag 1000.
         pub arrived_ms: i64,
+        /// Version 12 and later, tag 1001.
+        pub late_range: LateRange,
         /// Version 11 and later.
         pub preferred_read_replica: i32,
         /// Every version.
@@ -569,6 +571,7 @@ pub mod response {
                 snapshot_id: SnapshotId::default(),
                 aborted_transactions: Some(Vec::new()),
                 arrived_ms: -1,
+                late_range: LateRange::default(),
                 preferred_read_replica: -1,
                 records: Some(Bytes::new()),
             }
@@ -583,6 +586,7 @@ pub mod response {
             self.current_leader = LeaderIdAndEpoch::default();
             self.snapshot_id = SnapshotId::default();
             self.arrived_ms = -1;
+            self.late_range = LateRange::default();
             self.preferred_read_replica = -1;
             self.partition_index = r.i32()?;
             self.error_code = r.i16()?;
@@ -598,6 +602,7 @@ pub mod response {
                     1 if 12 <= v => self.current_leader.read(r, v)?,
                     2 if 12 <= v => self.snapshot_id.read(r, v)?,
                     1000 if 12 <= v => self.arrived_ms = r.i64()?,
+                    1001 if 12 <= v => self.late_range.read(r, v)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -606,7 +611,7 @@ pub mod response {
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
-            let Self { partition_index, error_code, high_watermark, last_stable_offset, log_start_offset, diverging_epoch, current_leader, snapshot_id, aborted_transactions, arrived_ms, preferred_read_replica, records } = self;
+            let Self { partition_index, error_code, high_watermark, last_stable_offset, log_start_offset, diverging_epoch, current_leader, snapshot_id, aborted_transactions, arrived_ms, late_range, preferred_read_replica, records } = self;
             w.i32(*partition_index);
             w.i16(*error_code);
             w.i64(*high_watermark);
@@ -617,6 +622,7 @@ pub mod response {
             let _ = snapshot_id;
             w.nullable_array(aborted_transactions.as_deref(), |w, x| x.encode(w, v));
             let _ = arrived_ms;
+            let _ = late_range;
             if 11 <= v { w.i32(*preferred_read_replica); }
             w.nullable_bytes(records.as_deref());
             w.tagged(|tags| {
@@ -624,6 +630,7 @@ pub mod response {
                 if 12 <= v && *current_leader != LeaderIdAndEpoch::default() { tags.put(1, |w| current_leader.encode(w, v)); }
                 if 12 <= v && *snapshot_id != SnapshotId::default() { tags.put(2, |w| snapshot_id.encode(w, v)); }
                 if 12 <= v && *arrived_ms != -1 { tags.put(1000, |w| w.i64(*arrived_ms)); }
+                if 12 <= v && *late_range != LateRange::default() { tags.put(1001, |w| late_range.encode(w, v)); }
             });
         }
 
@@ -641,6 +648,7 @@ pub mod response {
             if 12 <= v { m.snapshot_id = Message::sample(s, v); }
             m.aborted_transactions = if s.null("aborted_transactions") { None } else { Some((0..s.length("aborted_transactions")).map(|_| Message::sample(s, v)).collect()) };
             if 12 <= v { m.arrived_ms = s.i64("arrived_ms"); }
+            if 12 <= v { m.late_range = Message::sample(s, v); }
             if 11 <= v { m.preferred_read_replica = s.i32("preferred_read_replica"); }
             m.records = if s.null("records") { None } else { Some(s.bytes("records")) };
             m
@@ -823,6 +831,56 @@ pub mod response {
             let mut m = Self::default();
             m.producer_id = s.i64("producer_id");
             m.first_offset = s.i64("first_offset");
+            m
+        }
+    }
+
+    /// A part of the response: `LateRange`.
+    #[derive(Clone, Debug, PartialEq)]
+    pub struct LateRange {
+        /// Every version.
+        pub start: i64,
+        /// Every version.
+        pub end: i64,
+        /// Every version.
+        pub first_ms: i64,
+    }
+
+    impl Default for LateRange {
+        fn default() -> Self {
+            Self {
+                start: -1,
+                end: -1,
+                first_ms: -1,
+            }
+        }
+    }
+
+    impl Message for LateRange {
+        fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
+            let _ = v;
+            self.start = r.i64()?;
+            self.end = r.i64()?;
+            self.first_ms = r.i64()?;
+            r.skip_tags()
+        }
+
+        fn encode(&self, w: &mut Writer<'_>, v: i16) {
+            let _ = v;
+            let Self { start, end, first_ms } = self;
+            w.i64(*start);
+            w.i64(*end);
+            w.i64(*first_ms);
+            w.no_tags();
+        }
+
+        #[inline]
+        fn sample(s: &mut dyn Sampler, v: i16) -> Self {
+            let _ = (&s, v);
+            let mut m = Self::default();
+            m.start = s.i64("start");
+            m.end = s.i64("end");
+            m.first_ms = s.i64("first_ms");
             m
         }
     }

@@ -1,6 +1,9 @@
 //! A running cluster and a store that loses objects, fails or changes its owner. The simulator's scenario `backup` has more.
 
+use ottla_harness::tool;
+
 use super::*;
+use crate::remedies::{remedies, until_says};
 
 fn segments(site: &Site) -> Vec<PathBuf> {
     files(&site.path("bucket/topics"))
@@ -109,13 +112,31 @@ fn an_outage_stops_neither_retention_nor_an_empty_partition() {
     evict(at, "orders");
     fs::rename(site.path("bucket"), site.path("away")).unwrap();
     ottla(at, &["produce", "orders"], "local\n");
-    await_health(at, "cannot use the object store");
+    for alert in ["OttlaObjectStoreFailing", "OttlaCondition"] {
+        let [mut health] = remedies(alert, &tool(at, &[]), &[]);
+        until_says(&mut health, "cannot use the object store");
+    }
     command(at, "topic alter orders -c retention.ms=1");
     await_eviction(at, "orders");
     node.stop();
     let (_node, at) = site.start("data", "bucket");
     ottla(at, &["produce", "empty"], "taken\n");
     assert_eq!(command(at, "consume empty"), "taken\n");
+}
+
+#[test]
+fn the_remedy_for_failing_restore_points_names_the_cause() {
+    let site = Site::new();
+    let (_node, at) = site.start("data", "bucket");
+    create(at, "orders");
+    site.await_point();
+    // The broker may create the directory again in between.
+    let points = site.path("bucket/backup/points");
+    wait_for("a file in its place", || {
+        fs::remove_dir_all(&points).and_then(|()| fs::write(&points, "")).ok()
+    });
+    let [mut health] = remedies("OttlaRestorePointsFailing", &tool(at, &[]), &[]);
+    until_says(&mut health, "no restore point can be written");
 }
 
 #[test]

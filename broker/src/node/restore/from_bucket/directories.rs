@@ -16,6 +16,7 @@ use ottla_core::{
         Disk, Env,
         disk::{read_file, replace_file},
     },
+    log::late_arrivals::Arrival,
     log::{
         Log,
         checkpoint::Offsets,
@@ -364,7 +365,7 @@ async fn download<E: Env>(
                     format!("the uploaded batch at offset {} does not fit ({why:?})", batch.base_offset())
                 })?;
                 if let Some(at) = entry.arrived_at {
-                    log.note_late_arrival(batch.base_offset(), at);
+                    log.note_late_arrival(batch.base_offset(), Arrival::at(at));
                 }
             }
             log.submit()?;
