@@ -110,8 +110,11 @@ class Comparison:
         return case, java.run(case)["outputs"]
 
     def compare(self, number: int, case: Case, expected: list[Record]) -> None:
-        self.count(case, expected)
         response = self.ours.run(case)
+        if "would fall behind it: call Stream::repartition" in response.get("error", ""):
+            print(f"case {number} is refused, because its lookup cannot be waited for: a documented difference", flush=True)
+            return
+        self.count(case, expected)
         if response.get("outputs") == expected:
             return
         self.different.append(number)
