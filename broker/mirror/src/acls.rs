@@ -140,6 +140,37 @@ async fn update_target<E: Env>(flow: &Flow<E>, originals: Vec<Acl>) -> Result<()
     store_entries::<E, Key>(flow, removals).await
 }
 
+/// On the way back from a link, the grants that only the target has. They may have been revoked in the source since the switch.
+pub(crate) async fn revived<E: Env>(flow: &Flow<E>) -> Result<Vec<Acl>, String> {
+    if !flow.config().policy.is_way_back || flow.config().sync_acls.is_none() {
+        return Ok(Vec::new());
+    }
+    let (source, target) = match (
+        flow.source.describe_acls(&of_topics()).await,
+        flow.target.describe_acls(&of_topics()).await,
+    ) {
+        (Ok(source), Ok(target)) => (source, target),
+        (Err(ClientError::Broker(ErrorCode::SecurityDisabled, _)), _)
+        | (_, Err(ClientError::Broker(ErrorCode::SecurityDisabled, _))) => return Ok(Vec::new()),
+        (Err(e), _) => return Err(not_copied(&flow.at_source(&e))),
+        (_, Err(e)) => return Err(not_copied(&flow.at_target(&e))),
+    };
+    let source: BTreeSet<Acl> = source.into_iter().collect_tree();
+    let is_own = |acl: &Acl| {
+        acl.principal
+            .strip_prefix("User:")
+            .is_some_and(|user| flow.target.security().scram_of(user).is_some())
+    };
+    Ok(target
+        .into_iter()
+        .filter(|acl| ottla_admin::links::grants_reading(acl) && !source.contains(acl) && !is_own(acl))
+        .collect())
+}
+
+fn not_copied(why: &str) -> String {
+    format!("ACLs are not copied: {why}. To do without, set sync.topic.acls.enabled=false")
+}
+
 pub(crate) async fn copy_acls<E: Env>(flow: &Flow<E>) -> Vec<String> {
     let copy = async {
         let originals = flow.source.describe_acls(&of_topics()).await.map_err(|e| (flow.at_source(&e), e))?;
@@ -147,9 +178,7 @@ pub(crate) async fn copy_acls<E: Env>(flow: &Flow<E>) -> Vec<String> {
     };
     match copy.await {
         Ok(()) | Err((_, ClientError::Broker(ErrorCode::SecurityDisabled, _))) => Vec::new(),
-        Err((why, _)) => {
-            vec![format!("ACLs are not copied: {why}. To do without, set sync.topic.acls.enabled=false")]
-        }
+        Err((why, _)) => vec![not_copied(&why)],
     }
 }
 

@@ -182,6 +182,7 @@ impl<E: Env> Translator<'_, E> {
             |group: &str, why: &str| untranslatable.extend(config.sync_groups.map(|_| uncopied(group, why)));
         shared
             .iter()
+            .filter(|_| config.reports_share_groups)
             .for_each(|group| report(group, "it is a share group, which has none: add it to groups.exclude"));
         // The records of another source lie between this one's, so no single offset is right for both.
         let merged: BTreeSet<&str> = catalog
@@ -307,16 +308,11 @@ impl<E: Env> Translator<'_, E> {
     /// The offsets that a group gets on the target. It keeps those to which it has come on its own.
     fn due(&self, group: &str, latest: &OfGroup, present: &OffsetsWithMetadata) -> OffsetsWithMetadata {
         let mut due = OffsetsWithMetadata::new();
-        for (place, (checkpoint, Lineage { fork, .. })) in latest {
+        for (place, (checkpoint, _)) in latest {
             let key = (place.0.to_string(), place.1);
             let earlier = self.checkpoints.0.get(group).and_then(|all| all.get(place));
-            let may_lower = |offset: i64| {
-                // A group that has read the copy's own records is not taken back before them.
-                let has_read_own = fork.common_end < fork.own_end && offset == fork.own_end;
-                let is_from_before_fork =
-                    checkpoint.source < fork.common_end && offset <= fork.own_end && !has_read_own;
-                is_from_before_fork || earlier.is_some_and(|(earlier, _)| earlier.target == offset)
-            };
+            // Any other offset is a commit of the group itself.
+            let may_lower = |offset: i64| earlier.is_some_and(|(earlier, _)| earlier.target == offset);
             let is_due = |(offset, _): &(i64, Str)| {
                 *offset < checkpoint.target || checkpoint.target < *offset && may_lower(*offset)
             };

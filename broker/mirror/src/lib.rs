@@ -33,6 +33,7 @@ mod shortfalls;
 mod syncs;
 mod topics;
 mod translation;
+pub mod way_back;
 
 pub use config::{Config, FlowConfig};
 pub use mirror::Mirror;

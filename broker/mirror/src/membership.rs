@@ -29,6 +29,11 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How long the lanes and the group have to end in order.
 const STOP_WITHIN: Duration = Duration::from_secs(4);
 
+/// The group of the instances that copy from a cluster. Its name keeps another mirror from copying it.
+pub(crate) fn group(source: &str) -> String {
+    format!("connect-ottla-mirror-{source}")
+}
+
 /// The lanes that run in this instance.
 struct Owned<E: Env> {
     flow: Arc<Flow<E>>,
@@ -74,8 +79,7 @@ pub(crate) async fn run<E: Env>(flow: &Arc<Flow<E>>, stopping: &CancellationToke
         heartbeat_interval: Duration::from_secs(1),
         auto_commit: None,
         from: Position::Latest,
-        // The name keeps another mirror from copying this group.
-        ..GroupConfig::new(&format!("connect-ottla-mirror-{}", config.source.alias), &[&topic])
+        ..GroupConfig::new(&self::group(&config.source.alias), &[&topic])
     };
     let mut member = GroupConsumer::with(flow.target.clone(), group);
     let mut owned =

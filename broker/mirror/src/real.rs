@@ -6,13 +6,17 @@
 use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
+use ottla_admin::operation::{Error, Plan};
 use ottla_base::env::Env;
-use ottla_client::TokioEnv;
+use ottla_client::{Client, TokioEnv};
 use ottla_http::server::Server;
 use ottla_net::env::TokioListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::{Config, FlowStatus, Mirror};
+use crate::{
+    Config, FlowStatus, Mirror,
+    way_back::{Options, Returned, WayBack},
+};
 
 /// A [`Mirror`], whose methods these are.
 pub struct RealMirror(Arc<Mirror<TokioEnv>>);
@@ -47,5 +51,28 @@ impl RealMirror {
         stopping: CancellationToken,
     ) {
         env.spawn("mirror-http", server.run(env.clone(), listener, self.0.clone(), stopping));
+    }
+}
+
+/// A [`WayBack`], whose methods these are.
+pub struct RealWayBack(WayBack<TokioEnv>);
+
+impl RealWayBack {
+    /// See [`WayBack::plan`].
+    pub fn plan<'a>(
+        here: &'a Client,
+        source: &'a Client,
+        options: Options,
+    ) -> LocalBoxFuture<'a, Result<Plan<RealWayBack>, Error>> {
+        Box::pin(async move { Ok(WayBack::plan(here, source, options).await?.map(RealWayBack)) })
+    }
+
+    /// See [`WayBack::run`].
+    pub fn run<'a>(
+        &'a mut self,
+        stopping: &'a CancellationToken,
+        waiting: &'a mut (dyn FnMut(&str) + Send),
+    ) -> LocalBoxFuture<'a, Result<Option<Returned>, Error>> {
+        Box::pin(self.0.run(stopping, waiting))
     }
 }

@@ -27,6 +27,8 @@ use crate::{
 
 /// MirrorMaker's default replication factor for copies.
 const COPY_REPLICAS: i16 = 2;
+pub(crate) const TIMESTAMP_TYPE: &str = "message.timestamp.type";
+pub(crate) const APPEND_TIME: &str = "LogAppendTime";
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How often the copies' limits and retention are looked up again, unless one request can ask for all.
 const LIMITS_EVERY: Duration = Duration::from_secs(30);
@@ -114,6 +116,10 @@ async fn refresh<E: Env>(
             return problems;
         }
     }
+    let revived = match Box::pin(crate::acls::revived(flow)).await {
+        Ok(revived) => revived,
+        Err(why) => return vec![why],
+    };
     let ids: BTreeMap<&Str, Uuid> =
         target.topics.iter().filter_map(|topic| Some((topic.name.as_ref()?, topic.topic_id))).collect_tree();
     for (name, partitions) in partition_counts(source) {
@@ -131,6 +137,13 @@ async fn refresh<E: Env>(
         };
         if let Some(why) = loops.check(flow, name) {
             problems.extend((!problems.contains(&why)).then_some(why));
+            continue;
+        }
+        if let Some(acl) = revived.iter().find(|acl| acl.covers(&copy)) {
+            problems.push(format!(
+                "{copy} is not copied, because only the target has the ACL '{acl}': delete it there, create it in the source, or \
+                 use `ottla link reverse`"
+            ));
             continue;
         }
         let present = existing.get(&copy).copied().unwrap_or(0);
@@ -160,7 +173,15 @@ async fn refresh<E: Env>(
                 .map(|e| format!("the configuration of a copy cannot be read: {}", flow.at_target(&e))),
         );
         // This comes before a copy's first records, which a shorter retention could remove at once.
-        for ((name, topic), (source, target)) in chunk.iter().zip(sources.iter().zip(&targets)) {
+        for ((name, topic), (source, target)) in chunk.iter_mut().zip(sources.iter().zip(&targets)) {
+            if flow.config().policy.is_way_back && value_of(target, TIMESTAMP_TYPE) == Some(APPEND_TIME) {
+                problems.push(format!(
+                    "{name} is not copied, because the target would replace its timestamps: set {TIMESTAMP_TYPE}=CreateTime there \
+                     until the switch, or use `ottla link reverse`"
+                ));
+                topic.batch_max_bytes = 0;
+                continue;
+            }
             let mut shorter = Retention::of(target).shorter_than(&Retention::of(source));
             let is_configured_here = (flow.config().sync_configs.is_some()
                 || !existing.contains_key(&topic.target))

@@ -7,6 +7,7 @@ use ottla_client::{
     link::{
         Inquiry, KeyReport, Origin, PartitionProgress, SourceEpochs,
         settings::{ACLS, QUOTAS, SECURITY, check_change},
+        survey::Survey,
     },
 };
 use ottla_core::{
@@ -83,6 +84,24 @@ impl<'a, E: Env> LinkApis<'a, E> {
     async fn answer(&self, link: &str, inquiry: Inquiry) -> Result<ProbeLinkResponse, Refusal> {
         match inquiry {
             Inquiry::Details => Ok(self.links.details(link).response()),
+            Inquiry::Survey => {
+                let (image, config) = (self.replicas.image(), self.controller.given_config());
+                let invalid = |message| Refusal { code: ErrorCode::InvalidConfig, message };
+                let stored = image.links().all().get(link).cloned().unwrap_or_default();
+                let settings = credentials::open(&config, link, &stored).map_err(invalid)?;
+                let source = Source::open(self.env, link, &settings).map_err(invalid)?;
+                let is_wanted = |topic: &str| {
+                    source.topics.has(topic)
+                        || image.links().named(topic).is_some_and(|entry| entry.link() == Some(link))
+                };
+                let survey =
+                    Survey::of(&source.client, &is_wanted).await.map_err(|e| invalid(source.explain(&e)))?;
+                Ok(ProbeLinkResponse {
+                    survey: survey.encode().into(),
+                    error_message: None,
+                    ..Default::default()
+                })
+            }
             Inquiry::Keys(place, number) => {
                 Ok(KeyReport::response(self.links.compare_keys(link, place, number).await?.as_ref()))
             }

@@ -191,5 +191,6 @@ async fn users<E: Env>(
     });
     let named = principals.filter_map(|principal| principal.strip_prefix("User:")).chain(limited);
     users.extend(named.filter(|user| !user.contains('=')).map(str::to_owned));
+    users.retain(|user| !user.starts_with(ottla_client::link::settings::USER_PREFIX));
     Ok(users)
 }

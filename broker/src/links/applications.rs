@@ -6,7 +6,10 @@ use std::{
     time::Duration,
 };
 
-use ottla_client::{ClientError, link::Operation};
+use ottla_client::{
+    ClientError,
+    link::{Operation, survey::CONNECT_TOPICS},
+};
 use ottla_core::{
     collect::FromItems,
     config::share::DEAD_LETTER_TOPIC,
@@ -22,7 +25,6 @@ const DYNAMIC_GROUP_CONFIG: i8 = 8;
 const COPY_EVERY: Duration = Duration::from_secs(10);
 const NEEDS_MAX: usize = 100;
 const REDRIVES_TOPIC: &str = "ottla-redrives";
-const CONNECT_TOPICS: [&str; 3] = ["connect-configs", "connect-offsets", "connect-status"];
 
 type Settings = BTreeMap<String, String>;
 

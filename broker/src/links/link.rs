@@ -11,7 +11,10 @@ use std::{
 
 use ottla_client::{
     batches::Place,
-    link::{Details, settings::SOURCE},
+    link::{
+        Details,
+        settings::{SHOWN, SOURCE},
+    },
     share::admin::ShareOffset,
 };
 use ottla_core::{
@@ -30,7 +33,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use super::{credentials, keys::KeyComparisons, source::Source};
+use super::{credentials, keys::KeyComparisons, late_writes, source::Source};
 use crate::controller::Common;
 use crate::remote::read::Reads;
 
@@ -201,6 +204,13 @@ impl<E: Env> Link<E> {
             details.uncopied.clone_from(&self.uncopied.lock());
         }
         details.is_encrypted = credentials::is_encrypted(&self.settings);
+        details.has_late_writes =
+            self.problems.lock().get(late_writes::TASK).is_some_and(|all| !all.is_empty());
+        details.settings.extend(
+            SHOWN
+                .into_iter()
+                .filter_map(|name| Some((name.into(), self.settings.get(name)?.expose().into()))),
+        );
         let is_missing = |user: &&String| !image.access().users().contains_key(*user);
         let users = self.source_users.lock();
         let users = users.as_ref().filter(|_| self.is_in_charge(&image));
@@ -223,7 +233,7 @@ impl<E: Env> Link<E> {
             })
         };
         if image.links().is_done(&self.name) {
-            self.problems.lock().clear();
+            self.problems.lock().retain(|task, _| *task == late_writes::TASK);
         }
         DescribedLink {
             name: self.name.as_str().into(),

@@ -16,6 +16,7 @@ mod group_offsets;
 mod groups;
 mod key_check;
 mod keys;
+mod late_writes;
 mod link;
 mod lookups;
 mod partition_copy;

@@ -1,12 +1,15 @@
 //! The cluster that a link follows.
 
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
 use ottla_client::{
     Client, ClientConfig, ClientError, Str,
     acl::AclFilter,
     check,
-    link::settings::{self, ACLS, GROUPS, QUOTAS, REPLICATION_FACTOR, SOURCE, TOPICS},
+    link::settings::{
+        self, ACLS, ADMIN_FILE, EXCLUDED_GROUPS, EXCLUDED_TOPICS, GROUPS, LIST_MAX_BYTES, QUOTAS,
+        REPLICATION_FACTOR, RETURNED, SOURCE, TOPICS,
+    },
     offsets::LATEST,
 };
 use ottla_core::{
@@ -16,6 +19,7 @@ use ottla_core::{
     errors::ErrorCode,
     limits::PARTITIONS_MAX,
     link::{Selection, configs},
+    quota::Selector,
     types::is_internal,
 };
 
@@ -25,13 +29,12 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 const LEADER_WITHIN: Duration = Duration::from_secs(5);
 /// The most topics whose configuration one request asks for.
 const CONFIGS_AT_ONCE: usize = 200;
-const LIST_MAX_BYTES: usize = 30_000;
 /// The source of a setting that a topic has itself.
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
 pub(crate) struct Source<E: Env> {
     pub(crate) client: Client<E>,
-    pub(super) topics: Selection,
+    pub(crate) topics: Selection,
     pub(super) groups: Selection,
     pub(crate) copies_acls: bool,
     pub(super) copies_quotas: bool,
@@ -53,7 +56,7 @@ impl<E: Env> Source<E> {
     pub(crate) fn open(env: &E, link: &str, given: &LinkSettings) -> Result<Source<E>, String> {
         let get =
             |name: &str| given.get(name).map(|value| value.expose().trim()).filter(|value| !value.is_empty());
-        if let Some(name) = [SOURCE, TOPICS, GROUPS]
+        if let Some(name) = [SOURCE, TOPICS, GROUPS, EXCLUDED_TOPICS, EXCLUDED_GROUPS, RETURNED, ADMIN_FILE]
             .into_iter()
             .find(|name| get(name).is_some_and(|list| LIST_MAX_BYTES < list.len()))
         {
@@ -79,8 +82,12 @@ impl<E: Env> Source<E> {
                 settings::security(given).map_err(|e| e.to_string())?,
             ),
             topics: Selection::new(get(TOPICS).ok_or("topics: name at least one")?)
+                .and_then(|all| all.without(get(EXCLUDED_TOPICS).unwrap_or_default()))
+                .and_then(|all| all.without(get(RETURNED).unwrap_or_default()))
                 .map_err(|why| format!("topics: {why}"))?,
-            groups: Selection::new(get(GROUPS).unwrap_or(".*")).map_err(|why| format!("groups: {why}"))?,
+            groups: Selection::new(get(GROUPS).unwrap_or(".*"))
+                .and_then(|all| all.without(get(EXCLUDED_GROUPS).unwrap_or_default()))
+                .map_err(|why| format!("groups: {why}"))?,
             copies_acls: flag(ACLS)?,
             copies_quotas: flag(QUOTAS)?,
         })
@@ -126,8 +133,13 @@ impl<E: Env> Source<E> {
             access.acls = Some(acls.map_err(|e| failed("ACLs", "Describe", e))?);
         }
         if self.copies_quotas {
-            access.quotas =
-                Some(self.client.list_quotas().await.map_err(|e| failed("quotas", "DescribeConfigs", e))?);
+            let mut quotas =
+                self.client.list_quotas().await.map_err(|e| failed("quotas", "DescribeConfigs", e))?;
+            // Kafka also takes host names, which match no client. `link compare` lists them.
+            quotas.retain(
+                |entity, _| !matches!(&entity.ip, Selector::Named(name) if name.parse::<IpAddr>().is_err()),
+            );
+            access.quotas = Some(quotas);
         }
         Ok(access)
     }
@@ -209,11 +221,30 @@ impl<E: Env> Source<E> {
             (0..topic.partitions).map(move |index| (name.clone(), index))
         };
         let all: Vec<_> = topics.iter().flat_map(places).collect();
-        let ends = self.client.retry_for(LEADER_WITHIN, || self.client.list_offsets(&all, LATEST)).await?;
+        let ends = match self.client.retry_for(LEADER_WITHIN, || self.client.list_offsets(&all, LATEST)).await
+        {
+            Ok(ends) => ends,
+            Err(error) => return Err(self.name_unavailable(&all).await.unwrap_or(error)),
+        };
         topics
             .iter_mut()
             .for_each(|topic| topic.end_offsets = places(topic).map(|place| ends[&place]).collect());
         Ok(())
+    }
+
+    /// The error of the first of these partitions that has no leader, if the source responds.
+    async fn name_unavailable(&self, places: &[(Str, i32)]) -> Option<ClientError> {
+        let listed = self.client.describe_topics(None).await.ok()?;
+        let has_leader = |leader: i32| listed.brokers.iter().any(|broker| broker.node_id == leader);
+        let mut partitions = listed.topics.iter().flat_map(|topic| {
+            let leaderless = topic.partitions.iter().filter(|partition| !has_leader(partition.leader_id));
+            leaderless.filter_map(|partition| Some((topic.name.clone()?, partition.partition_index)))
+        });
+        let (topic, index) = partitions.find(|place| places.contains(place))?;
+        let why = format!(
+            "{topic}-{index} has no leader: bring it back, or leave the topic out with --exclude-topics"
+        );
+        Some(ClientError::Broker(ErrorCode::LeaderNotAvailable, why))
     }
 
     /// The code and the sentence for a client whose request has failed at the source.

@@ -40,6 +40,7 @@ pub(super) async fn round<E: Env>(link: &Link<E>, with_configs: bool, config_pro
         // The controller encrypts them with any change. A failure is tried again in the next round.
         let _ = submit(&link.common, &Operation::Alter.request(&link.name)).await;
     }
+    Box::pin(super::late_writes::check(link)).await;
     let is_due = link.is_in_charge(&image) && !image.links().is_done(&link.name);
     let (Ok(source), true) = (&link.source, is_due) else { return link.report("topics", Vec::new()) };
     match look(link, source, with_configs, config_problems).await {

@@ -859,6 +859,14 @@ impl Outage {
     }
 }
 
+/// Reads the fields of a fetch response about late records. Without a range, the time applies to all records.
+pub(crate) fn arrival_of(at_ms: i64, range: &LateRange) -> Option<Arrival> {
+    let &LateRange { start, end, first_ms } = range;
+    (at_ms >= 0).then(|| {
+        if start >= 0 { Arrival { start, end, at_ms, first_ms } } else { Arrival::at(Timestamp(at_ms)) }
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -908,12 +916,4 @@ mod tests {
         outage.record_attempt(Mono(300 * SECOND));
         assert_eq!(outage.ends(Mono(301 * SECOND)), None);
     }
-}
-
-/// Reads the fields of a fetch response about late records. Without a range, the time applies to all records.
-pub(crate) fn arrival_of(at_ms: i64, range: &LateRange) -> Option<Arrival> {
-    let &LateRange { start, end, first_ms } = range;
-    (at_ms >= 0).then(|| {
-        if start >= 0 { Arrival { start, end, at_ms, first_ms } } else { Arrival::at(Timestamp(at_ms)) }
-    })
 }

@@ -70,7 +70,7 @@ pub enum LinkChange {
         topics: Vec<(String, Vec<i64>)>,
         /// The link goes on looking for topics even if none follows any more.
         keeps_searching: bool,
-        /// Nobody has waited for the source.
+        /// The promotion has not waited for the source.
         is_forced: bool,
     },
     /// Makes all its topics writable, and forgets it.
@@ -138,7 +138,7 @@ pub fn change_link(
         }
         LinkChange::Alter(settings) => {
             decision.configure(settings)?;
-            if settings.contains_key("topics") {
+            if settings.contains_key("topics") || settings.contains_key("topics.exclude") {
                 decision.search(true);
             }
         }

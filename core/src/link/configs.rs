@@ -11,7 +11,13 @@ use crate::{
 };
 
 /// Like [`RETENTION`], these are copied even where the source topic only inherits them.
-const ALWAYS: [&str; 3] = ["max.compaction.lag.ms", "max.message.bytes", "message.timestamp.type"];
+const ALWAYS: [&str; 5] = [
+    "max.compaction.lag.ms",
+    "max.message.bytes",
+    "message.timestamp.after.max.ms",
+    "message.timestamp.before.max.ms",
+    "message.timestamp.type",
+];
 
 /// Selects from the source's settings, each with its name, its value and whether the topic sets it itself. Settings that
 /// Ottla does not have are left out.

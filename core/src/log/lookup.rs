@@ -102,6 +102,7 @@ pub struct Candidate<D: Disk> {
 }
 
 /// The result of one step of a timestamp lookup.
+#[allow(clippy::large_enum_variant, reason = "there is one at a time, and it is taken apart at once")]
 pub enum Searched<D: Disk> {
     /// The record may be in this batch.
     In(Candidate<D>),

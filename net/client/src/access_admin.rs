@@ -194,6 +194,35 @@ impl<E: Env> Client<E> {
             iterations: iterations as i32,
             salt: salt.into(),
             salted_password,
+            ..Default::default()
+        };
+        self.alter_credentials(AlterUserScramCredentialsRequest {
+            upsertions: vec![upsertion],
+            deletions: Vec::new(),
+        })
+        .await
+    }
+
+    /// Stores a credential of another server, without its password.
+    ///
+    /// # Errors
+    /// The cluster is not Ottla 0.4.0 or later, or the client may not alter it.
+    pub async fn import_credential(
+        &self,
+        user: &str,
+        scram: Scram,
+        credential: &sasl::Credential,
+    ) -> Result<(), ClientError> {
+        // Kafka would ignore the keys, and take the empty salted password.
+        self.any().await?.version(ApiKey::ProbeLink)?;
+        let (salt, keys) = credential.salt_and_keys();
+        let upsertion = ScramCredentialUpsertion {
+            name: user.into(),
+            mechanism: scram as i8,
+            iterations: credential.iterations as i32,
+            salt: salt.to_vec().into(),
+            keys: keys.expose().clone().into(),
+            ..Default::default()
         };
         self.alter_credentials(AlterUserScramCredentialsRequest {
             upsertions: vec![upsertion],

@@ -48,6 +48,8 @@ pub struct FlowConfig {
     pub(crate) policy: Policy,
     pub(crate) topics: [Filter; 2],
     groups: [Filter; 2],
+    /// Whether a selected share group is a problem, since it has no offsets to translate.
+    pub(crate) reports_share_groups: bool,
     pub(crate) excluded_configs: Filter,
     pub(crate) copies_defaults: bool,
     /// A setting that the source's topic inherits is copied if the target's default would keep less.
@@ -102,16 +104,18 @@ impl Cluster {
     }
 }
 
-fn policy(scope: &Scope<'_>) -> Result<Policy, String> {
+fn policy(scope: &Scope<'_>, start: Start) -> Result<Policy, String> {
     let separator = scope.get("replication.policy.separator").unwrap_or(".").to_owned();
     if separator.is_empty() {
         return Err("replication.policy.separator is empty: to keep the names of topics, use IdentityReplicationPolicy".into());
     }
     let is_used_inside = scope.flag("replication.policy.internal.topic.separator.enabled", true)?;
+    let is_identity = scope
+        .choice("replication.policy.class", &["DefaultReplicationPolicy", "IdentityReplicationPolicy"])?
+        == 1;
     Ok(Policy {
-        is_identity: scope
-            .choice("replication.policy.class", &["DefaultReplicationPolicy", "IdentityReplicationPolicy"])?
-            == 1,
+        is_identity,
+        is_way_back: is_identity && start == Start::TargetEnd,
         internal_separator: if is_used_inside { separator.clone() } else { ".".into() },
         separator,
         aliases: Vec::new(),
@@ -159,18 +163,18 @@ impl FlowConfig {
             flow.get(setting).unwrap_or_default().split(',').map(|name| name.trim().to_owned()).collect_tree()
         };
         let has_way_back = file.scope([&format!("{target}->{source}.")]).flag("enabled", false)?;
+        let policy = policy(&flow, start)?;
+        let (excluded_topics, excluded_groups) = match policy.is_way_back {
+            true => (r"mm2.*\.internal, .*\.checkpoints\.internal, __.*", "__.*"),
+            false => (r"mm2.*\.internal, .*\.replica, __.*", "console-consumer-.*, connect-.*, __.*"),
+        };
         Ok(Some(FlowConfig {
             source: Cluster::read(file, source, files)?,
             target: Cluster::read(file, target, files)?,
-            policy: policy(&flow)?,
-            topics: [
-                flow.filter("topics", ".*")?,
-                flow.filter("topics.exclude", r"mm2.*\.internal, .*\.replica, __.*")?,
-            ],
-            groups: [
-                flow.filter("groups", ".*")?,
-                flow.filter("groups.exclude", "console-consumer-.*, connect-.*, __.*")?,
-            ],
+            policy,
+            reports_share_groups: true,
+            topics: [flow.filter("topics", ".*")?, flow.filter("topics.exclude", excluded_topics)?],
+            groups: [flow.filter("groups", ".*")?, flow.filter("groups.exclude", excluded_groups)?],
             excluded_configs: flow.filter("config.properties.exclude", EXCLUDED_CONFIGS)?,
             copies_defaults: flow.choice("use.defaults.from", &["target", "source"])? == 1,
             extends_retention: flow.choice("use.defaults.from", &["source", "target"])? == 0,

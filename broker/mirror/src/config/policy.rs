@@ -5,6 +5,8 @@
 pub(crate) struct Policy {
     /// Names stay as they are, except those of heartbeats.
     pub(crate) is_identity: bool,
+    /// On the way back from a link, every name stays, and none says what its topic is for.
+    pub(crate) is_way_back: bool,
     pub(super) separator: String,
     /// The separator in the names of MirrorMaker's own topics.
     pub(super) internal_separator: String,
@@ -16,7 +18,7 @@ pub(crate) const HEARTBEATS: &str = "heartbeats";
 
 impl Policy {
     pub(crate) fn is_heartbeats(&self, topic: &str) -> bool {
-        topic.rsplit(&self.separator).next() == Some(HEARTBEATS)
+        !self.is_way_back && topic.rsplit(&self.separator).next() == Some(HEARTBEATS)
     }
 
     pub(crate) fn renames(&self, topic: &str) -> bool {
@@ -44,6 +46,9 @@ impl Policy {
 
     /// Whether a topic belongs to Kafka or to a mirror.
     pub(super) fn is_internal(&self, topic: &str) -> bool {
+        if self.is_way_back {
+            return ottla_base::types::is_internal(topic);
+        }
         let is_of_mirror =
             topic.starts_with("mm2") && (topic.ends_with(".internal") || topic.ends_with(&self.internal("")));
         topic.starts_with("__")

@@ -18,7 +18,7 @@ use ottla_client::{
 
 use crate::{
     flow::{Flow, topic_ids},
-    formats::{BARRIER_KEY, Position, may_be_same},
+    formats::{BARRIER_KEY, Fork, Position, may_be_same},
 };
 
 const BATCH_MAX_BYTES: usize = 256 << 10;
@@ -42,6 +42,17 @@ impl<E: Env> Stored<E> {
     pub(crate) fn next_offsets(&self, topic: &str) -> BTreeMap<i32, i64> {
         let own = self.view.positions.range((topic.into(), 0)..=(topic.into(), i32::MAX));
         own.filter_map(|((_, index), position)| Some((*index, position.as_ref()?.next))).collect_tree()
+    }
+
+    /// Reads where each partition and its copy have parted.
+    pub(crate) async fn forks(flow: &Flow<E>) -> Result<BTreeMap<Place, Fork>, ClientError> {
+        let Stored { mut reader, mut view } = Stored::new(flow);
+        reader.refresh(&mut view).await?;
+        Ok(view
+            .positions
+            .into_iter()
+            .filter_map(|(place, position)| Some((place, position?.lineage.fork)))
+            .collect_tree())
     }
 
     pub(crate) fn new(flow: &Flow<E>) -> Stored<E> {

@@ -47,6 +47,7 @@ mod topic;
 mod traces;
 mod txn;
 mod user;
+mod user_import;
 
 use std::{
     env,
@@ -335,7 +336,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Console(arguments) => {
             TokioEnv::run(1, async |env| console::standalone::main(&env, &arguments, log_format).await)
         }
-        Command::Link(arguments) => TokioEnv::run(1, |env| link::main(env, arguments, output)),
+        Command::Link(arguments) => TokioEnv::run(1, |env| link::main(env, arguments, output, log_format)),
         Command::Mirror(arguments) => {
             TokioEnv::run(1, |env| mirror::main(env, arguments, output, log_format))
         }

@@ -42,6 +42,8 @@ enum UserCommand {
     /// Replaces a user's password. Your own is also replaced in your profiles, and in the files of `ottla secure init`.
     #[command(alias = "alter")]
     Password(NewPassword),
+    /// Imports Apache Kafka's SCRAM users from its metadata log. They keep their passwords.
+    Import(super::user_import::Import),
     /// Lists the users and their mechanisms.
     List,
     /// Deletes a user. Its open connections end, and its ACLs and quotas remain.
@@ -74,6 +76,7 @@ pub(super) async fn main(env: TokioEnv, arguments: UserArguments, output: Output
     match &arguments.command {
         UserCommand::Create(new) => new.set(&client, &arguments.connect, true, output).await,
         UserCommand::Password(new) => new.set(&client, &arguments.connect, false, output).await,
+        UserCommand::Import(import) => import.run(&client, output).await,
         UserCommand::Delete { name } => carry_out(users::delete(&client, name).await?, false, output).await,
         UserCommand::List if output == Output::Json => {
             let users = client.list_users().await?;
@@ -138,29 +141,42 @@ impl NewPassword {
         Ok(saved.unwrap_or(Ok(()))?)
     }
 
-    /// The new client trusts what this one trusts, and gets none of its credentials.
     fn write_client(&self, path: &Path, connect: &Connect, password: &Secret) -> Result<(), String> {
         let own = &connect.properties;
-        let is_shared = |key: &str| {
-            ["ssl.truststore.", "ssl.ca.", "ssl.endpoint."].iter().any(|prefix| key.starts_with(prefix))
-        };
-        let mut properties: BTreeMap<String, String> =
-            own.clone().into_iter().filter(|(key, _)| is_shared(key)).collect_tree();
         let scram =
             self.mechanism.or_else(|| own.get("sasl.mechanism")?.parse().ok()).unwrap_or(Scram::Sha512);
-        let protocol = own
-            .get("security.protocol")
-            .map(String::as_str)
-            .filter(|protocol| protocol.eq_ignore_ascii_case("SASL_PLAINTEXT"))
-            .unwrap_or("SASL_SSL");
-        let login = Jaas::scram_login(&self.name, password);
-        let added = [
-            (profiles::SERVERS, &*connect.bootstrap),
-            ("security.protocol", protocol),
-            ("sasl.mechanism", scram.name()),
-            ("sasl.jaas.config", login.expose()),
-        ];
-        properties.extend(added.map(|(key, value)| (key.into(), value.into())));
-        private_file::write_properties(path, &properties)
+        private_file::write_properties(
+            path,
+            &scram_properties(own, &connect.bootstrap, scram, &self.name, password),
+        )
     }
+}
+
+/// The properties of a new client. It trusts what the client with the properties `own` trusts, and gets none of its credentials.
+pub(super) fn scram_properties(
+    own: &BTreeMap<String, String>,
+    bootstrap: &str,
+    scram: Scram,
+    user: &str,
+    password: &Secret,
+) -> BTreeMap<String, String> {
+    let is_shared = |key: &str| {
+        ["ssl.truststore.", "ssl.ca.", "ssl.endpoint."].iter().any(|prefix| key.starts_with(prefix))
+    };
+    let mut properties: BTreeMap<String, String> =
+        own.clone().into_iter().filter(|(key, _)| is_shared(key)).collect_tree();
+    let protocol = own
+        .get("security.protocol")
+        .map(String::as_str)
+        .filter(|protocol| protocol.eq_ignore_ascii_case("SASL_PLAINTEXT"))
+        .unwrap_or("SASL_SSL");
+    let login = Jaas::scram_login(user, password);
+    let added = [
+        (profiles::SERVERS, bootstrap),
+        ("security.protocol", protocol),
+        ("sasl.mechanism", scram.name()),
+        ("sasl.jaas.config", login.expose()),
+    ];
+    properties.extend(added.map(|(key, value)| (key.into(), value.into())));
+    properties
 }

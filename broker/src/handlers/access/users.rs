@@ -46,23 +46,20 @@ fn change(user: &str, mechanism: i8, new: Option<&ScramCredentialUpsertion>) -> 
     if !ITERATIONS.contains(&(new.iterations as u32)) {
         return unacceptable("The number of iterations must be between 4096 and 16384.");
     }
-    if new.salted_password.is_empty() || ACCESS_NAME_MAX_BYTES < new.salt.len() {
+    if new.salted_password.is_empty() && new.keys.is_empty() || ACCESS_NAME_MAX_BYTES < new.salt.len() {
         return unacceptable(&format!(
             "The salted password is empty, or the salt exceeds {ACCESS_NAME_MAX_BYTES} bytes."
         ));
     }
-    Ok((
-        scram,
-        Some(
-            Credential::of_salted(
-                scram,
-                &Secret::new(new.salted_password.to_vec()),
-                &new.salt,
-                new.iterations as u32,
-            )
-            .encode(),
-        ),
-    ))
+    let (salt, iterations) = (&new.salt, new.iterations as u32);
+    let credential = match new.keys.is_empty() {
+        true => {
+            Some(Credential::of_salted(scram, &Secret::new(new.salted_password.to_vec()), salt, iterations))
+        }
+        false => Credential::of_keys(scram, &new.keys, salt, iterations),
+    };
+    credential
+        .map_or_else(|| unacceptable("The keys have a wrong length."), |new| Ok((scram, Some(new.encode()))))
 }
 
 impl<E: Env> AccessApis<'_, E> {

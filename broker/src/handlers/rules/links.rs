@@ -41,7 +41,17 @@ fn is_of_broker(request: &AlterLinkRequest) -> bool {
     use Operation::*;
     matches!(
         Operation::from_code(request.operation),
-        Some(Follow | Mark | MarkUnverified | CopyAgain | CopyAccess | NoteLineage | CopyGroupSettings)
+        Some(
+            Follow
+                | Mark
+                | MarkUnverified
+                | CopyAgain
+                | CopyAccess
+                | NoteLineage
+                | CopyGroupSettings
+                | NoteEpochs
+                | NoteStop
+        )
     )
 }
 

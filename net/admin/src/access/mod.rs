@@ -2,6 +2,7 @@
 
 pub mod acls;
 mod grant;
+pub mod kafka_users;
 mod names;
 pub mod quotas;
 pub mod users;

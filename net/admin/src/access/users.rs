@@ -6,7 +6,7 @@ use ottla_client::{
     security::{Scram, Secret},
 };
 
-use super::names::check_user_name;
+use super::{kafka_users::KafkaUsers, names::check_user_name};
 use crate::{
     operation::{Error, Plan, Report, Step},
     words::counted,
@@ -85,6 +85,60 @@ pub async fn create<E: Env>(client: &Client<E>, name: &str, password: Password) 
         return Err(Error::invalid(why));
     }
     Ok(altering(client, name, Vec::new(), Some(password), "created", format!("Created the user {name}")))
+}
+
+/// Plans to store Kafka's credentials of the users in `only`, or of all if it is empty. The plan's result is their names.
+///
+/// # Errors
+/// Kafka lacks one of those users, or has none.
+pub async fn import<E: Env>(
+    client: &Client<E>,
+    found: KafkaUsers,
+    only: &[String],
+    replaces: bool,
+) -> Result<Plan<Vec<String>>, Error> {
+    let (mut users, existing) = (found.into_users(), client.list_users().await?);
+    if let Some(name) = only.iter().find(|name| !users.contains_key(*name)) {
+        return Err(Error::missing(format!("Kafka's metadata has no user {name}")));
+    } else if users.is_empty() {
+        return Err(Error::missing(
+            "Kafka's metadata has no SCRAM user. Those of SASL/PLAIN are in its configuration",
+        ));
+    }
+    users.retain(|name, _| {
+        only.contains(name) || only.is_empty() && !name.starts_with(ottla_client::link::settings::USER_PREFIX)
+    });
+    let is_own = |name: &str| client.security().scram_of(name).is_some();
+    let kept = users.extract_if(.., |name, _| existing.contains_key(name) && (!replaces || is_own(name)));
+    let notes = Vec::from_iter(kept.map(|(name, _)| {
+        let remedy =
+            if is_own(&name) { "you are connected as that user" } else { "add --replace to use Kafka's" };
+        format!("{} exists, and keeps its password: {remedy}", name.escape_debug())
+    }));
+    let client = client.clone();
+    let plan = Plan::new("User:*", async move {
+        let mut steps = Vec::new();
+        for (name, credentials) in &users {
+            // A mechanism that Kafka lacks must not keep an earlier password.
+            let earlier = existing.get(name).into_iter().flat_map(|all| all.keys());
+            let stale = Vec::from_iter(earlier.filter(|scram| !credentials.contains_key(scram)).copied());
+            let stored = async {
+                for (scram, credential) in credentials {
+                    client.import_credential(name, *scram, credential).await?;
+                }
+                for scram in stale {
+                    client.delete_password(name, scram).await?;
+                }
+                Ok::<_, ottla_client::ClientError>(())
+            };
+            if let Err(error) = stored.await {
+                return Err(Error::from(error).after(steps));
+            }
+            steps.push(Step { verb: "imported", name: name.clone() });
+        }
+        Ok(users.into_keys().collect())
+    });
+    Ok(plan.with_notes(notes))
 }
 
 /// Plans to replace a user's password.

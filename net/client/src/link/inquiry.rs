@@ -31,6 +31,8 @@ pub enum Inquiry {
     /// A [`KeyReport`] of a partition, from its leader. The caller repeats the request, with the same random number, until the
     /// report is complete.
     Keys(Place, i64),
+    /// A [`Survey`](super::survey::Survey) of the link's source.
+    Survey,
     /// The [`Origin`] of a topic.
     Origin(Str),
     /// A share group's [progress](PartitionProgress) in a topic.
@@ -48,6 +50,7 @@ impl Inquiry {
         let setting = request.settings.iter().find(|setting| setting.name == INQUIRY)?;
         match str::from_utf8(&setting.value).ok()?.split_once(' ')? {
             ("details", _) => Some(Inquiry::Details),
+            ("survey", _) => Some(Inquiry::Survey),
             ("keys", topic) => Some(Inquiry::Keys((topic.into(), request.index), request.offset)),
             ("origin", topic) => Some(Inquiry::Origin(topic.into())),
             ("progress", rest) => rest
@@ -60,6 +63,7 @@ impl Inquiry {
     pub(super) fn request(&self, link: &str) -> ProbeLinkRequest {
         let (text, index, offset) = match self {
             Inquiry::Details => ("details ".into(), 0, 0),
+            Inquiry::Survey => ("survey ".into(), 0, 0),
             Inquiry::Keys((topic, index), number) => (format!("keys {topic}"), *index, *number),
             Inquiry::Origin(topic) => (format!("origin {topic}"), 0, 0),
             Inquiry::Progress { group, topic } => (format!("progress {topic} {group}"), 0, 0),
@@ -99,6 +103,10 @@ pub struct Details {
     pub uncopied: Vec<String>,
     /// Whether its credentials are stored encrypted, if it has any.
     pub is_encrypted: Option<bool>,
+    /// Whether the source has received records after their topic's promotion.
+    pub has_late_writes: bool,
+    /// Its [settings](super::settings::SHOWN). Brokers before 0.4.0 report none.
+    pub settings: std::collections::BTreeMap<String, String>,
 }
 
 impl Details {
@@ -113,6 +121,10 @@ impl Details {
         configs.extend(self.access_differences.iter().map(|one| field("access.difference", one)));
         configs.extend(self.revived.iter().map(|one| field("revived", one)));
         configs.extend(self.uncopied.iter().map(|one| field("uncopied", one)));
+        configs.push(field("late.writes", self.has_late_writes));
+        configs.extend(
+            self.settings.iter().map(|(name, value)| field("setting", format_args!("{name}={value}"))),
+        );
         respond(Some(ProbedTopic { configs, ..Default::default() }))
     }
 
@@ -126,6 +138,10 @@ impl Details {
             revived: values(fields, "revived").collect(),
             uncopied: values(fields, "uncopied").collect(),
             is_encrypted: values(fields, "encrypted").next(),
+            has_late_writes: values(fields, "late.writes").next() == Some(true),
+            settings: FromItems::from_items(values::<String>(fields, "setting").filter_map(|setting| {
+                setting.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()))
+            })),
         }
     }
 }

@@ -9,6 +9,7 @@ mod promotion;
 pub mod settings;
 mod source_epochs;
 mod status;
+pub mod survey;
 
 use std::time::Duration;
 
@@ -32,7 +33,7 @@ pub use self::{
     comparison::{ResyncPlan, Verification},
     inquiry::{Details, Inquiry, KeyReport, PartitionProgress},
     origin::Origin,
-    promotion::Promotion,
+    promotion::{Check, Promotion},
     source_epochs::SourceEpochs,
     status::{LinkStatus, State, lag},
 };
@@ -211,6 +212,36 @@ impl<E: Env> Link<E> {
             }
         }
         Ok(())
+    }
+
+    /// Has a broker survey the source, with the details of the topics that the link has or selects.
+    ///
+    /// # Errors
+    /// The source is unavailable, or the broker is older than 0.4.0.
+    pub async fn survey_source(&self) -> Result<survey::Survey, ClientError> {
+        let response: ProbeLinkResponse =
+            self.client.call(ApiKey::ProbeLink, &Inquiry::Survey.request(&self.name)).await?;
+        match check(response.error_code, response.error_message.as_ref()) {
+            Err(ClientError::Broker(ErrorCode::InvalidConfig, why)) => Err(ClientError::Misuse(why)),
+            checked => {
+                checked.and_then(|()| survey::Survey::decode(&response.survey).ok_or(ClientError::Decode))
+            }
+        }
+    }
+
+    /// Stores the setting [`RETURNED`](settings::RETURNED). Unlike [`alter`](Self::alter), it does not need the link's login.
+    ///
+    /// # Errors
+    /// There is no such link, or the list is too long.
+    pub async fn note_returned(&self, topics: &str) -> Result<(), ClientError> {
+        if topics.len() > settings::LIST_MAX_BYTES {
+            return Err(ClientError::Misuse(
+                "too many topics were created after the promotion: leave some out with --exclude-topics"
+                    .into(),
+            ));
+        }
+        self.send(&self.with_settings(Operation::Alter, &[(settings::RETURNED.into(), topics.into())].into()))
+            .await
     }
 
     /// Ends the link. Topics that still follow become writable with the records that they have.

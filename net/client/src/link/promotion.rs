@@ -25,6 +25,9 @@ const TOPICS_AT_ONCE: usize = 100;
 
 type Ends = BTreeMap<Place, i64>;
 
+/// A further condition of a promotion. It is asked before the last offsets of groups are copied, and returns why to wait.
+pub type Check = dyn Fn() -> futures_util::future::BoxFuture<'static, Option<String>> + Send + Sync;
+
 /// What a planned promotion has covered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -52,7 +55,7 @@ impl<E: Env> Link<E> {
         within: Duration,
         waiting: impl FnMut(&str),
     ) -> Result<i32, ClientError> {
-        Ok(self.promote_when_ready(Some(topics), within, waiting).await?.groups)
+        Ok(self.promote_when(Some(topics), within, None, waiting).await?.groups)
     }
 
     /// Works like [`promote`](Self::promote) for every topic that follows, and every topic of the source that the link selects.
@@ -65,7 +68,7 @@ impl<E: Env> Link<E> {
         within: Duration,
         waiting: impl FnMut(&str),
     ) -> Result<Promotion, ClientError> {
-        self.promote_when_ready(None, within, waiting).await
+        self.promote_when(None, within, None, waiting).await
     }
 
     /// Whether the source is known to have a selected topic that has not been promoted.
@@ -73,10 +76,15 @@ impl<E: Env> Link<E> {
         self.selected_ends(&Settings::new()).await.is_ok_and(|ends| !ends.is_empty())
     }
 
-    async fn promote_when_ready(
+    /// Works like [`promote`](Self::promote), or without `only` like [`promote_all`](Self::promote_all), and also waits for `check`.
+    ///
+    /// # Errors
+    /// Fails like those.
+    pub async fn promote_when(
         &self,
         only: Option<&[String]>,
         within: Duration,
+        check: Option<&Check>,
         mut waiting: impl FnMut(&str),
     ) -> Result<Promotion, ClientError> {
         let env = self.client.env();
@@ -84,10 +92,11 @@ impl<E: Env> Link<E> {
         // The first round only notes the source's end offsets.
         let mut is_first = true;
         let groups = loop {
-            let why = match self.check_ready(only, &mut ends).await.unwrap_or_else(|e| Err(e.to_string())) {
-                Ok(groups) => break groups,
-                Err(why) => why,
-            };
+            let why =
+                match self.check_ready(only, check, &mut ends).await.unwrap_or_else(|e| Err(e.to_string())) {
+                    Ok(groups) => break groups,
+                    Err(why) => why,
+                };
             if !std::mem::take(&mut is_first) {
                 if deadline < env.now() {
                     return Err(ClientError::Misuse(format!(
@@ -204,6 +213,7 @@ impl<E: Env> Link<E> {
     async fn check_ready(
         &self,
         only: Option<&[String]>,
+        check: Option<&Check>,
         known: &mut Option<Ends>,
     ) -> Result<Result<i32, String>, ClientError> {
         let ends = match only {
@@ -218,6 +228,11 @@ impl<E: Env> Link<E> {
         }
         let status = self.status().await?;
         if let Some(why) = ends.iter().find_map(|(place, end)| obstacle(&status, place, *end)) {
+            return Ok(Err(why));
+        }
+        if let Some(check) = check
+            && let Some(why) = check().await
+        {
             return Ok(Err(why));
         }
         let status = self.refresh().await?;

@@ -14,6 +14,20 @@ pub const SOURCE: &str = "bootstrap.servers";
 pub const TOPICS: &str = "topics";
 /// The groups whose offsets are copied, in the same form. Default: all.
 pub const GROUPS: &str = "groups";
+/// The topics and the groups that are left out, in the same form.
+pub const EXCLUDED_TOPICS: &str = "topics.exclude";
+/// See [`EXCLUDED_TOPICS`].
+pub const EXCLUDED_GROUPS: &str = "groups.exclude";
+/// The source's topics that the way back has created, comma-separated. It is set once that has begun.
+pub const RETURNED: &str = "returned.topics";
+/// The path of a file with an administrator's login to the source, on the machine from which the link was created.
+pub const ADMIN_FILE: &str = "ottla.link.admin.file";
+/// The names of the users that `ottla link prepare` creates in a source begin with this.
+pub const USER_PREFIX: &str = "ottla-link-";
+/// The most bytes of a list of names.
+pub const LIST_MAX_BYTES: usize = 30_000;
+/// The settings that a link's status shows.
+pub const SHOWN: [&str; 7] = [TOPICS, EXCLUDED_TOPICS, GROUPS, EXCLUDED_GROUPS, ACLS, RETURNED, ADMIN_FILE];
 /// The replication factor of new topics. Default: the cluster's.
 pub const REPLICATION_FACTOR: &str = "replication.factor";
 /// `true` copies the ACLs of the selected topics and groups, and of transactional ids. Default: `false`.

@@ -161,6 +161,13 @@ impl LinkStatus {
                 revived: details.iter().flat_map(|one| one.revived.clone()).collect(),
                 uncopied: details.iter().flat_map(|one| one.uncopied.clone()).collect(),
                 is_encrypted: details.iter().find_map(|one| one.is_encrypted),
+                has_late_writes: details.iter().any(|one| one.has_late_writes),
+                settings: details
+                    .iter()
+                    .map(|one| &one.settings)
+                    .find(|all| !all.is_empty())
+                    .cloned()
+                    .unwrap_or_default(),
                 missing_users: details.into_iter().find_map(|one| one.missing_users),
             },
             ..Default::default()

@@ -32,6 +32,20 @@ impl Credential {
         Credential { iterations, salt: salt.into(), stored_key, server_key: scram.hmac(salted, "Server Key") }
     }
 
+    /// A credential that another server has stored. `keys` are the stored key and then the server key. Returns `None` if they
+    /// do not have the mechanism's length.
+    pub fn of_keys(scram: Scram, keys: &[u8], salt: &[u8], iterations: u32) -> Option<Credential> {
+        let length = scram.hash(&[]).expose().len();
+        let (stored, server) = keys.split_at_checked(length).filter(|(_, server)| server.len() == length)?;
+        let [stored_key, server_key] = [stored, server].map(|key| Secret::new(key.to_vec()));
+        Some(Credential { iterations, salt: salt.into(), stored_key, server_key })
+    }
+
+    /// The salt, and the keys as [`of_keys`](Self::of_keys) takes them.
+    pub fn salt_and_keys(&self) -> (&[u8], Secret<Vec<u8>>) {
+        (&self.salt, Secret::new([self.stored_key.expose().as_slice(), self.server_key.expose()].concat()))
+    }
+
     /// The text that the metadata stores.
     pub fn encode(&self) -> Secret {
         let [salt, stored, server] = [&self.salt, self.stored_key.expose(), self.server_key.expose()]

@@ -107,6 +107,8 @@ pub mod request {
         pub salt: Bytes,
         /// Every version.
         pub salted_password: Bytes,
+        /// Every version, tag 1000.
+        pub keys: Bytes,
     }
 
     impl Default for ScramCredentialUpsertion {
@@ -117,6 +119,7 @@ pub mod request {
                 iterations: 0,
                 salt: Bytes::new(),
                 salted_password: Bytes::new(),
+                keys: Bytes::new(),
             }
         }
     }
@@ -124,23 +127,33 @@ pub mod request {
     impl Message for ScramCredentialUpsertion {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
+            self.keys = Bytes::new();
             self.name = r.string()?;
             self.mechanism = r.i8()?;
             self.iterations = r.i32()?;
             self.salt = r.bytes()?;
             self.salted_password = r.bytes()?;
-            r.skip_tags()
+            r.tagged(|tag, r| {
+                match tag {
+                    1000 => self.keys = r.bytes()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
-            let Self { name, mechanism, iterations, salt, salted_password } = self;
+            let Self { name, mechanism, iterations, salt, salted_password, keys } = self;
             w.string(name);
             w.i8(*mechanism);
             w.i32(*iterations);
             w.bytes(salt);
             w.bytes(salted_password);
-            w.no_tags();
+            let _ = keys;
+            w.tagged(|tags| {
+                if *keys != Bytes::new() { tags.put(1000, |w| w.bytes(keys)); }
+            });
         }
 
         #[inline]
@@ -152,6 +165,7 @@ pub mod request {
             m.iterations = s.i32("iterations");
             m.salt = s.bytes("salt");
             m.salted_password = s.bytes("salted_password");
+            m.keys = s.bytes("keys");
             m
         }
     }

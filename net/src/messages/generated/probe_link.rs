@@ -137,6 +137,8 @@ pub mod response {
         pub topics: Vec<ProbedTopic>,
         /// Every version.
         pub comparison: Comparison,
+        /// Every version, tag 0.
+        pub survey: Bytes,
     }
 
     impl Default for ProbeLinkResponse {
@@ -147,6 +149,7 @@ pub mod response {
                 error_message: Some(Str::new()),
                 topics: Vec::new(),
                 comparison: Comparison::default(),
+                survey: Bytes::new(),
             }
         }
     }
@@ -154,23 +157,33 @@ pub mod response {
     impl Message for ProbeLinkResponse {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
+            self.survey = Bytes::new();
             self.throttle_time_ms = r.i32()?;
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
             r.array_into(&mut self.topics, |r, x| x.read(r, v))?;
             self.comparison.read(r, v)?;
-            r.skip_tags()
+            r.tagged(|tag, r| {
+                match tag {
+                    0 => self.survey = r.bytes()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
-            let Self { throttle_time_ms, error_code, error_message, topics, comparison } = self;
+            let Self { throttle_time_ms, error_code, error_message, topics, comparison, survey } = self;
             w.i32(*throttle_time_ms);
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
             w.array(topics, |w, x| x.encode(w, v));
             comparison.encode(w, v);
-            w.no_tags();
+            let _ = survey;
+            w.tagged(|tags| {
+                if *survey != Bytes::new() { tags.put(0, |w| w.bytes(survey)); }
+            });
         }
 
         fn throttle(&mut self, ms: i32) {
@@ -186,6 +199,7 @@ pub mod response {
             m.error_message = if s.null("error_message") { None } else { Some(s.string("error_message")) };
             m.topics = (0..s.length("topics")).map(|_| Message::sample(s, v)).collect();
             m.comparison = Message::sample(s, v);
+            m.survey = s.bytes("survey");
             m
         }
     }

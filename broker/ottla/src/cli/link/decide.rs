@@ -18,7 +18,7 @@ use crate::cli::{
 };
 
 /// Returns a function that prints each new reason for waiting.
-fn note_waiting() -> impl FnMut(&str) + Send + 'static {
+pub(super) fn note_waiting() -> impl FnMut(&str) + Send + 'static {
     let mut said = String::new();
     move |why: &str| {
         // The numbers in a reason change each time.

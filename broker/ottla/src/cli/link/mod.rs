@@ -1,6 +1,8 @@
 //! `ottla link`: makes this cluster follow topics of another one, with the same offsets.
 
 mod decide;
+mod login;
+mod reverse;
 mod show;
 mod verify;
 
@@ -8,7 +10,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand};
 use ottla_admin::{
-    links::{self, Cutover, Outcome},
+    links::{self, Cutover, Kind, Outcome},
     words::counted,
 };
 use ottla_client::{
@@ -39,6 +41,8 @@ pub(super) struct LinkArguments {
 
 #[derive(Subcommand)]
 enum LinkCommand {
+    /// Gives a link a user in its source that can only read, and writes that login to a file for --source-config.
+    Prepare(login::Prepare),
     /// Begins to follow topics: `ottla link create old --source kafka:9092 --topics orders,payments`.
     #[command(mut_arg("topics", |topics| topics.required(true)))]
     #[command(mut_arg("source", |source| source.required_unless_present("source_config")))]
@@ -71,7 +75,15 @@ enum LinkCommand {
         #[command(flatten)]
         topics: Topics,
     },
-    /// Makes topics writable, once the source's producers have stopped and everything is copied.
+    /// Lists how the source differs from this cluster: topics, groups, settings, ACLs, quotas, users and schemas. Exits with an
+    /// error if a promotion would be refused, or something cannot be compared.
+    Compare {
+        /// The link's name.
+        name: String,
+        #[command(flatten)]
+        topics: Topics,
+    },
+    /// Makes topics writable, once the source's producers and groups have stopped and everything is copied.
     Promote {
         /// The link's name.
         name: String,
@@ -87,7 +99,11 @@ enum LinkCommand {
         /// When failing back, keeps the grants and users that the source no longer has.
         #[arg(long)]
         keep_grants: bool,
+        #[command(flatten)]
+        accept: Accept,
     },
+    /// Copies the promoted topics back to Kafka, with their groups and ACLs. Ends when the applications can start there.
+    Reverse(reverse::Reverse),
     /// Lets stopped partitions follow again. Deletes the records that the source has lost, and skips those that it has deleted.
     /// A compacted partition is copied again.
     Resync {
@@ -110,6 +126,8 @@ enum LinkCommand {
         /// When failing back, keeps the grants and users that the source no longer has.
         #[arg(long)]
         keep_grants: bool,
+        #[command(flatten)]
+        accept: Accept,
     },
 }
 
@@ -124,6 +142,12 @@ struct Source {
     /// The groups whose offsets are copied, in the same form (default: all).
     #[arg(long, value_name = "LIST")]
     groups: Option<String>,
+    /// The topics to leave out, in the same form.
+    #[arg(long, value_name = "LIST")]
+    exclude_topics: Option<String>,
+    /// The groups to leave out, in the same form.
+    #[arg(long, value_name = "LIST")]
+    exclude_groups: Option<String>,
     /// A Kafka client properties file with the source's TLS and SASL settings. The cluster stores them, with the files that
     /// they name.
     #[arg(long, value_name = "FILE")]
@@ -146,6 +170,18 @@ struct Topics {
     topics: Vec<String>,
 }
 
+#[derive(Args)]
+struct Accept {
+    /// Goes on in spite of these kinds of differences, comma-separated: topics, groups, defaults or access.
+    #[arg(long, value_delimiter = ',', value_name = "KINDS", value_parser = blocking_kind)]
+    accept: Vec<Kind>,
+}
+
+fn blocking_kind(name: &str) -> Result<Kind, String> {
+    let found = Kind::BLOCKING.into_iter().find(|kind| kind.name() == name);
+    found.ok_or_else(|| format!("use one of {}", Kind::BLOCKING.map(Kind::name).join(", ")))
+}
+
 impl Source {
     fn settings(self) -> Result<Settings, Failure> {
         let (mut given, mut source) = (Settings::new(), self.source);
@@ -153,6 +189,9 @@ impl Source {
             let properties = private_file::read_properties(file)?;
             settings::add_security(&mut given, &properties, &read_config_file)
                 .map_err(|e| format!("{}: {e}", file.display()))?;
+            let administrator =
+                properties.get(settings::ADMIN_FILE).cloned().map_or_else(|| login::remembered(file), Ok)?;
+            given.insert(settings::ADMIN_FILE.into(), administrator.into());
             source = source.or_else(|| properties.get(settings::SOURCE).cloned());
         }
         if self.groups.as_ref().is_some_and(|groups| groups.trim().is_empty()) {
@@ -163,6 +202,8 @@ impl Source {
             (settings::SOURCE, source),
             (settings::TOPICS, self.topics),
             (settings::GROUPS, self.groups),
+            (settings::EXCLUDED_TOPICS, self.exclude_topics),
+            (settings::EXCLUDED_GROUPS, self.exclude_groups),
             (settings::REPLICATION_FACTOR, factor),
             (settings::ACLS, self.acls.map(|copies| copies.to_string())),
             (settings::QUOTAS, self.quotas.map(|copies| copies.to_string())),
@@ -208,11 +249,25 @@ async fn alter(client: &Client, name: &str, source: Source, output: Output) -> R
     Ok(())
 }
 
-pub(super) async fn main(env: TokioEnv, arguments: LinkArguments, output: Output) -> Result<(), Failure> {
+pub(super) async fn main(
+    env: TokioEnv,
+    arguments: LinkArguments,
+    output: Output,
+    log_format: Output,
+) -> Result<(), Failure> {
+    let command = match arguments.command {
+        LinkCommand::Prepare(prepare) => return prepare.run(&env, output).await,
+        command => command,
+    };
     let client = arguments.connect.client(&env).await?;
     let link = |name: &str| Link::new(client.clone(), name);
     let result = async {
-        match arguments.command {
+        match command {
+            LinkCommand::Prepare(_) => unreachable!("it needs no cluster, and has run"),
+            LinkCommand::Reverse(reverse) => reverse.run(&client, output, log_format).await,
+            LinkCommand::Compare { name, topics } => {
+                show::differences(&links::compare(&client, &name, &topics.topics).await?, output)
+            }
             LinkCommand::Create { name, source } => create(&client, &name, source, output).await,
             LinkCommand::Alter { name, source } => alter(&client, &name, source, output).await,
             LinkCommand::Status { name: Some(name), partitions } => {
@@ -222,16 +277,18 @@ pub(super) async fn main(env: TokioEnv, arguments: LinkArguments, output: Output
                 show::status(&client.links().await?, partitions, output)
             }
             LinkCommand::Verify { name, topics } => verify::run(&link(&name), &topics.topics, output).await,
-            LinkCommand::Promote { name, topics, force, timeout, keep_grants } => {
-                let cutover = Cutover { is_forced: force, keeps_grants: keep_grants };
+            LinkCommand::Promote { name, topics, force, timeout, keep_grants, accept } => {
+                let cutover =
+                    Cutover { is_forced: force, keeps_grants: keep_grants, accepted: accept.accept };
                 let timeout = Duration::from_secs(timeout.into());
                 decide::promote(&client, &name, &topics.topics, cutover, timeout, output).await
             }
             LinkCommand::Resync { name, topics, yes } => {
                 decide::resync(&client, &name, &topics.topics, yes, output).await
             }
-            LinkCommand::Remove { name, force, keep_grants } => {
-                let cutover = Cutover { is_forced: force, keeps_grants: keep_grants };
+            LinkCommand::Remove { name, force, keep_grants, accept } => {
+                let cutover =
+                    Cutover { is_forced: force, keeps_grants: keep_grants, accepted: accept.accept };
                 decide::remove(&client, &name, cutover, output).await
             }
         }

@@ -5,6 +5,10 @@ use std::{
     io::{Write, stdout},
 };
 
+use ottla_admin::{
+    links::{Difference, Kind},
+    words::counted,
+};
 use ottla_client::{
     link::{LinkStatus, State},
     messages::generated::describe_links::response::DescribedLinkPartition as Partition,
@@ -81,7 +85,7 @@ pub(super) fn move_notes(link: &LinkStatus) -> Vec<String> {
         Vec::from_iter(details.uncopied.iter().map(|need| format!("not copied: {}", printable(need))));
     if let Some(users) = details.missing_users.as_ref().filter(|users| !users.is_empty()) {
         notes.push(format!(
-            "passwords cannot be copied: create these users with `ottla user create`, unless they log in otherwise: {}",
+            "passwords cannot be copied: create these users with `ottla user import` or `ottla user create`, unless they log in otherwise: {}",
             printable(&users.join(", "))
         ));
     }
@@ -116,7 +120,41 @@ fn to_json(link: &LinkStatus) -> Value {
     })
 }
 
+/// Prints differences, and fails if one blocks a promotion or something could not be compared.
+pub(super) fn differences(found: &[Difference], output: Output) -> Result<(), Failure> {
+    if output == Output::Json {
+        writeln!(stdout(), "{}", json!({ "differences": found }))?;
+    } else if found.is_empty() {
+        writeln!(stdout(), "no differences")?;
+    } else {
+        for Difference { kind, difference, remedy, blocks, .. } in found {
+            let mark = if *blocks { " (blocks a promotion)" } else { "" };
+            writeln!(stdout(), "{}{mark}: {}\n  {}", kind.name(), printable(difference), printable(remedy))?;
+        }
+    }
+    match found.iter().filter(|one| one.blocks).count() {
+        0 if found.iter().any(|one| one.kind == Kind::Unknown) => {
+            Err("not everything could be compared".into())
+        }
+        0 => Ok(()),
+        count => {
+            Err(format!("a promotion would be refused because of {}", counted(count, "difference")).into())
+        }
+    }
+}
+
+/// Prints the status, and fails if a source has records that will never be copied.
 pub(super) fn status(links: &[LinkStatus], by_partition: bool, output: Output) -> Result<(), Failure> {
+    print_status(links, by_partition, output)?;
+    match links.iter().find(|link| link.details.has_late_writes) {
+        Some(link) => {
+            Err(format!("the source of {} has received records after the promotion", link.name).into())
+        }
+        None => Ok(()),
+    }
+}
+
+fn print_status(links: &[LinkStatus], by_partition: bool, output: Output) -> Result<(), Failure> {
     if output == Output::Json {
         return Ok(writeln!(stdout(), "{}", Value::from_iter(links.iter().map(to_json)))?);
     }

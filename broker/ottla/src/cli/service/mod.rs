@@ -36,9 +36,27 @@ impl Foreground {
         stopping: &CancellationToken,
         service: Pin<Box<dyn Future<Output = Result<(), Failure>> + '_>>,
     ) -> Result<(), Failure> {
+        self.run_after(Some(announcement), stopping, service).await
+    }
+
+    /// Works like [`run`](Self::run), for a command whose output is its result.
+    pub(super) async fn run_silently(
+        &self,
+        stopping: &CancellationToken,
+        service: Pin<Box<dyn Future<Output = Result<(), Failure>> + '_>>,
+    ) -> Result<(), Failure> {
+        self.run_after(None, stopping, service).await
+    }
+
+    async fn run_after(
+        &self,
+        announcement: Option<String>,
+        stopping: &CancellationToken,
+        service: Pin<Box<dyn Future<Output = Result<(), Failure>> + '_>>,
+    ) -> Result<(), Failure> {
         // Install the signal handlers first: a supervisor may send a signal as soon as it reads the announcement.
         let interrupted = interruption()?;
-        self.0.say(To::Output, announcement + "\n");
+        announcement.into_iter().for_each(|line| self.0.say(To::Output, line + "\n"));
         let stop = async {
             interrupted.await;
             stopping.cancel();

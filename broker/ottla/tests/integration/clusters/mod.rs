@@ -5,6 +5,7 @@ mod link;
 mod link_failback;
 mod link_outage;
 mod link_promotion;
+mod migration;
 mod mirror;
 mod mirror_files;
 mod mirror_operator;

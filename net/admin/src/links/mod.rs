@@ -1,16 +1,29 @@
-//! Creates, changes, promotes, resyncs and removes links.
+//! Creates, changes, compares, promotes, resyncs and removes links.
+
+mod compare;
+mod prepare;
+mod return_access;
+mod scope;
 
 use std::{collections::BTreeSet, time::Duration};
 
 use ottla_client::{
     Client, Env,
     link::{
-        Link, LinkStatus, ResyncPlan, State, lag,
+        Check, Link, LinkStatus, ResyncPlan, State, lag,
         settings::{self, Settings},
     },
 };
 use ottla_core::collect::CollectTree;
 
+pub use ottla_client::link::settings::USER_PREFIX;
+
+pub use self::{
+    compare::{Difference, Kind, compare},
+    prepare::grant_access,
+    return_access::{AccessChanges, Names, grants_reading},
+    scope::{Scope, is_changelog_of},
+};
 use crate::{
     operation::{Error, Plan, Report, Risk},
     words::counted,
@@ -18,6 +31,8 @@ use crate::{
 
 /// How long a removal waits for the last records, like a promotion.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(60);
+
+const ACLS_AT_ONCE: usize = 1_000;
 
 /// What a change of a link has done.
 #[derive(Clone, Debug)]
@@ -31,12 +46,14 @@ pub struct Outcome {
 }
 
 /// How topics stop following.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Cutover {
     /// Waits for nothing, so records that were not copied are missing.
     pub is_forced: bool,
     /// When failing back, keeps the grants and users that the source lacks.
     pub keeps_grants: bool,
+    /// The kinds of differences that do not block it.
+    pub accepted: Vec<Kind>,
 }
 
 /// What a resync does to one partition.
@@ -149,6 +166,60 @@ pub fn alter<E: Env>(client: &Client<E>, name: &str, given: Settings) -> Plan<Op
     })
 }
 
+/// Returns the first difference that blocks a promotion, as a sentence, and whether the link or a stopping client may remove it.
+async fn obstacle<E: Env>(
+    client: &Client<E>,
+    name: &str,
+    only: &[String],
+    accepted: &[Kind],
+) -> Result<Option<(String, bool)>, Error> {
+    let mut blocking = compare(client, name, only).await?;
+    blocking.retain(|one| one.blocks && !accepted.contains(&one.kind));
+    let may_pass =
+        |one: &Difference| one.kind == Kind::Groups || one.difference.starts_with("only the source");
+    blocking.sort_by_key(may_pass);
+    let more = if blocking.len() > 1 {
+        format!(". `ottla link compare {name}` lists {} more", blocking.len() - 1)
+    } else {
+        String::new()
+    };
+    Ok(blocking.first().map(|first @ Difference { kind, difference, remedy, .. }| {
+        (
+            format!("{difference}: {remedy}. To go on anyway, add `--accept {}`{more}", kind.name()),
+            may_pass(first),
+        )
+    }))
+}
+
+/// Makes a planned promotion of the topics in `only`, or of all. It compares both clusters first, and again before the last step.
+async fn promote_if_equal<E: Env>(
+    client: &Client<E>,
+    link: &Link<E>,
+    status: &LinkStatus,
+    only: Option<&[String]>,
+    (accepted, timeout): (Vec<Kind>, Duration),
+    waiting: impl FnMut(&str) + Send,
+) -> Result<ottla_client::link::Promotion, Error> {
+    let (client, name, topics) = (client.clone(), status.name.clone(), only.unwrap_or_default().to_vec());
+    // Brokers before 0.4.0 cannot survey the source.
+    let can_compare = !status.details.settings.is_empty();
+    if can_compare && let Ok(Some((why, false))) = obstacle(&client, &name, &topics, &accepted).await {
+        return Err(Error::invalid(format!("nothing was promoted: {why}")));
+    }
+    let check: &Check = &move || {
+        let (client, name, topics, accepted) =
+            (client.clone(), name.clone(), topics.clone(), accepted.clone());
+        Box::pin(async move {
+            let found = obstacle(&client, &name, &topics, &accepted).await;
+            found.map_or_else(
+                |error| Some(format!("the clusters cannot be compared: {error}")),
+                |why| why.map(|(why, _)| why),
+            )
+        })
+    };
+    Ok(link.promote_when(only, timeout, can_compare.then_some(check), waiting).await?)
+}
+
 /// Plans to make the topics in `only` writable, or all if it is empty. `waiting` is called with each reason to wait.
 ///
 /// # Errors
@@ -157,7 +228,7 @@ pub async fn promote<E: Env>(
     client: &Client<E>,
     name: &str,
     only: &[String],
-    Cutover { is_forced, keeps_grants }: Cutover,
+    Cutover { is_forced, keeps_grants, accepted }: Cutover,
     timeout: Duration,
     waiting: impl FnMut(&str) + Send + 'static,
 ) -> Result<Plan<Outcome>, Error> {
@@ -172,6 +243,7 @@ pub async fn promote<E: Env>(
         && (is_forced
             || !is_whole
             || (!status.promoted.is_empty() && status.problems.is_empty() && !link.has_more_topics().await));
+    let client = client.clone();
     let plan = Plan::new(resource(name), async move {
         let mut notes = Vec::new();
         if is_forced && !is_done {
@@ -182,14 +254,13 @@ pub async fn promote<E: Env>(
             if status.details.missing_users.is_some() {
                 status = link.refresh().await.unwrap_or(status);
             }
-            let groups = if is_whole {
-                let promotion = link.promote_all(timeout, waiting).await?;
+            let only = (!is_whole).then_some(&topics[..]);
+            let promotion =
+                promote_if_equal(&client, &link, &status, only, (accepted, timeout), waiting).await?;
+            if is_whole {
                 topics = promotion.topics;
-                promotion.groups
-            } else {
-                link.promote(&topics, timeout, waiting).await?
-            };
-            if groups == 0 {
+            }
+            if promotion.groups == 0 {
                 let why =
                     "no offsets were copied: the source has no groups that the link selects and may describe";
                 notes.push(why.to_owned());
@@ -215,13 +286,13 @@ fn cutover_consequence(is_forced: bool) -> &'static str {
 pub async fn remove<E: Env>(
     client: &Client<E>,
     name: &str,
-    Cutover { is_forced, keeps_grants }: Cutover,
+    Cutover { is_forced, keeps_grants, accepted }: Cutover,
     waiting: impl FnMut(&str) + Send + 'static,
 ) -> Result<Plan<Outcome>, Error> {
     let link = Link::new(client.clone(), name).keeping_grants(keeps_grants);
     let topics = following(&link.status().await?);
     let consequence = if topics.is_empty() { "the link ends" } else { cutover_consequence(is_forced) };
-    let env = client.env().clone();
+    let (env, client) = (client.env().clone(), client.clone());
     let plan = Plan::new(resource(name), async move {
         let status = link.status().await?;
         let planned = topics;
@@ -232,10 +303,12 @@ pub async fn remove<E: Env>(
         }
         if !is_forced
             && !topics.is_empty()
-            && let Err(error) = link.promote(&topics, REMOVAL_TIMEOUT, waiting).await
+            && let Err(error) =
+                promote_if_equal(&client, &link, &status, Some(&topics), (accepted, REMOVAL_TIMEOUT), waiting)
+                    .await
         {
             let message = format!("{} was not removed: {error}", status.name);
-            return Err(Error::from(error).worded(message));
+            return Err(error.worded(message));
         }
         link.remove().await?;
         let mut notes = Vec::new();
