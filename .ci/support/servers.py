@@ -99,9 +99,9 @@ class Server:
 class Kafka(Server):
     """One node of Apache Kafka, which is ready when the constructor returns."""
 
-    def __init__(self, processes: Processes, name: str) -> None:
+    def __init__(self, processes: Processes, name: str, format_options: Sequence[str] = ()) -> None:
         super().__init__(processes, name, 1, {**DEFAULT_SETTINGS, "log.cleaner.backoff.ms": 500})
-        self.nodes = [start_kafka(processes, name, processes.properties(name, self.settings(1)))]
+        self.nodes = [start_kafka(processes, name, processes.properties(name, self.settings(1)), format_options)]
         self.wait_until_ready()
 
     def wait_until_ready(self) -> None:

@@ -1,6 +1,7 @@
 """Links and mirrors between real clusters, with Apache Kafka, MirrorMaker 2, the Java client and confluent-kafka.
 
     migration     Kafka moves to Ottla under load by a link, and back by the mirror
+    secured       a Kafka with SCRAM, ACLs, transactions, Streams and Connect moves in two stages, and back by `link reverse`
     aggregation   two regions are mirrored into a third cluster while mirrors and brokers are killed
     takeover      Ottla's mirror takes over from a running MirrorMaker
     formats       RemoteClusterUtils reads the mirror's heartbeats and checkpoints
@@ -18,7 +19,7 @@ from support.processes import Processes
 
 from suites.clusters import install
 
-CHECKS = ("migration", "aggregation", "takeover", "formats")
+CHECKS = ("migration", "secured", "aggregation", "takeover", "formats")
 
 
 def main(given: argparse.Namespace, folder: Path) -> bool:

@@ -7,7 +7,7 @@ from typing import Any
 
 from confluent_kafka import Consumer
 
-bootstrap, topic, group, journal_path, stop_path = sys.argv[1:]
+bootstrap, topic, group, journal_path, stop_path, *more = sys.argv[1:]
 consumer = Consumer(
     {
         "bootstrap.servers": bootstrap,
@@ -18,6 +18,7 @@ consumer = Consumer(
         "auto.commit.interval.ms": 200,
         "isolation.level": "read_committed",
         "reconnect.backoff.max.ms": 500,
+        **dict(setting.split("=", 1) for setting in more),
     }
 )
 consumer.subscribe([topic])

@@ -2,7 +2,11 @@
 
 Each takes the arguments BOOTSTRAP TOPIC NAME JOURNAL STOP, and ends cleanly when the file STOP exists. NAME is a consumer's
 group, or the start of a producer's values. The journal gets a line with partition, offset, timestamp and value for each
-record that was acknowledged and committed, or consumed. The offset is -1 if the acknowledgement had none."""
+record that was acknowledged and committed, or consumed. The offset is -1 if the acknowledgement had none.
+
+Consume.java and the Python programs take further client settings as arguments KEY=VALUE."""
+
+from collections.abc import Sequence
 
 from support import records
 from support.processes import Processes
@@ -16,16 +20,19 @@ PARTITIONS = 3
 
 
 class Client:
-    def __init__(self, server: Server, program: str, topic: str, name: str) -> None:
-        """`program` is a Python file or a Java class of this directory."""
+    def __init__(
+        self, server: Server, program: str, topic: str, name: str, settings: Sequence[str] = (), label: str = ""
+    ) -> None:
+        """`program` is a Python file or a Java class of this directory. `label` names the client's files."""
         self.processes: Processes = server.processes
-        self.label = f"{name}-on-{server.name}"
+        self.label = label or f"{name}-on-{server.name}"
         self.journal = self.processes.folder / f"{self.label}.journal"
         self.stop_file = self.processes.folder / f"{self.label}.stop"
         self.journal.touch()
         is_python = program.endswith(".py")
         command = [self.processes.programs.python, HERE / program] if is_python else self.processes.java(program)
-        self.process = self.processes.start(self.label, [*command, server.bootstrap, topic, name, self.journal, self.stop_file])
+        arguments = [server.bootstrap, topic, name, self.journal, self.stop_file, *settings]
+        self.process = self.processes.start(self.label, [*command, *arguments])
 
     def records(self) -> list[Record]:
         # The last line is empty, or still being written.

@@ -11,9 +11,9 @@ from confluent_kafka import Producer
 PARTITIONS = 3
 RECORDS_PER_SECOND = 200
 
-bootstrap, topic, name, journal_path, stop_path = sys.argv[1:]
+bootstrap, topic, name, journal_path, stop_path, *more = sys.argv[1:]
 settings = {"enable.idempotence": True, "compression.type": "zstd", "linger.ms": 50, "reconnect.backoff.max.ms": 500}
-producer = Producer({"bootstrap.servers": bootstrap, **settings})
+producer = Producer({"bootstrap.servers": bootstrap, **settings, **dict(setting.split("=", 1) for setting in more)})
 with open(journal_path, "a", buffering=1) as journal:
     # The response to a retried batch has the batch's last timestamp, which would replace the record's in `message`.
     def acknowledged(timestamp: int, error: Any, message: Any) -> None:
