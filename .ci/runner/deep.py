@@ -48,7 +48,7 @@ SUITES = [
     on_release("interop", "Real clients in four languages: one node, a cluster, and hosts in network namespaces", SEEDED),
     on_release("kubernetes", "The Helm chart and the Compose files, with Kubernetes' real control plane"),
     on_release("tools", "Apache Kafka's command-line tools"),
-    on_release("clusters", "A migration from Kafka and back, mirrors under kills, and the takeover from MirrorMaker", SEEDED),
+    on_release("clusters", "Moves from Kafka and of whole applications, and mirrors under kills", SEEDED, BOTH),
     on_release("console", "The console in Chromium, with axe-core"),
     Step(
         "console-kafka",

@@ -5,6 +5,8 @@ from pathlib import Path
 from support import install
 from support.processes import Programs
 
+from suites.connect.install import PSYCOPG
+
 HERE = Path(__file__).resolve().parent
 
 
@@ -19,9 +21,9 @@ def streams() -> str:
 
 
 def programs(ottla: Path) -> Programs:
-    """Afterwards this process can import confluent_kafka too."""
+    """Afterwards this process can import confluent_kafka and psycopg too."""
     mirror_maker()
     streams()
     clients = install.java_classes([HERE / "Consume.java", HERE / "Produce.java"], install.kafka_tools())
 
-    return Programs(ottla, install.importable(install.CONFLUENT_KAFKA), clients)
+    return Programs(ottla, install.importable(install.CONFLUENT_KAFKA, PSYCOPG), clients)

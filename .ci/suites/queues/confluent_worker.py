@@ -1,6 +1,10 @@
-"""A worker with confluent-kafka. workers.py describes its arguments, and journal.py what it writes."""
+"""A worker with confluent-kafka. workers.py describes its arguments, and journal.py what it writes.
 
+After SIGTERM, it finishes the records that it holds and leaves the group."""
+
+import signal
 import sys
+import threading
 import time
 from collections.abc import Iterable
 from typing import Any, TextIO
@@ -43,14 +47,17 @@ def main(bootstrap: str, path: str, limit: str) -> None:
     settings = {"group.id": "workers", "share.acknowledgement.mode": "explicit", "max.poll.records": int(limit)}
     consumer = ShareConsumer({"bootstrap.servers": bootstrap, "reconnect.backoff.max.ms": 500, **settings})
     consumer.subscribe(["flights"])
+    stopping = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
     with open(path, "w") as journal:
-        while True:
+        while not stopping.is_set():
             try:
                 work(consumer, journal)
             except KafkaException as error:
                 if error.args[0].fatal():
                     raise
                 print("goes on after", error, flush=True)
+    consumer.close()
 
 
 if __name__ == "__main__":

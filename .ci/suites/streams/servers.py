@@ -44,7 +44,7 @@ def create_topics(server: servers.Server, topics: Iterable[str]) -> None:
 def start_application(server: servers.Server, name: str, command: Sequence[object]) -> Process:
     """Each application has its own working directory, which keeps its state and the library that RocksDB unpacks."""
     folder = server.processes.folder / name
-    folder.mkdir()
+    folder.mkdir(exist_ok=True)
     return server.processes.start(name, ["env", "--chdir", folder, f"ROCKSDB_SHAREDLIB_DIR={folder}", *command])
 
 
