@@ -56,7 +56,7 @@ pub(super) async fn follow<E: Env>(worker: &Worker<E>, member: &mut GroupConsume
         let outcome = match failure.as_ref().or(member.last_retriable_error()) {
             None | Some(ClientError::Broker(ErrorCode::RebalanceInProgress, _)) => Ok(()),
             Some(ClientError::Broker(ErrorCode::InconsistentGroupProtocol, _)) => Err(Error::task(
-                "Kafka Connect's own workers are in this group: stop them, or choose another group.id and other topics",
+                "Kafka Connect's own workers are in this group, or it is another application's: stop them, or choose another group.id and other topics",
             )),
             Some(e) => Err(Error::task(e)),
         };
