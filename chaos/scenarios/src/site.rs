@@ -2,7 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use ottla_admin::{nodes::Nodes, status::Status, store, tiers};
+use ottla_admin::{
+    links::{self, Cutover},
+    nodes::Nodes,
+    status::Status,
+    store, tiers,
+};
 use ottla_broker::restore::from_bucket::{Options, Report};
 use ottla_chaos_run::{
     restore_directory, restore_from_bucket,
@@ -304,13 +309,15 @@ impl Site {
     }
 }
 
+const LINK: &str = "switch";
+
 /// Has a cluster follow topics of `source`.
 pub(crate) async fn follow(
     target: &Client<SimEnv>,
     source: &str,
     topics: &str,
 ) -> Result<Link<SimEnv>, String> {
-    let link = Link::new(target.clone(), "switch");
+    let link = Link::new(target.clone(), LINK);
     let given: settings::Settings = [(settings::SOURCE, source), (settings::TOPICS, topics)]
         .map(|(name, value)| (name.into(), value.into()))
         .into();
@@ -321,11 +328,13 @@ pub(crate) async fn follow(
     Ok(link)
 }
 
-/// Copies topics from `source` over a link, and promotes them.
+/// Copies topics from `source` over a link, and promotes them as `ottla link promote` does.
 pub(crate) async fn switch(target: &Client<SimEnv>, source: &str, topics: &str) -> Result<(), String> {
     let link = follow(target, source, topics).await?;
     eventually(target.env(), async || {
-        link.promote_all(Duration::from_secs(20), |_| {}).await.map_err(|e| format!("promoting: {e}"))
+        let plan = links::promote(target, LINK, &[], Cutover::default(), Duration::from_secs(20), |_| {});
+        let promoted = async { Box::pin(plan).await?.apply().await };
+        promoted.await.map_err(|e| format!("promoting: {e}"))
     })
     .await?;
     unlink(target, &link).await

@@ -75,13 +75,11 @@ impl Logs {
         }
         let theirs: BTreeMap<_, _> =
             self.source.records.iter().map(|record| (id_of(record), record)).collect_tree();
-        // On the way back, a mirror writes to a topic that may set timestamps itself.
-        let has_same_times = pair.promise.is_link || pair.reversals == 0;
         for record in self.copy.records.iter().filter(|record| id_of(record).is_some()) {
             let is_moved =
                 |original: &ConsumerRecord| pair.promise.is_link && original.offset != record.offset;
             if let Some(original) = theirs.get(&id_of(record))
-                && (has_same_times && original.timestamp != record.timestamp || is_moved(original))
+                && (original.timestamp != record.timestamp || is_moved(original))
             {
                 return Err(format!(
                     "the copy has {} with the timestamp {}, and the source at offset {} with {}",

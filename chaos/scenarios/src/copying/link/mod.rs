@@ -7,7 +7,7 @@ use ottla_chaos_run::run::scenario::Control;
 use ottla_client::messages::ApiKey;
 
 use self::standby::Standby;
-pub(super) use self::standby::{create_link, remove_link};
+pub(super) use self::standby::{NAME, create_link, remove_link};
 use super::{
     STEPS,
     pair::{Pair, Promise},

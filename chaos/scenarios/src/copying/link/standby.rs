@@ -21,9 +21,11 @@ use crate::{
     features::Features,
 };
 
+pub(in crate::copying) const NAME: &str = "standby";
+
 pub(super) fn link_of(pair: &Pair) -> Link<SimEnv> {
     // The target has a grant of its own, which must stay.
-    Link::new(pair.target.client.clone(), "standby").keeping_grants(true)
+    Link::new(pair.target.client.clone(), NAME).keeping_grants(true)
 }
 
 pub(in crate::copying) async fn create_link(pair: &Pair) -> Result<Link<SimEnv>, String> {

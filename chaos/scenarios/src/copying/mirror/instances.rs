@@ -24,8 +24,8 @@ use crate::{
     features::Features,
 };
 
-const RESUME: &str = "ottla.resume.topics";
-const REPAIR: &str = "ottla.repair.topics";
+pub(super) const RESUME: &str = "ottla.resume.topics";
+pub(super) const REPAIR: &str = "ottla.repair.topics";
 
 type File = BTreeMap<String, String>;
 
@@ -187,6 +187,12 @@ impl Copier for Instances {
         for why in &flow.problems {
             if let Some((_, topic)) = why.rsplit_once("--resume ") {
                 self.remedy(pair, why, topic).await?;
+            } else if let Some((topic, _)) =
+                why.split_once(" is not copied, because the target would replace")
+                && self.is_way_back
+                && pair.run.plan().word("timestamps") == "LogAppendTime"
+            {
+                pair.target.configure(topic, "message.timestamp.type", Some("CreateTime")).await?;
             }
         }
         let is_complete = flow.partitions == pair.places().len() && flow.lag_records == 0;

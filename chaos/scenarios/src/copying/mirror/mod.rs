@@ -1,6 +1,7 @@
 //! An operator runs a mirror: into copies of their own, or as the way back after a link was promoted.
 
 mod instances;
+mod reverse;
 
 use std::time::Duration;
 
@@ -52,8 +53,17 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         super::TIMESTAMPS,
         Feature::of(
             "copies",
-            &["prefixed", "prefixed", "prefixed", "both-ways", "identity", "way-back", "way-back-forced"],
-            "How the copies are named, or that they are the topics from which a link has migrated, with or without a plan",
+            &[
+                "prefixed",
+                "prefixed",
+                "prefixed",
+                "both-ways",
+                "identity",
+                "way-back",
+                "way-back-forced",
+                "way-back-command",
+            ],
+            "How the copies are named, or that they are the topics from which a link has migrated, with or without a plan, or by `link reverse`",
         ),
         Feature::of(
             "delivery",
@@ -84,7 +94,7 @@ pub(crate) const SCENARIO: Scenario = Scenario {
         // The mirror starts only after the plan's faults then.
         if is_way_back(plan) {
             plan.seconds = 5;
-            if plan.word("delivery") == "uncommitted" {
+            if fits(plan).is_err() {
                 plan.set_feature("delivery", "exact");
             }
         }
@@ -107,6 +117,9 @@ fn fits(plan: &Plan) -> Result<(), String> {
                 .into(),
         );
     }
+    if plan.word("copies") == "way-back-command" && plan.word("delivery") != "exact" {
+        return Err("`link reverse` always uses transactions: set scenario.delivery=exact".into());
+    }
     super::fits(plan)
 }
 
@@ -123,7 +136,10 @@ async fn main(run: Control) -> Result<(), String> {
     // A repeated or an aborted record may be the last of its key.
     Box::pin(steps::prepare(&pair, plan.word("delivery") == "exact")).await?;
     if is_way_back(plan) {
-        Box::pin(migrate(&mut pair, copies == "way-back-forced")).await?;
+        Box::pin(migrate(&mut pair, copies)).await?;
+    }
+    if copies == "way-back-command" {
+        return Box::pin(reverse::run(&mut pair)).await;
     }
     let instances = Instances::start(&pair, is_way_back(plan));
     if is_way_back(plan) {
@@ -137,11 +153,15 @@ async fn main(run: Control) -> Result<(), String> {
 }
 
 /// Moves to the other cluster by a link, and uses it for a while. A forgotten producer may go on writing to the first.
-async fn migrate(pair: &mut Pair, has_forgotten_producer: bool) -> Result<(), String> {
+async fn migrate(pair: &mut Pair, copies: &str) -> Result<(), String> {
     let link = create_link(pair).await?;
     insist(pair.env(), "promoting", || link.promote_all(Duration::from_secs(20), |_| {})).await?;
-    remove_link(pair).await?;
-    if has_forgotten_producer {
+    if copies == "way-back-command" {
+        pair.quiet().await;
+    } else {
+        remove_link(pair).await?;
+    }
+    if copies == "way-back-forced" {
         // The group reads none of these records.
         let (first, offsets) = (pair.ledger.get_mut().records.len(), pair.ledger.get_mut().offsets.clone());
         write(pair, LATE_KEYS, 700).await?;
