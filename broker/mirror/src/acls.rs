@@ -140,10 +140,23 @@ async fn update_target<E: Env>(flow: &Flow<E>, originals: Vec<Acl>) -> Result<()
     store_entries::<E, Key>(flow, removals).await
 }
 
-/// On the way back from a link, the grants that only the target has. They may have been revoked in the source since the switch.
-pub(crate) async fn revived<E: Env>(flow: &Flow<E>) -> Result<Vec<Acl>, String> {
+/// On the way back from a link, the ACLs that only the target has. They may have been revoked in the source since the switch.
+#[derive(Default)]
+pub(crate) struct Revived {
+    only_in_target: Vec<Acl>,
+    source: BTreeSet<Acl>,
+}
+
+impl Revived {
+    /// A grant that lets somebody read a topic in the target, who may not in the source.
+    pub(crate) fn exposing(&self, topic: &str) -> Option<&Acl> {
+        self.only_in_target.iter().find(|acl| ottla_admin::links::exposes(acl, topic, &self.source))
+    }
+}
+
+pub(crate) async fn revived<E: Env>(flow: &Flow<E>) -> Result<Revived, String> {
     if !flow.config().policy.is_way_back || flow.config().sync_acls.is_none() {
-        return Ok(Vec::new());
+        return Ok(Revived::default());
     }
     let (source, target) = match (
         flow.source.describe_acls(&of_topics()).await,
@@ -151,7 +164,7 @@ pub(crate) async fn revived<E: Env>(flow: &Flow<E>) -> Result<Vec<Acl>, String> 
     ) {
         (Ok(source), Ok(target)) => (source, target),
         (Err(ClientError::Broker(ErrorCode::SecurityDisabled, _)), _)
-        | (_, Err(ClientError::Broker(ErrorCode::SecurityDisabled, _))) => return Ok(Vec::new()),
+        | (_, Err(ClientError::Broker(ErrorCode::SecurityDisabled, _))) => return Ok(Revived::default()),
         (Err(e), _) => return Err(not_copied(&flow.at_source(&e))),
         (_, Err(e)) => return Err(not_copied(&flow.at_target(&e))),
     };
@@ -161,10 +174,8 @@ pub(crate) async fn revived<E: Env>(flow: &Flow<E>) -> Result<Vec<Acl>, String> 
             .strip_prefix("User:")
             .is_some_and(|user| flow.target.security().scram_of(user).is_some())
     };
-    Ok(target
-        .into_iter()
-        .filter(|acl| ottla_admin::links::grants_reading(acl) && !source.contains(acl) && !is_own(acl))
-        .collect())
+    let only_in_target = target.into_iter().filter(|acl| !source.contains(acl) && !is_own(acl)).collect();
+    Ok(Revived { only_in_target, source })
 }
 
 fn not_copied(why: &str) -> String {

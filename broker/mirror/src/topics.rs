@@ -139,7 +139,7 @@ async fn refresh<E: Env>(
             problems.extend((!problems.contains(&why)).then_some(why));
             continue;
         }
-        if let Some(acl) = revived.iter().find(|acl| acl.covers(&copy)) {
+        if let Some(acl) = revived.exposing(&copy) {
             problems.push(format!(
                 "{copy} is not copied, because only the target has the ACL '{acl}': delete it there, create it in the source, or \
                  use `ottla link reverse`"

@@ -53,6 +53,8 @@ pub struct Options {
     pub only_follows: bool,
     /// It copies although the source gives access that this cluster does not.
     pub keeps_grants: bool,
+    /// Further settings of the flow, such as `ottla.resume.topics`.
+    pub settings: Vec<(String, String)>,
 }
 
 /// What the source has got back.
@@ -130,7 +132,7 @@ impl<E: Env> WayBack<E> {
             selection.store(&self.here).await?;
             self.keep_source_safe(&selection).await?;
             self.here.env().sleep(SPREADS_WITHIN).await;
-            let config = selection.config(&self.here, &self.source)?;
+            let config = selection.config(&self.here, &self.source, &self.options.settings)?;
             let (mirror, running) =
                 (Mirror::new(self.here.env(), config, &[]).map_err(Error::invalid)?, stopping.child_token());
             let flow = &mirror.flows[0];

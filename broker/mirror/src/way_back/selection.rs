@@ -129,7 +129,12 @@ impl Selection {
         link.wait_for(|status| status.details.settings.get(settings::RETURNED) == Some(&list)).await.map(drop)
     }
 
-    pub(super) fn config<E: Env>(&self, here: &Client<E>, source: &Client<E>) -> Result<Config, Error> {
+    pub(super) fn config<E: Env>(
+        &self,
+        here: &Client<E>,
+        source: &Client<E>,
+        further: &[(String, String)],
+    ) -> Result<Config, Error> {
         let names = Vec::from_iter(self.topics.returning.iter().map(|name| fancy_regex::escape(name)));
         let topics = Vec::from_iter(names.chunks(NAMES_AT_ONCE).map(|some| some.join("|"))).join(",");
         let [here_at, source_at] = [here, source].map(|client| client.config().bootstrap.join(","));
@@ -155,6 +160,7 @@ impl Selection {
         let entries: BTreeMap<String, String> = entries
             .into_iter()
             .chain(settings.map(|(name, value)| (name.into(), value.into())))
+            .chain(further.iter().cloned())
             .collect_tree();
         let mut config =
             Config::read(&entries, &|_| Err(std::io::ErrorKind::NotFound.into())).map_err(Error::invalid)?;

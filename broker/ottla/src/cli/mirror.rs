@@ -37,18 +37,33 @@ pub(super) struct MirrorArguments {
     /// Where to serve /metrics and /healthz, without authentication (default: 127.0.0.1:9645). Empty turns them off.
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
-    /// Lets the stopped partitions of a source topic go on, although the source has lost, deleted or replaced records.
-    #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
-    resume: Vec<String>,
-    /// Deletes the keys that the copy of a compacted source topic has and the source lacks, where the status names such keys.
-    #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
-    repair: Vec<String>,
+    #[command(flatten)]
+    decisions: Decisions,
     /// Checks the file and lists its flows, without connecting.
     #[arg(long)]
     check: bool,
     /// Shows the lag and problems of the running flows. Exits with an error if there is a problem.
     #[arg(long, conflicts_with = "check")]
     status: bool,
+}
+
+/// What an operator can decide about a topic that a flow reports.
+#[derive(Args)]
+pub(super) struct Decisions {
+    /// Lets the stopped partitions of a source topic go on, although the source has lost, deleted or replaced records.
+    #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
+    resume: Vec<String>,
+    /// Deletes the keys that the copy of a compacted source topic has and the source lacks, where the status names such keys.
+    #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
+    repair: Vec<String>,
+}
+
+impl Decisions {
+    pub(super) fn settings(&self) -> Vec<(String, String)> {
+        let all = [("ottla.resume.topics", &self.resume), ("ottla.repair.topics", &self.repair)];
+        let given = all.into_iter().filter(|(_, topics)| !topics.is_empty());
+        given.map(|(name, topics)| (name.into(), topics.join(","))).collect()
+    }
 }
 
 impl MirrorArguments {
@@ -58,11 +73,7 @@ impl MirrorArguments {
             let (name, value) = setting.split_once('=').ok_or("--set: write NAME=VALUE")?;
             entries.insert(name.trim().into(), value.into());
         }
-        for (name, topics) in [("ottla.resume.topics", &self.resume), ("ottla.repair.topics", &self.repair)] {
-            if !topics.is_empty() {
-                entries.insert(name.into(), topics.join(","));
-            }
-        }
+        entries.extend(self.decisions.settings());
         let config = Config::read(&private_file::resolve_references(&self.file, entries)?, &read_config_file)
             .map_err(|why| format!("{}: {why}", self.file.display()))?;
         config

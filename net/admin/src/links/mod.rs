@@ -21,7 +21,7 @@ pub use ottla_client::link::settings::USER_PREFIX;
 pub use self::{
     compare::{Difference, Kind, compare},
     prepare::grant_access,
-    return_access::{AccessChanges, Names, grants_reading},
+    return_access::{AccessChanges, Names, exposes},
     scope::{Scope, is_changelog_of},
 };
 use crate::{

@@ -8,7 +8,7 @@ use ottla_client::{
     link::survey::{Survey, part},
 };
 use ottla_core::{
-    acl::{Acl, AclFilter, Operation, Permission, ResourceType, WILDCARD},
+    acl::{Acl, AclFilter, EVERYONE, Operation, Permission, ResourceType, WILDCARD},
     collect::FromItems,
 };
 
@@ -40,11 +40,21 @@ pub struct AccessChanges {
 }
 
 /// Whether the ACL lets somebody read records.
-pub fn grants_reading(acl: &Acl) -> bool {
+fn grants_reading(acl: &Acl) -> bool {
     acl.permission == Permission::Allow
         && acl.resource_type == ResourceType::Topic
         && matches!(acl.operation, Operation::Read | Operation::All)
         && !is_of_link(acl)
+}
+
+/// Whether an ACL lets somebody read a topic who has no such grant among `others`.
+pub fn exposes<'a>(acl: &Acl, topic: &str, others: impl IntoIterator<Item = &'a Acl>) -> bool {
+    let grants = |acl: &Acl| grants_reading(acl) && acl.covers(topic);
+    let includes = |other: &Acl| {
+        [&*acl.principal, EVERYONE].contains(&&*other.principal)
+            && [&*acl.host, WILDCARD].contains(&&*other.host)
+    };
+    grants(acl) && !others.into_iter().any(|other| grants(other) && includes(other))
 }
 
 impl AccessChanges {
@@ -84,7 +94,11 @@ impl AccessChanges {
         {
             match reach(acl) {
                 (true, true) if copies_acls => changes.deleted.push(acl.clone()),
-                (true, _) if grants_reading(acl) => changes.exposures.push(format!("the ACL '{acl}'")),
+                (true, _)
+                    if topics.returning.iter().any(|topic| exposes(acl, topic, ours.iter().copied())) =>
+                {
+                    changes.exposures.push(format!("the ACL '{acl}'"))
+                }
                 (true, _) if acl.permission == Permission::Deny => changes.notes.push(format!(
                     "only the source has the ACL '{acl}': delete it there if it locks the applications out"
                 )),
@@ -193,6 +207,7 @@ mod tests {
         let wide = [allow("audit", Operation::Read, "*")];
         let kept = changes(&[], &wide, false);
         assert!(kept.deleted.is_empty() && kept.exposures[0].contains("User:audit"), "{kept:?}");
+        assert!(changes(&[allow("audit", Operation::All, "pay")], &wide, false).exposures.is_empty());
         assert!(changes(&wide, &[], true).created.is_empty());
         assert_eq!(changes(&wide, &[], false).created, wide);
         let last = changes(&[], &[allow("intern", Operation::Read, "pay")], true);

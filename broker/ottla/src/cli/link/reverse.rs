@@ -22,6 +22,7 @@ use super::{decide::note_waiting, login};
 use crate::cli::{
     Failure, Output,
     consent::apply,
+    mirror::Decisions,
     printable,
     service::Foreground,
     terminal::{note, print_result},
@@ -40,6 +41,8 @@ pub(super) struct Reverse {
     /// Copies although the source has grants or users that this cluster lacks, and that cannot be revoked for you.
     #[arg(long)]
     keep_grants: bool,
+    #[command(flatten)]
+    decisions: Decisions,
     /// Changes the source's ACLs without asking.
     #[arg(long, short)]
     yes: bool,
@@ -73,8 +76,12 @@ impl Reverse {
     ) -> Result<(), Failure> {
         let source = self.source(client).await?;
         let address = source.config().bootstrap.join(",");
-        let options =
-            Options { link: self.name.clone(), only_follows: self.follow, keeps_grants: self.keep_grants };
+        let options = Options {
+            link: self.name.clone(),
+            only_follows: self.follow,
+            keeps_grants: self.keep_grants,
+            settings: self.decisions.settings(),
+        };
         let mut way_back =
             apply(RealWayBack::plan(client, &source, options).await?, self.yes, output).await?;
         let ((foreground, _levels), stopping) = (Foreground::start(log_format), CancellationToken::new());
