@@ -28,7 +28,7 @@ use crate::{
 /// MirrorMaker's default replication factor for copies.
 const COPY_REPLICAS: i16 = 2;
 pub(crate) const TIMESTAMP_TYPE: &str = "message.timestamp.type";
-pub(crate) const APPEND_TIME: &str = "LogAppendTime";
+const APPEND_TIME: &str = "LogAppendTime";
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How often the copies' limits and retention are looked up again, unless one request can ask for all.
 const LIMITS_EVERY: Duration = Duration::from_secs(30);

@@ -33,7 +33,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use super::{credentials, keys::KeyComparisons, late_writes, source::Source};
+use super::{credentials, keys::KeyComparisons, source::Source};
 use crate::controller::Common;
 use crate::remote::read::Reads;
 
@@ -41,6 +41,8 @@ use crate::remote::read::Reads;
 const REPORT_WITHIN: Duration = Duration::from_secs(3);
 /// The most problems that one task reports.
 const PROBLEMS_MAX: usize = 20;
+/// The task that reports records which the source has received after a promotion.
+pub(super) const LATE_WRITES: &str = "late writes";
 
 /// The offset that the link last gave each group, by topic and partition.
 pub(super) type CopiedOffsets = BTreeMap<String, BTreeMap<(String, i32), i64>>;
@@ -86,6 +88,8 @@ pub(super) struct Link<E: Env> {
     pub(super) comparisons: KeyComparisons,
     /// The topics whose lineage this broker has looked up in the source.
     pub(super) traced: Mutex<BTreeSet<Uuid>>,
+    /// During the way back: how far each partition of the source has been read, or the offset of a record from another producer.
+    pub(super) watched: Mutex<BTreeMap<Place, Result<i64, i64>>>,
     /// The current problems of each task.
     problems: Mutex<BTreeMap<&'static str, Vec<String>>>,
 }
@@ -124,6 +128,7 @@ impl<E: Env> Link<E> {
             revived: Mutex::default(),
             comparisons: KeyComparisons::default(),
             traced: Mutex::default(),
+            watched: Mutex::default(),
             problems: Mutex::default(),
         });
         link.report("settings", Vec::from_iter(unusable));
@@ -204,8 +209,9 @@ impl<E: Env> Link<E> {
             details.uncopied.clone_from(&self.uncopied.lock());
         }
         details.is_encrypted = credentials::is_encrypted(&self.settings);
-        details.has_late_writes =
-            self.problems.lock().get(late_writes::TASK).is_some_and(|all| !all.is_empty());
+        details.has_late_writes = self.problems.lock().get(LATE_WRITES).is_some_and(|all| !all.is_empty());
+        let changed = image.links().changed_passwords(&self.name, image.access().users());
+        details.changed_passwords.extend(changed.into_iter().map(String::from));
         details.settings.extend(
             SHOWN
                 .into_iter()
@@ -233,7 +239,7 @@ impl<E: Env> Link<E> {
             })
         };
         if image.links().is_done(&self.name) {
-            self.problems.lock().retain(|task, _| *task == late_writes::TASK);
+            self.problems.lock().retain(|task, _| *task == LATE_WRITES);
         }
         DescribedLink {
             name: self.name.as_str().into(),

@@ -164,23 +164,41 @@ impl<E: Env> QueueCopy<'_, E> {
             }
             let state = match &topics[&topic] {
                 Some(all) => all.iter().find(|progress| progress.index == index).map(state_of),
-                None => Some(StoredState { start: Some(Offset(start)), ..StoredState::default() }),
-            };
-            if self.is_final && topics[&topic].is_none() {
-                let end = client
-                    .list_offset(&topic, index, ottla_client::offsets::LATEST)
-                    .await
-                    .map_err(explain)?;
-                if start < end && summary.lag != Some(end - start) {
-                    return Err(format!(
-                        "the source does not report which records of {topic}-{index} after offset {start} are finished: let the \
-                         group finish them all"
-                    ));
+                None => {
+                    let start = self.start_by_summary(&(topic.clone(), index), start, summary.lag).await?;
+                    Some(StoredState { start: Some(Offset(start)), ..StoredState::default() })
                 }
-            }
+            };
             states.extend(state.map(|state| ((topic, index), (summary, state))));
         }
         Ok(states)
+    }
+
+    /// The first unfinished offset in a source that reports only a start and a lag. Kafka's start can trail the finished records.
+    async fn start_by_summary(
+        &self,
+        place: &(String, i32),
+        start: i64,
+        lag: Option<i64>,
+    ) -> Result<i64, String> {
+        if !self.is_final && lag != Some(0) {
+            return Ok(start);
+        }
+        let (client, (topic, index)) = (&self.source.client, place);
+        let explain = |e: ClientError| self.source.explain(&e);
+        let end = client.list_offset(topic, *index, ottla_client::offsets::LATEST).await.map_err(explain)?;
+        if end <= start || lag == Some(end - start) {
+            return Ok(start);
+        }
+        // Only a lag from after that lookup covers all records below `end`.
+        match client.share_offsets(self.group).await.map_err(explain)?.get(place).and_then(|now| now.lag) {
+            Some(0) => Ok(end),
+            _ if self.is_final => Err(format!(
+                "the source does not report which records of {topic}-{index} after offset {start} are finished: let the \
+                 group finish them all"
+            )),
+            _ => Ok(start),
+        }
     }
 
     /// Stores the source's `states`, as far as the partitions reach here: their `ends`. Returns whether none was left out.

@@ -11,8 +11,9 @@ use super::{
     alter_configs, create_topics, link_access,
     links::{
         COPIED_END, CREATED, DIVERGED, FOLLOWING, FOLLOWING_SINCE, FORCED, INITIAL_END, LinkSettings,
-        LinkedTopic, OF_LINK, RESYNC, SEARCHING, SOURCE_EPOCHS, SOURCE_ID, SOURCE_LINEAGE, STOPPED, TOPIC_ID,
-        UNVERIFIED, Unverified, WAITING, WRITABLE_FROM, access_record, setting_record, topic_record,
+        LinkedTopic, OF_LINK, PASSWORDS, RESYNC, SEARCHING, SOURCE_EPOCHS, SOURCE_ID, SOURCE_LINEAGE,
+        STOPPED, TOPIC_ID, UNVERIFIED, Unverified, WAITING, WRITABLE_FROM, access_record, fingerprint,
+        setting_record, topic_record,
     },
     records::{Nodes, PartitionChange, Record},
     refuse,
@@ -144,7 +145,12 @@ pub fn change_link(
         }
         LinkChange::Follow(topics) => decision.follow(topics, defaults, new_id)?,
         LinkChange::Promote { topics, keeps_searching, is_forced } => {
+            let is_first =
+                decision.image.links().topics_of(decision.link).all(|(_, entry)| entry.is_following());
             topics.iter().try_for_each(|(topic, ends)| decision.promote(topic, ends, *is_forced))?;
+            if let Some((topic, _)) = topics.first().filter(|_| is_first) {
+                decision.note_passwords(topic);
+            }
             decision.search(*keeps_searching);
         }
         LinkChange::Remove => decision.remove()?,
@@ -501,6 +507,16 @@ impl Decision<'_> {
         Ok(())
     }
 
+    /// Lets the way back tell which passwords the source lacks. Users beyond the limit count as changed.
+    fn note_passwords(&mut self, topic: &str) {
+        const USERS_MAX: usize = 3_000;
+        let users = self.image.access().users().iter().take(USERS_MAX);
+        let fingerprints = Vec::from_iter(users.map(|(user, credentials)| fingerprint(user, credentials)));
+        if !fingerprints.is_empty() {
+            self.set(topic, PASSWORDS, Some(fingerprints.join(",")));
+        }
+    }
+
     fn remove(&mut self) -> Result<(), Refusal> {
         let (before, link) = (self.image.clone(), self.link);
         for (name, entry) in before.links().topics_of(link) {
@@ -509,7 +525,7 @@ impl Decision<'_> {
                 self.promote(name, &[], true)?;
             }
             // The log of a topic is still replayed by the epochs from which it was writable.
-            self.clear(name, |field| field == OF_LINK || !exists);
+            self.clear(name, |field| [OF_LINK, PASSWORDS].contains(&field) || !exists);
         }
         self.extend(before.links().copied_access(link).map(|key| access_record(link, key, false)));
         self.extend(before.links().all()[link].keys().map(|name| setting_record(link, name, None)));

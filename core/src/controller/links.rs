@@ -1,9 +1,18 @@
 //! Links to other clusters, and the topics that follow them, as the metadata stores them.
 
-use std::{collections::BTreeMap, fmt, ops::Bound, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    ops::Bound,
+    sync::Arc,
+};
 
-use super::records::{LinkRecord, Record};
+use super::{
+    access::Users,
+    records::{LinkRecord, Record},
+};
 use crate::{
+    collect::CollectTree,
     secret::Secret,
     shared_map::SharedMap,
     types::{LeaderEpoch, Offset, PartitionIndex, Timestamp, Uuid},
@@ -31,6 +40,15 @@ pub(super) const COPIED_END: &str = "copied.end.";
 pub(super) const SOURCE_LINEAGE: &str = "source.lineage";
 pub(super) const SOURCE_EPOCHS: &str = "source.epochs.";
 pub(super) const FORCED: &str = "forced";
+/// The first promoted topic of a link has a [`fingerprint`] of each user's passwords at that time.
+pub(super) const PASSWORDS: &str = "passwords";
+
+/// Changes with any of a user's passwords.
+pub(super) fn fingerprint(user: &str, credentials: &BTreeMap<String, Secret>) -> String {
+    let text =
+        String::from_iter([user].into_iter().chain(credentials.values().map(|one| one.expose().as_str())));
+    format!("{:08x}", crc32fast::hash(text.as_bytes()))
+}
 
 /// The settings of a link. They include the credentials for its source.
 pub type LinkSettings = BTreeMap<String, Secret>;
@@ -122,6 +140,16 @@ impl Links {
             .iter()
             .filter(move |(_, topic)| topic.link() == Some(link))
             .map(|(name, topic)| (&**name, &**topic))
+    }
+
+    /// The users whose passwords have been set since the link's first promotion. Its source has other ones.
+    pub fn changed_passwords<'a>(&self, link: &str, users: &'a Users) -> Vec<&'a str> {
+        let Some(stored) = self.topics_of(link).find_map(|(_, entry)| entry.0.get(PASSWORDS)) else {
+            return Vec::new();
+        };
+        let unchanged: BTreeSet<&str> = stored.split(',').collect_tree();
+        let changed = users.iter().filter(|(user, all)| !unchanged.contains(&*fingerprint(user, all)));
+        changed.map(|(user, _)| user.as_str()).collect()
     }
 
     /// Whether a link has topics, and all are promoted.

@@ -11,7 +11,7 @@ use super::{
     policy::Policy,
 };
 
-const EXCLUDED_CONFIGS: &str = r"follower\.replication\.throttled\.replicas, leader\.replication\.throttled\.replicas, message\.timestamp\.difference\.max\.ms, message\.timestamp\.type, unclean\.leader\.election\.enable, min\.insync\.replicas";
+pub(crate) const EXCLUDED_CONFIGS: &str = r"follower\.replication\.throttled\.replicas, leader\.replication\.throttled\.replicas, message\.timestamp\.difference\.max\.ms, message\.timestamp\.type, unclean\.leader\.election\.enable, min\.insync\.replicas";
 
 /// A cluster of the file.
 #[derive(Clone, Debug)]

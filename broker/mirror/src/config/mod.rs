@@ -16,7 +16,7 @@ use ottla_base::{
 
 use self::file::File;
 pub use self::flow::FlowConfig;
-pub(crate) use self::flow::{Cluster, Start};
+pub(crate) use self::flow::{Cluster, EXCLUDED_CONFIGS, Start};
 
 /// Settings of MirrorMaker's workers that nothing here corresponds to, and whose absence changes no result.
 const WITHOUT_MEANING: [&str; 7] = [

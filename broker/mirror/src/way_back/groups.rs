@@ -60,8 +60,10 @@ pub(super) async fn place_exactly<E: Env>(
                 .collect_tree(),
             false => here.committed_with_metadata(name, true).await?,
         };
-        ours.retain(|(topic, _), _| selection.topics.returning.contains(topic));
-        if ours.is_empty() {
+        let follows = |topic: &String| !is_share && selection.following.contains(topic);
+        let returns = ours.keys().any(|(topic, _)| selection.topics.returning.contains(topic));
+        ours.retain(|(topic, _), _| selection.topics.returning.contains(topic) || follows(topic));
+        if !returns {
             continue;
         } else if !selection.groups.returning.contains(name) {
             notes.push(format!("the group {name} has not returned, because the link does not select it"));
@@ -74,7 +76,10 @@ pub(super) async fn place_exactly<E: Env>(
             let place: Place = (key.0.as_str().into(), key.1);
             let (Fork { common_end, own_end }, present) =
                 (forks.get(&place).copied().unwrap_or_default(), theirs.get(&key).copied());
-            if offset <= common_end {
+            if follows(&key.0) {
+                due.extend((present < Some(offset)).then_some((key, (offset, metadata))));
+                continue;
+            } else if offset <= common_end {
                 continue;
             } else if common_end < own_end && present.is_none_or(|present| present < own_end) {
                 notes.push(format!(
@@ -111,6 +116,22 @@ pub(super) async fn place_exactly<E: Env>(
         }
     }
     Ok((groups, notes))
+}
+
+/// Gives the groups in the link's source their own settings. Returns notes about those that it refuses.
+pub(super) async fn copy_settings<E: Env>(flow: &Flow<E>, groups: &[String]) -> Vec<String> {
+    let survey = Survey::of_groups(&flow.source, true).await;
+    let mut notes = Vec::from_iter(
+        survey.unknown.iter().map(|(part, why)| format!("the {part} have not returned: {why}")),
+    );
+    for (name, group) in survey.groups.iter().filter(|(name, _)| groups.contains(name)) {
+        for (setting, value) in &group.settings {
+            if let Err(error) = flow.target.alter_group_configs(name, &[(setting, Some(value))]).await {
+                notes.push(format!("the group {name} lacks {setting}={value} in the source: {error}"));
+            }
+        }
+    }
+    notes
 }
 
 /// Returns the first committed record from an offset on, or the first that is a copy of `original`.

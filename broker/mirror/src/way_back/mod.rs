@@ -17,11 +17,14 @@ use ottla_admin::{
     mirror_status,
     operation::{Error, ErrorKind, Plan, Risk},
 };
-use ottla_base::{acl::Acl, env::Env, types::Mono};
+use ottla_base::{acl::Acl, collect::CollectTree, env::Env, types::Mono};
 use ottla_client::{
     Client, ClientError,
     batches::Place,
-    link::survey::{Survey, part},
+    link::{
+        Link,
+        survey::{Survey, part},
+    },
     offsets::LATEST,
 };
 use tokio_util::sync::CancellationToken;
@@ -32,7 +35,7 @@ use crate::{
     flow::{Flow, LANES},
     retention::value_of,
     settings_sync::CONFIGS_AT_ONCE,
-    topics::{APPEND_TIME, TIMESTAMP_TYPE},
+    topics::TIMESTAMP_TYPE,
 };
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -41,6 +44,10 @@ const QUIET_FOR: Duration = Duration::from_secs(3);
 /// How long a request is repeated, and the source's brokers may take to learn of a change.
 const RETRY_FOR: Duration = Duration::from_secs(30);
 const SPREADS_WITHIN: Duration = Duration::from_secs(1);
+
+/// With these settings, a topic takes records of any age, and keeps their timestamps.
+const KEEPING_TIMESTAMPS: [(&str, &str); 2] =
+    [(TIMESTAMP_TYPE, "CreateTime"), ("message.timestamp.before.max.ms", "9223372036854775807")];
 
 type Ends = BTreeMap<Place, i64>;
 
@@ -77,8 +84,8 @@ pub struct WayBack<E: Env> {
     options: Options,
     /// The ACLs that the source may lose: the operator has agreed, or this cluster had them too during this run.
     deletable: BTreeSet<Acl>,
-    /// The source's topics that are known to keep the timestamps of their records.
-    with_create_time: BTreeSet<String>,
+    /// The source's topics that are known to have the settings [`KEEPING_TIMESTAMPS`].
+    keeping_timestamps: BTreeSet<String>,
 }
 
 /// Why the flow has been stopped.
@@ -99,9 +106,9 @@ impl<E: Env> WayBack<E> {
         source: &Client<E>,
         options: Options,
     ) -> Result<Plan<WayBack<E>>, Error> {
-        let (deletable, with_create_time) = Default::default();
+        let (deletable, keeping_timestamps) = Default::default();
         let mut way_back =
-            WayBack { here: here.clone(), source: source.clone(), options, deletable, with_create_time };
+            WayBack { here: here.clone(), source: source.clone(), options, deletable, keeping_timestamps };
         let selection = Selection::find(here, source, &way_back.options.link).await?;
         let changes = way_back.access_changes(&selection).await?;
         way_back.deletable.extend(changes.deleted.iter().cloned());
@@ -170,16 +177,20 @@ impl<E: Env> WayBack<E> {
         }
         self.deletable.extend(here.acls.iter().flatten().cloned());
         let names = [&selection.topics, &selection.groups];
-        let changes = AccessChanges::between(&here, &source, names, selection.copies_acls);
-        match &changes.exposures[..] {
-            [first, more @ ..] if !self.options.keeps_grants => {
-                let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
-                Err(Error::invalid(format!(
-                    "the source gives access that this cluster does not, since it has {first}{more}: revoke it there, or add --keep-grants"
-                )))
-            }
-            _ => Ok(changes),
+        let changes = AccessChanges::between(
+            &here,
+            &source,
+            names,
+            selection.copies_acls,
+            &selection.changed_passwords,
+        );
+        if changes.exposures.is_empty() || self.options.keeps_grants {
+            return Ok(changes);
         }
+        Err(Error::invalid(format!(
+            "the source gives access that this cluster does not, since it has {}: change that there, or add --keep-grants",
+            changes.exposures.join("; ")
+        )))
     }
 
     /// Revokes what has been revoked here, and has the source's topics keep the timestamps that they are given.
@@ -192,12 +203,14 @@ impl<E: Env> WayBack<E> {
         }
         changes.apply(&self.source).await?;
         let unchecked =
-            selection.topics.returning.iter().filter(|topic| !self.with_create_time.contains(*topic));
-        for (topic, kind) in timestamp_types(&self.source, unchecked.cloned().collect()).await? {
-            if kind == APPEND_TIME {
-                self.source.alter_topic_config(&topic, TIMESTAMP_TYPE, Some("CreateTime")).await?;
+            selection.topics.returning.iter().filter(|topic| !self.keeping_timestamps.contains(*topic));
+        for (topic, settings) in timestamp_rules(&self.source, unchecked.cloned().collect()).await? {
+            for (name, value) in
+                KEEPING_TIMESTAMPS.into_iter().filter(|(name, _)| settings.contains_key(name))
+            {
+                self.source.alter_topic_config(&topic, name, Some(value)).await?;
             }
-            self.with_create_time.insert(topic);
+            self.keeping_timestamps.insert(topic);
         }
         Ok(())
     }
@@ -259,7 +272,7 @@ impl<E: Env> WayBack<E> {
             .find(|(place, end)| quiet.ends.get(place) != Some(end))
             .map(|(place, _)| place.clone());
         quiet.ends = ends;
-        let groups = Survey::of_groups(&self.here).await;
+        let groups = Survey::of_groups(&self.here, false).await;
         let why = match (changed, groups.unknown.get(part::GROUPS)) {
             (Some(_), _) if is_first => Some("the last records are being copied".into()),
             (Some((topic, index)), _) => {
@@ -304,14 +317,16 @@ impl<E: Env> WayBack<E> {
         notes.extend(selection.notes.iter().cloned());
         // The flow may have stopped before it saw the last change of a setting.
         notes.extend(crate::settings_sync::copy_configs(flow).await);
-        self.with_create_time.clear();
-        for (topic, kind) in
-            timestamp_types(&self.here, selection.topics.returning.iter().cloned().collect()).await?
-        {
-            if kind == APPEND_TIME {
-                self.source.alter_topic_config(&topic, TIMESTAMP_TYPE, Some(APPEND_TIME)).await?;
+        self.keeping_timestamps.clear();
+        let topics = Vec::from_iter(selection.topics.returning.iter().cloned());
+        for (topic, settings) in timestamp_rules(&self.here, topics.clone()).await? {
+            for (name, value) in settings {
+                self.source.alter_topic_config(&topic, name, Some(&value)).await?;
             }
         }
+        notes.extend(groups::copy_settings(flow, &groups).await);
+        // From now on, the source's new records are no late writes.
+        Link::new(self.here.clone(), &self.options.link).note_switched_back(&topics.join(",")).await?;
         let mut changes = self.access_changes(selection).await?;
         let kept = changes.deleted.extract_if(.., |acl| !self.deletable.contains(acl));
         notes.extend(kept.map(|acl| {
@@ -322,7 +337,6 @@ impl<E: Env> WayBack<E> {
         // Otherwise `ottla health` would report a stopped mirror in the source.
         _ = self.source.delete_topic(&mirror_status::topic(&flow.config().source.alias)).await;
         self.here.env().sleep(SPREADS_WITHIN).await;
-        let topics = Vec::from_iter(selection.topics.returning.iter().cloned());
         let has_state = |group: &&String| topics.iter().any(|topic| is_changelog_of(group, topic));
         let stateful = groups.iter().filter(has_state).cloned().collect();
         Ok(Returned { topics, groups, stateful, notes })
@@ -348,11 +362,11 @@ async fn ends_of<E: Env>(client: &Client<E>, selection: &Selection) -> Result<En
     client.list_offsets(&places, LATEST).await
 }
 
-/// The timestamp types of those of the topics that exist.
-async fn timestamp_types<E: Env>(
+/// Those of the topics that exist, each with its settings that differ from [`KEEPING_TIMESTAMPS`].
+async fn timestamp_rules<E: Env>(
     client: &Client<E>,
     topics: Vec<String>,
-) -> Result<Vec<(String, String)>, ClientError> {
+) -> Result<Vec<(String, BTreeMap<&'static str, String>)>, ClientError> {
     let mut found = Vec::new();
     for some in topics.chunks(CONFIGS_AT_ONCE) {
         let names = Vec::from_iter(some.iter().map(String::as_str));
@@ -360,7 +374,11 @@ async fn timestamp_types<E: Env>(
             match result {
                 Err(ClientError::Broker(ottla_client::ErrorCode::UnknownTopicOrPartition, _)) => {}
                 result => {
-                    found.push((topic.clone(), value_of(&result?, TIMESTAMP_TYPE).unwrap_or_default().into()))
+                    let settings = result?;
+                    let differing = KEEPING_TIMESTAMPS.into_iter().filter_map(|(name, keeping)| {
+                        Some((name, value_of(&settings, name).filter(|value| *value != keeping)?.to_owned()))
+                    });
+                    found.push((topic.clone(), differing.collect_tree()));
                 }
             }
         }

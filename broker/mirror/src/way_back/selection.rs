@@ -13,7 +13,7 @@ use ottla_client::{
     link::{Link, settings},
 };
 
-use crate::Config;
+use crate::{Config, config::EXCLUDED_CONFIGS};
 
 /// The names of the two clusters in the flow, and so in the names of its own topics.
 const HERE: &str = "ottla";
@@ -25,7 +25,10 @@ pub(super) struct Selection {
     link: String,
     pub(super) topics: Names,
     pub(super) groups: Names,
+    /// The topics that still follow the link. Their offsets are the source's.
+    pub(super) following: BTreeSet<String>,
     pub(super) copies_acls: bool,
+    pub(super) changed_passwords: Vec<String>,
     /// What does not return.
     pub(super) notes: Vec<String>,
     /// The source's topics that the way back creates, unless the link knows them all already.
@@ -37,7 +40,7 @@ pub(super) struct Selection {
 /// The topics in which the flow stores its state.
 fn own_topics() -> [String; 4] {
     [
-        format!("mm2-offsets.{HERE}.internal"),
+        settings::WAY_BACK_POSITIONS.into(),
         format!("mm2-offset-syncs.{HERE}.internal"),
         format!("{HERE}.checkpoints.internal"),
         mirror_status::topic(HERE),
@@ -65,7 +68,8 @@ impl Selection {
         source: &Client<E>,
         link: &str,
     ) -> Result<Selection, Error> {
-        let links = here.links().await?;
+        // In this order, a topic that has just begun to follow is known as that.
+        let (ours, links) = (topics_of(here).await?, here.links().await?);
         let status = links.iter().find(|status| status.name == link);
         let scope =
             Scope::of(status.ok_or_else(|| {
@@ -75,7 +79,7 @@ impl Selection {
             let message = format!("the source: {error}");
             Error::from(error).worded(message)
         };
-        let (ours, theirs) = (topics_of(here).await?, topics_of(source).await.map_err(at_source)?);
+        let theirs = topics_of(source).await.map_err(at_source)?;
         let is_of_other_link = |topic: &str| {
             links.iter().any(|other| {
                 other.promoted.contains_key(topic) || other.partitions.contains_key(&(topic.into(), 0))
@@ -91,9 +95,10 @@ impl Selection {
             } else if !scope.topics.has(&topic) {
                 notes.push(format!("{topic} has not returned, because the link does not select it: add it with `ottla link alter {link}`"));
             } else if theirs.contains(&topic) {
-                notes.push(format!(
-                    "{topic} has not returned, because the source has another topic of that name"
-                ));
+                return Err(Error::invalid(format!(
+                    "{topic} was created here, and the source has another topic of that name: delete that there, or add it to \
+                     `ottla link alter {link} --exclude-topics`"
+                )));
             } else {
                 created.insert(topic.clone());
                 returning.insert(topic);
@@ -113,7 +118,9 @@ impl Selection {
                 staying: &groups_of(source).await.map_err(at_source)? - &groups,
                 returning: groups,
             },
+            following: scope.following,
             copies_acls: scope.copies_acls,
+            changed_passwords: scope.changed_passwords,
             notes,
             created: Some(created).filter(|created| *created != scope.returned),
             group_filters: scope.groups.expressions(),
@@ -144,6 +151,7 @@ impl Selection {
             (format!("{SOURCE}.bootstrap.servers"), source_at),
             (format!("{HERE}->{SOURCE}.enabled"), "true".into()),
         ];
+        let excluded_configs = format!(r"{EXCLUDED_CONFIGS}, message\.timestamp\.before\.max\.ms");
         let settings = [
             ("replication.policy.class", "IdentityReplicationPolicy"),
             ("ottla.start.at", "target.end"),
@@ -156,6 +164,7 @@ impl Selection {
             ("sync.group.offsets.interval.seconds", "1"),
             ("sync.topic.acls.enabled", "false"),
             ("emit.heartbeats.enabled", "false"),
+            ("config.properties.exclude", &excluded_configs),
         ];
         let entries: BTreeMap<String, String> = entries
             .into_iter()

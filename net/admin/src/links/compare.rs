@@ -10,7 +10,7 @@ use ottla_client::{
     },
 };
 use ottla_core::{
-    acl::{Acl, EVERYONE, Permission, ResourceType},
+    acl::{Acl, EVERYONE, Operation, Permission, WILDCARD},
     collect::{CollectTree, FromItems},
     config::canonical_topic_value,
 };
@@ -18,6 +18,7 @@ use serde::Serialize;
 
 use super::{
     USER_PREFIX, choose,
+    reading::{decides, exposes, is_of_link, is_on, may_be_open},
     scope::{Scope, is_changelog_of},
 };
 use crate::{operation::Error, words::counted};
@@ -65,6 +66,9 @@ pub struct Difference {
     pub remedy: String,
     /// A promotion would lose, repeat or expose records.
     pub blocks: bool,
+    /// It is a grant or a user that only this cluster has.
+    #[serde(skip)]
+    pub is_own_grant: bool,
 }
 
 /// Compares a link's source with this cluster, for a promotion of the topics in `only`, or of all if it is empty.
@@ -108,6 +112,7 @@ impl Comparison<'_> {
     fn run(mut self) -> Vec<Difference> {
         self.topics();
         self.groups();
+        self.hidden();
         self.topic_settings();
         self.defaults();
         self.acls();
@@ -119,7 +124,28 @@ impl Comparison<'_> {
 
     fn add(&mut self, kind: Kind, name: &str, difference: String, remedy: impl Into<String>, blocks: bool) {
         let blocks = blocks && !self.chosen.is_empty();
-        self.found.push(Difference { kind, name: name.into(), difference, remedy: remedy.into(), blocks });
+        self.found.push(Difference {
+            kind,
+            name: name.into(),
+            difference,
+            remedy: remedy.into(),
+            blocks,
+            is_own_grant: false,
+        });
+    }
+
+    /// Access that only this cluster gives may have been revoked in the source, if the link is meant to copy that.
+    fn add_own_grant(&mut self, name: &str, difference: String, command: &str, exposes: bool) {
+        let remedy = format!("delete it with `ottla {command} delete`, or promote with --keep-grants");
+        let blocks = exposes && self.scope.copies_acls && !self.chosen.is_empty();
+        self.found.push(Difference {
+            kind: Kind::Access,
+            name: name.into(),
+            difference,
+            remedy,
+            blocks,
+            is_own_grant: true,
+        });
     }
 
     fn is_known(&self, part: &str) -> bool {
@@ -225,6 +251,20 @@ impl Comparison<'_> {
         }
     }
 
+    fn hidden(&mut self) {
+        let (scope, [topics, groups]) = (self.scope, &self.source.hidden);
+        let groups = groups.iter().filter(|name| scope.groups.has(name)).map(|name| (Kind::Groups, name));
+        for (kind, name) in topics.iter().map(|name| (Kind::Topics, name)).chain(groups) {
+            let (plural, link) = (kind.name(), &scope.link);
+            let difference =
+                format!("the source has ACLs for the {plural} named {name}, which the link may not describe");
+            let remedy = format!(
+                "run `ottla link prepare` again, or add them to `ottla link alter {link} --exclude-{plural}`"
+            );
+            self.add(kind, name, difference, remedy, kind == Kind::Groups || self.chosen == scope.following);
+        }
+    }
+
     /// Lists each difference once, with the topics that have it.
     fn topic_settings(&mut self) {
         let mut differing = BTreeMap::<_, Vec<&str>>::new();
@@ -237,6 +277,8 @@ impl Comparison<'_> {
             {
                 let own = ours.settings.get(setting);
                 let is_equal = match own {
+                    // Ottla's default is stricter on purpose.
+                    _ if setting.starts_with("flush.") && !theirs.own.contains(setting) => true,
                     Some(own) => canonical_topic_value(setting, own) == canonical_topic_value(setting, value),
                     None => !theirs.own.contains(setting) || ours.settings.is_empty(),
                 };
@@ -292,13 +334,17 @@ impl Comparison<'_> {
     fn acls(&mut self) {
         let Some(theirs) = &self.source.acls else { return };
         let link = &self.scope.link;
-        let is_closed_there =
-            |topic: &&String| !self.source.may_be_open() || theirs.iter().any(|acl| is_on(acl, topic));
-        let ours = self.target.acls.as_deref();
-        let is_open_here = |topic: &&String| {
-            ours.is_none_or(|ours| self.target.may_be_open() && !ours.iter().any(|acl| is_on(acl, topic)))
+        let (source, target, ours) = (self.source, self.target, self.target.acls.as_deref());
+        let opens = |from: &Survey, to: &Survey| {
+            self.chosen.iter().find(|topic| !may_be_open(from, topic) && may_be_open(to, topic)).cloned()
         };
-        let exposed = self.chosen.iter().filter(is_closed_there).find(is_open_here).cloned();
+        let (exposed, closed) = (opens(source, target), opens(target, source));
+        if let Some(topic) = closed.filter(|_| self.is_known(part::ACLS)) {
+            let difference = format!(
+                "{topic} has no ACL in the source, and may be open to every client there, but is not here"
+            );
+            self.add(Kind::Access, &topic, difference, "give its clients ACLs with `ottla acl allow`", false);
+        }
         if let Some(topic) = exposed.filter(|_| !self.target.unknown.contains_key(part::ACLS)) {
             let remedy = match ours {
                 None => format!(
@@ -338,13 +384,15 @@ impl Comparison<'_> {
             );
         }
         for acl in ours.difference(&theirs) {
-            let remedy = "unless that is intended, delete it with `ottla acl delete`";
-            self.add(
-                Kind::Access,
+            let is_of_administrator = acl.name == WILDCARD && acl.operation == Operation::All;
+            let is_exposed =
+                |topic: &String| exposes(acl, topic, theirs.iter().copied()) && !may_be_open(source, topic);
+            let exposes = !is_of_administrator && self.chosen.iter().any(is_exposed);
+            self.add_own_grant(
                 &acl.principal,
                 format!("only this cluster has the ACL '{acl}'"),
-                remedy,
-                false,
+                "acl",
+                exposes,
             );
         }
     }
@@ -372,6 +420,16 @@ impl Comparison<'_> {
                 let remedy = "run `ottla user import` with Kafka's log directory, or `ottla user create`";
                 self.add(Kind::Users, user, format!("only the source has the user {user}"), remedy, false);
             }
+            // A source without SCRAM users has not deleted them, but logs its clients in otherwise.
+            let uses_scram = source.users.iter().any(|user| !user.starts_with(USER_PREFIX));
+            for user in target.users.difference(&source.users).filter(|_| uses_scram) {
+                let reads = |acl: &Acl| {
+                    acl.principal.strip_prefix("User:") == Some(user)
+                        && self.chosen.iter().any(|topic| decides(acl, Permission::Allow, topic))
+                };
+                let exposes = source.acls.iter().flatten().any(reads);
+                self.add_own_grant(user, format!("only this cluster has the user {user}"), "user", exposes);
+            }
         }
     }
 
@@ -392,15 +450,6 @@ impl Comparison<'_> {
             }
         }
     }
-}
-
-pub(super) fn is_on(acl: &Acl, topic: &str) -> bool {
-    acl.resource_type == ResourceType::Topic && acl.covers(topic)
-}
-
-/// Whether the ACL is one of a link's own user.
-pub(super) fn is_of_link(acl: &Acl) -> bool {
-    acl.principal.strip_prefix("User:").is_some_and(|user| user.starts_with(USER_PREFIX))
 }
 
 /// The defaults, with the retention time in milliseconds only.

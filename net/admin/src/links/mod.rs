@@ -2,6 +2,7 @@
 
 mod compare;
 mod prepare;
+mod reading;
 mod return_access;
 mod scope;
 
@@ -21,7 +22,8 @@ pub use ottla_client::link::settings::USER_PREFIX;
 pub use self::{
     compare::{Difference, Kind, compare},
     prepare::grant_access,
-    return_access::{AccessChanges, Names, exposes},
+    reading::exposes,
+    return_access::{AccessChanges, Names},
     scope::{Scope, is_changelog_of},
 };
 use crate::{
@@ -50,7 +52,7 @@ pub struct Outcome {
 pub struct Cutover {
     /// Waits for nothing, so records that were not copied are missing.
     pub is_forced: bool,
-    /// When failing back, keeps the grants and users that the source lacks.
+    /// Keeps the grants and users that the source lacks.
     pub keeps_grants: bool,
     /// The kinds of differences that do not block it.
     pub accepted: Vec<Kind>,
@@ -171,12 +173,13 @@ async fn obstacle<E: Env>(
     client: &Client<E>,
     name: &str,
     only: &[String],
-    accepted: &[Kind],
+    cutover: &Cutover,
 ) -> Result<Option<(String, bool)>, Error> {
     let mut blocking = compare(client, name, only).await?;
-    blocking.retain(|one| one.blocks && !accepted.contains(&one.kind));
-    let may_pass =
-        |one: &Difference| one.kind == Kind::Groups || one.difference.starts_with("only the source");
+    blocking.retain(|one| {
+        one.blocks && !cutover.accepted.contains(&one.kind) && !(cutover.keeps_grants && one.is_own_grant)
+    });
+    let may_pass = |one: &Difference| one.kind == Kind::Groups || one.difference.starts_with("only ");
     blocking.sort_by_key(may_pass);
     let more = if blocking.len() > 1 {
         format!(". `ottla link compare {name}` lists {} more", blocking.len() - 1)
@@ -197,20 +200,19 @@ async fn promote_if_equal<E: Env>(
     link: &Link<E>,
     status: &LinkStatus,
     only: Option<&[String]>,
-    (accepted, timeout): (Vec<Kind>, Duration),
+    (cutover, timeout): (Cutover, Duration),
     waiting: impl FnMut(&str) + Send,
 ) -> Result<ottla_client::link::Promotion, Error> {
     let (client, name, topics) = (client.clone(), status.name.clone(), only.unwrap_or_default().to_vec());
     // Brokers before 0.4.0 cannot survey the source.
     let can_compare = !status.details.settings.is_empty();
-    if can_compare && let Ok(Some((why, false))) = obstacle(&client, &name, &topics, &accepted).await {
+    if can_compare && let Ok(Some((why, false))) = obstacle(&client, &name, &topics, &cutover).await {
         return Err(Error::invalid(format!("nothing was promoted: {why}")));
     }
     let check: &Check = &move || {
-        let (client, name, topics, accepted) =
-            (client.clone(), name.clone(), topics.clone(), accepted.clone());
+        let (client, name, topics, cutover) = (client.clone(), name.clone(), topics.clone(), cutover.clone());
         Box::pin(async move {
-            let found = obstacle(&client, &name, &topics, &accepted).await;
+            let found = obstacle(&client, &name, &topics, &cutover).await;
             found.map_or_else(
                 |error| Some(format!("the clusters cannot be compared: {error}")),
                 |why| why.map(|(why, _)| why),
@@ -228,11 +230,12 @@ pub async fn promote<E: Env>(
     client: &Client<E>,
     name: &str,
     only: &[String],
-    Cutover { is_forced, keeps_grants, accepted }: Cutover,
+    cutover: Cutover,
     timeout: Duration,
     waiting: impl FnMut(&str) + Send + 'static,
 ) -> Result<Plan<Outcome>, Error> {
-    let link = Link::new(client.clone(), name).keeping_grants(keeps_grants);
+    let (link, is_forced) =
+        (Link::new(client.clone(), name).keeping_grants(cutover.keeps_grants), cutover.is_forced);
     let mut status = link.status().await?;
     let all = following(&status);
     let mut topics = choose(name, only, all.iter().chain(status.promoted.keys()).map(String::as_str))?;
@@ -256,7 +259,7 @@ pub async fn promote<E: Env>(
             }
             let only = (!is_whole).then_some(&topics[..]);
             let promotion =
-                promote_if_equal(&client, &link, &status, only, (accepted, timeout), waiting).await?;
+                promote_if_equal(&client, &link, &status, only, (cutover, timeout), waiting).await?;
             if is_whole {
                 topics = promotion.topics;
             }
@@ -286,10 +289,11 @@ fn cutover_consequence(is_forced: bool) -> &'static str {
 pub async fn remove<E: Env>(
     client: &Client<E>,
     name: &str,
-    Cutover { is_forced, keeps_grants, accepted }: Cutover,
+    cutover: Cutover,
     waiting: impl FnMut(&str) + Send + 'static,
 ) -> Result<Plan<Outcome>, Error> {
-    let link = Link::new(client.clone(), name).keeping_grants(keeps_grants);
+    let (link, is_forced) =
+        (Link::new(client.clone(), name).keeping_grants(cutover.keeps_grants), cutover.is_forced);
     let topics = following(&link.status().await?);
     let consequence = if topics.is_empty() { "the link ends" } else { cutover_consequence(is_forced) };
     let (env, client) = (client.env().clone(), client.clone());
@@ -304,7 +308,7 @@ pub async fn remove<E: Env>(
         if !is_forced
             && !topics.is_empty()
             && let Err(error) =
-                promote_if_equal(&client, &link, &status, Some(&topics), (accepted, REMOVAL_TIMEOUT), waiting)
+                promote_if_equal(&client, &link, &status, Some(&topics), (cutover, REMOVAL_TIMEOUT), waiting)
                     .await
         {
             let message = format!("{} was not removed: {error}", status.name);

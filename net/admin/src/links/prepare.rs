@@ -1,6 +1,6 @@
 //! Gives a link's user the rights that it needs in the source.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use ottla_client::{Client, ClientError, Env, ErrorCode};
 use ottla_core::{
@@ -41,7 +41,10 @@ pub async fn grant_access<E: Env>(
     for (kind, operations) in RIGHTS {
         let probe = match kind {
             ResourceType::Topic => link.topic_configs(&unused).await.map(drop),
-            ResourceType::Group => link.committed(&unused).await.map(drop),
+            // The first request for a group makes Kafka create its topic of offsets.
+            ResourceType::Group => {
+                link.retry_for(Duration::from_secs(30), || link.committed(&unused)).await.map(drop)
+            }
             _ => link.describe_acls(&AclFilter::default()).await.map(drop),
         };
         let names = match kind {

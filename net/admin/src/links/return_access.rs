@@ -8,13 +8,13 @@ use ottla_client::{
     link::survey::{Survey, part},
 };
 use ottla_core::{
-    acl::{Acl, AclFilter, EVERYONE, Operation, Permission, ResourceType, WILDCARD},
+    acl::{Acl, AclFilter, Operation, Permission, ResourceType, WILDCARD},
     collect::FromItems,
 };
 
 use super::{
     ACLS_AT_ONCE,
-    compare::{is_of_link, is_on},
+    reading::{decides, exposes, includes, is_of_link, is_on, may_be_open},
 };
 
 /// The names of one kind of resource.
@@ -33,28 +33,12 @@ pub struct AccessChanges {
     pub created: Vec<Acl>,
     /// The ACLs that it loses.
     pub deleted: Vec<Acl>,
+    /// Those among `created` without which a topic would be open to everybody.
+    closing: Vec<Acl>,
     /// The access that the source would still give to the returning records, each as a part of a sentence.
     pub exposures: Vec<String>,
     /// What the applications lack in the source, each as a sentence with its remedy.
     pub notes: Vec<String>,
-}
-
-/// Whether the ACL lets somebody read records.
-fn grants_reading(acl: &Acl) -> bool {
-    acl.permission == Permission::Allow
-        && acl.resource_type == ResourceType::Topic
-        && matches!(acl.operation, Operation::Read | Operation::All)
-        && !is_of_link(acl)
-}
-
-/// Whether an ACL lets somebody read a topic who has no such grant among `others`.
-pub fn exposes<'a>(acl: &Acl, topic: &str, others: impl IntoIterator<Item = &'a Acl>) -> bool {
-    let grants = |acl: &Acl| grants_reading(acl) && acl.covers(topic);
-    let includes = |other: &Acl| {
-        [&*acl.principal, EVERYONE].contains(&&*other.principal)
-            && [&*acl.host, WILDCARD].contains(&&*other.host)
-    };
-    grants(acl) && !others.into_iter().any(|other| grants(other) && includes(other))
 }
 
 impl AccessChanges {
@@ -65,6 +49,7 @@ impl AccessChanges {
         source: &Survey,
         [topics, groups]: [&Names; 2],
         copies_acls: bool,
+        changed_passwords: &[String],
     ) -> AccessChanges {
         let mut changes = AccessChanges::default();
         if [here, source].iter().any(|survey| survey.unknown.contains_key(part::ACLS)) {
@@ -73,8 +58,7 @@ impl AccessChanges {
         }
         let Some(ours) = &here.acls else { return changes };
         let Some(theirs) = &source.acls else {
-            let is_closed = |topic: &&String| !here.may_be_open() || ours.iter().any(|acl| is_on(acl, topic));
-            let exposed = topics.returning.iter().find(is_closed);
+            let exposed = topics.returning.iter().find(|topic| !may_be_open(here, topic));
             changes
                 .exposures
                 .extend(exposed.map(|topic| format!("no authorizer, so everybody can read {topic}")));
@@ -94,11 +78,6 @@ impl AccessChanges {
         {
             match reach(acl) {
                 (true, true) if copies_acls => changes.deleted.push(acl.clone()),
-                (true, _)
-                    if topics.returning.iter().any(|topic| exposes(acl, topic, ours.iter().copied())) =>
-                {
-                    changes.exposures.push(format!("the ACL '{acl}'"))
-                }
                 (true, _) if acl.permission == Permission::Deny => changes.notes.push(format!(
                     "only the source has the ACL '{acl}': delete it there if it locks the applications out"
                 )),
@@ -121,16 +100,27 @@ impl AccessChanges {
                 _ => {}
             }
         }
-        let is_opened = |topic: &&String| {
-            changes.deleted.iter().any(|acl| is_on(acl, topic)) && !ours.iter().any(|acl| is_on(acl, topic))
-        };
-        if let Some(topic) =
-            topics.returning.iter().find(is_opened).filter(|_| source.may_be_open() && !here.may_be_open())
-        {
-            changes.exposures.push(format!("no ACL for {topic} afterwards, which may open it to everybody"));
+        for topic in &topics.returning {
+            changes.check_readers(topic, &ours, &theirs);
+            let is_kept = |acl: &&Acl| is_on(acl, topic) && !changes.deleted.contains(acl);
+            if source.may_be_open() && !theirs.iter().any(is_kept) {
+                let closing = Vec::from_iter(changes.created.iter().filter(|acl| is_on(acl, topic)).cloned());
+                if closing.is_empty() && !may_be_open(here, topic) {
+                    changes.exposures.push(format!("no ACL for {topic}, which may open it to everybody"));
+                }
+                changes.closing.extend(closing);
+            }
         }
-        let readers = ours.iter().filter(|acl| grants_reading(acl) && reach(acl).0);
-        for user in BTreeSet::from_items(readers.filter_map(|acl| acl.principal.strip_prefix("User:"))) {
+        let reads = |acl: &&&Acl| topics.returning.iter().any(|topic| decides(acl, Permission::Allow, topic));
+        let readers = BTreeSet::from_items(
+            ours.iter().filter(reads).filter_map(|acl| acl.principal.strip_prefix("User:")),
+        );
+        for user in changed_passwords.iter().filter(|user| source.users.contains(*user)) {
+            if readers.contains(user.as_str()) || readers.contains(WILDCARD) {
+                changes.exposures.push(format!("an earlier password of the user {user}"));
+            }
+        }
+        for user in readers {
             match (here.users.contains(user), source.users.contains(user)) {
                 // A cluster without SCRAM users has not deleted them, but logs its clients in otherwise.
                 (false, true) if !here.users.is_empty() => changes.exposures.push(format!("the user {user}")),
@@ -140,7 +130,23 @@ impl AccessChanges {
                 _ => {}
             }
         }
+        changes.exposures.sort();
+        changes.exposures.dedup();
         changes
+    }
+
+    /// Finds the grants that stay in the source and expose a topic. The source's denials that limit those stay too.
+    fn check_readers(&mut self, topic: &str, ours: &BTreeSet<&Acl>, theirs: &BTreeSet<&Acl>) {
+        for &grant in theirs.difference(ours) {
+            if !exposes(grant, topic, ours.iter().copied()) || self.deleted.contains(grant) {
+                continue;
+            }
+            let denies = |acl: &Acl| decides(acl, Permission::Deny, topic);
+            self.deleted.retain(|acl| !(denies(acl) && (includes(acl, grant) || includes(grant, acl))));
+            if !theirs.iter().any(|acl| denies(acl) && includes(acl, grant)) {
+                self.exposures.push(format!("the ACL '{grant}'"));
+            }
+        }
     }
 
     /// Leaves out what lets the applications write to the source again. That waits until they can switch.
@@ -148,26 +154,27 @@ impl AccessChanges {
         let writes = |acl: &Acl| {
             acl.permission == Permission::Allow && matches!(acl.operation, Operation::Write | Operation::All)
         };
-        self.created.retain(|acl| !writes(acl));
+        self.created.retain(|acl| !writes(acl) || self.closing.contains(acl));
         self.deleted.retain(|acl| acl.permission == Permission::Allow);
         self
     }
 
-    /// Makes the changes. Those that restrict access come first.
+    /// Makes the changes. No step allows more than the source did before or does afterwards, and none leaves a topic without ACLs.
     ///
     /// # Errors
     /// The client may not alter the source.
     pub async fn apply<E: Env>(&self, source: &Client<E>) -> Result<(), ClientError> {
-        for (created, deleted) in
-            [(Permission::Deny, Permission::Allow), (Permission::Allow, Permission::Deny)]
-        {
-            let new = Vec::from_iter(self.created.iter().filter(|acl| acl.permission == created).cloned());
-            for some in new.chunks(ACLS_AT_ONCE) {
+        let having = |acls: &[Acl], permission| {
+            Vec::from_iter(acls.iter().filter(|acl| acl.permission == permission).cloned())
+        };
+        for permission in [Permission::Deny, Permission::Allow] {
+            for some in having(&self.created, permission).chunks(ACLS_AT_ONCE) {
                 source.create_acls(some).await?;
             }
-            let old = self.deleted.iter().filter(|acl| acl.permission == deleted);
-            for some in Vec::from_iter(old.cloned().map(AclFilter::from)).chunks(ACLS_AT_ONCE) {
-                source.delete_acls(some).await?;
+        }
+        for permission in [Permission::Allow, Permission::Deny] {
+            for some in having(&self.deleted, permission).chunks(ACLS_AT_ONCE) {
+                source.delete_acls(&Vec::from_iter(some.iter().cloned().map(AclFilter::from))).await?;
             }
         }
         Ok(())
@@ -189,7 +196,7 @@ mod tests {
         let mut source = survey(theirs);
         source.defaults.extend(is_source_open.then(|| (OPEN_BY_DEFAULT.into(), String::new())));
         let topics = Names { returning: ["pay".into()].into(), staying: ["other".into()].into() };
-        AccessChanges::between(&survey(ours), &source, [&topics, &Names::default()], true)
+        AccessChanges::between(&survey(ours), &source, [&topics, &Names::default()], true, &[])
     }
 
     #[test]
@@ -212,5 +219,20 @@ mod tests {
         assert_eq!(changes(&wide, &[], false).created, wide);
         let last = changes(&[], &[allow("intern", Operation::Read, "pay")], true);
         assert!(last.exposures[0].contains("no ACL for pay"), "{last:?}");
+    }
+
+    #[test]
+    fn a_grant_that_closes_a_topic_does_not_wait_for_the_switch() {
+        let owner = [allow("shop", Operation::All, "pay")];
+        assert_eq!(changes(&owner, &[], true).before_switch().created, owner);
+        assert_eq!(changes(&owner, &[], false).before_switch().created, []);
+        assert!(changes(&[], &[], true).exposures[0].contains("no ACL for pay"));
+    }
+
+    #[test]
+    fn a_denial_that_limits_a_grant_which_stays_is_kept() {
+        let denial = Acl { permission: Permission::Deny, ..allow("audit", Operation::Read, "pay") };
+        let found = changes(&[], &[allow("audit", Operation::Read, "*"), denial], false);
+        assert!(found.deleted.is_empty() && found.exposures.is_empty(), "{found:?}");
     }
 }

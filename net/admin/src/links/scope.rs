@@ -23,6 +23,8 @@ pub struct Scope {
     pub groups: Selection,
     /// Whether it copies ACLs.
     pub copies_acls: bool,
+    /// The users whose passwords have been set since the first promotion.
+    pub changed_passwords: Vec<String>,
 }
 
 impl Scope {
@@ -49,6 +51,7 @@ impl Scope {
             topics: select(topics, settings::EXCLUDED_TOPICS)?,
             groups: select(get(settings::GROUPS).unwrap_or(".*"), settings::EXCLUDED_GROUPS)?,
             copies_acls: get(settings::ACLS).is_some_and(|value| value.trim() == "true"),
+            changed_passwords: status.details.changed_passwords.clone(),
         })
     }
 

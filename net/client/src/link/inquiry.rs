@@ -105,6 +105,8 @@ pub struct Details {
     pub is_encrypted: Option<bool>,
     /// Whether the source has received records after their topic's promotion.
     pub has_late_writes: bool,
+    /// The users whose passwords have been set since the first promotion.
+    pub changed_passwords: Vec<String>,
     /// Its [settings](super::settings::SHOWN). Brokers before 0.4.0 report none.
     pub settings: std::collections::BTreeMap<String, String>,
 }
@@ -122,6 +124,7 @@ impl Details {
         configs.extend(self.revived.iter().map(|one| field("revived", one)));
         configs.extend(self.uncopied.iter().map(|one| field("uncopied", one)));
         configs.push(field("late.writes", self.has_late_writes));
+        configs.extend(self.changed_passwords.iter().map(|user| field("changed.password", user)));
         configs.extend(
             self.settings.iter().map(|(name, value)| field("setting", format_args!("{name}={value}"))),
         );
@@ -139,6 +142,7 @@ impl Details {
             uncopied: values(fields, "uncopied").collect(),
             is_encrypted: values(fields, "encrypted").next(),
             has_late_writes: values(fields, "late.writes").next() == Some(true),
+            changed_passwords: values(fields, "changed.password").collect(),
             settings: FromItems::from_items(values::<String>(fields, "setting").filter_map(|setting| {
                 setting.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()))
             })),

@@ -244,6 +244,18 @@ impl<E: Env> Link<E> {
             .await
     }
 
+    /// Stores the setting [`SWITCHED_BACK`](settings::SWITCHED_BACK). A list that is too long stands for all topics.
+    ///
+    /// # Errors
+    /// There is no such link.
+    pub async fn note_switched_back(&self, topics: &str) -> Result<(), ClientError> {
+        let topics = if topics.len() > settings::LIST_MAX_BYTES { ".*" } else { topics };
+        self.send(
+            &self.with_settings(Operation::Alter, &[(settings::SWITCHED_BACK.into(), topics.into())].into()),
+        )
+        .await
+    }
+
     /// Ends the link. Topics that still follow become writable with the records that they have.
     ///
     /// # Errors

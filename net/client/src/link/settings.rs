@@ -20,6 +20,10 @@ pub const EXCLUDED_TOPICS: &str = "topics.exclude";
 pub const EXCLUDED_GROUPS: &str = "groups.exclude";
 /// The source's topics that the way back has created, comma-separated. It is set once that has begun.
 pub const RETURNED: &str = "returned.topics";
+/// The topics whose applications the way back has let return to the source, in the same form.
+pub const SWITCHED_BACK: &str = "switched.back.topics";
+/// The source's topic to which each transaction of the way back writes its positions.
+pub const WAY_BACK_POSITIONS: &str = "mm2-offsets.ottla.internal";
 /// The path of a file with an administrator's login to the source, on the machine from which the link was created.
 pub const ADMIN_FILE: &str = "ottla.link.admin.file";
 /// The names of the users that `ottla link prepare` creates in a source begin with this.

@@ -162,6 +162,12 @@ impl LinkStatus {
                 uncopied: details.iter().flat_map(|one| one.uncopied.clone()).collect(),
                 is_encrypted: details.iter().find_map(|one| one.is_encrypted),
                 has_late_writes: details.iter().any(|one| one.has_late_writes),
+                changed_passwords: details
+                    .iter()
+                    .map(|one| &one.changed_passwords)
+                    .max_by_key(|users| users.len())
+                    .cloned()
+                    .unwrap_or_default(),
                 settings: details
                     .iter()
                     .map(|one| &one.settings)

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join, join_all};
 use ottla_base::{
-    acl::{Acl, AclFilter},
+    acl::{Acl, AclFilter, PatternType, ResourceType, WILDCARD},
     collect::CollectTree,
     env::Env,
     errors::ErrorCode,
@@ -114,6 +114,8 @@ pub struct Survey {
     pub quotas: Values,
     /// The SCRAM users.
     pub users: BTreeSet<String>,
+    /// The names and prefixes that have ACLs, and that the client may not describe: of wanted topics, and of groups.
+    pub hidden: [BTreeSet<String>; 2],
     /// Why a [`part`] is missing or incomplete.
     pub unknown: BTreeMap<String, String>,
 }
@@ -138,13 +140,14 @@ impl Survey {
         Box::pin(survey.add_topics(client, is_wanted)).await?;
         Box::pin(survey.add_groups(client, true)).await;
         Box::pin(survey.add_access(client)).await;
+        Box::pin(survey.add_hidden(client, is_wanted)).await;
         Ok(survey)
     }
 
-    /// Surveys only the groups, without their settings.
-    pub async fn of_groups<E: Env>(client: &Client<E>) -> Survey {
+    /// Surveys only the groups.
+    pub async fn of_groups<E: Env>(client: &Client<E>, with_settings: bool) -> Survey {
         let mut survey = Survey::default();
-        Box::pin(survey.add_groups(client, false)).await;
+        Box::pin(survey.add_groups(client, with_settings)).await;
         survey
     }
 
@@ -252,6 +255,33 @@ impl Survey {
         self.users = self.known(part::USERS, users).into_keys().collect_tree();
     }
 
+    /// A cluster does not list what a client may not describe, but its ACLs name it.
+    async fn add_hidden<E: Env>(&mut self, client: &Client<E>, is_wanted: &(dyn Fn(&str) -> bool + Sync)) {
+        let unlisted = |kind: ResourceType, is_listed: &dyn Fn(&str) -> bool| {
+            let named =
+                self.acls.iter().flatten().filter(|acl| acl.resource_type == kind && acl.name != WILDCARD);
+            let named =
+                named.filter(|acl| acl.pattern_type == PatternType::Prefixed || !is_listed(&acl.name));
+            Vec::from_iter(named.map(|acl| acl.name.clone()).collect_tree::<BTreeSet<_>>())
+        };
+        let mut topics = unlisted(ResourceType::Topic, &|name| self.topics.contains_key(name));
+        let groups = unlisted(ResourceType::Group, &|name| self.groups.contains_key(name));
+        topics.retain(|name| is_wanted(name));
+        for some in topics.chunks(TOPICS_AT_ONCE) {
+            let results = client.configs_of_topics(&Vec::from_iter(some.iter().map(String::as_str))).await;
+            for (name, result) in some.iter().zip(self.known(part::SETTINGS, results)) {
+                if let Err(ClientError::Broker(ErrorCode::TopicAuthorizationFailed, _)) = result {
+                    self.hidden[0].insert(name.clone());
+                }
+            }
+        }
+        for (name, result) in client.committed_of_groups(&groups, false).await {
+            if let Err(ClientError::Broker(ErrorCode::GroupAuthorizationFailed, _)) = result {
+                self.hidden[1].insert(name);
+            }
+        }
+    }
+
     /// The form in which a broker sends it.
     pub fn encode(&self) -> Vec<u8> {
         let topics = self.topics.iter().map(|(name, topic)| (name, &topic.ends, &topic.settings, &topic.own));
@@ -265,16 +295,25 @@ impl Survey {
         };
         let acls = self.acls.as_ref().map(|acls| Vec::from_iter(acls.iter().map(fields)));
         let (topics, groups) = (Vec::from_iter(topics), Vec::from_iter(groups));
-        serde_json::to_vec(&(topics, groups, acls, &self.defaults, &self.quotas, &self.users, &self.unknown))
-            .expect("all keys are text")
+        serde_json::to_vec(&(
+            topics,
+            groups,
+            acls,
+            &self.defaults,
+            &self.quotas,
+            &self.users,
+            &self.hidden,
+            &self.unknown,
+        ))
+        .expect("all keys are text")
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Survey> {
         type Topic = (String, Vec<i64>, Values, BTreeSet<String>);
         type Group = (String, bool, BTreeSet<String>, Vec<((String, i32), i64)>, Values);
         type AclFields = ([i8; 4], [String; 3]);
-        let (topics, groups, acls, defaults, quotas, users, unknown) =
-            serde_json::from_slice::<(Vec<Topic>, Vec<Group>, Option<Vec<AclFields>>, _, _, _, _)>(bytes)
+        let (topics, groups, acls, defaults, quotas, users, hidden, unknown) =
+            serde_json::from_slice::<(Vec<Topic>, Vec<Group>, Option<Vec<AclFields>>, _, _, _, _, _)>(bytes)
                 .ok()?;
         let topic = |(name, ends, settings, own): Topic| (name, TopicSurvey { ends, settings, own });
         let group = |(name, is_share, active_in, offsets, settings): Group| {
@@ -290,6 +329,7 @@ impl Survey {
             defaults,
             quotas,
             users,
+            hidden,
             unknown,
         })
     }

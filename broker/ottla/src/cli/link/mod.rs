@@ -96,7 +96,7 @@ enum LinkCommand {
         /// How long to wait for the last records.
         #[arg(long, default_value_t = 60, value_name = "SECONDS", conflicts_with = "force")]
         timeout: u32,
-        /// When failing back, keeps the grants and users that the source no longer has.
+        /// Keeps the grants and users that only this cluster has.
         #[arg(long)]
         keep_grants: bool,
         #[command(flatten)]
@@ -123,7 +123,7 @@ enum LinkCommand {
         /// Makes the topics writable at once, without the records that have not been copied.
         #[arg(long)]
         force: bool,
-        /// When failing back, keeps the grants and users that the source no longer has.
+        /// Keeps the grants and users that only this cluster has.
         #[arg(long)]
         keep_grants: bool,
         #[command(flatten)]

@@ -38,7 +38,7 @@ pub(super) struct Reverse {
     /// Only keeps the source up to date, until it is stopped.
     #[arg(long)]
     follow: bool,
-    /// Copies although the source has grants or users that this cluster lacks, and that cannot be revoked for you.
+    /// Copies although the source has grants, users or passwords that this cluster lacks, and that cannot be revoked for you.
     #[arg(long)]
     keep_grants: bool,
     #[command(flatten)]
@@ -82,8 +82,11 @@ impl Reverse {
             keeps_grants: self.keep_grants,
             settings: self.decisions.settings(),
         };
-        let mut way_back =
-            apply(RealWayBack::plan(client, &source, options).await?, self.yes, output).await?;
+        let plan = RealWayBack::plan(client, &source, options).await?;
+        if self.yes {
+            plan.risks.iter().for_each(|risk| note(&risk.harm));
+        }
+        let mut way_back = apply(plan, self.yes, output).await?;
         let ((foreground, _levels), stopping) = (Foreground::start(log_format), CancellationToken::new());
         let mut returned = None;
         let copy = async {
@@ -97,7 +100,7 @@ impl Reverse {
         }
         foreground.run_silently(&stopping, Box::pin(copy)).await?;
         let Returned { topics, groups, stateful, notes } =
-            returned.ok_or("stopped before the applications can switch: run it again")?;
+            returned.ok_or("stopped before the applications can switch: run it again, which also restores the timestamp settings of the source's topics")?;
         notes.iter().for_each(|text| note(printable(text)));
         let mut text = format!(
             "returned {} and {} to {address}: the applications can start there",

@@ -70,6 +70,7 @@ fn what_was_promoted_returns_with_its_names_timestamps_and_groups() {
     ["audit", "born"].iter().chain(&ODD_NAMES).for_each(|topic| target.produce(topic, "new"));
     target.run("consume orders -g connect-warehouse -n 5");
     target.run("consume orders -g app -n 7");
+    target.run("consume stays -g app -n 2");
 
     let returned: Value = serde_json::from_str(&target.run("link reverse old -o json")).unwrap();
     assert_eq!(returned["groups"].as_array().unwrap().len(), 3, "{returned}");
@@ -82,7 +83,34 @@ fn what_was_promoted_returns_with_its_names_timestamps_and_groups() {
     source.produce("orders", "h");
     let next = |group| source.run(&format!("consume orders --read-committed -g {group} -n 1"));
     assert_eq!(["nightly", "connect-warehouse", "app"].map(next), ["d\n", "f\n", "h\n"]);
+    assert_eq!(source.run("consume stays -g app -n 1"), "c\n");
     source.run("health");
     assert_eq!(target.run("link promote old"), "promoted 1 topic: stays\n");
     target.run("health");
+}
+
+#[test]
+fn late_writes_are_found_during_the_way_back_and_old_records_return() {
+    let (source, target) = linked(".*", |source| {
+        source.run("topic create orders -c message.timestamp.before.max.ms=1000");
+        source.produce("again", "a");
+    });
+    target.run("link promote old");
+    target.produce("orders", "a");
+    target.run("topic delete again");
+    target.produce("again", "b");
+    assert!(
+        target.refuses("link reverse old").contains("again was created here, and the source has another")
+    );
+    target.run("link alter old --exclude-topics again");
+
+    let _follower =
+        Node::of(target.command("link reverse old --follow").stderr(Stdio::null()).spawn().unwrap());
+    source.says("consume orders --read-committed", "a");
+    target.run("link status");
+    source.produce("orders", "late");
+    target.says(
+        "link status",
+        "orders-0 has received records at the source after its promotion, from offset 2",
+    );
 }

@@ -165,3 +165,26 @@ fn failing_back_revives_no_grant_that_was_revoked_meanwhile() {
     old.run("acl deny staff --operation all --topic t");
     old.run("link promote back");
 }
+
+#[test]
+fn neither_a_promotion_nor_the_way_back_revives_access() {
+    let (source, target) = (source(), Secured::start(&["offsets.topic.num.partitions=1"]));
+    source.run("acl allow copier --operation describe,describe-configs --cluster");
+    source.run("acl allow alice --operation read --topic t --topic t-hidden");
+    [&source, &target].iter().for_each(|cluster| cluster.add_user("alice"));
+    target.run("acl allow revoked --operation read --topic t");
+    let credentials = source.path("copier.properties");
+    target.run(&format!("link create old --topics t.* --acls --source-config {}", credentials.display()));
+    let promote = "link promote old --timeout 1";
+    assert!(target.refuses(promote).contains("ACLs for the topics named t-hidden"));
+    target.run("link alter old --exclude-topics t-hidden");
+    says(&target, promote, "only this cluster has the ACL 'Allow User:revoked to Read Topic t'");
+    target.run("link promote old --keep-grants");
+
+    target.add_user("copier");
+    target.run("user password alice");
+    let administrator = source.path("admin.properties");
+    let refusal =
+        target.refuses(&format!("link reverse old --yes --source-config {}", administrator.display()));
+    assert!(refusal.contains("an earlier password of the user alice"), "{refusal}");
+}
