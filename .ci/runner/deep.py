@@ -115,6 +115,7 @@ SUITES = [
         needs=("build",),
     ),
     computing("detection", "The simulator finds injected bugs", "cargo test --workspace --test detection"),
+    computing("mutants", "The simulator finds generated mutants", f"cargo mutate --sample 12 --time 20s --jobs 1 {SEEDED}"),
     computing("seeds", "Fresh seeds of the broker and of each subsystem's scenario", '.ci/launch seeds "$SEED"'),
     computing("sweeps", "Fixed seeds with plans of full length", "cargo test --workspace --test sweeps"),
     computing("counted", "Allocations and copies on hot paths", "cargo test --workspace --test counted"),
