@@ -7,7 +7,7 @@
 //! wait for a sync.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     ops::Range,
     pin::Pin,
     sync::{
@@ -40,7 +40,11 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::{remote_start::RemoteStarts, throttles::ReplicaThrottle};
+use super::{
+    fetch_states::{Failure, FetchStates},
+    remote_start::RemoteStarts,
+    throttles::ReplicaThrottle,
+};
 use crate::{
     common::{
         peers::{NODE_CLIENTS, peer_config},
@@ -83,80 +87,9 @@ impl SentPosition {
 pub(crate) struct Fetcher<E: Env> {
     leader: NodeId,
     dir: Option<usize>,
-    partitions: Mutex<LinkedHashMap<PartitionId, Arc<Partition<E>>>>,
-    /// Partitions that may need an update in the fetch session because they were added, removed or appended
-    /// to.
-    dirty: Mutex<BTreeSet<PartitionId>>,
+    states: Mutex<FetchStates<Arc<Partition<E>>>>,
     wake: Notify,
     is_stopped: AtomicBool,
-    /// Partitions whose last fetch failed.
-    failing: Mutex<BTreeMap<PartitionId, Failing>>,
-    /// Partitions that are catching up, and are omitted from fetches while the throttle is exceeded.
-    throttled: Mutex<BTreeSet<PartitionId>>,
-    /// Partitions whose new log start offset will be reported to the leader once it is checkpointed.
-    pending_starts: Mutex<PendingStarts>,
-    /// Partitions whose next records are only in the object store.
-    restarts: Mutex<BTreeMap<PartitionId, Restart>>,
-}
-
-/// The attempts to restart a partition from its manifest.
-#[derive(Default)]
-struct Restart {
-    attempts: u32,
-    /// Set while an attempt is running. The partition is omitted from fetches meanwhile.
-    is_running: bool,
-}
-
-/// Partitions whose log start offset is ahead of the directory's checkpoint.
-#[derive(Default)]
-struct PendingStarts {
-    keys: BTreeSet<PartitionId>,
-    /// Whether a task is already checkpointing the offsets.
-    has_task: bool,
-}
-
-/// Why the fetch of a partition has failed.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Failure {
-    /// The leader has sent records, and they are corrupt.
-    Rejected,
-    /// The leader cannot read its own records.
-    LostByLeader,
-    Other,
-}
-
-/// The backoff state of a partition that could not be fetched, or whose records this follower rejected.
-#[derive(Default)]
-struct Failing {
-    /// The number of consecutive failures.
-    times: u32,
-    /// How many of them were this follower's rejections of corrupt records.
-    rejections: u32,
-    /// The partition is omitted from fetches until this time.
-    paused_until: Option<Mono>,
-}
-
-impl Failing {
-    /// Records another failure. Returns how long the partition is paused, or `None` if it is not.
-    fn record_failure(&mut self, failure: Failure, now: Mono) -> Option<Duration> {
-        self.times = self.times.saturating_add(1);
-        let (first, longest) = PARTITION_PAUSE;
-        let pause = match failure {
-            // Back off exponentially, because records that were rejected once will be sent and rejected
-            // again.
-            Failure::Rejected => {
-                self.rejections = self.rejections.saturating_add(1);
-                (first * (1 << (self.rejections - 1).min(10))).min(longest)
-            }
-            // Keep the backoff short. A retry is cheap, and the request that deletes the lost records waits
-            // for this follower.
-            Failure::LostByLeader => first,
-            Failure::Other if self.times <= FAILURES_EXPECTED => return None,
-            Failure::Other => first,
-        };
-        self.paused_until = Some(now + pause);
-        Some(pause)
-    }
 }
 
 /// The fetchers, keyed by leader, by log directory and by whether they wait for syncs.
@@ -182,12 +115,6 @@ pub(crate) struct Fetchers<E: Env> {
 }
 /// The delay after a leader was unreachable or returned an error.
 const BACKOFF: Duration = Duration::from_millis(50);
-/// The initial and maximum backoff of a partition that keeps failing. The backoff doubles only for records
-/// that the follower rejects.
-const PARTITION_PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
-/// The number of consecutive failures that is tolerated because leaders and followers learn their roles at
-/// different times.
-const FAILURES_EXPECTED: u32 = 20;
 
 impl<E: Env> Fetchers<E> {
     /// Creates an empty set. [`Fetchers::assign`] starts fetchers as they are needed.
@@ -244,14 +171,9 @@ impl<E: Env> Fetchers<E> {
                 let fetcher = Arc::new(Fetcher {
                     leader,
                     dir: partition.dir(),
-                    partitions: Mutex::default(),
-                    dirty: Mutex::default(),
+                    states: Mutex::new(FetchStates::new()),
                     wake: Notify::new(),
                     is_stopped: AtomicBool::new(false),
-                    failing: Mutex::default(),
-                    throttled: Mutex::default(),
-                    pending_starts: Mutex::default(),
-                    restarts: Mutex::default(),
                 });
                 self.env.spawn("fetch-from-leader", fetcher.clone().run(self.clone()));
                 fetcher
@@ -277,25 +199,18 @@ impl<E: Env> Fetchers<E> {
 
 impl<E: Env> Fetcher<E> {
     fn add(&self, key: PartitionId, partition: &Arc<Partition<E>>) {
-        self.partitions.lock().insert(key, partition.clone());
-        self.failing.lock().remove(&key);
-        self.throttled.lock().remove(&key);
-        self.dirty.lock().insert(key);
+        self.states.lock().add(key, partition.clone());
         self.wake.notify_one();
     }
 
     fn remove(&self, key: &PartitionId) {
-        if self.partitions.lock().remove(key).is_some() {
-            self.failing.lock().remove(key);
-            self.throttled.lock().remove(key);
-            self.restarts.lock().remove(key);
-            self.dirty.lock().insert(*key);
+        if self.states.lock().remove(*key) {
             self.wake.notify_one();
         }
     }
 
     fn stop_if_idle(&self) -> bool {
-        let is_idle = self.partitions.lock().is_empty();
+        let is_idle = self.states.lock().is_empty();
         if is_idle {
             self.is_stopped.store(true, Ordering::SeqCst);
             self.wake.notify_one();
@@ -368,7 +283,7 @@ impl<E: Env> Fetcher<E> {
     ) -> Result<(), ClientError> {
         let version = connection.version(ApiKey::Fetch)?;
         let (mut session, mut order) = (Session::default(), ottla_client::FetchOrder::default());
-        self.mark_all_dirty();
+        self.states.lock().mark_all_changed();
         while !self.is_stopped(all) {
             let mut request = self.request(all, &mut session);
             order.apply(&mut request);
@@ -412,7 +327,7 @@ impl<E: Env> Fetcher<E> {
                     if is_forgotten { Ok(()) } else { Err(e) }
                 })?;
                 session = Session::default();
-                self.mark_all_dirty();
+                self.states.lock().mark_all_changed();
                 continue;
             }
             session.advance(response.session_id);
@@ -421,27 +336,21 @@ impl<E: Env> Fetcher<E> {
             if session.id == 0 {
                 // The leader did not create a session, so every request must list all partitions.
                 session.sent.clear();
-                self.mark_all_dirty();
+                self.states.lock().mark_all_changed();
             }
         }
         Ok(())
     }
 
-    fn mark_all_dirty(&self) {
-        let all: Vec<PartitionId> = self.partitions.lock().keys().copied().collect();
-        self.dirty.lock().extend(all);
-    }
-
     /// Builds the session's next request, which lists the changes since the previous one.
     fn request(&self, all: &Fetchers<E>, session: &mut Session) -> FetchRequest {
         let settings = all.settings();
-        let mut dirty = std::mem::take(&mut *self.dirty.lock());
-        let paused = self.paused(all, &mut dirty);
-        let partitions = self.partitions.lock();
+        let mut states = self.states.lock();
+        let changed = states.take_changed(all.env.now(), || all.throttle.is_exceeded());
         let mut topics: BTreeMap<Uuid, Vec<FetchPartition>> = BTreeMap::new();
         let mut forgotten: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
-        for key in dirty {
-            let wanted = partitions.get(&key).filter(|_| !paused.contains(&key));
+        for key in changed {
+            let wanted = states.fetchable(key);
             let Some(at) = wanted.and_then(|partition| partition.as_follower().position(self.leader)) else {
                 if session.sent.remove(&key).is_some() {
                     forgotten.entry(key.topic).or_default().push(key.index.0);
@@ -481,35 +390,12 @@ impl<E: Env> Fetcher<E> {
         }
     }
 
-    /// Returns the paused partitions, and adds those whose pause has ended to `dirty`.
-    fn paused(&self, all: &Fetchers<E>, dirty: &mut BTreeSet<PartitionId>) -> BTreeSet<PartitionId> {
-        let mut throttled = self.throttled.lock();
-        if !throttled.is_empty() && !all.throttle.is_exceeded() {
-            dirty.append(&mut throttled);
-        }
-        let (now, mut paused) = (all.env.now(), throttled.clone());
-        for (key, failing) in self.failing.lock().iter_mut() {
-            match failing.paused_until {
-                Some(until) if now < until => _ = paused.insert(*key),
-                Some(_) => {
-                    failing.paused_until = None;
-                    dirty.insert(*key);
-                }
-                None => {}
-            }
-        }
-        let restarts = self.restarts.lock();
-        paused.extend(restarts.iter().filter(|(_, restart)| restart.is_running).map(|(key, _)| *key));
-        paused
-    }
-
     /// Pauses a partition if its append failed because the disk is full, and returns whether it did. Nothing
     /// is logged, because the broker has already reported the full disk and the leader is not at fault.
     fn pause_if_disk_full(&self, all: &Fetchers<E>, partition: &Partition<E>, code: ErrorCode) -> bool {
         let is_full = code == ErrorCode::KafkaStorageError && partition.is_disk_full();
         if is_full {
-            let mut failing = self.failing.lock();
-            failing.entry(partition.id()).or_default().paused_until = Some(all.env.now() + PARTITION_PAUSE.0);
+            self.states.lock().wait_for_room(partition.id(), all.env.now());
         }
         is_full
     }
@@ -528,16 +414,16 @@ impl<E: Env> Fetcher<E> {
             ErrorCode::CorruptMessage => Failure::LostByLeader,
             _ => Failure::Other,
         };
-        let mut failing = self.failing.lock();
-        let failing = failing.entry(partition.id()).or_default();
-        let Some(pause) = failing.record_failure(failure, now) else { return false };
-        if failure == Failure::Rejected || failing.times.is_power_of_two() {
+        let Some((pause, failures)) = self.states.lock().failed(partition.id(), failure, now) else {
+            return false;
+        };
+        if failure == Failure::Rejected || failures.is_power_of_two() {
             tracing::warn!(
                 "{}-{} cannot be replicated from broker {}: {code}; attempt {} failed, retrying in {} s",
                 partition.topic,
                 partition.index,
                 self.leader,
-                failing.times,
+                failures,
                 pause.as_secs()
             );
         }
@@ -556,10 +442,10 @@ impl<E: Env> Fetcher<E> {
         for topic in &response.responses {
             for data in &topic.partitions {
                 let key = PartitionId { topic: topic.topic_id, index: PartitionIndex(data.partition_index) };
-                let Some(partition) = self.partitions.lock().get(&key).cloned() else {
+                let Some(partition) = self.states.lock().get(key).cloned() else {
                     continue;
                 };
-                self.dirty.lock().insert(key);
+                self.states.lock().mark_changed([key]);
                 // Skip the partition if its position or epoch has changed since the request was sent.
                 let continues = |at: &FollowerPosition| {
                     session.sent.get(&key).is_some_and(|sent| SentPosition::of(*at).continues(sent))
@@ -573,13 +459,13 @@ impl<E: Env> Fetcher<E> {
                 }
                 let code = match taken {
                     Ok(end) => {
-                        self.failing.lock().remove(&key);
+                        self.states.lock().succeeded(key);
                         // An in-sync replica has all committed records, so it is never throttled.
                         if end.is_some_and(|end| end.0 < data.high_watermark) && all.throttle.applies_to(key)
                         {
                             all.throttle
                                 .count(data.records.as_ref().map_or(0, |records| records.len() as u64));
-                            self.throttled.lock().insert(key);
+                            self.states.lock().throttle(key);
                         }
                         appended.extend(end.map(|end| (partition, end)));
                         continue;
@@ -610,30 +496,20 @@ impl<E: Env> Fetcher<E> {
     /// Checkpoints a partition's new log start offset in the background, then reports it to the leader. The
     /// leader responds to `DeleteRecords` only when a crash can no longer bring the records back.
     fn checkpoint_start(self: &Arc<Self>, all: &Arc<Fetchers<E>>, key: PartitionId) {
-        let mut pending_starts = self.pending_starts.lock();
-        pending_starts.keys.insert(key);
-        if std::mem::replace(&mut pending_starts.has_task, true) {
+        if !self.states.lock().note_unstored_start(key) {
             return;
         }
         let (fetcher, dir) = (self.clone(), all.replicas.dirs[self.dir.unwrap_or(0)].clone());
         all.env.spawn("keep-starts", async move {
-            while let Some(keys) = fetcher.next_pending_starts() {
+            let next = || fetcher.states.lock().take_unstored_starts();
+            while let Some(keys) = next() {
                 // If this write fails, the next checkpoint includes the offsets.
                 let flusher = dir.flusher.clone();
                 dir.call(async move { flusher.checkpoint_starts().await }).await;
-                fetcher.dirty.lock().extend(keys);
+                fetcher.states.lock().mark_changed(keys);
                 fetcher.wake.notify_one();
             }
         });
-    }
-
-    /// Returns the next partitions whose log start offsets need a checkpoint. `None` ends the background
-    /// task.
-    fn next_pending_starts(&self) -> Option<BTreeSet<PartitionId>> {
-        let mut pending_starts = self.pending_starts.lock();
-        let keys = std::mem::take(&mut pending_starts.keys);
-        pending_starts.has_task = !keys.is_empty();
-        pending_starts.has_task.then_some(keys)
     }
 
     /// Restarts a partition from its manifest in the background, so that the object store does not delay
@@ -646,31 +522,13 @@ impl<E: Env> Fetcher<E> {
         at: FollowerPosition,
         remote: Range<Offset>,
     ) {
-        let mut restarts = self.restarts.lock();
-        let restart = restarts.entry(partition.id()).or_default();
-        if std::mem::replace(&mut restart.is_running, true) {
-            return;
-        }
-        restart.attempts = restart.attempts.saturating_add(1);
-        let (fetcher, starts, partition, attempt) =
-            (self.clone(), all.remote_starts.clone(), partition.clone(), restart.attempts);
-        drop(restarts);
+        let Some(attempt) = self.states.lock().begin_restart(partition.id()) else { return };
+        let (fetcher, starts, partition) = (self.clone(), all.remote_starts.clone(), partition.clone());
         all.env.spawn("restart-from-manifest", async move {
             let has_restarted = starts.restart_follower(&partition, at, remote, attempt).await;
-            fetcher.end_restart(partition.id(), has_restarted);
+            fetcher.states.lock().end_restart(partition.id(), has_restarted);
+            fetcher.wake.notify_one();
         });
-    }
-
-    fn end_restart(&self, key: PartitionId, has_restarted: bool) {
-        let mut restarts = self.restarts.lock();
-        if has_restarted {
-            restarts.remove(&key);
-        } else if let Some(restart) = restarts.get_mut(&key) {
-            restart.is_running = false;
-        }
-        drop(restarts);
-        self.dirty.lock().insert(key);
-        self.wake.notify_one();
     }
 
     /// Truncates a log to the prefix that it shares with the leader's.
@@ -880,29 +738,6 @@ mod tests {
         assert!(SentPosition { log_start: Offset(5), ..sent }.continues(&sent));
         assert!(!SentPosition { from: Offset(8), ..sent }.continues(&sent));
         assert!(!SentPosition { epoch: LeaderEpoch(3), ..sent }.continues(&sent));
-    }
-
-    #[test]
-    fn rejected_records_back_off_exponentially() {
-        let mut refused = Failing::default();
-        let mut pause = |failure| refused.record_failure(failure, Mono(0)).map(|pause| pause.as_secs());
-        let pauses = [0; 7].map(|_| pause(Failure::Rejected));
-        assert_eq!(pauses, [1, 2, 4, 8, 16, 30, 30].map(Some));
-        // A leader that has not learned its role yet is retried without pausing the partition.
-        let mut early = Failing::default();
-        let mut pause = || early.record_failure(Failure::Other, Mono(0)).map(|pause| pause.as_secs());
-        assert!((0..FAILURES_EXPECTED).all(|_| pause().is_none()));
-        assert_eq!([pause(), pause()], [Some(1); 2]);
-    }
-
-    /// A pause of 30 s would outlast the `DeleteRecords` that repairs the leader.
-    #[test]
-    fn only_rejected_records_lengthen_the_pause() {
-        let mut failing = Failing::default();
-        let mut pause = |failure| failing.record_failure(failure, Mono(0)).map(|pause| pause.as_secs());
-        assert_eq!([Failure::Other; 6].map(&mut pause), [None; 6]);
-        assert_eq!([Failure::LostByLeader; 7].map(&mut pause), [Some(1); 7]);
-        assert_eq!([Failure::Rejected; 2].map(&mut pause), [Some(1), Some(2)]);
     }
 
     #[test]
