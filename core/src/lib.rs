@@ -21,6 +21,6 @@ pub mod situations;
 pub mod throttle;
 pub mod transaction;
 
-pub use ottla_base::planted;
 pub use ottla_base::relay;
 pub use ottla_base::{collect, env, errors, jaas, limits, record, secret, types};
+pub use ottla_base::{invariant, planted};

@@ -72,7 +72,7 @@ async fn close<E: Env>(dir: Arc<LogDir<E>>, all: Vec<Arc<Partition<E>>>, may_mar
     let are_kept = dir.flusher.checkpoint().await && dir.flusher.checkpoint_starts().await;
     let is_whole = are_kept && all.iter().all(|p| p.checkpoint_state().is_complete());
     let mark = async {
-        dir.flusher.remove_journal().await?;
+        dir.flusher.journal.remove().await?;
         super::empty_replicas::store(&dir.disk, &all).await;
         let marker = clean_marker(&dir.disk)?;
         replace_file(&dir.disk, CLEAN_FILE, marker.into()).await

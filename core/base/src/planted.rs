@@ -16,6 +16,15 @@ macro_rules! planted {
     };
 }
 
+/// Asserts an invariant of what a state machine alone decides. The message begins with the invariant's id. An injected bug passes
+/// it, because those bugs test the simulator's own checks.
+#[macro_export]
+macro_rules! invariant {
+    ($holds:expr, $($message:tt)+) => {
+        assert!($holds || $crate::planted::is_any_planted(), $($message)+)
+    };
+}
+
 /// Whether the simulator can run in this build, which then contains the injected bugs. The release aborts at a panic, so it has
 /// none. A cargo feature would make the tests and `cargo build` compile every crate separately.
 pub const IS_SIMULATION_BUILD: bool = cfg!(all(madsim, panic = "unwind"));
@@ -36,10 +45,16 @@ pub fn enable(name: &str) -> Result<(), String> {
     Err(format!("{name} is not in this build: use `cargo chaos` in a clone of Ottla"))
 }
 
+/// Whether this process has ever enabled a bug.
+#[inline]
+pub fn is_any_planted() -> bool {
+    IS_SIMULATION_BUILD && IS_ANY_ENABLED.load(Ordering::Relaxed)
+}
+
 /// Whether the bug of this name is enabled.
 #[inline]
 pub fn is_planted(name: &str) -> bool {
-    IS_SIMULATION_BUILD && IS_ANY_ENABLED.load(Ordering::Relaxed) && is_enabled(name)
+    is_any_planted() && is_enabled(name)
 }
 
 #[cold]

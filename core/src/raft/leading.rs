@@ -3,7 +3,7 @@
 
 use super::{Effect, Progress, Raft, ReplicaKey, Role, majority};
 use crate::{
-    planted,
+    invariant, planted,
     situations::{Situation, reached},
     types::{LeaderEpoch, Mono, NodeId, Offset},
 };
@@ -68,8 +68,21 @@ impl Raft {
         let Role::Leader { epoch_start: Some(start), .. } = self.role else { return };
         let committed = self.durable_on(self.needed()).filter(|end| start < *end);
         if let Some(end) = self.or_injected(committed, start) {
+            invariant!(
+                start < end && majority(self.members.voters.len()) <= self.holders_of(end),
+                "RAFT-14: offset {end} is committed on {} voters, in an epoch that began at {start}",
+                self.holders_of(end)
+            );
             self.advance(end.min(self.log.offset), effects);
         }
+    }
+
+    /// Counts the voters on which the log is durable up to `end`.
+    fn holders_of(&self, end: Offset) -> usize {
+        let Role::Leader { voters, .. } = &self.role else { return 0 };
+        let others =
+            self.others().filter(|other| voters.get(&other.node).is_some_and(|known| end <= known.end));
+        others.count() + usize::from(self.is_voter() && end <= self.durable)
     }
 
     /// Returns the offset up to which the log is durable on at least `count` voters.

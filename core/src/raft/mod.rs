@@ -62,7 +62,7 @@ pub use voters::{Membership, ReplicaKey, Voter, VoterEndpoint, VoterSet};
 
 use crate::{
     collect::CollectTree,
-    planted,
+    invariant, planted,
     situations::{Situation, reached},
     types::{LeaderEpoch, Mono, NodeId, Offset, Uuid},
 };
@@ -189,6 +189,13 @@ pub enum Effect {
     WriteFormed(LeaderEpoch),
     /// Reject the most recently requested voter change.
     NoChange(NoChange),
+}
+
+impl Effect {
+    /// Whether other nodes learn the election state from it.
+    fn reveals_state(&self) -> bool {
+        matches!(self, Effect::Ask(..) | Effect::Answer(..) | Effect::Lead(_))
+    }
 }
 
 /// A voter's fetch offset and the time of its last fetch.
@@ -361,7 +368,7 @@ impl Raft {
     /// Processes an input and appends the resulting actions to `effects`. `random` adds jitter to timeouts, which
     /// breaks ties between nodes.
     pub fn step(&mut self, now: Mono, random: u64, input: Input, effects: &mut Vec<Effect>) {
-        let first = effects.len();
+        let (first, before) = (effects.len(), (self.state, self.high_watermark));
         let is_accepted_while_down =
             matches!(input, Input::Start | Input::Log(..) | Input::Persisted(_) | Input::Members(_));
         if self.role == Role::Down && !is_accepted_while_down {
@@ -431,6 +438,34 @@ impl Raft {
         }
         self.advance_membership(now, effects);
         self.hold_back(effects, first);
+        self.check(before, &effects[first..]);
+    }
+
+    /// Stops the node before its driver acts on a wrong step. These hold for any input.
+    fn check(&self, (state, high_watermark): (ElectionState, Offset), effects: &[Effect]) {
+        let keeps_vote = state.voted_for.is_none() || state.voted_for == self.state.voted_for;
+        invariant!(
+            state.epoch < self.state.epoch || state.epoch == self.state.epoch && keeps_vote,
+            "RAFT-11: the election state goes from {state:?} to {:?}",
+            self.state
+        );
+        invariant!(
+            self.persisted == self.state || !effects.iter().any(Effect::reveals_state),
+            "RAFT-10: {:?} is sent before it is on disk",
+            self.state
+        );
+        invariant!(
+            self.leads().is_none() || self.state.voted_for == Some(self.me.node),
+            "RAFT-13: the node leads epoch {} without having run for it",
+            self.state.epoch
+        );
+        invariant!(
+            high_watermark == self.high_watermark
+                || high_watermark < self.high_watermark && self.high_watermark <= self.log.offset,
+            "RAFT-15: the high watermark goes from {high_watermark} to {}, in a log that ends at {}",
+            self.high_watermark,
+            self.log.offset
+        );
     }
 
     /// Holds back the effects that reveal the election state to other nodes until that state is durable.
@@ -439,9 +474,8 @@ impl Raft {
         if self.persisted == self.state {
             return;
         }
-        let reveals_state =
-            |effect: &Effect| matches!(effect, Effect::Ask(..) | Effect::Answer(..) | Effect::Lead(_));
-        let (held, rest): (Vec<Effect>, Vec<Effect>) = effects.drain(first..).partition(reveals_state);
+        let (held, rest): (Vec<Effect>, Vec<Effect>) =
+            effects.drain(first..).partition(Effect::reveals_state);
         self.held.extend(held);
         effects.extend(rest);
     }
@@ -528,7 +562,10 @@ impl Raft {
 
     /// Becomes a candidate in the next epoch.
     fn become_candidate(&mut self, now: Mono, random: u64, effects: &mut Vec<Effect>) {
-        let epoch = LeaderEpoch(self.state.epoch.0 + 1);
+        // A peer can announce an epoch just below the last one.
+        let Some(epoch) = self.state.epoch.0.checked_add(1).map(LeaderEpoch) else {
+            return self.detach(now, random, effects);
+        };
         self.write(ElectionState { epoch, voted_for: Some(self.me.node) }, effects);
         self.role = Role::Candidate { granted: BTreeSet::new(), refused: BTreeSet::new() };
         self.deadline = now + self.timing.election(self.backoff, random);

@@ -22,7 +22,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
     controller::PartitionImage,
-    planted,
+    invariant, planted,
     types::{BrokerEpoch, LeaderEpoch, Mono, NodeId, Offset, PartitionEpoch},
 };
 
@@ -122,6 +122,11 @@ impl Leader {
         let proposed = self.proposed.iter().flatten().map(|(node, _)| node);
         let added = proposed.filter(|node| !self.in_sync.contains(node));
         self.in_sync.iter().chain(added).map(|node| NodeId(*node))
+    }
+
+    /// The `min.insync.replicas` that it applies.
+    pub fn min_in_sync(&self) -> usize {
+        self.min_in_sync
     }
 
     /// Whether at least `min.insync.replicas` replicas are in sync, so that records can be committed.
@@ -259,7 +264,22 @@ impl Leader {
     /// `local_end`. Returns `None` if too few replicas are in sync.
     #[inline]
     pub fn committed(&self, local_end: Offset) -> Option<Offset> {
-        self.has_min_in_sync().then(|| self.ends_of(self.maximal_in_sync()).fold(local_end, Offset::min))
+        let end = self
+            .has_min_in_sync()
+            .then(|| self.ends_of(self.maximal_in_sync()).fold(local_end, Offset::min))?;
+        let holders = self.in_sync.iter().filter(|node| self.has(NodeId(**node), end)).count();
+        invariant!(
+            self.in_sync.len().max(self.min_in_sync) <= holders,
+            "REPL-9: offset {end} is committed on {holders} of {:?}, with a minimum of {}",
+            self.in_sync,
+            self.min_in_sync
+        );
+        Some(end)
+    }
+
+    /// Whether a replica is this one, or has confirmed all records below `end`.
+    fn has(&self, node: NodeId, end: Offset) -> bool {
+        node == self.me || end <= self.followers.get(&node).map_or(Offset(0), |follower| follower.end)
     }
 
     /// Returns the log end offsets of the followers among `replicas`.
@@ -316,6 +336,14 @@ impl Leader {
         if wanted == self.in_sync {
             return None;
         }
+        let may_count = |node: &i32| {
+            self.in_sync.contains(node) || self.has(NodeId(*node), high_watermark.max(self.epoch_start))
+        };
+        invariant!(
+            wanted.iter().all(may_count) && wanted.contains(&self.me.0) == self.in_sync.contains(&self.me.0),
+            "REPL-10: {wanted:?} is proposed in place of {:?}, at the high watermark {high_watermark}",
+            self.in_sync
+        );
         planted!("replica/shrinks-before-the-decision", self.in_sync.retain(|node| wanted.contains(node)););
         self.proposed = Some(wanted.iter().map(|node| (*node, self.epoch_of(NodeId(*node)))).collect());
         self.proposal()

@@ -199,7 +199,7 @@ impl<E: Env> Flusher<E> {
     }
 
     async fn renew_original(&self) {
-        let _under_way = self.pending.begin(0, 0);
+        let _under_way = self.syncer.pending.begin(0, 0);
         let _ = original::renew(&self.disk).await;
     }
 
@@ -209,10 +209,10 @@ impl<E: Env> Flusher<E> {
         let _turn = self.checkpoint_lock.lock().await;
         let touched = self.take_touched();
         // Once the checkpoint has synced the logs, retiring the journal needs no further segment syncs.
-        let has_journal = self.seal_journal().await;
+        let has_journal = self.journal.seal().await;
         let is_covered = self.sync_for_checkpoint(&touched).await;
         if has_journal {
-            self.retire_journal_soon();
+            self.journal.retire_soon();
         }
         let is_written = is_covered && self.write_all_files().await;
         if is_written {
@@ -236,7 +236,7 @@ impl<E: Env> Flusher<E> {
             if !self.sync_for_checkpoint(&self.checkpoints.take_uncovered(count)).await {
                 break false;
             } else if self.checkpoints.uncovered.lock().is_empty() {
-                self.rotate_journal().await;
+                self.journal.rotate().await;
                 break self.write_all_files().await;
             }
         };
@@ -248,7 +248,7 @@ impl<E: Env> Flusher<E> {
     }
 
     async fn next_step(&self, pace: &mut Pace) -> usize {
-        pace.next(&self.env, &self.foreground, CHECKPOINT_PARTITIONS).await
+        pace.next(&self.env, &self.syncer.foreground, CHECKPOINT_PARTITIONS).await
     }
 
     /// Begins a checkpoint, and returns the partitions that it has to cover.
@@ -417,7 +417,7 @@ impl<E: Env> Flusher<E> {
     }
 
     async fn write_offsets(&self, file: &'static str, offsets: &Offsets) -> io::Result<()> {
-        let _under_way = self.pending.begin(0, 0);
+        let _under_way = self.syncer.pending.begin(0, 0);
         let written = replace_file(&self.disk, file, checkpoint::print(offsets).into()).await;
         if let Err(e) = &written {
             tracing::error!(name: "write-file", "writing {file} failed: {e}");

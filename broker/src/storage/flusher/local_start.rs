@@ -94,7 +94,7 @@ impl<E: Env> Flusher<E> {
         start: &LocalStart,
         must_write: bool,
     ) -> Result<(), ErrorCode> {
-        self.release_journal(&[partition.id()]).await.map_err(|_| ErrorCode::KafkaStorageError)?;
+        self.journal.release(&[partition.id()]).await.map_err(|_| ErrorCode::KafkaStorageError)?;
         if must_write {
             partition.truncation().may_truncate(self.write_checkpoints().await)?;
         }
@@ -115,7 +115,7 @@ impl<E: Env> Flusher<E> {
     ) -> Result<(), ErrorCode> {
         let file = partition.local_start_steps().open_file()?;
         let written = async {
-            let under_way = self.pending.begin(0, 0);
+            let under_way = self.syncer.pending.begin(0, 0);
             self.disk.submit(&file, 0, &mut vec![Bytes::from(start.to_file())]).await?;
             drop(under_way);
             self.sync_or_fail(std::slice::from_ref(&file), &[]).await

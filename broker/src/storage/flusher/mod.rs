@@ -6,6 +6,7 @@ mod evidence;
 mod journal;
 mod local_start;
 mod pace;
+mod syncer;
 mod writeback;
 
 use std::{
@@ -23,6 +24,7 @@ use ottla_core::{
         until,
     },
     errors::ErrorCode,
+    invariant,
     log::{
         SyncSet,
         checkpoint::{HIGH_WATERMARK_FILE, Offsets},
@@ -35,7 +37,7 @@ use ottla_core::{
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use self::{checkpoints::Checkpoints, evidence::Evidence, journal::Journal, pace::Foreground};
+use self::{checkpoints::Checkpoints, evidence::Evidence, journal::Journal, syncer::Syncer};
 use crate::storage::{
     partition::{Partition, shared::Shared},
     pending_syncs::PendingSyncs,
@@ -58,7 +60,7 @@ pub(crate) type Inherited = BTreeMap<&'static str, Offsets>;
 pub(crate) struct Flusher<E: Env> {
     env: E,
     disk: E::Disk,
-    sync_state: SyncState<E::Disk>,
+    syncer: Arc<Syncer<E>>,
     /// The state that the directory's partitions share with it.
     pub(crate) shared: Arc<Shared<E>>,
     /// Serializes checkpoints and truncations, which would otherwise replace the same file concurrently.
@@ -66,13 +68,11 @@ pub(crate) struct Flusher<E: Env> {
     /// Held from the selection of a sync's files until the sync is submitted. A later sync set omits items
     /// that an earlier one includes, such as a directory, so it must not overtake the earlier one.
     ordering: tokio::sync::Mutex<()>,
-    foreground: Foreground,
     checkpoints: Checkpoints<E>,
     registry: Mutex<Option<Registry<E>>>,
     unsynced: tokio::sync::Mutex<UnsyncedList>,
     evidence: Evidence,
-    pending: PendingSyncs<E>,
-    journal: Journal<E>,
+    pub(crate) journal: Journal<E>,
     /// Cancelled when a sync fails. Later syncs do not guarantee durability until the process restarts.
     pub(crate) failed: CancellationToken,
 }
@@ -103,21 +103,20 @@ impl<E: Env> Flusher<E> {
         sync_state: SyncState<E::Disk>,
         shared: Arc<Shared<E>>,
     ) -> Arc<Flusher<E>> {
+        let syncer = Arc::new(Syncer::new(env.clone(), sync_state));
         Arc::new(Flusher {
-            pending: PendingSyncs::new(env.clone()),
-            journal: Journal::new(),
+            journal: Journal::new(env.clone(), disk.clone(), shared.clone(), syncer.clone()),
+            failed: syncer.failed.clone(),
             shared,
             env,
             disk,
-            sync_state,
+            syncer,
             checkpoint_lock: tokio::sync::Mutex::new(()),
             ordering: tokio::sync::Mutex::new(()),
-            foreground: Foreground::default(),
             checkpoints: Checkpoints::new(),
             registry: Mutex::new(None),
             unsynced: tokio::sync::Mutex::default(),
             evidence: Evidence::default(),
-            failed: CancellationToken::new(),
         })
     }
 
@@ -140,13 +139,14 @@ impl<E: Env> Flusher<E> {
     /// Returns how long a sync or write has been overdue. A network volume can hang without returning an
     /// error.
     pub(crate) fn overdue(&self) -> Duration {
-        let of_syncs = self.pending.overdue().min(self.disk.since_last_sync().unwrap_or(Duration::MAX));
+        let of_syncs =
+            self.syncer.pending.overdue().min(self.disk.since_last_sync().unwrap_or(Duration::MAX));
         of_syncs.max(self.shared.writes.as_ref().map_or(Duration::ZERO, PendingSyncs::overdue))
     }
 
     /// Writes and syncs a file, and returns whether the disk works. A full disk counts as working.
     pub(crate) async fn probe(&self) -> bool {
-        let _under_way = self.pending.begin(0, 0);
+        let _under_way = self.syncer.pending.begin(0, 0);
         let written = async {
             let file = self.disk.open(PROBE_FILE, OpenMode::Create)?;
             self.disk.submit(&file, 0, &mut vec![Bytes::from_static(b"\n")]).await.map(|()| file)
@@ -157,7 +157,7 @@ impl<E: Env> Flusher<E> {
                 self.sync_or_fail(&[], &[]).await.is_ok()
             }
             Err(e) => {
-                self.sync_failed(&[], &e);
+                self.syncer.fail(&[], &e);
                 false
             }
         }
@@ -166,11 +166,11 @@ impl<E: Env> Flusher<E> {
     /// Measures the latency of a probe sync, unless a sync is in flight. A directory that gets no writes may
     /// have no other syncs to measure.
     pub(crate) async fn time_probe(&self) {
-        if !self.pending.is_idle() {
+        if !self.syncer.pending.is_idle() {
             return;
         }
         let began = self.env.now();
-        let _under_way = self.pending.begin(0, 0);
+        let _under_way = self.syncer.pending.begin(0, 0);
         // This write is only a measurement, so its failure does not take the directory offline.
         let Ok(file) = self.disk.open(PROBE_FILE, OpenMode::Create) else { return };
         let is_written = self.disk.submit(&file, 0, &mut vec![Bytes::from_static(b"\n")]).await.is_ok();
@@ -188,8 +188,7 @@ impl<E: Env> Flusher<E> {
         files: &[<E::Disk as Disk>::File],
         dirs: &[&str],
     ) -> io::Result<()> {
-        let _under_way = self.pending.begin(0, files.len() + dirs.len());
-        self.sync_state.sync(files, dirs).await.inspect_err(|e| self.sync_failed(&[], e))
+        self.syncer.sync_or_fail(files, dirs).await
     }
 
     /// Lets checkpoints replace the [`evidence`] of lost records. The controller must know the suspect
@@ -236,7 +235,7 @@ impl<E: Env> Flusher<E> {
             others.push(partition);
         }
         if unsynced != noted.written {
-            let _under_way = self.pending.begin(0, 0);
+            let _under_way = self.syncer.pending.begin(0, 0);
             if let Err(e) = replace_file(&self.disk, UNSYNCED_FILE, unsynced.to_file().into()).await {
                 tracing::error!(
                     name: "write-file",
@@ -299,7 +298,7 @@ impl<E: Env> Flusher<E> {
         let released = Some(partition.id());
         planted!("journal/outlives-truncation", let _ = self.shared.buffer.drain(released.as_slice()).await;);
         planted!("journal/outlives-truncation": released = None);
-        if let Err(e) = self.release_journal(released.as_slice()).await {
+        if let Err(e) = self.journal.release(released.as_slice()).await {
             let (topic, index) = (&partition.topic, partition.index);
             tracing::warn!(
                 "{topic}-{index} is not truncated yet, because the journal cannot be emptied: {e}"
@@ -317,6 +316,12 @@ impl<E: Env> Flusher<E> {
         self.env.race("a truncation is prepared, and not done").await;
         let start = partition.checkpoint_state().log_start;
         let had_local_start = partition.has_local_start();
+        invariant!(
+            !self.journal.covers(partition.id()),
+            "JOURNAL-2: {}-{} is truncated while the journal has entries of it",
+            partition.topic,
+            partition.index
+        );
         let set = partition.truncation().truncate(epoch, to, reset, self.env.wall())?;
         let is_synced = self.sync_one(partition, set).await;
         if is_synced && had_local_start && !partition.has_local_start() {
@@ -353,13 +358,13 @@ impl<E: Env> Flusher<E> {
         files: &[<E::Disk as Disk>::File],
         dirs: &[&str],
     ) -> io::Result<()> {
-        let _under_way = self.pending.begin(0, files.len() + dirs.len());
-        self.sync_state.sync(files, dirs).await
+        let _under_way = self.syncer.pending.begin(0, files.len() + dirs.len());
+        self.syncer.state.sync(files, dirs).await
     }
 
     /// Marks the page cache as trusted. Call this once the recovered records are durable.
     pub(crate) async fn trust_cache(&self) -> io::Result<()> {
-        self.sync_state.mark_trusted().await
+        self.syncer.state.mark_trusted().await
     }
 
     /// Runs the sync loops until the node stops. The queues are closed even if the future is dropped before
@@ -375,7 +380,14 @@ impl<E: Env> Flusher<E> {
 
     /// Writes back buffered records and retires journal files until the node stops.
     pub(crate) async fn run_background(self: Arc<Self>) {
-        until(self.run_writeback(), self.run_retirement()).await;
+        until(self.run_writeback(), self.journal.run_retirement()).await;
+    }
+
+    /// Syncs the partitions that bypass the journal.
+    async fn run_bypass(&self) {
+        loop {
+            self.sync_round(&self.journal.take_bypassed().await).await;
+        }
     }
 
     async fn flush(&self) {
@@ -385,14 +397,14 @@ impl<E: Env> Flusher<E> {
                 self.shared.queues.wake.notified().await;
                 continue;
             }
-            self.foreground.note(self.env.now());
-            let format = self.journal_for(round.len());
+            self.syncer.foreground.note(self.env.now());
+            let format = self.journal.format_for(round.len());
             // Buffering leaves the journal with the only on-disk copy of the records, so it requires parity.
             self.shared
                 .buffer
                 .set_open(format == Some(Format::Parity) && self.shared.buffer.space.is_held(self.env.now()));
             if format.is_some() {
-                self.journal_round(round).await;
+                self.journal.commit_round(round).await;
             } else {
                 self.sync_round(&round).await;
             }
@@ -402,7 +414,7 @@ impl<E: Env> Flusher<E> {
     /// Syncs the segments of these partitions.
     async fn sync_round(&self, round: &[Arc<Partition<E>>]) {
         // Start timing before taking the lock, because a hung checkpoint may be holding it.
-        let _under_way = self.pending.begin(0, 0);
+        let _under_way = self.syncer.pending.begin(0, 0);
         let ordering = self.ordering.lock().await;
         let sets: Vec<_> = round.iter().map(|p| p.syncs().sync_set()).collect();
         let is_synced = self.sync(round, sets, ordering).await;
@@ -446,10 +458,10 @@ impl<E: Env> Flusher<E> {
         dirs.dedup();
         planted!("flusher/syncs-no-directories", dirs.clear(););
         let bytes = found().map(|set| set.bytes).sum();
-        let under_way = self.pending.begin(bytes, files.len() + dirs.len());
+        let under_way = self.syncer.pending.begin(bytes, files.len() + dirs.len());
         let began = self.env.now();
         let mut result = {
-            let sync = self.sync_state.begin_sync(&files, &dirs);
+            let sync = self.syncer.state.begin_sync(&files, &dirs);
             drop(ordering);
             sync.await
         };
@@ -465,7 +477,7 @@ impl<E: Env> Flusher<E> {
         // descriptors when its partition is notified.
         drop(files);
         if let Err(e) = &result {
-            self.sync_failed(partitions, e);
+            self.syncer.fail(partitions, e);
             return false;
         }
         // Partitions whose buffered records could not be written are not notified and stay queued, like those
@@ -479,13 +491,6 @@ impl<E: Env> Flusher<E> {
         true
     }
 
-    /// Takes the partitions that waited for a failed sync offline, and marks the disk as failed.
-    fn sync_failed(&self, partitions: &[Arc<Partition<E>>], e: &io::Error) {
-        partitions.iter().for_each(|partition| partition.fail(&format!("syncing failed: {e}")));
-        tracing::error!(name: "sync", "syncing failed: {e}; {} partitions are offline", partitions.len());
-        self.failed.cancel();
-    }
-
     /// Renames files to their final names, now that their contents are durable.
     async fn rename(&self, renames: &[&(String, String)]) -> io::Result<()> {
         for (from, to) in renames {
@@ -496,6 +501,6 @@ impl<E: Env> Flusher<E> {
             }
         }
         let dirs: Vec<&str> = renames.iter().map(|(_, to)| parent(to)).collect();
-        self.sync_state.sync(&[], &dirs).await
+        self.syncer.state.sync(&[], &dirs).await
     }
 }

@@ -40,6 +40,8 @@ pub struct ReplicaState {
     pub proposed: Vec<(i32, BrokerEpoch)>,
     /// On a leader, the partition epoch in use. It may be older than the one in the node's replayed metadata.
     pub partition_epoch: Option<i32>,
+    /// On a leader, the `min.insync.replicas` in use.
+    pub min_in_sync: Option<usize>,
 }
 
 impl<E: Env> Partition<E> {
@@ -67,6 +69,7 @@ impl<E: Env> Partition<E> {
             maximal_in_sync,
             proposed: leader.and_then(|l| l.proposal()).map(|proposal| proposal.in_sync).unwrap_or_default(),
             partition_epoch: leader.map(|l| l.partition_epoch().0),
+            min_in_sync: leader.map(|l| l.min_in_sync()),
         })
     }
 }

@@ -37,7 +37,7 @@ impl<E: Env> ReplicaManager<E> {
     /// Applies the latest settings to the journals.
     pub(super) fn configure_journal(&self) {
         let settings = self.settings.latest().journal;
-        self.dirs.iter().for_each(|dir| dir.flusher.configure_journal(settings, Format::Parity));
+        self.dirs.iter().for_each(|dir| dir.flusher.journal.configure(settings, Format::Parity));
     }
 
     /// Removes the entries of earlier replicas of these partitions, which a replay would append to the new
@@ -51,7 +51,7 @@ impl<E: Env> ReplicaManager<E> {
         planted!("journal/outlives-its-replica", return true;);
         let ids: Vec<_> =
             indexes.iter().map(|index| PartitionId { topic: topic.id, index: *index }).collect();
-        ids.is_empty() || matches!(dir.unless_offline(dir.flusher.release_journal(&ids)).await, Some(Ok(())))
+        ids.is_empty() || matches!(dir.unless_offline(dir.flusher.journal.release(&ids)).await, Some(Ok(())))
     }
 
     /// Reads the journal at startup.
@@ -115,7 +115,7 @@ impl<E: Env> ReplicaManager<E> {
         checkpoints: &mut Checkpoints,
     ) -> Result<(), StartError> {
         let failed = |e| StartError::disk(&format!("checking {PENDING_LIST_FILE}"), e);
-        let lost = dir.flusher.lost_pending().map_err(failed)?;
+        let lost = dir.flusher.journal.lost_pending().map_err(failed)?;
         let known = lost.into_iter().filter_map(|id| Some((id, image.topic_by_id(id.topic)?)));
         let (suspects, sole): (Vec<_>, Vec<_>) =
             known.filter(|_| !checkpoints.clean).partition(|(id, topic)| {
@@ -136,7 +136,7 @@ impl<E: Env> ReplicaManager<E> {
             )));
         }
         suspects.iter().map(describe).for_each(|why| tracing::error!("{why}; that replica is suspect"));
-        dir.flusher.remove_pending_list().await.map_err(failed)
+        dir.flusher.journal.remove_pending_list().await.map_err(failed)
     }
 
     pub(super) fn is_sole_replica(&self, partition: &PartitionImage) -> bool {

@@ -480,7 +480,7 @@ impl<E: Env> ReplicaManager<E> {
         // The damaged replica is retained, and should have all its records.
         if let Some(dir) = self.dir_of(damaged) {
             dir.responds().await.then_some(())?;
-            dir.unless_offline(dir.flusher.retire_journal_of(&[damaged.id()])).await?.ok()?;
+            dir.unless_offline(dir.flusher.journal.retire_entries_of(&[damaged.id()])).await?.ok()?;
         }
         if topic.partition(index)?.leader.is_some_and(|leader| leader != self.node) {
             tracing::warn!("rebuilding {name}-{index} from its leader");

@@ -311,7 +311,7 @@ impl<E: Env> Moving<'_, E> {
         let (flusher, partition) = (self.copy.from.flusher.clone(), old.clone());
         let checkpointed = self.copy.from.call(async move {
             let id = partition.id();
-            flusher.checkpoint_some(&[partition]).await && flusher.release_journal(&[id]).await.is_ok()
+            flusher.checkpoint_some(&[partition]).await && flusher.journal.release(&[id]).await.is_ok()
         });
         let is_checkpointed = checkpointed.await == Some(true);
         let layout = self.check(old.move_source().detach())?;

@@ -203,7 +203,7 @@ impl<E: Env> ReplicaManager<E> {
                 .map(|(_, index)| *index);
             offline.extend(indexes.map(|index| PartitionId { topic: topic.id, index }));
         }
-        dir.flusher.inherit_journal(journal, &offline).await;
+        dir.flusher.journal.inherit(journal, &offline).await;
         tracing::info!(
             dir = dir.name,
             clean = checkpoints.clean,

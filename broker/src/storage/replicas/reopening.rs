@@ -97,7 +97,7 @@ impl<E: Env> ReplicaManager<E> {
             } else {
                 let id = Some(waiting.id());
                 ottla_core::planted!("buffer/outlives-its-log": id = None);
-                dir.flusher.retire_journal_of(id.as_slice()).await.is_ok()
+                dir.flusher.journal.retire_entries_of(id.as_slice()).await.is_ok()
             };
             if !is_released {
                 return Err(Attempt::Failed);
@@ -126,7 +126,7 @@ impl<E: Env> ReplicaManager<E> {
             let [log] = logs;
             if log.is_ok() {
                 // After a failure the entries are removed later, and before any truncation.
-                let _ = dir.flusher.forget_inherited(&[waiting.id()]).await;
+                let _ = dir.flusher.journal.forget_inherited(&[waiting.id()]).await;
             }
             Ok(log)
         });
@@ -160,7 +160,7 @@ impl<E: Env> ReplicaManager<E> {
         let known = Known { recovery_point, log_start, clean: false, cache_in_doubt: true };
         let (log, mut report) =
             self.open_in_background(dir, image, id, known, self.may_lack_end(dir, partition)).await?;
-        let entries = dir.flusher.pending_entries(id).await;
+        let entries = dir.flusher.journal.pending_entries(id).await;
         let entries = entries.map_err(|e| replay_failed(&e, known))?;
         self.replay(dir, partition, log, &entries, known, &mut report).await
     }

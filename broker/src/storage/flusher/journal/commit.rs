@@ -5,12 +5,16 @@ use std::{io, sync::Arc};
 use bytes::Bytes;
 use ottla_core::{
     env::{Disk, Env, File},
+    invariant,
     log::journal::{BLOCK_BYTES, FILES, RECORD_BYTES, Range},
     planted,
 };
 
-use super::passes::{Cursor, JournalFile};
-use crate::storage::{flusher::Flusher, partition::Partition};
+use super::{
+    Journal,
+    passes::{Cursor, JournalFile},
+};
+use crate::storage::partition::Partition;
 
 /// The maximum number of partitions per record. Together with the size limit, this bounds how long building a
 /// record occupies the thread.
@@ -24,18 +28,15 @@ const SPARED_BYTES: u64 = 16 << 20;
 type Ranges<E> = Vec<(Arc<Partition<E>>, Range<<E as Env>::Disk>)>;
 type FileOf<E> = JournalFile<<<E as Env>::Disk as Disk>::File>;
 
-impl<E: Env> Flusher<E> {
+impl<E: Env> Journal<E> {
     /// Makes the partitions of a round durable through the journal, or lets them bypass it.
-    pub(in crate::storage::flusher) async fn journal_round(&self, round: Vec<Arc<Partition<E>>>) {
+    pub(in crate::storage::flusher) async fn commit_round(&self, round: Vec<Arc<Partition<E>>>) {
         let mut round = round.into_iter();
         while 0 < round.len() {
-            let mut record = self.journal.writer.lock().await;
+            let mut record = self.writer.lock().await;
             let Some((cursor, mut ranges)) = self.select_ranges(&mut round) else { continue };
             ranges.retain(|(partition, range)| {
-                record
-                    .push(partition.id(), range)
-                    .inspect_err(|_| self.journal.bypass(partition.clone()))
-                    .is_ok()
+                record.push(partition.id(), range).inspect_err(|_| self.bypass(partition.clone())).is_ok()
             });
             let bytes = record.finish_in(cursor.format, cursor.salt);
             self.commit(cursor, bytes, ranges).await;
@@ -51,7 +52,7 @@ impl<E: Env> Flusher<E> {
         &self,
         round: &mut impl Iterator<Item = Arc<Partition<E>>>,
     ) -> Option<(Cursor, Ranges<E>)> {
-        let mut passes = self.journal.passes();
+        let mut passes = self.passes();
         let (mut cursor, mut ranges, mut bytes) = (None, Vec::new(), 0);
         while bytes < RECORD_BYTES
             && ranges.len() < RANGES_MAX
@@ -63,7 +64,7 @@ impl<E: Env> Flusher<E> {
             }
             let pass = if range.is_some() { passes.active(&self.env, &self.disk) } else { None };
             let Some((range, pass)) = range.zip(pass) else {
-                self.journal.bypass(partition);
+                self.bypass(partition);
                 continue;
             };
             pass.entries += 1;
@@ -86,18 +87,17 @@ impl<E: Env> Flusher<E> {
             Err(e) => return self.abandon_pass(cursor, ranges, &e),
         };
         if let Err(e) = self.sync_record(&file, bytes).await {
-            self.journal.passes().seal();
+            self.passes().seal();
             let partitions: Vec<_> = ranges.into_iter().map(|(partition, _)| partition).collect();
-            return self.sync_failed(&partitions, &e);
+            return self.syncer.fail(&partitions, &e);
         }
         // A write at the end restores the length of a file that was emptied externally, so check for a hole
         // too.
-        let has_grown =
-            self.journal.passes().files[cursor.file].as_ref().is_none_or(|before| before.len <= end);
+        let has_grown = self.passes().files[cursor.file].as_ref().is_none_or(|before| before.len <= end);
         if !self.disk.holds(FILES[cursor.file], &file.handle, file.len)
             || has_grown && file.handle.begins_with_hole()
         {
-            self.journal.passes().files[cursor.file] = None;
+            self.passes().files[cursor.file] = None;
             return self.abandon_pass(
                 cursor,
                 ranges,
@@ -120,13 +120,13 @@ impl<E: Env> Flusher<E> {
         slices.push(record);
         let end = cursor.position + slices.iter().map(|slice| slice.len() as u64).sum::<u64>();
         if cursor.position == 0 {
-            let is_new = self.journal.passes().files[cursor.file].is_none();
+            let is_new = self.passes().files[cursor.file].is_none();
             if is_new && !self.disk.has_room(end + SPARED_BYTES) {
                 return Ok(None);
             }
-            self.create_journal_files(cursor.format).await?;
+            self.create_files(cursor.format).await?;
         }
-        let mut len = self.journal.passes().files[cursor.file].as_ref().map_or(0, |file| file.len);
+        let mut len = self.passes().files[cursor.file].as_ref().map_or(0, |file| file.len);
         if len < end {
             // Do not pad with zeros if the next record is likely to use them all up.
             let growth = if end - cursor.position < GROWTH_BYTES / 2 { GROWTH_BYTES } else { 0 };
@@ -137,40 +137,46 @@ impl<E: Env> Flusher<E> {
             slices.push(vec![0; zeros as usize].into());
             len = end + zeros;
         }
-        let file = self.journal.passes().files[cursor.file].clone().expect("an active pass has its file");
+        let file = self.passes().files[cursor.file].clone().expect("an active pass has its file");
         self.disk.submit(&file.handle, cursor.position, &mut slices).await?;
         Ok(Some((JournalFile { len, ..file }, end)))
     }
 
     async fn sync_record(&self, file: &FileOf<E>, bytes: u64) -> io::Result<()> {
         planted!("journal/acknowledges-before-sync", return Ok(()););
-        let (_under_way, began) = (self.pending.begin(bytes, 1), self.env.now());
-        let result = self.sync_state.sync_apart(&file.handle).await;
+        let (_under_way, began) = (self.syncer.pending.begin(bytes, 1), self.env.now());
+        let result = self.syncer.state.sync_apart(&file.handle).await;
         self.shared.sync_times.observe(self.env.now().since(began), bytes, 1);
         planted!("journal/ignores-failed-syncs": result = Ok(()));
         result
     }
 
     fn advance_pass(&self, cursor: Cursor, file: FileOf<E>, end: u64) {
-        let mut passes = self.journal.passes();
+        let mut passes = self.passes();
         passes.files[cursor.file] = Some(file);
         let pass = passes.live.back_mut().expect("the active pass is not retired");
+        invariant!(
+            (pass.cursor.sequence, pass.cursor.position) == (cursor.sequence, cursor.position)
+                && !pass.is_sealed,
+            "JOURNAL-4: pass {} has changed during the write of a record",
+            cursor.sequence
+        );
         pass.cursor.position = end;
         if 1.0 <= pass.fill() || cursor.format != passes.format {
             passes.seal();
-            self.journal.wake_retirement.notify_one();
+            self.wake_retirement.notify_one();
         }
     }
 
     /// Ends a pass whose last record may be incomplete. A later record would make that look like corruption.
     fn abandon_pass(&self, cursor: Cursor, ranges: Ranges<E>, e: &io::Error) {
         tracing::warn!("writing {} failed: {e}; syncing the segments instead", FILES[cursor.file]);
-        self.journal.passes().seal();
-        self.journal.wake_retirement.notify_one();
+        self.passes().seal();
+        self.wake_retirement.notify_one();
         self.bypass_all(ranges);
     }
 
     fn bypass_all(&self, ranges: Ranges<E>) {
-        ranges.into_iter().for_each(|(partition, _)| self.journal.bypass(partition));
+        ranges.into_iter().for_each(|(partition, _)| self.bypass(partition));
     }
 }

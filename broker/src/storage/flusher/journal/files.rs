@@ -9,35 +9,37 @@ use ottla_core::{
     planted,
 };
 
-use super::passes::{Cursor, JournalFile};
-use crate::storage::flusher::Flusher;
+use super::{
+    Journal,
+    passes::{Cursor, JournalFile},
+};
 
-impl<E: Env> Flusher<E> {
+impl<E: Env> Journal<E> {
     /// Creates the files that a pass in this format needs, if they are missing.
-    pub(super) async fn create_journal_files(&self, format: Format) -> io::Result<()> {
+    pub(super) async fn create_files(&self, format: Format) -> io::Result<()> {
         let dirs: &[&str] = &[""];
         planted!("journal/syncs-no-directory": dirs = &[]);
         for (index, name) in FILES.into_iter().enumerate() {
             if self.needs_creation(index) {
                 let handle = self.disk.open(name, OpenMode::Truncate)?;
                 self.disk.submit(&handle, 0, &mut vec![format.header(self.env.random_u64(), 0)]).await?;
-                self.sync_or_fail(std::slice::from_ref(&handle), dirs).await?;
-                self.journal.passes().files[index] = Some(JournalFile { handle, len: format.header_bytes() });
+                self.syncer.sync_or_fail(std::slice::from_ref(&handle), dirs).await?;
+                self.passes().files[index] = Some(JournalFile { handle, len: format.header_bytes() });
             }
         }
         // An earlier release would remove the files and leave the marker.
-        if format == Format::Parity && self.journal.passes().marker.is_none() {
+        if format == Format::Parity && self.passes().marker.is_none() {
             let marker = self.disk.open(MARKER_FILE, OpenMode::Create)?;
             marker.set_len(MARKER_BYTES as u64)?;
-            self.sync_or_fail(std::slice::from_ref(&marker), dirs).await?;
-            self.journal.passes().marker = Some(marker);
+            self.syncer.sync_or_fail(std::slice::from_ref(&marker), dirs).await?;
+            self.passes().marker = Some(marker);
         }
         Ok(())
     }
 
     /// Whether a file does not exist yet, or has been removed or emptied since its retirement.
     fn needs_creation(&self, index: usize) -> bool {
-        let passes = self.journal.passes();
+        let passes = self.passes();
         let is_retired = passes.oldest_sealed().is_none_or(|pass| pass.cursor.file != index);
         passes.files[index]
             .as_ref()
@@ -46,16 +48,16 @@ impl<E: Env> Flusher<E> {
 
     /// Records in the marker file that a pass is synced up to `end`.
     pub(super) fn mark_synced(&self, cursor: Cursor, end: u64) {
-        let Some(marker) = self.journal.passes().marker.clone() else { return };
+        let Some(marker) = self.passes().marker.clone() else { return };
         let (at, slot) = marker_slot(cursor.file, cursor.salt, end);
         // Ignore errors, because the previous position is still a valid lower bound.
         let _ = begin_write(&self.disk, &marker, at, slot);
     }
 
     /// Removes the files. The caller syncs the directory.
-    pub(super) async fn remove_journal_files(&self) -> io::Result<()> {
+    pub(super) async fn remove_files(&self) -> io::Result<()> {
         self.remove_if_present(MARKER_FILE).await?;
-        self.sync_or_fail(&[], &[""]).await?;
+        self.syncer.sync_or_fail(&[], &[""]).await?;
         for name in FILES {
             self.remove_if_present(name).await?;
         }

@@ -15,7 +15,7 @@ use ottla_core::{
     types::{PartitionId, PartitionIndex},
 };
 
-use crate::storage::flusher::Flusher;
+use super::Journal;
 
 /// The last line of the list of pending partitions.
 const LIST_END: &str = "end\n";
@@ -35,20 +35,20 @@ impl Inherited {
     }
 }
 
-impl<E: Env> Flusher<E> {
+impl<E: Env> Journal<E> {
     /// Takes over the journal after the logs have been recovered and synced, except those that are `offline`.
     /// If the disk is full, the old files stay and the journal is unavailable until they can be replaced.
     ///
     /// If an earlier process has removed the files without a sync, opening the metadata log has synced the
     /// directory.
-    pub(crate) async fn inherit_journal(&self, recovered: Recovered, offline: &BTreeSet<PartitionId>) {
+    pub(crate) async fn inherit(&self, recovered: Recovered, offline: &BTreeSet<PartitionId>) {
         let is_outdated = recovered.has_files();
         let mut inherited = Inherited { pending: recovered, stale: BTreeSet::new(), is_outdated };
         planted!("journal/drops-unopened-logs", inherited.forget(|_| true););
         inherited.forget(|partition| !offline.contains(&partition));
-        *self.journal.inherited.lock().await = Some(inherited);
+        *self.inherited.lock().await = Some(inherited);
         if self.settle_inherited().await.is_err() {
-            self.retire_journal_soon();
+            self.retire_soon();
         }
     }
 
@@ -57,7 +57,7 @@ impl<E: Env> Flusher<E> {
     /// # Errors
     /// The entries cannot be read.
     pub(crate) async fn pending_entries(&self, partition: PartitionId) -> io::Result<Vec<Entry>> {
-        let mut inherited = self.journal.inherited.lock().await;
+        let mut inherited = self.inherited.lock().await;
         let Some(Inherited { pending, .. }) = inherited.as_mut() else { return Ok(Vec::new()) };
         // The files may be replaced during the replay.
         pending.load(&self.disk)?;
@@ -69,18 +69,18 @@ impl<E: Env> Flusher<E> {
     /// # Errors
     /// The disk fails or is full. The removal is then retried in the background.
     pub(crate) async fn forget_inherited(&self, partitions: &[PartitionId]) -> io::Result<()> {
-        let is_on_disk = self.journal.inherited.lock().await.as_mut().is_some_and(|inherited| {
+        let is_on_disk = self.inherited.lock().await.as_mut().is_some_and(|inherited| {
             inherited.forget(|pending| partitions.contains(&pending));
             partitions.iter().any(|partition| inherited.stale.contains(partition))
         });
         if !is_on_disk {
             return Ok(());
         }
-        self.settle_inherited().await.inspect_err(|_| self.retire_journal_soon())
+        self.settle_inherited().await.inspect_err(|_| self.retire_soon())
     }
 
     pub(super) async fn forget_all_inherited(&self) -> io::Result<()> {
-        if let Some(inherited) = self.journal.inherited.lock().await.as_mut() {
+        if let Some(inherited) = self.inherited.lock().await.as_mut() {
             inherited.forget(|_| true);
         }
         self.settle_inherited().await
@@ -111,7 +111,7 @@ impl<E: Env> Flusher<E> {
     /// The disk fails.
     pub(crate) async fn remove_pending_list(&self) -> io::Result<()> {
         match self.disk.remove(PENDING_LIST_FILE) {
-            Ok(()) => self.sync_or_fail(&[], &[""]).await,
+            Ok(()) => self.syncer.sync_or_fail(&[], &[""]).await,
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
             Err(e) => Err(e),
         }
@@ -119,7 +119,7 @@ impl<E: Env> Flusher<E> {
 
     /// Leaves only the pending entries on disk, and makes the journal available.
     pub(super) async fn settle_inherited(&self) -> io::Result<()> {
-        let mut inherited = self.journal.inherited.lock().await;
+        let mut inherited = self.inherited.lock().await;
         let Some(inherited) = inherited.as_mut() else { return Ok(()) };
         if inherited.is_outdated {
             if inherited.pending.is_empty() {
@@ -133,15 +133,15 @@ impl<E: Env> Flusher<E> {
                     inherited.pending.partitions().map(|id| format!("{} {}\n", id.topic, id.index)).collect();
                 replace_file(&self.disk, PENDING_LIST_FILE, (list + LIST_END).into()).await?;
             }
-            let is_open = self.journal.passes().is_open;
+            let is_open = self.passes().is_open;
             if !is_open {
-                self.remove_journal_files().await?;
+                self.remove_files().await?;
             }
-            self.sync_state.sync(&[], &[""]).await.inspect_err(|e| self.sync_failed(&[], e))?;
+            self.syncer.state.sync(&[], &[""]).await.inspect_err(|e| self.syncer.fail(&[], e))?;
             inherited.stale.clear();
             inherited.is_outdated = false;
         }
-        self.journal.passes().is_open = true;
+        self.passes().is_open = true;
         Ok(())
     }
 }

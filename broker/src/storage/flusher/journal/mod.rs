@@ -16,16 +16,24 @@ use std::sync::Arc;
 use ottla_core::{
     env::Env,
     log::journal::{Format, RecordBuilder},
+    types::PartitionId,
 };
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use self::{inherited::Inherited, passes::Passes};
-use super::Flusher;
-use crate::{common::settings::JournalSettings, storage::partition::Partition};
+use super::syncer::Syncer;
+use crate::{
+    common::settings::JournalSettings,
+    storage::partition::{Partition, shared::Shared},
+};
 
 /// The journal of one directory.
-pub(super) struct Journal<E: Env> {
+pub(crate) struct Journal<E: Env> {
+    env: E,
+    disk: E::Disk,
+    shared: Arc<Shared<E>>,
+    syncer: Arc<Syncer<E>>,
     /// Lock order: take this lock before a partition's lock, never after.
     passes: Mutex<Passes<E>>,
     /// Held from the selection of a record's ranges until their partitions are notified that they are
@@ -42,8 +50,12 @@ pub(super) struct Journal<E: Env> {
 }
 
 impl<E: Env> Journal<E> {
-    pub(super) fn new() -> Journal<E> {
+    pub(super) fn new(env: E, disk: E::Disk, shared: Arc<Shared<E>>, syncer: Arc<Syncer<E>>) -> Journal<E> {
         Journal {
+            env,
+            disk,
+            shared,
+            syncer,
             passes: Mutex::new(Passes::new()),
             writer: tokio::sync::Mutex::default(),
             retiring: tokio::sync::Mutex::default(),
@@ -62,33 +74,35 @@ impl<E: Env> Journal<E> {
         self.bypassed.lock().push(partition);
         self.wake_bypass.notify_one();
     }
-}
 
-impl<E: Env> Flusher<E> {
     /// Turns the journal on, or off with `None`.
-    pub(crate) fn configure_journal(&self, settings: Option<JournalSettings>, format: Format) {
-        let mut passes = self.journal.passes();
+    pub(crate) fn configure(&self, settings: Option<JournalSettings>, format: Format) {
+        let mut passes = self.passes();
         (passes.settings, passes.format) = (settings, format);
     }
 
     /// Returns the journal's format if a round with this many partitions should use the journal. It is not
     /// used during a descriptor shortage, because each journaled partition holds a descriptor until its
     /// segment is synced.
-    pub(super) fn journal_for(&self, partitions: usize) -> Option<Format> {
-        let mut passes = self.journal.passes();
+    pub(super) fn format_for(&self, partitions: usize) -> Option<Format> {
+        let mut passes = self.passes();
         let format = passes.unsealed().map_or(passes.format, |pass| pass.cursor.format);
         (!self.shared.is_short() && passes.is_wanted(partitions, self.env.now())).then_some(format)
     }
 
-    /// Syncs the partitions that bypass the journal.
-    pub(super) async fn run_bypass(&self) {
+    /// Waits for partitions that bypass the journal. The caller syncs their segments.
+    pub(super) async fn take_bypassed(&self) -> Vec<Arc<Partition<E>>> {
         loop {
-            let round = std::mem::take(&mut *self.journal.bypassed.lock());
-            if round.is_empty() {
-                self.journal.wake_bypass.notified().await;
-            } else {
-                self.sync_round(&round).await;
+            let round = std::mem::take(&mut *self.bypassed.lock());
+            if !round.is_empty() {
+                return round;
             }
+            self.wake_bypass.notified().await;
         }
+    }
+
+    /// Whether a file of this process may have entries of the partition.
+    pub(super) fn covers(&self, partition: PartitionId) -> bool {
+        self.passes().covers(partition)
     }
 }

@@ -8,6 +8,7 @@ use std::{
 
 use ottla_core::{
     env::{Disk, Env},
+    invariant,
     log::journal::{FILES, Format},
     types::{Mono, Offset, PartitionId},
 };
@@ -109,6 +110,10 @@ impl<E: Env> Passes<E> {
         if self.live.back().is_none_or(|pass| pass.is_sealed) {
             let file =
                 (0..FILES.len()).find(|file| self.live.iter().all(|pass| pass.cursor.file != *file))?;
+            invariant!(
+                self.live.iter().all(|pass| pass.is_sealed && pass.cursor.file != file),
+                "JOURNAL-4: a new pass begins beside an open one, or in a file that is not retired"
+            );
             let volume_bytes = disk.volume().ok().map(|volume| volume.total_bytes).filter(|bytes| 0 < *bytes);
             let limit = settings.file_bytes.min(volume_bytes.unwrap_or(u64::MAX) / VOLUME_PART);
             let limit = limit.min(disk.file_max_bytes() / 2);
