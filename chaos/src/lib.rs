@@ -30,6 +30,7 @@ pub mod ask;
 pub mod explain;
 pub mod guarantees;
 
+pub mod model_turns;
 pub mod mutants;
 pub mod report;
 pub mod search;

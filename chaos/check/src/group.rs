@@ -60,6 +60,15 @@ enum Fence {
     None,
 }
 
+/// What unclean elections may have lost.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Losses {
+    /// Records of the group's topic. Members then go back, and commit lower offsets.
+    pub records: bool,
+    /// The end of the coordinator's log, with its commits and generations.
+    pub commits: bool,
+}
+
 /// Judges the history of members, and what is kept in the end.
 ///
 /// A group that stands empty, and whose next member speaks the other protocol, is replaced: generations begin anew, and
@@ -69,11 +78,17 @@ enum Fence {
 ///
 /// # Errors
 /// The violation, as a sentence that begins with its name.
-pub fn check(history: &[(usize, Told)], kept: &Kept, members: &[MemberPlan]) -> Result<Seen, String> {
+pub fn check(
+    history: &[(usize, Told)],
+    kept: &Kept,
+    members: &[MemberPlan],
+    losses: Losses,
+) -> Result<Seen, String> {
     let has = |protocol: Protocol| members.iter().any(|member| member.protocol == protocol);
     let generations: Vec<i32> = kept.generations.values().copied().collect();
     let fallen = generations.windows(2).find(|two| two[1] < two[0] && two[1] != REMOVED);
     let fence = match (fallen, has(Protocol::Consumer)) {
+        _ if losses.commits => Fence::None,
         (Some(_), true) if has(Protocol::Classic) => Fence::None,
         (Some(two), _) => {
             return Err(format!("GENERATION FELL: {} was written after {}", two[1], two[0]));
@@ -84,8 +99,10 @@ pub fn check(history: &[(usize, Told)], kept: &Kept, members: &[MemberPlan]) -> 
     if fence != Fence::None {
         one_owner_in_each_generation(history, &reused(&generations))?;
     }
-    nothing_skipped(history)?;
-    let acknowledged = commits_go_forward(history, &kept.committed, fence)?;
+    if !losses.records {
+        nothing_skipped(history)?;
+    }
+    let acknowledged = commits_go_forward(history, &kept.committed, fence, losses.records || losses.commits)?;
     let generations: BTreeSet<i32> = history
         .iter()
         .filter_map(|(_, told)| if let Told::Owns(generation, _) = told { Some(*generation) } else { None })
@@ -171,7 +188,12 @@ struct Asked {
 /// generation; the same partition, where each has an epoch of its own. What was acknowledged stays, unless the same
 /// generation asked before for what is there instead, and never had an answer: on a connection that was given up that may
 /// arrive late, and nothing in it tells a coordinator that newer commits have overtaken it, here as in Kafka.
-fn commits_go_forward(history: &[(usize, Told)], committed: &Offsets, fence: Fence) -> Result<u64, String> {
+fn commits_go_forward(
+    history: &[(usize, Told)],
+    committed: &Offsets,
+    fence: Fence,
+    may_fall: bool,
+) -> Result<u64, String> {
     let mut asked: BTreeMap<(usize, usize), Asked> = BTreeMap::new();
     // The newest generation that committed, and the farthest offsets that were acknowledged.
     let (mut newest, mut kept, mut acknowledged) = (-1, Offsets::new(), 0);
@@ -198,7 +220,7 @@ fn commits_go_forward(history: &[(usize, Told)], committed: &Offsets, fence: Fen
             }
             Told::Read(place, offset) => {
                 let floor = floors.remove(&(*member, place.clone())).unwrap_or(0);
-                if *offset < floor && !may_come_late(&asked, &newest_of, place, *offset) {
+                if *offset < floor && !may_fall && !may_come_late(&asked, &newest_of, place, *offset) {
                     return Err(format!(
                         "COMMIT LOST: member {member} begins {}-{} at offset {offset}, and {floor} was committed before",
                         place.0, place.1
@@ -247,7 +269,7 @@ fn commits_go_forward(history: &[(usize, Told)], committed: &Offsets, fence: Fen
     }
     for (place, offset) in &kept {
         let found = committed.get(place).copied().unwrap_or(-1);
-        if found < *offset && !may_come_late(&asked, &newest_of, place, found) {
+        if found < *offset && !may_fall && !may_come_late(&asked, &newest_of, place, found) {
             return Err(format!(
                 "COMMIT LOST: {}-{} was committed up to {offset}, and {found} is committed",
                 place.0, place.1
@@ -364,7 +386,7 @@ mod tests {
         let offsets = Offsets::from([((T.to_owned(), 0), committed)]);
         let kept = Kept { committed: offsets, generations: written(generations) };
         let members: Vec<MemberPlan> = protocols.iter().map(|protocol| member(*protocol)).collect();
-        let result = check(history, &kept, &members);
+        let result = check(history, &kept, &members, Losses::default());
         result.map_or_else(|e| e.split(':').next().unwrap_or_default().to_owned(), |_| "holds".into())
     }
 
@@ -420,7 +442,7 @@ mod tests {
         assert_eq!(verdict(&beside, 2), "TWO OWNERS");
         let both = Offsets::from([((T.to_owned(), 0), 2), ((T.to_owned(), 1), 0)]);
         let kept = Kept { committed: both, generations: written(&[1, 2]) };
-        assert!(check(&beside, &kept, &[member(Protocol::Consumer)]).is_ok());
+        assert!(check(&beside, &kept, &[member(Protocol::Consumer)], Losses::default()).is_ok());
     }
 
     #[test]

@@ -34,7 +34,7 @@ pub(crate) enum Outcome {
 /// How a process of the simulator has ended.
 enum End {
     Passed,
-    /// The violation, and the run's number in a search.
+    /// The violation, and the run's number in a search, unless a model has found it.
     Violated(String, Option<u64>),
     Died(&'static str),
 }
@@ -138,11 +138,21 @@ impl Simulator {
                         return Ok(Outcome::Found { how: how.into(), seconds, needs_fault: false });
                     }
                     End::Violated(violation, run) => {
+                        let id = violation.split(':').next().unwrap_or_default();
+                        let Some(run) = run else {
+                            return Ok(Outcome::Found {
+                                how: format!("{id} by a model"),
+                                seconds,
+                                needs_fault: false,
+                            });
+                        };
                         let suffix = plans.map_or(String::new(), |name| format!("-{name}"));
-                        let plan = format!("{number}/search{suffix}-{}.ron", run.unwrap_or_default());
-                        let needs_fault = self.needs_fault(&number, &self.failures.join(plan))?;
-                        let how = violation.split(':').next().unwrap_or_default().into();
-                        return Ok(Outcome::Found { how, seconds, needs_fault });
+                        let plan = self.failures.join(format!("{number}/search{suffix}-{run}.ron"));
+                        return Ok(Outcome::Found {
+                            how: id.into(),
+                            seconds,
+                            needs_fault: self.needs_fault(&number, &plan)?,
+                        });
                     }
                 }
             }

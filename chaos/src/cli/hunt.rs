@@ -95,6 +95,7 @@ struct Total {
     reached: Reached,
     /// The number of runs that have relaxed each check.
     relaxed: BTreeMap<String, u64>,
+    excused: ottla_chaos_run::Excused,
     spent: Spent,
 }
 
@@ -108,6 +109,7 @@ impl Total {
             .for_each(|check| *self.relaxed.entry(check.to_owned()).or_default() += 1);
         self.faults += plan.events.len() as u64 + u64::from(plan.hold.is_some());
         self.counts += verdict.counts;
+        self.excused += &verdict.excused;
         self.groups += verdict.groups;
         self.seen.generations += verdict.seen.generations;
         self.seen.commits += verdict.seen.commits;
@@ -271,7 +273,11 @@ impl Hunt {
 
     fn tell(&self, total: &Total, real: f64) {
         let Total { runs, acknowledged, simulated, .. } = total;
-        let speed = simulated / real;
+        let (speed, excused) = (simulated / real, &total.excused);
+        let shares = excused.checks.iter().chain([(&"any check that a fault relaxes", &excused.any)]);
+        let shares = Vec::from_iter(
+            shares.map(|(check, time)| (*check, time.as_secs_f64() / excused.total.as_secs_f64().max(1.0))),
+        );
         if self.json {
             let sentences = Situation::ALL.iter().map(|(_, sentence)| sentence);
             let counts = total.reached.iter().map(|counts| counts[..FAULT_NAMES.len()].to_vec());
@@ -282,7 +288,7 @@ impl Hunt {
                 "seeds": total.progress.runs, "failed": total.progress.failed, "acknowledged": acknowledged,
                 "simulated_seconds": simulated, "real_seconds": real, "commit": *COMMIT, "version": VERSION,
                 "faults_missed": total.missed, "faults_softened": total.softened,
-                "relaxed": total.relaxed,
+                "relaxed": total.relaxed, "excused": shares.into_iter().collect_tree::<BTreeMap<_, _>>(),
                 "command": std::env::args().skip(1).collect::<Vec<_>>(),
             });
             println!("{told}");
@@ -304,7 +310,12 @@ impl Hunt {
         unlike_the_plan(total.faults, total.missed, total.softened)
             .iter()
             .for_each(|told| println!("{told}"));
-        for (check, count) in &total.relaxed {
+        for (check, share) in shares {
+            println!("relaxed in {:>5.1} % of the partition-seconds: {check}", 100.0 * share);
+        }
+        for (check, count) in
+            total.relaxed.iter().filter(|(check, _)| !excused.checks.contains_key(check.as_str()))
+        {
             println!("relaxed in {:>5.1} % of the runs: {check}", 100.0 * *count as f64 / *runs as f64);
         }
         self.tell_reached(&total.reached);

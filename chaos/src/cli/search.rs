@@ -12,13 +12,19 @@ use std::{
 };
 
 use clap::Args;
-use ottla_chaos::{Plan, Verdict, run, search::Corpus};
+use ottla_chaos::{
+    Plan, Verdict,
+    model_turns::{Turn, Turns},
+    run,
+    search::Corpus,
+};
+use ottla_chaos_model::{End, Report};
 use ottla_chaos_scenarios::{Scenario, find};
 use ottla_core::collect::CollectTree;
 
 use super::{
-    COMMIT, VERSION, build, exit_code, explain, in_parallel, is_over_after, json, keep_failure, sentence,
-    signals::stop_when_told, write,
+    COMMIT, VERSION, build, exit_code, explain, in_parallel, invocation, is_over_after, json, keep_failure,
+    mutants::planted, quoted, sentence, signals::stop_when_told, write,
 };
 
 #[derive(Args)]
@@ -60,6 +66,17 @@ pub(super) struct Search {
 const SAVE_EVERY: Duration = Duration::from_secs(60);
 const UNBROKEN: &str = "no thread panics under the lock";
 
+/// What a thread of the search does next.
+enum Job {
+    Run(u64, Box<Plan>),
+    Model(Turn),
+}
+
+enum Done {
+    Run(u64, Box<(Plan, Verdict)>),
+    Model(Turn, Result<Report, String>),
+}
+
 impl Search {
     pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
         if self.time.is_zero() {
@@ -77,20 +94,46 @@ impl Search {
         corpus.start_at(self.from);
         // A search that cannot keep its corpus would repeat the same runs each night.
         self.save(&corpus)?;
+        let turns = Mutex::new(Turns::new(self.from.wrapping_add(corpus.runs())));
         let (corpus, failures) = (Mutex::new(corpus), AtomicU64::new(0));
         let (is_over, is_told, began) = (is_over_after(Some(self.time)), stop_when_told(), Instant::now());
         let has_enough = || self.max_failures.is_some_and(|most| most <= failures.load(Ordering::Relaxed));
+        let mut runs_left = self.runs.unwrap_or(u64::MAX);
         let next = || {
-            (!is_over() && !is_told() && !has_enough())
-                .then(|| corpus.lock().expect(UNBROKEN).next_plan_of(self.scenario))
+            if runs_left == 0 || is_over() || is_told() || has_enough() {
+                return None;
+            }
+            // The models check the broker's state machines, and not a scenario's subsystem.
+            if let Some(turn) = turns.lock().expect(UNBROKEN).next_due().filter(|_| self.scenario.is_none()) {
+                return Some(Job::Model(turn));
+            }
+            runs_left -= 1;
+            let (number, plan) = corpus.lock().expect(UNBROKEN).next_plan_of(self.scenario);
+            Some(Job::Run(number, Box::new(plan)))
         };
-        let plans = iter::from_fn(next).take(self.runs.map_or(usize::MAX, |runs| runs as usize));
-        let (mut runs, mut new, mut simulated, mut saved) = (0, 0, 0.0, began);
+        let (mut runs, mut schedules, mut new, mut simulated, mut saved) = (0, 0, 0, 0.0, began);
         in_parallel(
             self.jobs,
-            plans,
-            |(number, plan)| (number, run(&plan, 0), plan),
-            |(number, verdict, plan)| {
+            iter::from_fn(next),
+            |job| match job {
+                Job::Run(number, plan) => {
+                    let verdict = run(&plan, 0);
+                    Done::Run(number, Box::new((*plan, verdict)))
+                }
+                Job::Model(turn) => Done::Model(turn, turn.take(&mut &is_told)),
+            },
+            |done| {
+                let (number, (plan, verdict)) = match done {
+                    Done::Run(number, result) => (number, *result),
+                    Done::Model(_, Ok(report)) if !matches!(report.end, End::Violation(_)) => {
+                        schedules += report.schedules;
+                        return turns.lock().expect(UNBROKEN).learn(&report);
+                    }
+                    Done::Model(turn, result) => {
+                        failures.fetch_add(1, Ordering::Relaxed);
+                        return self.report_model(turn, result);
+                    }
+                };
                 self.tell(number, &plan, &verdict);
                 failures.fetch_add(verdict.violation.is_some().into(), Ordering::Relaxed);
                 let mut corpus = corpus.lock().expect(UNBROKEN);
@@ -113,7 +156,7 @@ impl Search {
         if self.json {
             let told = serde_json::json!({
                 "commit": *COMMIT, "version": VERSION, "runs": runs, "runs_failed": failed, "probes": probes.len(), "new_probes": new,
-                "corpus_runs": corpus.runs(), "simulated_seconds": simulated, "real_seconds": real,
+                "corpus_runs": corpus.runs(), "model_schedules": schedules, "simulated_seconds": simulated, "real_seconds": real,
                 "coverage": self.coverage.then(|| probes.iter().copied().collect_tree::<std::collections::BTreeMap<_, _>>()),
             });
             println!("{told}");
@@ -129,6 +172,9 @@ impl Search {
                 corpus.runs(),
                 self.corpus().display()
             );
+            if 0 < schedules {
+                println!("{schedules} random schedules of the models");
+            }
             println!("{failed} failed");
         }
         self.save(&corpus).map(|()| exit_code(failed == 0))
@@ -161,6 +207,27 @@ impl Search {
         let next = path.with_added_extension(format!("{}.tmp", std::process::id()));
         write(&next, &corpus.to_json())?;
         fs::rename(&next, &path).map_err(|e| format!("{}: {e}", path.display()))
+    }
+
+    /// Prints a model's failure, and keeps its counterexample.
+    fn report_model(&self, turn: Turn, result: Result<Report, String>) {
+        let (name, mut command) = (turn.model.name, None);
+        let violation = match result.map(|report| report.end) {
+            Ok(End::Violation(found)) => {
+                let file =
+                    self.failures.join(format!("search-{name}-{}.txt", found.seed.unwrap_or(turn.seed)));
+                write(&file, &found.to_string()).unwrap_or_else(|why| eprintln!("chaos: {why}"));
+                command = Some(format!("{} {}model --replay {}", invocation(), planted(), quoted(&file)));
+                found.violation
+            }
+            other => format!("ASSERTION: the model cannot start: {}", other.err().unwrap_or_default()),
+        };
+        command.iter().for_each(|command| eprintln!("the model {name} fails: {command}  # at {}", build()));
+        if self.json {
+            println!("{}", serde_json::json!({ "model": name, "violation": violation, "command": command }));
+        } else {
+            println!("model {name}: {violation}");
+        }
     }
 
     /// Prints a run, and keeps its plan if it fails: a variant cannot be generated again from a seed.

@@ -290,7 +290,16 @@ fn unapplied(node: usize, image: &Image, state: &ReplicaState) -> Option<Duty> {
         Some(placed) if state.partition_epoch.is_some_and(|known| known < placed.partition_epoch.0) => {
             format!("the partition epoch {}", placed.partition_epoch.0)
         }
-        Some(_) => return None,
+        Some(placed) => {
+            let (topic, settled) =
+                (image.topic_by_id(state.topic_id)?, placed.replicas.len() - placed.adding.len());
+            let given = topic.configs.get("min.insync.replicas").and_then(|value| value.parse().ok());
+            let in_force = given.unwrap_or(image.default_min_in_sync(settled) as usize).min(settled).max(1);
+            state
+                .min_in_sync
+                .filter(|applied| *applied != in_force)
+                .map(|_| format!("min.insync.replicas={in_force}"))?
+        }
     };
     Some((
         format!("node {node} has replayed {what} for {}-{}, and not applied it", state.topic, state.index),

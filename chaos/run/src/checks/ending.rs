@@ -1,5 +1,7 @@
 //! The final comparison of a simulated run, with what the run has observed of its leaders.
 
+use ottla_chaos_check::group::Losses;
+
 use super::{
     Checker,
     invariants::Invariants,
@@ -25,8 +27,8 @@ impl Leaderships for ObservedLeaders<'_> {
         self.watch.excuses.elections.was_unclean(&name_of(partition))
     }
 
-    fn affects_group(&self) -> bool {
-        self.watch.excuses.elections.affects_group()
+    fn group_losses(&self) -> Losses {
+        self.watch.excuses.elections.group_losses()
     }
 
     fn may_be_replaced(&self, partition: i32, offset: i64) -> bool {

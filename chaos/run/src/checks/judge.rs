@@ -13,7 +13,7 @@ use crate::{
     workloads::{
         group::{
             self, GroupHistory,
-            check::{Kept, Seen},
+            check::{Kept, Losses, Seen},
             generations::generations,
         },
         producers::Histories,
@@ -38,8 +38,8 @@ pub(crate) trait Leaderships {
     /// Whether a partition may have had an unclean election.
     fn was_unclean(&self, partition: i32) -> bool;
 
-    /// Whether the group may have lost records or commits by one.
-    fn affects_group(&self) -> bool;
+    /// What the group may have lost by one.
+    fn group_losses(&self) -> Losses;
 
     /// Whether a change of leader explains the loss of the record that a leader had at this offset.
     fn may_be_replaced(&self, partition: i32, offset: i64) -> bool;
@@ -54,8 +54,8 @@ impl Leaderships for Plan {
         self.unclean
     }
 
-    fn affects_group(&self) -> bool {
-        self.unclean
+    fn group_losses(&self) -> Losses {
+        Losses { records: self.unclean, commits: self.unclean }
     }
 
     fn may_be_replaced(&self, _: i32, _: i64) -> bool {
@@ -128,9 +128,9 @@ pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn
     let mut judgement = Judgement::default();
     let is_promise = plan.oracle == Oracle::Promise;
     let kept = Kept { committed: read.committed.clone(), generations: generations(&read.group_log) };
-    match group::check::check(&told.group.lock(), &kept, &plan.members) {
+    let losses = if is_promise { leaders.group_losses() } else { Losses::default() };
+    match group::check::check(&told.group.lock(), &kept, &plan.members, losses) {
         Ok(seen) => judgement.seen = seen,
-        Err(_) if is_promise && leaders.affects_group() => {}
         Err(violation) => judgement.violations.push(violation),
     }
     let mut clients: Vec<_> = told.histories.iter().map(|history| history.lock().clone()).collect();

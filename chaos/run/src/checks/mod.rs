@@ -6,6 +6,7 @@ pub(crate) mod changes;
 pub(crate) mod deadlines;
 pub(crate) mod decisions;
 pub(crate) mod ending;
+pub(crate) mod excused;
 pub(crate) mod exposures;
 pub(crate) mod fencing;
 pub(crate) mod frozen;
@@ -67,6 +68,7 @@ pub(crate) struct Checker<'a> {
     exposures: Exposures,
     fencings: Fencings,
     changes: Changes,
+    pub(crate) meter: excused::Meter,
     /// The number of events at the last check of the nodes.
     checked_events: u64,
     /// The first violation that a recovered image showed.
@@ -96,6 +98,7 @@ impl<'a> Checker<'a> {
             exposures: Exposures::default(),
             fencings: Fencings::new(plan),
             changes: Changes::default(),
+            meter: excused::Meter::default(),
             checked_events: 0,
             found: None,
             image_draws: world.draws("recovery"),
@@ -108,6 +111,7 @@ impl<'a> Checker<'a> {
         self.watch.lock().excuses.advance(self.world.elapsed());
         self.observe_outcomes(cluster);
         self.note_clocks(cluster);
+        self.measure_excuses(cluster);
         self.check_copies(cluster)?;
         self.fencings.check(self.world.elapsed(), cluster)?;
         // Without an event, no node has sent or written anything.

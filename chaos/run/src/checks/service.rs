@@ -114,16 +114,22 @@ impl Checker<'_> {
             && outages.blocks.iter().all(|((from, to), count)| *count == 0 || is_node(from) && is_node(to))
     }
 
-    /// UNSERVED: a partition whose leader and in-sync replicas are healthy serves its producer, whatever fails elsewhere.
-    fn check_partitions(&mut self, cluster: &Cluster<'_>, now: Duration) -> Result<(), String> {
+    /// Why no partition owes its clients progress now.
+    pub(super) fn excuse_of_progress(&self, cluster: &Cluster<'_>, now: Duration) -> Option<Relaxed> {
         /// By then, a cluster without faults serves.
         const STARTED: Duration = Duration::from_secs(3);
-        let quorum = self.healthy_quorum(cluster);
         if cluster.outages.is_disturbed {
-            self.watch.lock().excuses.note(Relaxed::HeldUp);
-        } else if quorum.is_none() && now > STARTED {
-            self.watch.lock().excuses.note(Relaxed::NoQuorum);
+            return Some(Relaxed::HeldUp);
         }
+        (now > STARTED && self.healthy_quorum(cluster).is_none()).then_some(Relaxed::NoQuorum)
+    }
+
+    /// UNSERVED: a partition whose leader and in-sync replicas are healthy serves its producer, whatever fails elsewhere.
+    fn check_partitions(&mut self, cluster: &Cluster<'_>, now: Duration) -> Result<(), String> {
+        if let Some(relaxed) = self.excuse_of_progress(cluster, now) {
+            self.watch.lock().excuses.note(relaxed);
+        }
+        let quorum = self.healthy_quorum(cluster);
         let is_cut = quorum.as_ref().is_some_and(|(healthy, _)| self.is_one_node_cut(cluster, healthy));
         let cut_since = is_cut.then_some(self.service.owed_since);
         for (index, history) in (0..).map(PartitionIndex).zip(self.clients.histories.iter()) {

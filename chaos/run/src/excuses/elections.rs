@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use ottla_chaos_check::group::Losses;
 use ottla_core::share::config::STATE_TOPIC;
 
 use crate::{plan::Topic, workloads::transactions};
@@ -48,9 +49,9 @@ impl Elections {
         self.unclean().any(|partition| partition.rsplit_once('-').is_some_and(|(of, _)| of == topic))
     }
 
-    /// Whether the group that reads the history topic may have lost records or commits.
-    pub(crate) fn affects_group(&self) -> bool {
-        self.affects(Topic::History.name()) || self.affects(Topic::Offsets.name())
+    /// What the group that reads the history topic may have lost.
+    pub(crate) fn group_losses(&self) -> Losses {
+        Losses { records: self.affects(Topic::History.name()), commits: self.affects(Topic::Offsets.name()) }
     }
 
     /// Whether the clients of the shared topic may have lost records or state. A transaction may then stay open for ever.

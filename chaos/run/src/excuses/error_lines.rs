@@ -21,7 +21,7 @@ enum Cause {
     Disk(Ailment),
     /// The node's replica of a partition that the line names is damaged.
     Damage,
-    /// Another node's is.
+    /// Another node's is, or that node has reported the partition after damage to its checkpoints or its journal.
     DamageElsewhere,
     MetadataDamage,
     JournalDamage,
@@ -62,18 +62,30 @@ fn causes(id: &str) -> &'static [Cause] {
     }
 }
 
+/// The partitions that each node has named in a line while it had a damaged checkpoint or journal.
+type Reported = BTreeSet<(usize, String)>;
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split([' ', ':', '/', ',', ';'])
+}
+
 fn names(text: &str, partition: &str) -> bool {
-    text.split([' ', ':', '/', ',', ';']).any(|word| word == partition)
+    words(text).any(|word| word == partition)
 }
 
 impl Cause {
-    fn explains(&self, excuses: &Excuses, node: usize, text: &str) -> bool {
+    fn explains(&self, excuses: &Excuses, reported: &Reported, node: usize, text: &str) -> bool {
         let Excuses { disks, elections, store, .. } = excuses;
         let is_named = |path| parent(path).is_empty() || names(text, parent(path));
         match self {
             Disk(ailment) => disks.has(node, *ailment),
             Damage => disks.damaged().any(|(of, path)| of == node && is_named(path)),
-            DamageElsewhere => disks.damaged().any(|(of, path)| of != node && is_named(path)),
+            DamageElsewhere => {
+                disks.damaged().any(|(of, path)| of != node && !parent(path).is_empty() && is_named(path))
+                    || reported.iter().any(|(of, partition)| {
+                        *of != node && names(text, partition) && disks.is_damaged(*of, partition)
+                    })
+            }
             MetadataDamage => disks.is_damaged(node, METADATA_LOG),
             JournalDamage => disks.damaged().any(|(of, path)| of == node && journal::FILES.contains(&path)),
             Unclean => elections.unclean().any(|partition| names(text, partition)),
@@ -89,6 +101,7 @@ pub(crate) struct ErrorLines {
     /// Parts of lines that a user's scenario expects.
     pub(crate) expected: BTreeSet<&'static str>,
     pub(crate) unexpected: Option<String>,
+    reported: Reported,
 }
 
 impl ErrorLines {
@@ -106,9 +119,15 @@ impl ErrorLines {
 
     pub(crate) fn logged(&mut self, excuses: &Excuses, node: usize, id: &str, line: &LogLine) {
         let LogLine { source: (file, number), is_error, text } = line;
+        if excuses.disks.is_damaged(node, "") {
+            let is_partition =
+                |word: &&str| word.rsplit_once('-').is_some_and(|(_, index)| index.parse::<u32>().is_ok());
+            self.reported
+                .extend(words(text).filter(is_partition).map(|partition| (node, partition.to_owned())));
+        }
         if *is_error
             && !self.expected.iter().any(|part| text.contains(part))
-            && !causes(id).iter().any(|cause| cause.explains(excuses, node, text))
+            && !causes(id).iter().any(|cause| cause.explains(excuses, &self.reported, node, text))
         {
             self.unexpected
                 .get_or_insert(format!("ERROR LOGGED: node {node} logs \"{text}\" at {file}:{number}"));
@@ -133,5 +152,17 @@ mod tests {
         assert!(!is_excused(2, "open-replica", "t-1 is damaged"));
         assert!(!is_excused(1, "open-replica", "t-10 is damaged"));
         assert!(!is_excused(1, "sync", "t-1 is damaged"));
+    }
+
+    #[test]
+    fn a_damaged_journal_excuses_other_nodes_only_for_the_partitions_that_it_has_harmed() {
+        let (mut excuses, mut lines) = (Excuses::default(), ErrorLines::default());
+        excuses.disks.damage(1, journal::FILES[0]);
+        let mut is_excused = |node, id, text: &str| {
+            lines.logged(&excuses, node, id, &LogLine { source: ("", 0), is_error: true, text: text.into() });
+            lines.unexpected.take().is_none()
+        };
+        assert!(is_excused(1, "log-cut", "t-1 is cut") && is_excused(2, "fetched-batch", "t-1: rejected"));
+        assert!(!is_excused(2, "fetched-batch", "t-2: rejected"));
     }
 }

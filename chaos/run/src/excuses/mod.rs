@@ -56,6 +56,19 @@ impl Excuses {
         in_force.into_iter().filter(|(_, is)| *is).for_each(|(relaxed, _)| self.note(relaxed));
     }
 
+    /// The checks of a partition that faults of its replicas' nodes relax now.
+    pub(crate) fn of_partition(&self, name: &str, replicas: &[i32]) -> impl Iterator<Item = Relaxed> + use<> {
+        let has_replica = |is_on: &dyn Fn(usize) -> bool| replicas.iter().any(|node| is_on(*node as usize));
+        let all = [
+            (Relaxed::FaultyDisk, has_replica(&|node| self.disks.is_ailing(node))),
+            (Relaxed::DamagedFile, has_replica(&|node| self.disks.is_damaged(node, name))),
+            (Relaxed::WrongClock, self.clocks.has_held(name)),
+            (Relaxed::UncleanElection, self.elections.was_unclean(name)),
+            (Relaxed::FaultyStore, has_replica(&|node| self.store.affects(node))),
+        ];
+        all.into_iter().filter_map(|(relaxed, is)| is.then_some(relaxed))
+    }
+
     /// Notes that a check was relaxed.
     pub(crate) fn note(&mut self, relaxed: Relaxed) {
         self.relaxed.entry(relaxed).or_insert(self.now);

@@ -45,7 +45,7 @@ impl Relaxed {
         all.into_iter().filter_map(|(relaxed, is)| is.then_some(relaxed))
     }
 
-    pub(super) fn describe(self) -> &'static str {
+    pub(crate) fn describe(self) -> &'static str {
         match self {
             Relaxed::Everything => "invariants and models, with oracle=Everything",
             Relaxed::NoAcks => "loss of records with acks=0",

@@ -148,6 +148,7 @@ fn run_observed(
                 incomplete: run.incomplete(),
                 reached: situations::take(),
                 probes,
+                excused: run.checker.meter.excused.clone(),
                 unmodelled: run.checker.models.dropped(),
                 spent: Spent { total: spent::now() - began, ..run.checker.spent },
                 trace: world.trace_lines().into_iter().map(named).collect(),

@@ -6,7 +6,10 @@ use ottla_broker::GroupStats;
 use ottla_core::situations::Reached;
 use ottla_sim::world::Counts;
 
-use crate::{check::Misplaced, common::spent::Spent, excuses::PROBE_PREFIX, workloads::group::check::Seen};
+use crate::{
+    check::Misplaced, checks::excused::Excused, common::spent::Spent, excuses::PROBE_PREFIX,
+    workloads::group::check::Seen,
+};
 
 /// The result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -53,6 +56,8 @@ pub struct Verdict {
     pub reached: Reached,
     /// The finer coverage probes that the run has reached, each with the first time.
     pub probes: BTreeMap<String, Duration>,
+    /// For how long its faults have relaxed checks.
+    pub excused: Excused,
     /// The logs whose model was dropped, because the observed writes did not show what was committed. Only the histories and the
     /// invariants have judged them from then on.
     pub unmodelled: Vec<String>,
