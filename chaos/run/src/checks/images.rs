@@ -102,7 +102,10 @@ fn is_kept(
         let has_any = is_durable && kept.units.iter().any(|unit| unit.end <= kept.end);
         return if has_any { Err(format!("{topic}-{index} is gone")) } else { Ok(()) };
     };
-    let mut lasting = kept.units.iter().filter(|unit| kept.start <= unit.base && unit.end <= kept.end);
+    // A follower that restarts at its leader's log start checkpoints that offset before it removes its own records.
+    let has_restarted = log.start == log.end && log.start <= kept.highest_start;
+    let start = if has_restarted { log.start.max(kept.start) } else { kept.start };
+    let mut lasting = kept.units.iter().filter(|unit| start <= unit.base && unit.end <= kept.end);
     let lost = lasting.find(|unit| is_durable && (log.end < unit.end || unit.end <= log.start));
     if let Some(unit) = lost {
         let (start, end) = (log.start, log.end);

@@ -38,6 +38,8 @@ pub(crate) struct Kept {
     pub(crate) topic_id: Uuid,
     /// Where its log starts.
     pub(crate) start: Offset,
+    /// The highest log start of any replica of the partition.
+    pub(crate) highest_start: Offset,
     /// Where what is on disk ends.
     pub(crate) end: Offset,
     pub(crate) is_compacted: bool,
@@ -135,6 +137,7 @@ impl Invariants {
                 partition,
                 topic_id: state.topic_id,
                 start: state.log_start,
+                highest_start: self.partitions[log.partition].log_start,
                 end,
                 is_compacted,
                 is_tiered: is_tiered(&topic.configs),
