@@ -224,7 +224,10 @@ impl Search {
         };
         command.iter().for_each(|command| eprintln!("the model {name} fails: {command}  # at {}", build()));
         if self.json {
-            println!("{}", serde_json::json!({ "model": name, "violation": violation, "command": command }));
+            println!(
+                "{}",
+                serde_json::json!({ "model": name, "holds": false, "violation": violation, "command": command })
+            );
         } else {
             println!("model {name}: {violation}");
         }

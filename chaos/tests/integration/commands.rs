@@ -332,6 +332,17 @@ fn a_search_keeps_its_corpus_between_runs() {
 }
 
 #[test]
+fn a_search_runs_the_models_and_keeps_their_counterexamples() {
+    let dir = tempdir().unwrap();
+    let search = "--plant controller/lower-minimum-keeps-eligible search --jobs 1 --runs 3 --json";
+    let [json, _] = chaos(&dir, search, 1);
+    let mut lines = json.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let failure = lines.find(|line| line["model"] == "controller" && line["holds"] == false).expect(&json);
+    let again = failure["command"].as_str().unwrap().strip_prefix("cargo chaos").unwrap();
+    assert_eq!(line(&chaos(&dir, again, 1)[0], "violation:"), failure["violation"]);
+}
+
+#[test]
 fn each_mechanism_has_a_plan_for_exhaustive() {
     let dir = tempdir().unwrap();
     let [list, _] = chaos(&dir, "exhaustive --list", 0);

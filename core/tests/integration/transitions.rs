@@ -136,3 +136,16 @@ fn every_row_of_the_table_happens_and_nothing_else_does() {
         assert!(happened, "never {} on {:?} to {}", row.from.join("|"), row.on, row.to.join("|"));
     }
 }
+
+#[test]
+fn a_peer_cannot_make_the_epoch_overflow() {
+    let mut node = Driven::new();
+    node.step(Input::Leads(LeaderEpoch(i32::MAX - 1), NodeId(2)));
+    node.step(Input::Ended(LeaderEpoch(i32::MAX - 1), vec![NodeId(1)]));
+    assert_eq!((node.raft.leader().0, node.raft.role()), (LeaderEpoch(i32::MAX), "Candidate"));
+    node.wait();
+    node.step(Input::Members(voters(&[1])));
+    node.wait();
+    node.wait();
+    assert_eq!((node.raft.leader().0, node.raft.role()), (LeaderEpoch(i32::MAX), "Unattached"));
+}
