@@ -91,6 +91,9 @@ fn sizes_are_shown_and_a_missing_or_corrupt_object_fails_the_health_check() {
     let (reader, loss) =
         (start_reader(), r#"ottla_condition{id="object-corrupt",subject="partition tiered-0""#);
     until_served(operators, loss);
+    // The metric also shows a loss that the controller has yet to store.
+    let has_loss = |path| fs::read(path).is_ok_and(|log| log.windows(14).any(|id| id == b"object-corrupt"));
+    wait_for("the stored loss", || logs(dir.path()).into_iter().any(has_loss).then_some(()));
     drop(reader);
     node.stop();
     let (_node, at) = broker(&dir, &settings);
