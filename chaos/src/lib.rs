@@ -30,11 +30,11 @@ pub mod ask;
 pub mod explain;
 pub mod guarantees;
 
-pub mod model_turns;
 pub mod mutants;
 pub mod report;
 pub mod search;
 pub mod shrink;
+pub mod turns;
 
 mod promises;
 mod queue_plans;

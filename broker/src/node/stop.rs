@@ -69,8 +69,12 @@ impl<E: Env> Broker<E> {
 
 async fn close<E: Env>(dir: Arc<LogDir<E>>, all: Vec<Arc<Partition<E>>>, may_mark: bool) -> bool {
     all.iter().for_each(|p| p.finish());
-    let are_kept = dir.flusher.checkpoint().await && dir.flusher.checkpoint_starts().await;
-    let is_whole = are_kept && all.iter().all(|p| p.checkpoint_state().is_complete());
+    let are_covered = || all.iter().all(|p| p.checkpoint_state().is_complete());
+    // A checkpoint covers only completed writes. Those that were in flight have completed after its sync.
+    let are_kept = dir.flusher.checkpoint().await
+        && (are_covered() || dir.flusher.checkpoint().await)
+        && dir.flusher.checkpoint_starts().await;
+    let is_whole = are_kept && are_covered();
     let mark = async {
         dir.flusher.journal.remove().await?;
         super::empty_replicas::store(&dir.disk, &all).await;

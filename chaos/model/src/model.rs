@@ -25,6 +25,8 @@ pub struct Model {
     pub about: &'static str,
     /// The numbers that make it finite.
     pub bounds: &'static [Bound],
+    /// Settings that switch on what the defaults leave out. Each set is searched by itself, because together they have too many states.
+    pub passes: &'static [&'static str],
     probes: &'static [&'static str],
     exhaust: Exhaust,
     sample: RunSample,
@@ -42,6 +44,7 @@ impl Model {
             name,
             about,
             bounds,
+            passes: &[],
             probes,
             exhaust: exhaustive::search::<M>,
             sample: random::run::<M>,
@@ -49,8 +52,12 @@ impl Model {
         }
     }
 
+    pub(crate) const fn with_passes(self, passes: &'static [&'static str]) -> Model {
+        Model { passes, ..self }
+    }
+
     /// Visits every state within the bounds, unless there are more than `states_max` or `is_over` returns true. A state takes
-    /// about 50 bytes.
+    /// about 50 bytes. Without `settings`, it first does so for each of the [passes](Model::passes).
     ///
     /// # Errors
     /// The settings are invalid.
@@ -60,7 +67,20 @@ impl Model {
         states_max: u32,
         is_over: &mut dyn FnMut() -> bool,
     ) -> Result<Report, String> {
-        self.within(settings, |report, bounds| (self.exhaust)(report, bounds, states_max, is_over))
+        let passes = if settings.is_empty() { self.passes } else { &[] };
+        let passes = passes.iter().map(|pass| Vec::from_iter(pass.split(' ')));
+        let mut total: Option<Report> = None;
+        for settings in passes.chain([settings.to_vec()]) {
+            let mut report =
+                self.within(&settings, |report, bounds| (self.exhaust)(report, bounds, states_max, is_over))?;
+            if let Some(earlier) = total.take() {
+                report.add_earlier(earlier);
+            }
+            if matches!(total.insert(report).end, End::Violation(_) | End::Stopped) {
+                break;
+            }
+        }
+        Ok(total.expect("there is at least one pass"))
     }
 
     /// Runs a random schedule of `steps` steps for each seed, until `is_over` returns true. The seed also generates the bounds that

@@ -11,6 +11,8 @@ pub struct Report {
     pub model: &'static str,
     /// The bounds; `None` if each schedule generated its own.
     pub bounds: Option<Bounds>,
+    /// The bounds of the passes before that one. The counts include those.
+    pub earlier_bounds: Vec<Bounds>,
     /// The distinct states of an exhaustive search.
     pub states: u64,
     /// The random schedules that have run to their end.
@@ -28,7 +30,31 @@ pub struct Report {
 impl Report {
     pub(crate) fn new(model: &'static str, probes: &[&'static str]) -> Report {
         let probes = probes.iter().map(|probe| (*probe, 0)).collect();
-        Report { model, bounds: None, states: 0, schedules: 0, steps: 0, depth: 0, probes, end: End::Stopped }
+        Report {
+            model,
+            bounds: None,
+            earlier_bounds: Vec::new(),
+            states: 0,
+            schedules: 0,
+            steps: 0,
+            depth: 0,
+            probes,
+            end: End::Stopped,
+        }
+    }
+
+    /// Includes the passes before this one.
+    pub(crate) fn add_earlier(&mut self, earlier: Report) {
+        self.earlier_bounds = earlier.earlier_bounds.into_iter().chain(earlier.bounds).collect();
+        self.states += earlier.states;
+        self.steps += earlier.steps;
+        self.probes.iter_mut().zip(earlier.probes).for_each(|((_, count), (_, more))| *count += more);
+        match (&earlier.end, &self.end) {
+            (End::StateLimit, End::Complete) => (self.end, self.depth) = (End::StateLimit, earlier.depth),
+            (End::StateLimit, _) => self.depth = self.depth.min(earlier.depth),
+            (_, End::Complete) => self.depth = self.depth.max(earlier.depth),
+            _ => {}
+        }
     }
 
     /// Counts a step, and the probes that it has reached.

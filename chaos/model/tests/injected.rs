@@ -1,6 +1,6 @@
 //! The models pass on the production code, and find injected bugs. Failpoints are global, so each test holds their lock.
 
-use ottla_chaos_model::{ALL, End, Report, SCHEDULE_STEPS, find_in, models_for, named, replay};
+use ottla_chaos_model::{ALL, Bounds, End, Report, SCHEDULE_STEPS, find_in, models_for, named, replay};
 
 /// Each bug with the model and the bounds that find it, and the property that it violates first.
 const BUGS: &[(&str, &str, &str, &str)] = &[
@@ -131,6 +131,20 @@ fn small_bounds_are_covered_completely() {
         let report = exhaust(model, bounds, 100_000).unwrap();
         println!("{model}: {} states", report.states);
         assert_eq!(report.end, End::Complete, "{model}");
+    }
+}
+
+#[test]
+fn the_default_search_switches_no_operation_off() {
+    let _alone = fail::FailScenario::setup();
+    for model in ALL {
+        let report = model.exhaust(&[], 1, &mut || false).unwrap();
+        let values =
+            Vec::from_iter(report.earlier_bounds.iter().chain(&report.bounds).flat_map(Bounds::iter));
+        for bound in model.bounds.iter().filter(|bound| bound.random.1 > 0) {
+            let is_on = values.iter().any(|(name, value)| *name == bound.name && *value > 0);
+            assert!(is_on, "{} of {}", bound.name, model.name);
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs::{self, File},
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::{Command, Stdio},
     thread,
     time::{Duration, Instant},
@@ -34,8 +34,8 @@ pub(crate) enum Outcome {
 /// How a process of the simulator has ended.
 enum End {
     Passed,
-    /// The violation, and the run's number in a search, unless a model has found it.
-    Violated(String, Option<u64>),
+    /// The violation, and the line of JSON that has it.
+    Violated(String, Value),
     Died(&'static str),
 }
 
@@ -77,7 +77,7 @@ impl Simulator {
         };
         let violated = fs::read_to_string(output)?.lines().find_map(|line| {
             let verdict: Value = serde_json::from_str(line).ok()?;
-            Some(End::Violated(verdict["violation"].as_str()?.into(), verdict["run"].as_u64()))
+            Some(End::Violated(verdict["violation"].as_str()?.into(), verdict.clone()))
         });
         let end = match (violated, status.map(|status| status.code())) {
             (Some(violated), _) => violated,
@@ -108,11 +108,10 @@ impl Simulator {
 
     /// The mutants that would act in a search of these plans. With any other, the search would be the same as without it.
     pub(crate) fn reached(&self, plans: Plans, time: Duration) -> Result<Changes, Failure> {
-        let kept = self.failures.join("all");
         match self.search("all", plans, time)? {
             (End::Passed, reached) => Ok(reached),
-            (End::Violated(why, _), _) => {
-                Err(format!("a plan in {} fails without a mutant: {why}", kept.display()).into())
+            (End::Violated(why, verdict), _) => {
+                Err(format!("the search fails without a mutant: {why}\n{}", verdict["command"]).into())
             }
             (End::Died(how), _) => Err(format!("a search without a mutant ends with {how}").into()),
         }
@@ -137,22 +136,10 @@ impl Simulator {
                     End::Died(how) => {
                         return Ok(Outcome::Found { how: how.into(), seconds, needs_fault: false });
                     }
-                    End::Violated(violation, run) => {
+                    End::Violated(violation, verdict) => {
                         let id = violation.split(':').next().unwrap_or_default();
-                        let Some(run) = run else {
-                            return Ok(Outcome::Found {
-                                how: format!("{id} by a model"),
-                                seconds,
-                                needs_fault: false,
-                            });
-                        };
-                        let suffix = plans.map_or(String::new(), |name| format!("-{name}"));
-                        let plan = self.failures.join(format!("{number}/search{suffix}-{run}.ron"));
-                        return Ok(Outcome::Found {
-                            how: id.into(),
-                            seconds,
-                            needs_fault: self.needs_fault(&number, &plan)?,
-                        });
+                        let (finder, needs_fault) = self.confirm(&number, plans, &verdict)?;
+                        return Ok(Outcome::Found { how: format!("{id}{finder}"), seconds, needs_fault });
                     }
                 }
             }
@@ -161,19 +148,29 @@ impl Simulator {
         Ok(if changes == 0 { Outcome::NeverReached } else { Outcome::Unseen(changes) })
     }
 
-    /// Also confirms that the mutant is why the plan fails.
-    fn needs_fault(&self, mutant: &str, plan: &Path) -> Result<bool, Failure> {
-        let passes = |mutant: Option<&str>, more: Option<&str>| {
-            let arguments = ["replay", &plan.to_string_lossy()]
-                .into_iter()
-                .chain(more)
-                .map(String::from)
-                .collect::<Vec<_>>();
-            self.run(mutant, &arguments, Duration::ZERO).map(|(end, _)| matches!(end, End::Passed))
+    /// Confirms that the mutant is why a run has failed. Returns what has found it, unless a plan has, and whether it needs a fault.
+    fn confirm(&self, mutant: &str, plans: Plans, verdict: &Value) -> Result<(String, bool), Failure> {
+        let (finder, with_faults, without_faults) = if let Some(run) = verdict["run"].as_u64() {
+            let suffix = plans.map_or(String::new(), |name| format!("-{name}"));
+            let plan = self.failures.join(format!("{mutant}/search{suffix}-{run}.ron"));
+            let replay = vec!["replay".to_owned(), plan.display().to_string()];
+            (String::new(), replay.clone(), [replay, vec!["--set=events=[]".into()]].concat())
+        } else if let Some(name) = verdict["simulation"].as_str() {
+            let script = vec!["small".to_owned(), name.into(), format!("--seed={}", verdict["seed"])];
+            let faults = verdict["faults"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            let history =
+                Vec::from_iter(script.iter().cloned().chain(faults.map(|fault| format!("--fault={fault}"))));
+            (format!(" by `{}`", history.join(" ")), history, script)
+        } else {
+            return Ok((" by a model".into(), false));
         };
-        if !passes(None, None)? {
-            return Err(format!("{} fails without a mutant too", plan.display()).into());
+        let passes = |mutant: Option<&str>, arguments: &[String]| {
+            self.run(mutant, arguments, Duration::ZERO).map(|(end, _)| matches!(end, End::Passed))
+        };
+        // Without the mutant, a history may end before the step of its fault, which is a usage error.
+        if passes(None, &with_faults).is_ok_and(|passes| !passes) {
+            return Err(format!("`{}` fails without a mutant too", with_faults.join(" ")).into());
         }
-        passes(Some(mutant), Some("--set=events=[]"))
+        Ok((finder, passes(Some(mutant), &without_faults)?))
     }
 }

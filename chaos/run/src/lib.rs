@@ -19,7 +19,7 @@ mod faults;
 mod serve;
 mod workloads;
 
-pub use checks::excused::Excused;
+pub use checks::{excused::Excused, model::files::CoveredLog};
 pub use faults::timeline::aimed;
 pub use ottla_chaos_check::{history, history::name as record_name, records as check};
 use ottla_chaos_plan as plan;

@@ -17,6 +17,7 @@ mod rehearse;
 mod scenario;
 mod search;
 mod signals;
+mod small;
 mod telling;
 
 use std::{
@@ -99,6 +100,8 @@ enum Command {
     Scenario(scenario::Scenario),
     /// Check one state machine, such as Raft, alone: in every state within small bounds, or under random schedules.
     Model(model::Model),
+    /// Run one log directory, or one partition's replicas, through short scripts: with random faults, or with one at every step.
+    Small(small::Small),
     /// Run a plan from a file.
     Replay {
         /// One or more plan files, as printed by `run` or saved by `hunt`.
@@ -301,6 +304,7 @@ fn carry_out(command: Command) -> Result<ExitCode, String> {
         Command::Guarantees(guarantees) => guarantees.carry_out(),
         Command::Live(live) => live.carry_out(),
         Command::Model(model) => model.carry_out(),
+        Command::Small(small) => small.carry_out(),
         Command::Mutants(mutants) => mutants.carry_out(),
         Command::Scenario(scenario) => scenario.carry_out(),
         Command::Replay { file, set, telling } => replay(&file, &set, &telling),

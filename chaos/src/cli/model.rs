@@ -108,7 +108,7 @@ impl Model {
                         "random": bound.random, "allowed": bound.allowed,
                     })
                 });
-                json!({ "model": model.name, "about": model.about, "bounds": bounds.collect::<Vec<_>>() })
+                json!({ "model": model.name, "about": model.about, "bounds": bounds.collect::<Vec<_>>(), "passes": model.passes })
             };
             println!("{}", ALL.iter().map(model).collect::<Value>());
             return;
@@ -119,6 +119,7 @@ impl Model {
                 let (default, (least, most)) = (format!("{}={}", bound.name, bound.default), bound.random);
                 println!("  {default:<20} random {:<8} {}", format!("{least}-{most}"), bound.about);
             }
+            model.passes.iter().for_each(|pass| println!("  without --set, also {pass}"));
         }
     }
 
@@ -147,7 +148,7 @@ impl Model {
             return;
         }
         println!("model: {model}");
-        if let Some(bounds) = &report.bounds {
+        for bounds in report.earlier_bounds.iter().chain(&report.bounds) {
             println!("bounds: {bounds}");
         }
         if self.replay.is_some() {
@@ -197,6 +198,7 @@ impl Model {
         json!({
             "model": report.model,
             "bounds": report.bounds.as_ref().map(values),
+            "earlier_bounds": report.earlier_bounds.iter().map(values).collect::<Value>(),
             "result": result,
             "states": is_exhaustive.then_some(report.states),
             "depth": is_exhaustive.then_some(report.depth),

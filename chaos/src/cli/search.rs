@@ -13,18 +13,17 @@ use std::{
 
 use clap::Args;
 use ottla_chaos::{
-    Plan, Verdict,
-    model_turns::{Turn, Turns},
-    run,
+    Plan, Verdict, run,
     search::Corpus,
+    turns::{Covered, Failure, Turn, Turns},
 };
-use ottla_chaos_model::{End, Report};
+use ottla_chaos_model::Counterexample;
 use ottla_chaos_scenarios::{Scenario, find};
 use ottla_core::collect::CollectTree;
 
 use super::{
     COMMIT, VERSION, build, exit_code, explain, in_parallel, invocation, is_over_after, json, keep_failure,
-    mutants::planted, quoted, sentence, signals::stop_when_told, write,
+    mutants::planted, quoted, sentence, signals::stop_when_told, small::report_failure, write,
 };
 
 #[derive(Args)]
@@ -69,12 +68,12 @@ const UNBROKEN: &str = "no thread panics under the lock";
 /// What a thread of the search does next.
 enum Job {
     Run(u64, Box<Plan>),
-    Model(Turn),
+    Turn(Turn),
 }
 
 enum Done {
     Run(u64, Box<(Plan, Verdict)>),
-    Model(Turn, Result<Report, String>),
+    Turn(Turn, Result<Covered, Box<Failure>>),
 }
 
 impl Search {
@@ -103,15 +102,16 @@ impl Search {
             if runs_left == 0 || is_over() || is_told() || has_enough() {
                 return None;
             }
-            // The models check the broker's state machines, and not a scenario's subsystem.
+            // The models and the small simulations check the broker, and not a scenario's subsystem.
             if let Some(turn) = turns.lock().expect(UNBROKEN).next_due().filter(|_| self.scenario.is_none()) {
-                return Some(Job::Model(turn));
+                return Some(Job::Turn(turn));
             }
             runs_left -= 1;
             let (number, plan) = corpus.lock().expect(UNBROKEN).next_plan_of(self.scenario);
             Some(Job::Run(number, Box::new(plan)))
         };
-        let (mut runs, mut schedules, mut new, mut simulated, mut saved) = (0, 0, 0, 0.0, began);
+        let (mut runs, mut new, mut simulated, mut saved) = (0, 0, 0.0, began);
+        let (mut schedules, mut histories) = (0, 0);
         in_parallel(
             self.jobs,
             iter::from_fn(next),
@@ -120,18 +120,22 @@ impl Search {
                     let verdict = run(&plan, 0);
                     Done::Run(number, Box::new((*plan, verdict)))
                 }
-                Job::Model(turn) => Done::Model(turn, turn.take(&mut &is_told)),
+                Job::Turn(turn) => Done::Turn(turn, turn.take(&mut &is_told)),
             },
             |done| {
                 let (number, (plan, verdict)) = match done {
                     Done::Run(number, result) => (number, *result),
-                    Done::Model(_, Ok(report)) if !matches!(report.end, End::Violation(_)) => {
-                        schedules += report.schedules;
-                        return turns.lock().expect(UNBROKEN).learn(&report);
+                    Done::Turn(turn, Ok(covered)) => {
+                        schedules += covered.schedules;
+                        histories += covered.histories;
+                        return turns.lock().expect(UNBROKEN).learn(turn, &covered);
                     }
-                    Done::Model(turn, result) => {
+                    Done::Turn(turn, Err(failure)) => {
                         failures.fetch_add(1, Ordering::Relaxed);
-                        return self.report_model(turn, result);
+                        return match *failure {
+                            Failure::Model(name, found) => self.report_model(name, turn.seed, found),
+                            Failure::Small(history, why) => report_failure(&history, &why, self.json),
+                        };
                     }
                 };
                 self.tell(number, &plan, &verdict);
@@ -156,7 +160,8 @@ impl Search {
         if self.json {
             let told = serde_json::json!({
                 "commit": *COMMIT, "version": VERSION, "runs": runs, "runs_failed": failed, "probes": probes.len(), "new_probes": new,
-                "corpus_runs": corpus.runs(), "model_schedules": schedules, "simulated_seconds": simulated, "real_seconds": real,
+                "corpus_runs": corpus.runs(), "model_schedules": schedules, "small_histories": histories,
+                "simulated_seconds": simulated, "real_seconds": real,
                 "coverage": self.coverage.then(|| probes.iter().copied().collect_tree::<std::collections::BTreeMap<_, _>>()),
             });
             println!("{told}");
@@ -172,8 +177,10 @@ impl Search {
                 corpus.runs(),
                 self.corpus().display()
             );
-            if 0 < schedules {
-                println!("{schedules} random schedules of the models");
+            if self.scenario.is_none() {
+                println!(
+                    "{histories} histories of the small simulations, {schedules} random schedules of the models"
+                );
             }
             println!("{failed} failed");
         }
@@ -210,17 +217,16 @@ impl Search {
     }
 
     /// Prints a model's failure, and keeps its counterexample.
-    fn report_model(&self, turn: Turn, result: Result<Report, String>) {
-        let (name, mut command) = (turn.model.name, None);
-        let violation = match result.map(|report| report.end) {
-            Ok(End::Violation(found)) => {
-                let file =
-                    self.failures.join(format!("search-{name}-{}.txt", found.seed.unwrap_or(turn.seed)));
+    fn report_model(&self, name: &str, seed: u64, found: Result<Counterexample, String>) {
+        let mut command = None;
+        let violation = match found {
+            Ok(found) => {
+                let file = self.failures.join(format!("search-{name}-{}.txt", found.seed.unwrap_or(seed)));
                 write(&file, &found.to_string()).unwrap_or_else(|why| eprintln!("chaos: {why}"));
                 command = Some(format!("{} {}model --replay {}", invocation(), planted(), quoted(&file)));
                 found.violation
             }
-            other => format!("ASSERTION: the model cannot start: {}", other.err().unwrap_or_default()),
+            Err(why) => format!("ASSERTION: the model cannot start: {why}"),
         };
         command.iter().for_each(|command| eprintln!("the model {name} fails: {command}  # at {}", build()));
         if self.json {

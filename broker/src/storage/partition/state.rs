@@ -23,6 +23,8 @@ pub struct ReplicaState {
     /// Counts the truncations since the log was opened. One that removes committed records counts twice: when
     /// it lowers the high watermark, and when it removes them.
     pub cuts: u64,
+    /// Whether the log is being truncated, or restarted at another offset.
+    pub is_truncating: bool,
     /// The log start offset.
     pub log_start: Offset,
     /// The log end offset.
@@ -61,6 +63,7 @@ impl<E: Env> Partition<E> {
             epoch: inner.epoch,
             leads: inner.leads(),
             cuts: log.generation() + u64::from(inner.uncommits),
+            is_truncating: inner.truncation.is_running(),
             log_start: log.log_start(),
             log_end: log.log_end(),
             readable_end: log.completed_end(),

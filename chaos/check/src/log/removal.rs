@@ -31,19 +31,23 @@ pub struct Rules {
 pub struct Clock {
     /// The run's time.
     pub elapsed: Duration,
-    /// The true time in milliseconds since 1970; `None` once a node's clock has been wrong, so that anything may have seemed old.
-    pub wall_ms: Option<i64>,
+    /// The true time in milliseconds since 1970.
+    pub wall_ms: i64,
+    /// A node's clock was wrong until this time of the run, so any record that was written by then may have seemed old.
+    pub wrong_until: Option<Duration>,
 }
 
 impl Clock {
-    fn may_be_older(&self, timestamp: i64, limit_ms: i64) -> bool {
-        self.wall_ms
-            .is_none_or(|now| limit_ms.saturating_sub(CLOCK_ERROR_MS) <= now.saturating_sub(timestamp))
+    fn may_be_older(&self, entry: &Entry, limit_ms: i64) -> bool {
+        self.may_have_seen_age(entry, self.wall_ms.saturating_sub(entry.record.timestamp), limit_ms)
     }
 
     fn may_have_stayed(&self, entry: &Entry, limit_ms: i64) -> bool {
-        let age_ms = self.elapsed.saturating_sub(entry.written).as_millis() as i64;
-        self.wall_ms.is_none() || limit_ms.saturating_sub(CLOCK_ERROR_MS) <= age_ms
+        self.may_have_seen_age(entry, self.elapsed.saturating_sub(entry.written).as_millis() as i64, limit_ms)
+    }
+
+    fn may_have_seen_age(&self, entry: &Entry, age_ms: i64, limit_ms: i64) -> bool {
+        Some(entry.written) <= self.wrong_until || limit_ms.saturating_sub(CLOCK_ERROR_MS) <= age_ms
     }
 }
 
@@ -90,7 +94,7 @@ impl CommittedLog {
             _ if !compacts => "its topic is not compacted",
             Role::Open => "its transaction is open",
             Role::Marker if !has_expired => "it is a marker younger than delete.retention.ms",
-            _ if 0 < compaction_lag_ms && !clock.may_be_older(entry.record.timestamp, compaction_lag_ms) => {
+            _ if 0 < compaction_lag_ms && !clock.may_be_older(entry, compaction_lag_ms) => {
                 "it is younger than min.compaction.lag.ms"
             }
             _ if !entry.is_visible() || self.is_superseded(entry) => return None,
@@ -212,8 +216,7 @@ impl CommittedLog {
             // A segment is as old as its newest timestamp, which hides records that have none.
             let is_old = |limit| {
                 entry.record.timestamp < 0
-                    || clock.may_be_older(entry.record.timestamp, limit)
-                        && clock.may_have_stayed(entry, limit)
+                    || clock.may_be_older(entry, limit) && clock.may_have_stayed(entry, limit)
             };
             let is_expired = self.any_rules(entry, |rules| {
                 rules.retention_ms.is_some_and(is_old)
@@ -271,7 +274,8 @@ impl CommittedLog {
         let stay_ms = retention_ms.filter(|_| !self.former_rules.is_empty()).unwrap_or(0);
         let arrived = since.elapsed.saturating_sub(Duration::from_millis(stay_ms as u64));
         let known = &self.entries[..self.written_before(arrived)];
-        let by_time = retention_ms.zip(since.wall_ms).map_or(0, |(limit, now)| {
+        let by_time = retention_ms.map_or(0, |limit| {
+            let now = since.wall_ms;
             // A single record from the future keeps its segment, and all later ones.
             let has_future = self.entries.iter().any(|entry| now + 3_600_000 < entry.record.timestamp);
             let is_old = |entry: &&Entry| !has_future && (0..now - limit).contains(&entry.record.timestamp);

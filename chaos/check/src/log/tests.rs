@@ -46,7 +46,11 @@ fn log(rules: Rules) -> (CommittedLog, Vec<BytesMut>) {
 }
 
 fn after(seconds: u64) -> Clock {
-    Clock { elapsed: Duration::from_secs(seconds), wall_ms: Some(1_000 + 1_000 * seconds as i64) }
+    Clock {
+        elapsed: Duration::from_secs(seconds),
+        wall_ms: 1_000 + 1_000 * seconds as i64,
+        wrong_until: None,
+    }
 }
 
 fn only(batches: &[BytesMut], offsets: &[usize]) -> Vec<u8> {

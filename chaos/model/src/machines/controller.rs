@@ -42,7 +42,14 @@ pub(super) const MODEL: Model = Model::of::<Cluster>(
         Bound::new("unclean_elections", 0, (0, 1), "unclean elections that an operator asks for"),
     ],
     PROBES,
-);
+)
+.with_passes(&[
+    "restarts=1 shutdowns=1",
+    "restarts=0 full_disks=1",
+    "replicas=2 restarts=1 reassignments=1",
+    "restarts=1 min_changes=1",
+    "restarts=1 unclean_elections=1",
+]);
 
 probes! {
     NEW_LEADER = "another broker becomes the leader",

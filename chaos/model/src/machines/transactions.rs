@@ -45,7 +45,8 @@ pub(super) const VERSION_2: Model = Model::of::<Transactions<2>>(
     "fencing and atomicity with transaction.version=2",
     &bounds(Bound::new("delays", 1, (0, 5), "requests that arrive at any later time")),
     PROBES,
-);
+)
+.with_passes(&["last_epochs=1 recoveries=0 reloads=0"]);
 
 pub(super) const VERSION_1: Model = Model::of::<Transactions<1>>(
     "transactions-v1",
@@ -57,7 +58,8 @@ pub(super) const VERSION_1: Model = Model::of::<Transactions<1>>(
         "requests that arrive at any later time; this protocol is unsafe with them",
     )),
     PROBES,
-);
+)
+.with_passes(&["last_epochs=1 recoveries=0 reloads=0"]);
 
 probes! {
     COMMITTED = "a producer learns that its transaction has committed",

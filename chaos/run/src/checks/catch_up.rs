@@ -50,15 +50,15 @@ impl Checker<'_> {
             );
         let since = Clock {
             elapsed: now.saturating_sub(age),
-            wall_ms: Some(self.world.true_wall_ms() - age.as_millis() as i64),
+            wall_ms: self.world.true_wall_ms() - age.as_millis() as i64,
+            wrong_until: None,
         };
         let is_throttled =
             |fault| matches!(fault, Fault::ConfigureBrokers { setting: BrokerSetting::CleanerRate(_), .. });
         let cleans = !self.plan.events.iter().any(|event| is_throttled(event.fault));
-        let shared =
-            self.models.partitions.get(Topic::Shared.name()).into_iter().flatten().filter(
-                |(_, partition)| cleans && !self.watch.lock().excuses.clocks.has_held(&partition.name),
-            );
+        let shared = self.models.partitions.get(Topic::Shared.name()).into_iter().flatten().filter(
+            |(_, partition)| cleans && self.watch.lock().excuses.clocks.held_until(&partition.name).is_none(),
+        );
         let logs = shared.filter_map(|(index, partition)| Some((*index, partition.log.as_ref()?)));
         let removes_soon = self.plan.setting("log.segment.delete.delay.ms").is_some_and(|ms| ms <= 10_000);
         let files = cluster.members().into_iter().filter(|_| removes_soon).flat_map(|node| {

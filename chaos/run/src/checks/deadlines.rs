@@ -91,7 +91,7 @@ impl Checker<'_> {
         let processes =
             cluster.nodes.iter().map(|node| node.served.lock().as_ref().map(|_| node.incarnation));
         let processes: Vec<Option<u64>> = processes.collect();
-        if processes != self.deadlines.processes || cluster.outages.is_disturbed {
+        if processes != self.deadlines.processes {
             self.deadlines.processes = processes;
             return self.deadlines.restart();
         }
@@ -103,7 +103,13 @@ impl Checker<'_> {
         let (is_store_faulty, mut waiting) = (self.watch.lock().excuses.store.affects_any(), BTreeSet::new());
         for (node, view) in &views {
             let watch = self.watch.lock();
-            if cluster.outages.held.contains(node) || watch.excuses.disks.is_ailing(*node) {
+            let has_ended =
+                cluster.nodes[*node].served.lock().as_ref().is_none_or(Running::has_lost_metadata);
+            if cluster.outages.held.contains(node)
+                || cluster.outages.hindered.contains(&name(*node))
+                || watch.excuses.disks.may_block(*node)
+                || has_ended
+            {
                 continue;
             }
             let mut replicas =

@@ -48,7 +48,7 @@ impl Leaderships for ObservedLeaders<'_> {
     }
 
     fn had_wrong_clock(&self, partition: i32) -> bool {
-        self.watch.excuses.clocks.has_held(&name_of(partition))
+        self.watch.excuses.clocks.held_until(&name_of(partition)).is_some()
     }
 }
 

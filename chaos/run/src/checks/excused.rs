@@ -42,7 +42,7 @@ impl Checker<'_> {
         if now < self.meter.sampled + SAMPLE {
             return;
         }
-        let of_all = self.excuse_of_progress(cluster, now);
+        let (of_cluster, healthy) = (self.excuse_of_progress(cluster, now), self.healthy_nodes(cluster));
         let (Meter { sampled, image, excused }, excuses) = (&mut self.meter, &self.watch.lock().excuses);
         *sampled = now;
         if let Some((_, newest)) = cluster.quorum().into_iter().max_by_key(|(_, view)| view.replayed) {
@@ -51,7 +51,8 @@ impl Checker<'_> {
         for topic in image.topics() {
             for (index, partition) in topic.indexed() {
                 let own = excuses.of_partition(&format!("{}-{index}", topic.name), &partition.replicas);
-                let checks = Vec::from_iter(own.chain(of_all).map(Relaxed::describe));
+                let progress = of_cluster.filter(|_| !Self::is_self_sufficient(cluster, &healthy, partition));
+                let checks = Vec::from_iter(own.chain(progress).map(Relaxed::describe));
                 excused.total += SAMPLE;
                 excused.any += SAMPLE * u32::from(!checks.is_empty());
                 checks.into_iter().for_each(|check| *excused.checks.entry(check).or_default() += SAMPLE);

@@ -103,7 +103,7 @@ fn is_kept(
         return if has_any { Err(format!("{topic}-{index} is gone")) } else { Ok(()) };
     };
     // A follower that restarts at its leader's log start checkpoints that offset before it removes its own records.
-    let has_restarted = log.start == log.end && log.start <= kept.highest_start;
+    let has_restarted = log.start == log.end && Some(log.start) <= kept.restarts_up_to;
     let start = if has_restarted { log.start.max(kept.start) } else { kept.start };
     let mut lasting = kept.units.iter().filter(|unit| start <= unit.base && unit.end <= kept.end);
     let lost = lasting.find(|unit| is_durable && (log.end < unit.end || unit.end <= log.start));

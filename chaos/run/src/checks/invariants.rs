@@ -38,8 +38,8 @@ pub(crate) struct Kept {
     pub(crate) topic_id: Uuid,
     /// Where its log starts.
     pub(crate) start: Offset,
-    /// The highest log start of any replica of the partition.
-    pub(crate) highest_start: Offset,
+    /// While a follower truncates its log: the highest log start of any replica, at which it may be restarting.
+    pub(crate) restarts_up_to: Option<Offset>,
     /// Where what is on disk ends.
     pub(crate) end: Offset,
     pub(crate) is_compacted: bool,
@@ -137,7 +137,7 @@ impl Invariants {
                 partition,
                 topic_id: state.topic_id,
                 start: state.log_start,
-                highest_start: self.partitions[log.partition].log_start,
+                restarts_up_to: state.is_truncating.then_some(self.partitions[log.partition].log_start),
                 end,
                 is_compacted,
                 is_tiered: is_tiered(&topic.configs),

@@ -30,7 +30,7 @@ impl Checker<'_> {
                     is_outvoted && partition.leader.is_some_and(|leader| leader.0 as usize == node);
                 if is_misled || partition.replicas.iter().any(|node| clocks.is_wrong(*node as usize)) {
                     let leads = partition.leader.is_some_and(|leader| clocks.is_wrong(leader.0 as usize));
-                    clocks.note_replica(format!("{}-{index}", topic.name), leads);
+                    clocks.note_replica(format!("{}-{index}", topic.name), leads, self.world.elapsed());
                 }
             }
         }
@@ -55,9 +55,10 @@ impl Checker<'_> {
                 Timestamps::Absent => client.timestamps == Timestamps::Absent && since < sent,
                 Timestamps::Past | Timestamps::Mixed => false,
             };
+            let wrong_until = excuses.clocks.led_until(&partition);
             let acknowledged = history.records.iter().filter_map(|sent| match sent.outcome {
                 Outcome::Acknowledged(offset) if 0 <= offset => {
-                    Some((is_young(sent.made, sent.sent), offset))
+                    Some((is_young(sent.made, sent.sent) && wrong_until < Some(sent.sent), offset))
                 }
                 _ => None,
             });
@@ -70,7 +71,7 @@ impl Checker<'_> {
                 .filter(|_| excuses.elections.was_unclean(&partition));
             let mut offsets = young_ones.into_iter().map(|(_, offset)| offset).collect::<Vec<_>>();
             offsets.retain(|offset| old.is_none_or(|old| old < *offset));
-            if let Some(first) = offsets.into_iter().min().filter(|_| !excuses.clocks.has_led(&partition)) {
+            if let Some(first) = offsets.into_iter().min() {
                 young.insert(history.partition, first);
             }
         }

@@ -6,13 +6,19 @@ use std::{
     time::Duration,
 };
 
+use ottla_broker::inspect::QuorumView;
 use ottla_core::{
     collect::CollectTree,
-    controller::{Image, TopicImage},
+    controller::{Image, PartitionImage, TopicImage},
     types::PartitionIndex,
 };
 
-use super::{Checker, deadlines::awaits_manifest, probes::Probe, steady::SteadyPartitions};
+use super::{
+    Checker,
+    deadlines::awaits_manifest,
+    probes::Probe,
+    steady::{LeaderSearch, SteadyPartitions},
+};
 use crate::{
     cluster::Cluster,
     common::hosts::{client_name, name, reader_name},
@@ -114,11 +120,26 @@ impl Checker<'_> {
             && outages.blocks.iter().all(|((from, to), count)| *count == 0 || is_node(from) && is_node(to))
     }
 
-    /// Why no partition owes its clients progress now.
+    /// Whether a partition works without the controller: its in-sync replicas are healthy, and reach their leader.
+    pub(super) fn is_self_sufficient(
+        cluster: &Cluster<'_>,
+        healthy: &BTreeSet<usize>,
+        partition: &PartitionImage,
+    ) -> bool {
+        let Some(leader) = partition.leader.map(|leader| name(leader.0 as usize)) else { return false };
+        partition.in_sync.iter().map(|node| *node as usize).all(|node| {
+            let host = name(node);
+            healthy.contains(&node)
+                && !cluster.outages.is_blocked(&host, &leader)
+                && !cluster.outages.is_blocked(&leader, &host)
+        })
+    }
+
+    /// Why the cluster as a whole owes no progress now. The partitions that are self-sufficient still do.
     pub(super) fn excuse_of_progress(&self, cluster: &Cluster<'_>, now: Duration) -> Option<Relaxed> {
         /// By then, a cluster without faults serves.
         const STARTED: Duration = Duration::from_secs(3);
-        if cluster.outages.is_disturbed {
+        if !cluster.outages.hindered.is_empty() {
             return Some(Relaxed::HeldUp);
         }
         (now > STARTED && self.healthy_quorum(cluster).is_none()).then_some(Relaxed::NoQuorum)
@@ -129,34 +150,48 @@ impl Checker<'_> {
         if let Some(relaxed) = self.excuse_of_progress(cluster, now) {
             self.watch.lock().excuses.note(relaxed);
         }
-        let quorum = self.healthy_quorum(cluster);
-        let is_cut = quorum.as_ref().is_some_and(|(healthy, _)| self.is_one_node_cut(cluster, healthy));
-        let cut_since = is_cut.then_some(self.service.owed_since);
+        let healthy = self.healthy_nodes(cluster);
+        let newest = cluster.quorum().into_iter().map(|(_, view)| view).max_by_key(|view| view.replayed);
+        let search = if !cluster.outages.hindered.is_empty() || self.healthy_quorum(cluster).is_none() {
+            LeaderSearch::Unbounded
+        } else if self.is_one_node_cut(cluster, &healthy) {
+            LeaderSearch::AfterCut(self.service.owed_since)
+        } else {
+            LeaderSearch::Bounded
+        };
         for (index, history) in (0..).map(PartitionIndex).zip(self.clients.histories.iter()) {
-            let steady = quorum.as_ref().and_then(|(healthy, image)| {
+            let steady = newest.as_ref().and_then(|QuorumView { image, .. }| {
                 let topic = image.topic(Topic::History.name())?;
                 let partition = topic.partition(index)?;
-                let leader = cluster.nodes[partition.leader?.0 as usize]
-                    .served
-                    .lock()
-                    .as_ref()?
-                    .replica(topic.id, index)?;
+                let node = partition.leader?.0 as usize;
+                let leader = cluster.nodes[node].served.lock().as_ref()?.replica(topic.id, index)?;
                 let is_well =
                     |node: &i32| healthy.contains(&(*node as usize)) && !self.is_damaged(*node, topic, index);
                 let min_in_sync = image.min_in_sync(topic, partition.replicas.len() - partition.adding.len());
+                let (outages, client) = (&cluster.outages, client_name(index.0 as usize));
+                let is_reached = !outages.hindered.contains(&client)
+                    && !outages.is_blocked(&client, &name(node))
+                    && !outages.is_blocked(&name(node), &client);
+                // Only the controller can decide a proposal.
+                let needs_controller =
+                    leader.maximal_in_sync.iter().any(|node| !partition.in_sync.contains(node));
                 let is_steady = leader.leads
+                    && is_reached
                     && partition.in_sync.len() >= min_in_sync
+                    && Self::is_self_sufficient(cluster, &healthy, partition)
+                    && !(needs_controller && search == LeaderSearch::Unbounded)
                     && partition.in_sync.iter().chain(&leader.maximal_in_sync).all(is_well);
                 is_steady.then_some(partition)
             });
-            let was_owed =
-                self.service.partitions.check(self.plan, now, steady, cut_since, &history.lock())?;
-            if was_owed && quorum.as_ref().is_some_and(|(healthy, _)| healthy.len() < cluster.members().len())
-            {
-                self.watch
-                    .lock()
-                    .probes
-                    .reach(Probe::Race("a partition had to serve beside a faulty node"), now);
+            let was_owed = self.service.partitions.check(self.plan, now, steady, search, &history.lock())?;
+            if was_owed && healthy.len() < cluster.members().len() {
+                let probe = match search {
+                    LeaderSearch::Unbounded => {
+                        "a partition had to serve while the cluster as a whole did not"
+                    }
+                    _ => "a partition had to serve beside a faulty node",
+                };
+                self.watch.lock().probes.reach(Probe::Race(probe), now);
             }
         }
         Ok(())
@@ -176,7 +211,9 @@ impl Checker<'_> {
         for producer in self.producers_held_by_store(cluster) {
             self.service.held_by_store.insert(producer, now);
         }
-        let Some(healthy) = self.enough_healthy(cluster) else {
+        // A node that is only held up stays in the cluster, and any client may wait for it.
+        let Some(healthy) = self.enough_healthy(cluster).filter(|_| cluster.outages.hindered.is_empty())
+        else {
             self.service.owed_since = now;
             return Ok(());
         };
@@ -258,25 +295,29 @@ impl Checker<'_> {
         Some(Duration::from_millis(ms))
     }
 
-    /// The healthy nodes, if they are a majority of the voters and reach each other, with the newest metadata.
-    fn healthy_quorum(&self, cluster: &Cluster<'_>) -> Option<(BTreeSet<usize>, Arc<Image>)> {
-        let (nodes, views, watch) = (1..=self.plan.nodes, cluster.quorum(), self.watch.lock());
-        let is_blocked = |from: &str, to: &str| {
-            cluster.outages.blocks.get(&(from.to_owned(), to.to_owned())).is_some_and(|count| 0 < *count)
-        };
+    /// The nodes that serve, and that no fault slows down or cuts off.
+    pub(super) fn healthy_nodes(&self, cluster: &Cluster<'_>) -> BTreeSet<usize> {
+        let (nodes, outages, watch) = (1..=self.plan.nodes, &cluster.outages, self.watch.lock());
         let is_cut_off = |node: usize| {
             let mut others = nodes.clone().filter(|other| *other != node).map(name);
             1 < self.plan.nodes
-                && (others.clone().all(|other| is_blocked(&name(node), &other))
-                    || others.all(|other| is_blocked(&other, &name(node))))
+                && (others.clone().all(|other| outages.is_blocked(&name(node), &other))
+                    || others.all(|other| outages.is_blocked(&other, &name(node))))
         };
         let is_healthy = |node: &usize| {
-            !cluster.outages.held.contains(node)
-                && !cluster.outages.slow.contains(node)
+            cluster.nodes[*node].served.lock().is_some()
+                && !outages.held.contains(node)
+                && !outages.slow.contains(node)
+                && !outages.hindered.contains(&name(*node))
                 && !watch.excuses.disks.is_ailing(*node)
                 && !is_cut_off(*node)
         };
-        let healthy: BTreeSet<usize> = views.iter().map(|(node, _)| *node).filter(is_healthy).collect_tree();
+        nodes.clone().filter(is_healthy).collect_tree()
+    }
+
+    /// The healthy nodes, if they are a majority of the voters and reach each other, with the newest metadata.
+    fn healthy_quorum(&self, cluster: &Cluster<'_>) -> Option<(BTreeSet<usize>, Arc<Image>)> {
+        let (nodes, views, healthy) = (1..=self.plan.nodes, cluster.quorum(), self.healthy_nodes(cluster));
         let is_impaired =
             |end: &String| nodes.clone().any(|node| !healthy.contains(&node) && name(node) == *end);
         let are_connected = cluster
@@ -289,8 +330,11 @@ impl Checker<'_> {
             .iter()
             .filter(|(node, view)| healthy.contains(node) && newest.members.voters.has(view.replica));
         let has_majority = newest.members.voters.len() / 2 < voting.count();
-        (has_majority && are_connected && !cluster.outages.is_hindered)
-            .then(|| (healthy, newest.image.clone()))
+        // A controller that is only held up is not replaced.
+        let is_hindered = views.iter().any(|(node, view)| {
+            view.leader == Some(view.replica.node) && cluster.outages.hindered.contains(&name(*node))
+        });
+        (has_majority && are_connected && !is_hindered).then(|| (healthy, newest.image.clone()))
     }
 
     /// Those nodes, if they can serve every partition.

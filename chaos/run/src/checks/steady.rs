@@ -15,10 +15,23 @@ const NOTICE_TIME: Duration = Duration::from_secs(2);
 /// and this long beyond the usual deadline to find its successor, from when there is one.
 const REDIRECT_MS: u64 = 1_500;
 
+/// How long a producer may take to find its leader.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LeaderSearch {
+    /// As long as the cluster may need to work around any fault.
+    Bounded,
+    /// The only fault is a cut that clients do not see, and it began at this time.
+    AfterCut(Duration),
+    /// It may need the controller, or a node that is held up.
+    Unbounded,
+}
+
 /// A time in which a partition has been unchanged, and its in-sync replicas healthy.
 struct Period {
     partition: PartitionImage,
     since: Duration,
+    /// When the search for the leader last had no limit.
+    unbounded_at: Duration,
 }
 
 #[derive(Default)]
@@ -33,7 +46,7 @@ impl SteadyPartitions {
     }
 
     /// Checks a producer, given the state of its partition if that is `steady`. Returns whether the period has lasted
-    /// for longer than the deadline. `cut_since` is set while the only fault is a cut that clients do not see.
+    /// for longer than the deadline.
     ///
     /// # Errors
     /// The violation.
@@ -42,14 +55,15 @@ impl SteadyPartitions {
         plan: &Plan,
         now: Duration,
         steady: Option<&PartitionImage>,
-        cut_since: Option<Duration>,
+        search: LeaderSearch,
         history: &ClientHistory,
     ) -> Result<bool, String> {
         let index = history.partition;
         let period = self.0.remove(&index).filter(|period| Some(&period.partition) == steady);
         let Some(partition) = steady.filter(|_| !history.records.is_empty()) else { return Ok(false) };
-        let since = period.map_or(now, |period| period.since);
-        self.0.insert(index, Period { partition: partition.clone(), since });
+        let (since, unbounded_at) = period.map_or((now, now), |period| (period.since, period.unbounded_at));
+        let unbounded_at = if search == LeaderSearch::Unbounded { now } else { unbounded_at };
+        self.0.insert(index, Period { partition: partition.clone(), since, unbounded_at });
 
         let client = plan.clients[index as usize];
         let last = history.records.iter().rfind(|sent| matches!(sent.outcome, Outcome::Acknowledged(_)));
@@ -58,10 +72,13 @@ impl SteadyPartitions {
         let has_leader = client.acks == -1 && last.is_some_and(|last| last.sent > since);
         // A producer that was served when the cut began waits for nothing that an earlier fault has left.
         let was_served = |at: &Duration| last.is_some_and(|last| last.sent + Duration::from_secs(1) > *at);
-        let (served_at, search_ms) = match cut_since.filter(was_served) {
+        let (served_at, search_ms) = match search {
             _ if has_leader => (served_at, 0),
-            Some(at) if client.acks == -1 => (served_at.max(at + NOTICE_TIME), REDIRECT_MS),
-            _ => (served_at, plan.service_bound_ms()),
+            LeaderSearch::Unbounded => return Ok(false),
+            LeaderSearch::AfterCut(at) if client.acks == -1 && was_served(&at) => {
+                (served_at.max(unbounded_at).max(at + NOTICE_TIME), REDIRECT_MS)
+            }
+            _ => (served_at.max(unbounded_at), plan.service_bound_ms()),
         };
         let losses_ms = if plan.lost_one_in == 0 { 0 } else { 10_000 };
         let limit = Duration::from_millis(

@@ -218,7 +218,7 @@ impl<'a> Cluster<'a> {
         !self.world.is_up(&name(from))
             || self.outages.held.contains(&from)
                 && self.outages.held_incarnations.get(&from).is_some_and(was_held)
-            || self.outages.blocks.get(&(name(from), name(to))).is_some_and(|count| 0 < *count)
+            || self.outages.is_blocked(&name(from), &name(to))
     }
 
     /// Adds a fact of this moment to the journal.

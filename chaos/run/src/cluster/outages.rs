@@ -37,10 +37,8 @@ pub(crate) struct Outages {
     slow_syncs_end: BTreeMap<usize, Duration>,
     /// When the last `FrozenDisk` fault ends.
     pub(crate) freezes_end: Duration,
-    /// Aimed faults may hold up messages or tasks.
-    pub(crate) is_hindered: bool,
-    /// The same, or they may repeat a message.
-    pub(crate) is_disturbed: bool,
+    /// The hosts whose messages or tasks aimed faults may hold up, drop or repeat.
+    pub(crate) hindered: BTreeSet<String>,
     /// All faults are over.
     pub(crate) has_healed: bool,
 }
@@ -48,6 +46,10 @@ pub(crate) struct Outages {
 impl Outages {
     pub(crate) fn new(members: usize) -> Outages {
         Outages { member_downs: vec![0; members], ..Outages::default() }
+    }
+
+    pub(crate) fn is_blocked(&self, from: &str, to: &str) -> bool {
+        self.blocks.get(&(from.to_owned(), to.to_owned())).is_some_and(|count| *count > 0)
     }
 
     pub(crate) fn delay_syncs(&mut self, node: usize, until: Duration) {

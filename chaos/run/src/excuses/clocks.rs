@@ -1,9 +1,6 @@
 //! The partitions about which a node has decided while its wall clock was wrong.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 /// For so long after a correction, other nodes may still know the wrong time.
 const REMEMBERED: Duration = Duration::from_secs(15);
@@ -13,9 +10,9 @@ pub(crate) struct Clocks {
     /// The sum of the jumps of each node that has had one.
     errors_ms: BTreeMap<usize, i64>,
     last_jump: Option<Duration>,
-    /// The partitions that such a node has led, and those of which it had a replica.
-    led: BTreeSet<String>,
-    held: BTreeSet<String>,
+    /// The partitions that such a node has led, and those of which it had a replica, each with the end of that effect.
+    led: BTreeMap<String, Duration>,
+    held: BTreeMap<String, Duration>,
 }
 
 impl Clocks {
@@ -43,18 +40,18 @@ impl Clocks {
     }
 
     /// Notes a replica of a node whose clock is wrong.
-    pub(crate) fn note_replica(&mut self, partition: String, leads: bool) {
-        self.led.extend(leads.then(|| partition.clone()));
-        self.held.insert(partition);
+    pub(crate) fn note_replica(&mut self, partition: String, leads: bool, now: Duration) {
+        self.led.extend(leads.then(|| (partition.clone(), now + REMEMBERED)));
+        self.held.insert(partition, now + REMEMBERED);
     }
 
-    /// Whether a leader's decisions may be wrong: retention, timeouts of transactions, and uploads.
-    pub(crate) fn has_led(&self, partition: &str) -> bool {
-        self.led.contains(partition)
+    /// Until when a leader's decisions may have been wrong: retention, timeouts of transactions, and uploads.
+    pub(crate) fn led_until(&self, partition: &str) -> Option<Duration> {
+        self.led.get(partition).copied()
     }
 
-    /// Whether a decision that each replica makes may be wrong: compaction, and the expiry of producers.
-    pub(crate) fn has_held(&self, partition: &str) -> bool {
-        self.held.contains(partition)
+    /// The same for the decisions that each replica makes: compaction, and the expiry of producers.
+    pub(crate) fn held_until(&self, partition: &str) -> Option<Duration> {
+        self.held.get(partition).copied()
     }
 }

@@ -119,6 +119,13 @@ impl Disks {
             || self.is_damaged(node, METADATA_LOG)
     }
 
+    /// Whether a node may wait for its disk. A read or write that fails only takes its own replica offline.
+    pub(crate) fn may_block(&self, node: usize) -> bool {
+        self.has(node, Ailment::HungDisk)
+            || self.has(node, Ailment::FullDisk)
+            || self.is_damaged(node, METADATA_LOG)
+    }
+
     /// Notes that a fault has damaged a node's file.
     pub(crate) fn damage(&mut self, node: usize, path: &str) {
         self.damaged.insert((node, path.to_owned()), Duration::MAX);

@@ -62,7 +62,7 @@ impl Excuses {
         let all = [
             (Relaxed::FaultyDisk, has_replica(&|node| self.disks.is_ailing(node))),
             (Relaxed::DamagedFile, has_replica(&|node| self.disks.is_damaged(node, name))),
-            (Relaxed::WrongClock, self.clocks.has_held(name)),
+            (Relaxed::WrongClock, Some(self.now) <= self.clocks.held_until(name)),
             (Relaxed::UncleanElection, self.elections.was_unclean(name)),
             (Relaxed::FaultyStore, has_replica(&|node| self.store.affects(node))),
         ];

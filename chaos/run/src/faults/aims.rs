@@ -1,7 +1,12 @@
 //! The faults that wait for a step, a message or a race point.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
+use ottla_core::collect::CollectTree;
 use ottla_sim::{World, draw::Stream, observer::Message};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -49,6 +54,8 @@ pub(crate) struct Aims {
     stalled_until: Duration,
     /// The same for the last long delay of a message.
     delayed_until: Duration,
+    /// Until when messages from or to each host, or its tasks, may be held up, dropped or repeated.
+    hindered_until: BTreeMap<String, Duration>,
     /// A node whose operation has just been held. The run does what is to happen meanwhile.
     pub(crate) held: Option<(usize, HoldPlan)>,
     draws: Stream,
@@ -56,6 +63,11 @@ pub(crate) struct Aims {
 
 fn number(hosts: &[String], host: &str) -> Option<usize> {
     hosts.iter().position(|known| known == host).map(|at| at + 1)
+}
+
+fn hinder(hosts: &mut BTreeMap<String, Duration>, host: &str, end: Duration) {
+    let until = hosts.entry(host.to_owned()).or_default();
+    *until = end.max(*until);
 }
 
 impl Aims {
@@ -70,6 +82,7 @@ impl Aims {
             held_until: Duration::ZERO,
             stalled_until: Duration::ZERO,
             delayed_until: Duration::ZERO,
+            hindered_until: BTreeMap::new(),
             held: None,
             draws: world.draws("aimed faults"),
         }
@@ -92,6 +105,8 @@ impl Aims {
 
     /// Ends all faults, and returns how many of them have never struck.
     pub(crate) fn disarm(&mut self) -> u64 {
+        let end = self.delays_end();
+        self.hindered_until.values_mut().for_each(|until| *until = end.min(*until));
         let is_hold_unused = self.hold.take().is_some() && self.held_until.is_zero();
         self.armed.drain(..).filter(|armed| armed.strikes == 0).count() as u64 + u64::from(is_hold_unused)
     }
@@ -105,24 +120,18 @@ impl Aims {
     pub(crate) fn is_armed(&self, now: Duration) -> bool {
         let waits =
             |armed: &Armed| matches!(armed.fault, Fault::AtStep { times, .. } if armed.strikes < times);
-        self.hinders(now)
+        now < self.held_until.max(self.stalled_until)
             || self.hold.is_some()
             || self.armed.iter().any(|armed| waits(armed) || armed.may_hinder(now))
     }
 
-    /// Whether messages or tasks may be held up now, by a fault that has struck.
-    pub(crate) fn hinders(&self, now: Duration) -> bool {
-        now < self.held_until.max(self.stalled_until)
-            || self.armed.iter().any(|armed| armed.strikes > 0 && armed.may_hinder(now))
-    }
-
-    /// The same, or a message may be repeated.
-    pub(crate) fn disturbs(&self, now: Duration) -> bool {
-        let repeats = |armed: &Armed| match armed.fault {
-            Fault::Message { fate: Fate::Repeat(ms), .. } => now < armed.until + Duration::from_millis(ms),
-            _ => false,
-        };
-        self.hinders(now) || self.armed.iter().any(|armed| armed.strikes > 0 && repeats(armed))
+    /// The hosts whose messages or tasks a fault has struck, while that fault or its last delay lasts.
+    pub(crate) fn hindered(&self, now: Duration) -> BTreeSet<String> {
+        self.hindered_until
+            .iter()
+            .filter(|(_, until)| now < **until)
+            .map(|(host, _)| host.clone())
+            .collect_tree()
     }
 
     /// Begins a harm if a fault waits for this step, before the node goes on.
@@ -175,6 +184,16 @@ impl Aims {
             {
                 self.delayed_until = self.delayed_until.max(world.elapsed() + Duration::from_millis(ms));
             }
+            let delay_ms = match fate {
+                Fate::Delay(ms) => (ms >= HINDERS_FROM_MS).then_some(ms),
+                Fate::Repeat(ms) => Some(ms),
+                Fate::Drop => Some(0),
+            };
+            if let Some(ms) = delay_ms.filter(|_| hits) {
+                for host in [from, message.to] {
+                    hinder(&mut self.hindered_until, host, armed.until + Duration::from_millis(ms));
+                }
+            }
             hits.then_some((api, fate))
         })
     }
@@ -188,17 +207,14 @@ impl Aims {
         hold.times -= 1;
         self.hold = (hold.times > 0).then_some(hold);
         self.held_until = now + Duration::from_millis(hold.for_ms);
+        hinder(&mut self.hindered_until, &self.hosts[node - 1], self.held_until);
         self.held = Some((node, hold));
         Some(hold)
     }
 
     /// For how long a task is held at a race point, if a fault does that.
-    pub(crate) fn stall(
-        &mut self,
-        world: &World,
-        at: Option<usize>,
-        name: &str,
-    ) -> Option<(Point, Duration)> {
+    pub(crate) fn stall(&mut self, world: &World, host: &str, name: &str) -> Option<(Point, Duration)> {
+        let at = self.number(host);
         self.armed.iter_mut().find_map(|armed| {
             let Fault::Stall { node, point, by_ms, .. } = armed.fault else { return None };
             let hits = (node == 0 || at == Some(node))
@@ -207,6 +223,7 @@ impl Aims {
             armed.strikes += u64::from(hits);
             if hits && by_ms >= HINDERS_FROM_MS {
                 self.stalled_until = self.stalled_until.max(world.elapsed() + Duration::from_millis(by_ms));
+                hinder(&mut self.hindered_until, host, armed.until + Duration::from_millis(by_ms));
             }
             hits.then_some((point, Duration::from_millis(by_ms)))
         })

@@ -81,9 +81,7 @@ impl Nemesis<'_, '_> {
     /// Notes which damage and which aimed faults are still in force.
     pub(crate) fn update_state(&mut self) {
         self.forget_repaired();
-        let aims = self.faults.aims.lock();
-        self.cluster.outages.is_hindered = aims.hinders(self.world.elapsed());
-        self.cluster.outages.is_disturbed = aims.disturbs(self.world.elapsed());
+        self.cluster.outages.hindered = self.faults.aims.lock().hindered(self.world.elapsed());
     }
 
     /// Does what the plan has for the object store at this moment.

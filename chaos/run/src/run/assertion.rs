@@ -1,17 +1,53 @@
-//! A failed assertion as a violation.
+//! Runs a simulation so that a failed assertion becomes a violation.
 
 use std::{
     any::Any,
     cell::OnceCell,
-    panic,
+    panic::{self, AssertUnwindSafe, catch_unwind},
     sync::{Arc, Once, OnceLock},
 };
 
+use ottla_net::messages::ApiKey;
+use ottla_sim::{World, trace::Lines};
+
 use super::verdict::is_invariant;
+use crate::logs::LOGGER;
+
+/// Runs `main` in a world whose observer gets the nodes' log lines.
+///
+/// # Errors
+/// An assertion has failed. The message is that violation.
+pub fn simulate<T: Send + 'static, F: Future<Output = T> + 'static>(
+    seed: u64,
+    lines: &Lines,
+    main: impl FnOnce(World) -> F + Send + 'static,
+) -> Result<T, String> {
+    let (place, logger) = (Place::default(), &*LOGGER);
+    let watched = place.clone();
+    let logged = move |world| async move {
+        watched.watch();
+        let _logger = tracing::dispatcher::set_default(logger);
+        main(world).await
+    };
+    catch_unwind(AssertUnwindSafe(|| ottla_sim::run_traced(seed, lines.clone(), logged)))
+        .map_err(|panic| place.violation(&*panic))
+}
+
+/// A line of the trace, with the name of the API that a request is for: the simulated network knows only its key.
+pub fn with_api_name(line: String) -> String {
+    let key = |rest: &str| rest.split(' ').next()?.parse::<i16>().ok();
+    let Some((before, rest)) = line.split_once(": api ") else { return line };
+    match ApiKey::ALL.iter().find(|api| key(rest) == Some(**api as i16)) {
+        Some(api) => {
+            format!("{before}: {}{}", api.spec().name, rest.trim_start_matches(|c: char| c.is_ascii_digit()))
+        }
+        None => line,
+    }
+}
 
 /// The file and line of a run's first panic. Only a hook learns them, on the thread of the run.
 #[derive(Clone, Default)]
-pub(super) struct Place(Arc<OnceLock<String>>);
+struct Place(Arc<OnceLock<String>>);
 
 thread_local! {
     static WATCHED: OnceCell<Place> = const { OnceCell::new() };
@@ -19,7 +55,7 @@ thread_local! {
 
 impl Place {
     /// Notes the first panic of the calling thread.
-    pub(super) fn watch(self) {
+    fn watch(self) {
         static HOOK: Once = Once::new();
         HOOK.call_once(|| {
             let next = panic::take_hook();
@@ -36,7 +72,7 @@ impl Place {
     }
 
     /// The violation, in one line. The message of an assertion that checks an invariant begins with the invariant's id.
-    pub(super) fn violation(&self, panic: &(dyn Any + Send)) -> String {
+    fn violation(&self, panic: &(dyn Any + Send)) -> String {
         let text =
             panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str));
         let text = text.unwrap_or_default().trim_start_matches("assertion `left == right` failed: ");

@@ -11,7 +11,6 @@ mod tiers;
 pub(crate) mod verdict;
 
 use std::{
-    panic::{AssertUnwindSafe, catch_unwind},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -20,7 +19,6 @@ use std::{
 };
 
 use ottla_core::{env, situations};
-use ottla_net::messages::ApiKey;
 use ottla_sim::{Crash, World, trace::Lines};
 
 use self::{
@@ -36,7 +34,6 @@ use crate::{
     faults::{Faults, Nemesis, action::Action, store::Store},
     history::Contents,
     journal::Fact,
-    logs::LOGGER,
     plan::{Flush, Oracle, Plan},
     workloads::{
         clients::Clients,
@@ -50,7 +47,10 @@ use crate::{
     },
 };
 
-pub use self::verdict::Verdict;
+pub use self::{
+    assertion::{simulate, with_api_name},
+    verdict::Verdict,
+};
 pub use crate::{
     cluster::recorder::{Moment, Observed},
     common::spent::Spent,
@@ -92,73 +92,65 @@ fn run_observed(
     );
     let (seed, mut plan, lines) = (plan.seed, plan.clone(), Lines::last(keep));
     plan.settings.splice(..0, workload.iter().flat_map(|workload| workload.settings.clone()));
-    let (place, logger) = (assertion::Place::default(), &*LOGGER);
-    let judged = catch_unwind(AssertUnwindSafe(|| {
-        let place = place.clone();
-        ottla_sim::run_traced(seed, lines.clone(), move |world| async move {
-            place.watch();
-            let _logger = tracing::dispatcher::set_default(logger);
-            let began = spent::now();
-            let plan = Spec::of(plan);
-            let clients = Clients::new(&world, &plan);
-            let mut run = Run::new(&world, &plan, &clients, recorder);
-            let end = match workload {
-                None => run.carry_out().await,
-                Some(workload) => {
-                    let workload = run.add_scenario(workload);
-                    env::until(workload, Box::pin(run.carry_out())).await.expect("only the run ends")
-                }
-            };
-            run.violations.extend(end.err());
-            let may_lose = run.checker.elections().affects_shared() && plan.oracle == Oracle::Promise;
-            run.violations
-                .extend(run.checker.queue.as_ref().and_then(|queue| queue.check_deliveries(may_lose)));
-            // Among losses, one with an acknowledged offset comes first: a report can follow that record.
-            run.violations.sort_by_key(|text| (gravity(text), !text.contains(", acknowledged for ")));
-            // What a wrong decision has led to is graver than the decision.
-            run.violations.extend(run.checker.watch.lock().findings.take());
-            run.checker.observe_clients(&run.cluster);
-            // The world ends every node after this.
-            run.cluster.recorder.stop();
-            let (trace_hash, events) = world.trace_hash();
-            let (counts, mut probes) = run.scenario.as_ref().map(ScenarioRun::results).unwrap_or_default();
-            probes.extend(run.checker.watch.lock().probes.named());
-            probes.extend(run.checker.watch.lock().excuses.probes());
-            let verdict = Verdict {
-                violation: run.violations.first().cloned(),
-                violations: std::mem::take(&mut run.violations),
-                has_panicked: false,
-                trace_hash,
-                events,
-                events_under_load: run.stats.events_under_load,
-                acknowledged: acknowledged(&run.clients.histories),
-                silence: silence(&run.clients.histories),
-                served_at: served_at(&run.clients.histories),
-                read: readers::read_of(&run.clients.readings)
-                    + group::read_of(&run.clients.group)
-                    + clients.queue.as_ref().map_or(0, |queue| queue.board().deliveries.len() as u64),
-                simulated: world.elapsed() - run.stats.leaps,
-                counts: world.counts(),
-                groups: run.cluster.groups,
-                seen: run.stats.seen,
-                misplaced: run.stats.misplaced.clone(),
-                hit: run.faults.strikes.aimed.iter().map(|(node, ..)| *node).collect(),
-                missed: run.faults.strikes.missed,
-                softened: run.faults.strikes.softened,
-                incomplete: run.incomplete(),
-                reached: situations::take(),
-                probes,
-                excused: run.checker.meter.excused.clone(),
-                unmodelled: run.checker.models.dropped(),
-                spent: Spent { total: spent::now() - began, ..run.checker.spent },
-                trace: world.trace_lines().into_iter().map(named).collect(),
-            };
-            (verdict, counts)
-        })
-    }));
-    judged.unwrap_or_else(|panic| {
-        let violation = place.violation(&*panic);
-        let trace = lines.to_vec().into_iter().map(named).collect();
+    let judged = simulate(seed, &lines, move |world| async move {
+        let began = spent::now();
+        let plan = Spec::of(plan);
+        let clients = Clients::new(&world, &plan);
+        let mut run = Run::new(&world, &plan, &clients, recorder);
+        let end = match workload {
+            None => run.carry_out().await,
+            Some(workload) => {
+                let workload = run.add_scenario(workload);
+                env::until(workload, Box::pin(run.carry_out())).await.expect("only the run ends")
+            }
+        };
+        run.violations.extend(end.err());
+        let may_lose = run.checker.elections().affects_shared() && plan.oracle == Oracle::Promise;
+        run.violations.extend(run.checker.queue.as_ref().and_then(|queue| queue.check_deliveries(may_lose)));
+        // Among losses, one with an acknowledged offset comes first: a report can follow that record.
+        run.violations.sort_by_key(|text| (gravity(text), !text.contains(", acknowledged for ")));
+        // What a wrong decision has led to is graver than the decision.
+        run.violations.extend(run.checker.watch.lock().findings.take());
+        run.checker.observe_clients(&run.cluster);
+        // The world ends every node after this.
+        run.cluster.recorder.stop();
+        let (trace_hash, events) = world.trace_hash();
+        let (counts, mut probes) = run.scenario.as_ref().map(ScenarioRun::results).unwrap_or_default();
+        probes.extend(run.checker.watch.lock().probes.named());
+        probes.extend(run.checker.watch.lock().excuses.probes());
+        let verdict = Verdict {
+            violation: run.violations.first().cloned(),
+            violations: std::mem::take(&mut run.violations),
+            has_panicked: false,
+            trace_hash,
+            events,
+            events_under_load: run.stats.events_under_load,
+            acknowledged: acknowledged(&run.clients.histories),
+            silence: silence(&run.clients.histories),
+            served_at: served_at(&run.clients.histories),
+            read: readers::read_of(&run.clients.readings)
+                + group::read_of(&run.clients.group)
+                + clients.queue.as_ref().map_or(0, |queue| queue.board().deliveries.len() as u64),
+            simulated: world.elapsed() - run.stats.leaps,
+            counts: world.counts(),
+            groups: run.cluster.groups,
+            seen: run.stats.seen,
+            misplaced: run.stats.misplaced.clone(),
+            hit: run.faults.strikes.aimed.iter().map(|(node, ..)| *node).collect(),
+            missed: run.faults.strikes.missed,
+            softened: run.faults.strikes.softened,
+            incomplete: run.incomplete(),
+            reached: situations::take(),
+            probes,
+            excused: run.checker.meter.excused.clone(),
+            unmodelled: run.checker.models.dropped(),
+            spent: Spent { total: spent::now() - began, ..run.checker.spent },
+            trace: world.trace_lines().into_iter().map(with_api_name).collect(),
+        };
+        (verdict, counts)
+    });
+    judged.unwrap_or_else(|violation| {
+        let trace = lines.to_vec().into_iter().map(with_api_name).collect();
         let (trace_hash, events, simulated) = lines.reached();
         let verdict = Verdict {
             trace_hash,
@@ -172,18 +164,6 @@ fn run_observed(
         };
         (verdict, Counts::new())
     })
-}
-
-/// A line of the trace, with the name of the API that a request is for: the simulated network knows only its key.
-fn named(line: String) -> String {
-    let key = |rest: &str| rest.split(' ').next()?.parse::<i16>().ok();
-    let Some((before, rest)) = line.split_once(": api ") else { return line };
-    match ApiKey::ALL.iter().find(|api| key(rest) == Some(**api as i16)) {
-        Some(api) => {
-            format!("{before}: {}{}", api.spec().name, rest.trim_start_matches(|c: char| c.is_ascii_digit()))
-        }
-        None => line,
-    }
 }
 
 /// The counts that a verdict reports.

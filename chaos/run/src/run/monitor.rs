@@ -191,7 +191,7 @@ impl Observer for Monitor {
             self.recorder.record(world.elapsed(), node, || Fact::Struck(words.to_string()));
             return Duration::from_millis(hold.for_ms);
         }
-        let Some((point, time)) = self.aims.lock().stall(world, number, point) else { return Duration::ZERO };
+        let Some((point, time)) = self.aims.lock().stall(world, node, point) else { return Duration::ZERO };
         watch.probes.reach(Probe::Stalled(point), world.elapsed());
         // To the broker, a flusher that is held is a disk that hangs.
         if let (Point::Synced, Some(number)) = (point, number) {

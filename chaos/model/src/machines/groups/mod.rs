@@ -68,7 +68,8 @@ pub(super) const CLASSIC: Model = Model::of::<Group>(
         0,
     ),
     PROBES,
-);
+)
+.with_passes(&["classic=1 static=1 restarts=1", "classic=1 losses=1"]);
 
 pub(super) const CONSUMER: Model = Model::of::<Group>(
     "consumer-group",
@@ -81,7 +82,11 @@ pub(super) const CONSUMER: Model = Model::of::<Group>(
         1,
     ),
     PROBES,
-);
+)
+.with_passes(&[
+    "classic=1 consumers=1 partitions=1 ticks=2 restarts=0 losses=0",
+    "static=1 losses=0 reloads=0",
+]);
 
 probes! {
     HANDED_OVER = "a partition passes to another consumer",

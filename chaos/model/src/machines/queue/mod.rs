@@ -47,7 +47,8 @@ pub(super) const MODEL: Model = Model::of::<Queue>(
         Bound::new("failovers", 1, (0, 4), "changes of the partition's leader"),
     ],
     PROBES,
-);
+)
+.with_passes(&["members=1 batch=1 aborted=1"]);
 
 probes! {
     REDELIVERED = "a record is delivered again",

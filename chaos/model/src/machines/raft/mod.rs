@@ -55,7 +55,17 @@ pub(super) const MODEL: Model = Model::of::<Quorum>(
         ),
     ],
     PROBES,
-);
+)
+.with_passes(&[
+    "elections=1 records=1",
+    "elections=1 crashes=1",
+    "voters=2 elections=1 crashes=1 slow_writes=1",
+    "voters=2 elections=1 delays=1",
+    "voters=2 resignations=1",
+    "voters=2 observers=1 symmetry=0 elections=1 changes=1",
+    "elections=1 lost_disks=1",
+    "voters=2 formed=0 elections=1",
+]);
 
 probes! {
     ELECTED = "a leader is elected",

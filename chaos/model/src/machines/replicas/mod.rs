@@ -36,7 +36,8 @@ pub(super) const MODEL: Model = Model::of::<Cluster>(
         Bound::new("delays", 0, (0, 8), "fetches, proposals and refusals that arrive at any later time"),
     ],
     PROBES,
-);
+)
+.with_passes(&["changes=2 fences=0 stalls=1", "replicas=2 min_in_sync=1 fences=2 restarts=0 delays=1"]);
 
 probes! {
     COMMITTED = "a record is committed",

@@ -83,7 +83,7 @@ impl BucketChecks {
     pub(crate) fn check(&mut self, context: &mut Context<'_>) -> Result<(), String> {
         let Excuses { clocks, elections, .. } = &context.watch.excuses;
         let retention_ms = |partition: &str| {
-            if clocks.has_led(partition) { 0 } else { self.plan.backup_retention_ms as i64 }
+            if clocks.led_until(partition).is_some() { 0 } else { self.plan.backup_retention_ms as i64 }
         };
         let changes = self.bucket.history(self.changes);
         self.changes += changes.len();

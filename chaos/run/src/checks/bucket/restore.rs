@@ -78,7 +78,7 @@ impl Checker<'_> {
         watch.excuses.note(Relaxed::RefusedRestore);
         // With these, the newest restore point may name records that the bucket no longer has.
         let may_lack = watch.excuses.elections.was_any_unclean()
-            || backup.ends.keys().any(|partition| watch.excuses.clocks.has_led(partition))
+            || backup.ends.keys().any(|partition| watch.excuses.clocks.led_until(partition).is_some())
             || 0 < plan.restore_back_ms + plan.off_at_ms;
         refusal.contains("no restore point that has all its transactions uploaded")
             && (may_lack || backup.lacks_transactions(&watch.writes))

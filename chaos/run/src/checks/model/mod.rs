@@ -3,7 +3,7 @@
 pub(crate) mod coordinators;
 mod durability;
 mod elections;
-mod files;
+pub(crate) mod files;
 mod groups;
 mod metadata;
 mod partition;

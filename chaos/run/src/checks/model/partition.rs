@@ -23,8 +23,8 @@ pub(crate) struct Partition {
     pub(super) compacts: bool,
     /// An unclean election has ended the model.
     pub(super) was_unclean: bool,
-    /// A node with a wrong clock may have removed records.
-    pub(super) has_wrong_clock: bool,
+    /// A node with a wrong clock may have removed the records that were written until then.
+    pub(super) wrong_clock_until: Option<Duration>,
     /// The nodes whose replicas may have wrong records.
     pub(super) misled: Vec<usize>,
 }
@@ -35,19 +35,20 @@ impl Partition {
         let Excuses { disks, clocks, elections, .. } = &context.watch.excuses;
         self.is_current = false;
         self.misled = disks.misled(&self.name).collect();
-        self.has_wrong_clock = clocks.has_led(&self.name) || self.compacts && clocks.has_held(&self.name);
+        let held_until = clocks.held_until(&self.name);
+        self.wrong_clock_until = clocks.led_until(&self.name).max(held_until.filter(|_| self.compacts));
         self.was_unclean = elections.was_unclean(&self.name)
             || self.name.starts_with(STATE_TOPIC) && elections.affects(Topic::Shared.name());
         self.log.take_if(|_| self.was_unclean);
         if let Some(log) = &mut self.log {
-            let is_any_old = context.plan.producer_expiry < Duration::MAX && clocks.has_held(&self.name);
+            let is_any_old = context.plan.producer_expiry < Duration::MAX && held_until.is_some();
             log.set_producer_expiry(if is_any_old { Duration::ZERO } else { context.plan.producer_expiry });
         }
     }
 
     /// The present moment, as far as the nodes that decide about this partition agree on it.
     pub(crate) fn clock(&self, world: &World) -> Clock {
-        Clock { elapsed: world.elapsed(), wall_ms: (!self.has_wrong_clock).then(|| world.true_wall_ms()) }
+        Clock { elapsed: world.elapsed(), wall_ms: world.true_wall_ms(), wrong_until: self.wrong_clock_until }
     }
 
     /// Whether the model has all that is committed.

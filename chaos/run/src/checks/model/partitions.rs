@@ -90,7 +90,7 @@ impl Models {
                 promised_starts: BTreeMap::new(),
                 compacts: rules.compacts,
                 was_unclean: false,
-                has_wrong_clock: false,
+                wrong_clock_until: None,
                 misled: Vec::new(),
             };
             self.partitions.entry(topic.name.to_string()).or_default().insert(index.0, partition);

@@ -79,18 +79,22 @@ fn recovery_points(world: &World, disk: &str) -> Offsets {
     str::from_utf8(&text).ok().and_then(checkpoint::parse).unwrap_or_default()
 }
 
-/// The files of one replica, and what they must contain.
-struct Log {
+/// The part of a replica that a recovery point covers.
+pub struct CoveredLog {
     /// The first offset that is read from this disk. A power loss can bring earlier records back without their indexes.
-    start: Offset,
-    dir: String,
-    /// The offsets that this process has covered since the last check.
-    from: Offset,
-    to: Offset,
-    is_compacted: bool,
-    keeps_idle_producers: bool,
+    pub start: Offset,
+    /// The replica's directory.
+    pub dir: String,
+    /// The first offset to check.
+    pub from: Offset,
+    /// The recovery point.
+    pub to: Offset,
+    /// Whether compaction may have removed records.
+    pub is_compacted: bool,
+    /// Whether no producer can have expired.
+    pub keeps_idle_producers: bool,
     /// The broker has more than `ottla.lazy.partitions`.
-    is_lazy: bool,
+    pub is_lazy: bool,
 }
 
 impl Files {
@@ -112,7 +116,7 @@ impl Files {
                 continue;
             };
             let is_due = writes.checkpointed.contains(&(node, disk.clone())) && checked.at + PAUSE <= now;
-            if !is_due || excuses.disks.is_ailing(node) {
+            if !is_due {
                 continue;
             }
             let before = std::mem::replace(&mut checked.points, recovery_points(world, disk));
@@ -142,7 +146,7 @@ impl Files {
                 let from = batches
                     .rfind(|written| written.place.disk != *disk)
                     .map_or(from, |moved| from.max(Offset(moved.end())));
-                let log = Log {
+                let log = CoveredLog {
                     start: running.local_start(state.topic_id, state.index).unwrap_or(state.log_start),
                     dir,
                     from,
@@ -161,9 +165,12 @@ impl Files {
     }
 }
 
-impl Log {
-    /// Returns the id and the end of the sentence of a violation.
-    fn check(
+impl CoveredLog {
+    /// Compares the derived files with the segments. `files` lists those of `node`.
+    ///
+    /// # Errors
+    /// The id of a violation, and the end of its sentence.
+    pub fn check(
         &self,
         world: &World,
         node: &str,

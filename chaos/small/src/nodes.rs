@@ -1,0 +1,203 @@
+//! The brokers' processes. Each has a supervisor, which ends its faults and starts it again.
+
+use std::{cell::Cell, sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use ottla_broker::{
+    Running,
+    inspect::{QuorumView, ReplicaState},
+};
+use ottla_chaos_run::{start_broker, stop_broker};
+use ottla_core::{controller::Image, env::Env, types::PartitionIndex};
+use ottla_sim::{Crash, SimEnv, World, disk::DiskFaults};
+use parking_lot::Mutex;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+
+use crate::{
+    history::Harm,
+    monitor::Monitor,
+    shape::{Shape, TOPIC, host, pick},
+};
+
+const ALWAYS: u64 = 1_000_000;
+
+/// What a supervisor acts on. Those with a number concern that incarnation of the process.
+pub(crate) enum Event {
+    Start,
+    /// A clean stop, unless it is a crash.
+    Stop(Option<Crash>),
+    Stopped(u64),
+    Refused(u64, String),
+    Struck(Harm),
+}
+
+pub(crate) fn channels(nodes: usize) -> (Vec<UnboundedSender<Event>>, Vec<UnboundedReceiver<Event>>) {
+    (0..nodes).map(|_| unbounded_channel()).unzip()
+}
+
+/// A disk without long syncs, so that a slow response is the broker's doing.
+pub(crate) fn working_disk() -> DiskFaults {
+    DiskFaults { sync_hangs: 0, ..DiskFaults::default() }
+}
+
+pub(crate) fn set_isolated(world: &World, host: &str, is_isolated: bool) {
+    for other in world.nodes().iter().filter(|other| other.starts_with('b') && *other != host) {
+        world.block(host, other, is_isolated);
+        world.block(other, host, is_isolated);
+    }
+}
+
+/// Takes effect before the node's next step.
+pub(crate) fn begin_harm(world: &World, host: &str, harm: Harm) {
+    let faults = match harm {
+        Harm::Process | Harm::Power => return world.freeze(host),
+        Harm::Pause => return world.hold(host),
+        Harm::Isolate => return set_isolated(world, host, true),
+        Harm::FailedCall => DiskFaults { fails_at: 1, ..working_disk() },
+        Harm::FailedSync => DiskFaults { sync_fails: ALWAYS, ..working_disk() },
+        Harm::FullDisk => DiskFaults { capacity_bytes: 0, ..working_disk() },
+        Harm::SpaceTaken => DiskFaults { room_taken: ALWAYS, ..working_disk() },
+    };
+    world.set_disk_faults(host, faults);
+}
+
+#[derive(Default)]
+struct Process {
+    served: Arc<Mutex<Option<Running<SimEnv>>>>,
+    incarnation: Cell<u64>,
+    is_wanted: Cell<bool>,
+}
+
+pub(crate) struct Nodes<'a> {
+    world: &'a World,
+    shape: &'a Shape,
+    monitor: &'a Arc<Monitor>,
+    /// From node 1 on.
+    processes: Vec<Process>,
+}
+
+impl<'a> Nodes<'a> {
+    pub(crate) fn new(world: &'a World, shape: &'a Shape, monitor: &'a Arc<Monitor>) -> Nodes<'a> {
+        world.set_cores(shape.cores);
+        if shape.has_cold_reads {
+            world.enable_cold_reads();
+        }
+        Nodes { world, shape, monitor, processes: (0..shape.nodes).map(|_| Process::default()).collect() }
+    }
+
+    pub(crate) fn start(&self, node: usize) {
+        self.processes[node - 1].is_wanted.set(true);
+        self.monitor.notify(node, Event::Start);
+    }
+
+    pub(crate) fn begin_stop(&self, node: usize, crash: Option<Crash>) {
+        self.processes[node - 1].is_wanted.set(false);
+        self.monitor.notify(node, Event::Stop(crash));
+    }
+
+    /// The nodes that the script has not stopped.
+    pub(crate) fn wanted(&self) -> Vec<usize> {
+        (1..=self.shape.nodes).filter(|node| self.processes[node - 1].is_wanted.get()).collect()
+    }
+
+    /// `None` unless the node serves.
+    pub(crate) fn view(&self, node: usize) -> Option<QuorumView> {
+        self.processes[node - 1].served.lock().as_ref().map(Running::quorum)
+    }
+
+    /// The newest metadata of the nodes that serve.
+    pub(crate) fn image(&self) -> Arc<Image> {
+        let views = (1..=self.shape.nodes).filter_map(|node| self.view(node));
+        views.max_by_key(|view| view.replayed).map(|view| view.image).unwrap_or_default()
+    }
+
+    /// The state of a node's replica of the topic, with its local start, unless it is offline.
+    pub(crate) fn replica(&self, node: usize, index: i32) -> Option<(ReplicaState, i64)> {
+        let served = self.processes[node - 1].served.lock();
+        let running = served.as_ref()?;
+        let (id, index) = (running.quorum().image.topic(TOPIC)?.id, PartitionIndex(index));
+        Some((running.replica(id, index)?, running.local_start(id, index)?.0))
+    }
+
+    pub(crate) async fn supervise(&self, receivers: Vec<UnboundedReceiver<Event>>) {
+        let supervise = async |(node, mut events): (usize, UnboundedReceiver<Event>)| {
+            let mut draw = self.world.draws("supervisor");
+            while let Some(event) = events.recv().await {
+                let long_ms = if self.shape.is_replicated() { 1_200 } else { 300 };
+                self.handle(node, event, Duration::from_millis(pick(&mut draw, &[1, 10, 50, long_ms]))).await;
+                if self.processes[node - 1].is_wanted.get() && !self.world.is_up(&host(node)) {
+                    self.boot(node);
+                }
+                self.monitor.lock().pending_events -= 1;
+            }
+        };
+        join_all((1..).zip(receivers).map(supervise)).await;
+    }
+
+    async fn handle(&self, node: usize, event: Event, time: Duration) {
+        let (world, host, process) = (self.world, host(node), &self.processes[node - 1]);
+        match event {
+            Event::Start => {}
+            Event::Stopped(of) | Event::Refused(of, _) if of != process.incarnation.get() => {}
+            Event::Stopped(_) => self.crash(node, Crash::Process).await,
+            Event::Refused(_, why) => {
+                if !self.monitor.lock().faulty.contains(&node) {
+                    let violation = format!("RECOVERY-1: node {node} does not start: {why}");
+                    self.monitor.lock().violation.get_or_insert(violation);
+                }
+                self.crash(node, Crash::Process).await;
+            }
+            Event::Stop(crash) => {
+                let running = process.served.lock().take_if(|_| crash.is_none());
+                let Some(running) = running else {
+                    return self.crash(node, crash.unwrap_or(Crash::Process)).await;
+                };
+                let (monitor, incarnation) = (self.monitor.clone(), process.incarnation.get());
+                world.spawn(&host, async move {
+                    stop_broker(running).await;
+                    monitor.notify(node, Event::Stopped(incarnation));
+                });
+            }
+            Event::Struck(harm @ (Harm::Process | Harm::Power)) => {
+                self.crash(node, if harm == Harm::Power { Crash::Power } else { Crash::Process }).await;
+                world.sleep(time).await;
+            }
+            Event::Struck(harm) => {
+                world.sleep(time).await;
+                world.set_disk_faults(&host, working_disk());
+                let has_ended = process.served.lock().as_ref().is_some_and(Running::has_lost_metadata);
+                match harm {
+                    Harm::Pause => world.release(&host),
+                    Harm::Isolate => set_isolated(world, &host, false),
+                    Harm::FullDisk | Harm::SpaceTaken if !has_ended => {}
+                    _ => self.crash(node, Crash::Process).await,
+                }
+            }
+        }
+    }
+
+    async fn crash(&self, node: usize, how: Crash) {
+        let process = &self.processes[node - 1];
+        process.served.lock().take();
+        process.incarnation.update(|incarnation| incarnation + 1);
+        self.world.crash(&host(node), how).await;
+        self.monitor.lock().faulty.remove(&node);
+    }
+
+    fn boot(&self, node: usize) {
+        let (host, process) = (host(node), &self.processes[node - 1]);
+        let env = self.world.boot(&host);
+        for dir in self.shape.dirs {
+            env.open_disk(dir).expect("the node is up");
+        }
+        self.world.set_disk_faults(&host, working_disk());
+        let (served, incarnation) = (process.served.clone(), process.incarnation.get());
+        let (monitor, config) = (self.monitor.clone(), self.shape.config(node));
+        self.world.spawn(&host, async move {
+            match start_broker(env, config).await {
+                Ok(running) => *served.lock() = Some(running),
+                Err(why) => monitor.notify(node, Event::Refused(incarnation, why.to_string())),
+            }
+        });
+    }
+}

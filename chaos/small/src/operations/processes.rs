@@ -1,0 +1,108 @@
+//! Restarts, and leaps of the clocks.
+
+use std::time::Duration;
+
+use ottla_sim::Crash;
+
+use crate::{
+    Checked,
+    checks::{converge, files::check_stopped, settle},
+    session::Session,
+    shape::host,
+};
+
+/// Stops a node: cleanly, unless there is a `crash`. It loses power only if that can lose no acknowledged record.
+pub(super) async fn stop(session: &mut Session<'_>, node: usize, crash: Option<Crash>) -> Checked {
+    let crash = crash.map(|how| {
+        if how == Crash::Power && !session.monitor.lock().take_loss() { Crash::Process } else { how }
+    });
+    if crash.is_none() {
+        converge(session).await?;
+    }
+    let is_sound = session.monitor.lock().faulty.is_empty();
+    if take_down(session, &[node], crash).await? && crash.is_none() && is_sound {
+        check_stopped(session, node)
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns whether no fault has come in between.
+async fn take_down(session: &mut Session<'_>, nodes: &[usize], crash: Option<Crash>) -> Checked<bool> {
+    session.monitor.disrupt();
+    let disruptions = session.monitor.disruptions();
+    for &node in nodes {
+        session.wire.disconnect(node);
+        session.nodes.begin_stop(node, crash);
+    }
+    let have_stopped = |session: &mut Session<'_>| {
+        let is_running = nodes.iter().any(|node| session.world.is_up(&host(*node)));
+        if is_running || session.monitor.lock().pending_events > 0 {
+            Err(format!("STUCK: the nodes {nodes:?} do not stop"))
+        } else {
+            Ok(())
+        }
+    };
+    session.eventually(have_stopped).await?;
+    Ok(session.monitor.disruptions() == disruptions)
+}
+
+/// Starts the nodes that the script has stopped.
+pub(super) fn start_all(session: &mut Session<'_>) {
+    let wanted = session.nodes.wanted();
+    for node in (1..=session.shape.nodes).filter(|node| !wanted.contains(node)) {
+        session.monitor.disrupt();
+        session.nodes.start(node);
+    }
+}
+
+pub(super) fn any_end(session: &mut Session<'_>) -> Option<Crash> {
+    session.pick(&[None, Some(Crash::Process), Some(Crash::Power)])
+}
+
+pub(super) async fn restart_one(session: &mut Session<'_>) -> Checked {
+    let (node, crash) = (session.pick(&session.nodes.wanted()), any_end(session));
+    stop(session, node, crash).await?;
+    session.nodes.start(node);
+    Ok(())
+}
+
+/// All nodes lose power at once. A topic that does not sync each record is safe from that after its `flush.ms`.
+pub(super) async fn restart_all(session: &mut Session<'_>) -> Checked {
+    let mut how = Crash::Power;
+    if let Some(flush_after) = session.shape.log.flush_after {
+        converge(session).await?;
+        session.world.sleep(flush_after + Duration::from_millis(150)).await;
+        // The brokers cannot know that they have lost nothing, and replicas would wait for an operator.
+        session.has_lasting_condition = true;
+        if !session.wire.is_calm() || session.shape.is_replicated() {
+            how = Crash::Process;
+        }
+    }
+    take_down(session, &session.nodes.wanted(), Some(how)).await?;
+    start_all(session);
+    Ok(())
+}
+
+/// Replaces the files of the only node by a copy, as `cp -a` makes it after a stop or a crash.
+pub(super) async fn restart_from_copy(session: &mut Session<'_>) -> Checked {
+    let crash = session.pick(&[None, Some(Crash::Process)]);
+    converge(session).await?;
+    stop(session, 1, crash).await?;
+    session.world.put_disks("b1", session.world.copy_files("b1"));
+    session.has_lasting_condition = true;
+    session.nodes.start(1);
+    converge(session).await
+}
+
+pub(super) async fn leap(session: &mut Session<'_>) -> Checked {
+    converge(session).await?;
+    let minutes = session.pick(&[7, 25, 70, 70]);
+    session.world.leap(Duration::from_mins(minutes)).await;
+    session.monitor.disrupt();
+    // A broker that does not see the time pass takes it for a jump of its clock.
+    session.world.sleep(Duration::from_millis(500)).await;
+    session.may_retain_longer |=
+        session.monitor.lock().struck > 0 || session.nodes.wanted().len() < session.shape.nodes;
+    settle(session).await
+}
