@@ -4,15 +4,12 @@ use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use ottla_chaos_check::log::{Clock, CommittedLog, Rules};
-use ottla_core::{
-    log::LogConfig,
-    record::{BatchView, marker::Marker, retain::plain},
-};
+use ottla_core::record::{BatchView, marker::Marker, retain::plain};
 
 use crate::{
     Checked,
     monitor::{Monitor, Written},
-    shape::TOPIC,
+    shape::{LONG, MARGIN, Shape, TOPIC},
 };
 
 pub(crate) fn view(batch: &[u8]) -> BatchView<'_> {
@@ -36,7 +33,8 @@ pub(crate) struct Expected {
 }
 
 impl Expected {
-    pub(crate) fn new(index: i32, config: &LogConfig) -> Expected {
+    pub(crate) fn new(index: i32, shape: &Shape) -> Expected {
+        let config = &shape.log;
         let rules = Rules {
             compacts: config.compact,
             retention_ms: config.retention_ms.filter(|_| config.delete),
@@ -46,8 +44,12 @@ impl Expected {
             remembers_producers: true,
         };
         let name = format!("{TOPIC}-{index}");
+        let mut log = CommittedLog::new(&name, rules);
+        if shape.expires_producers {
+            log.set_producer_expiry(LONG - MARGIN);
+        }
         Expected {
-            log: CommittedLog::new(&name, rules),
+            log,
             name,
             batches: BTreeMap::new(),
             undecided: Vec::new(),

@@ -79,6 +79,9 @@ pub(crate) struct Nodes<'a> {
 impl<'a> Nodes<'a> {
     pub(crate) fn new(world: &'a World, shape: &'a Shape, monitor: &'a Arc<Monitor>) -> Nodes<'a> {
         world.set_cores(shape.cores);
+        if shape.lacks_descriptors {
+            world.limit_descriptors(1);
+        }
         if shape.has_cold_reads {
             world.enable_cold_reads();
         }

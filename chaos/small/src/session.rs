@@ -28,6 +28,10 @@ pub(crate) struct Session<'a> {
     pub(crate) has_lasting_condition: bool,
     /// A broker may distrust its clock, because it was down or has crashed when time has leapt.
     pub(crate) may_retain_longer: bool,
+    /// A journal gets over one damaged block, and not over two.
+    pub(crate) has_damaged_journal: bool,
+    /// The number of leaps, each of which counts as a disruption.
+    pub(crate) leaps: u64,
     /// The script has deleted the topic, or one of its replicas.
     pub(crate) has_deleted: bool,
 }
@@ -49,6 +53,8 @@ impl<'a> Session<'a> {
             partitions: Vec::new(),
             has_lasting_condition: false,
             may_retain_longer: false,
+            has_damaged_journal: false,
+            leaps: 0,
             has_deleted: false,
         }
     }
@@ -78,9 +84,9 @@ impl<'a> Session<'a> {
         self.nodes.image().topic(TOPIC)?.partition(PartitionIndex(index)).cloned()
     }
 
-    /// A broker that has missed a deletion may lack the evidence for it, and then only sets the directory aside.
+    /// A broker that has missed a deletion, or has crashed at the end of a move, may only set a directory aside.
     pub(crate) fn may_have_strays(&self) -> bool {
-        self.has_deleted && self.monitor.lock().struck > 0
+        self.has_deleted && self.monitor.lock().struck > 0 || self.wire.may_be_moving
     }
 
     pub(crate) fn clock(&self) -> Clock {

@@ -1,6 +1,6 @@
 //! The nodes and the settings that a seed chooses.
 
-use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use ottla_core::{config::BrokerConfig, log::LogConfig};
 use ottla_sim::draw::Stream;
@@ -12,6 +12,9 @@ pub(crate) const TOPIC: &str = "t";
 /// The two limits on ages. No sum of [leaps](crate::operations) comes close to either, so the error of a clock decides nothing.
 const SHORT_MS: &str = "630000";
 const LONG_MS: &str = "3690000";
+pub(crate) const LONG: Duration = Duration::from_secs(3_690);
+/// More than the clocks of a history can differ, and than the timestamps of its records do from them.
+pub(crate) const MARGIN: Duration = Duration::from_secs(20);
 
 pub(crate) fn pick<T: Copy>(draw: &mut Stream, among: &[T]) -> T {
     among[draw.below(among.len() as u64) as usize]
@@ -22,7 +25,7 @@ pub(crate) fn host(node: usize) -> String {
 }
 
 /// Background work comes often, and failures are noticed soon, so that a history is short.
-const BROKER: [(&str, &str); 25] = [
+const BROKER: [(&str, &str); 27] = [
     ("ottla.http.listener", ""),
     ("auto.create.topics.enable", "false"),
     ("auto.leader.rebalance.enable", "false"),
@@ -40,6 +43,8 @@ const BROKER: [(&str, &str); 25] = [
     ("offsets.topic.num.partitions", "1"),
     ("transaction.state.log.num.partitions", "1"),
     ("ottla.groups.max", "2"),
+    ("group.initial.rebalance.delay.ms", "0"),
+    ("group.consumer.assignment.interval.ms", "0"),
     ("offset.metadata.max.bytes", "8"),
     ("ottla.scrub.interval.ms", "1000"),
     ("ottla.demotion.recovery.ms", "1000"),
@@ -62,6 +67,10 @@ pub(crate) struct Shape {
     pub(crate) is_tiered: bool,
     /// The brokers open and checkpoint logs as they do with very many partitions.
     pub(crate) is_lazy: bool,
+    /// A process has fewer file descriptors than it wants.
+    pub(crate) lacks_descriptors: bool,
+    /// A broker forgets a producer that has been idle for [`LONG`].
+    pub(crate) expires_producers: bool,
     pub(crate) topic: BTreeMap<String, String>,
     /// The same settings, parsed.
     pub(crate) log: Arc<LogConfig>,
@@ -117,6 +126,13 @@ impl Shape {
         ];
         let is_lazy = draw.below(6) == 0;
         broker.extend(is_lazy.then_some(("ottla.lazy.partitions", "0")));
+        let expires_producers = draw.below(4) == 0;
+        if expires_producers {
+            broker.extend([
+                ("producer.id.expiration.ms", LONG_MS),
+                ("producer.id.expiration.check.interval.ms", "200"),
+            ]);
+        }
         if is_tiered {
             topic.extend([("remote.storage.enable", "true"), ("local.retention.bytes", "1")]);
             broker.push(("remote.log.storage.system.enable", "true"));
@@ -133,6 +149,8 @@ impl Shape {
             has_cold_reads: draw.below(5) == 0,
             is_tiered,
             is_lazy,
+            lacks_descriptors: draw.below(10) == 0,
+            expires_producers,
             log: BrokerConfig::default().log_config(&topic),
             topic,
             broker,
@@ -146,6 +164,11 @@ impl Shape {
     /// Whether retention may remove records.
     pub(crate) fn has_retention(&self) -> bool {
         self.log.delete && (self.log.retention_ms.is_some() || self.log.retention_bytes.is_some())
+    }
+
+    /// Whether a broker knows each producer until an operator deletes its records.
+    pub(crate) fn remembers_producers(&self) -> bool {
+        !self.has_retention() && !self.expires_producers
     }
 
     pub(crate) fn config(&self, node: usize) -> BrokerConfig {

@@ -88,12 +88,14 @@ impl<'a> Wire<'a> {
 
     /// Whether nothing has gone wrong since the cluster was last seen to be in order.
     pub(crate) fn is_calm(&self) -> bool {
-        self.calm_at == Some(self.monitor.disruptions())
+        let seen = self.monitor.lock();
+        // What a failed write leads to can come at any later time.
+        self.calm_at == Some(seen.disruptions) && !seen.has_failed_writes
     }
 
     /// Notes that the cluster is in order. A power loss may have left the earlier connections silent.
     pub(crate) fn declare_calm(&mut self) {
-        if !self.is_calm() {
+        if self.calm_at != Some(self.monitor.disruptions()) {
             std::mem::take(&mut self.connections).values().for_each(|connection| connection.close());
         }
         self.calm_at = Some(self.monitor.disruptions());
@@ -198,7 +200,7 @@ impl<'a> Wire<'a> {
             if let Some(reply) = reply.filter(|_| is_definite) {
                 return Ok(Reply { is_retry: !pause.is_zero(), ..reply });
             }
-            if self.world.elapsed() > began + RECOVERY_MAX {
+            if self.world.elapsed() > began + RECOVERY_MAX || self.monitor.lock().violation.is_some() {
                 return Err(format!("STUCK: {name} still gets {what} after {RECOVERY_MAX:?}"));
             }
             pause = (2 * pause).clamp(Duration::from_millis(2), Duration::from_millis(200));

@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     process::ExitCode,
+    sync::atomic::{AtomicU64, Ordering},
     time::{Duration, Instant},
 };
 
@@ -49,6 +50,9 @@ pub(super) struct Small {
     /// Start no new history after this time, for example `2m`.
     #[arg(long, value_parser = humantime::parse_duration)]
     time: Option<Duration>,
+    /// Start no new history after this many failures.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    max_failures: Option<u64>,
     /// The number of simulations to run in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
@@ -104,8 +108,14 @@ impl Small {
         }
         let (is_late, is_told, began) = (is_over_after(self.time), stop_when_told(), Instant::now());
         let (mut totals, mut is_stopped) = (Totals::default(), false);
+        let failures = AtomicU64::new(0);
+        let mut count = |history: &History, outcome: &Outcome| {
+            failures.fetch_add(outcome.violation.is_some().into(), Ordering::Relaxed);
+            self.count(&mut totals, history, outcome);
+        };
         let mut goes_on = || {
-            is_stopped = is_late() || is_told();
+            let has_enough = self.max_failures.is_some_and(|most| failures.load(Ordering::Relaxed) >= most);
+            is_stopped = is_late() || is_told() || has_enough;
             !is_stopped
         };
         let mut first = None;
@@ -116,7 +126,7 @@ impl Small {
             if outcome.violation.is_none() && outcome.struck < base.faults.len() {
                 return Err(format!("a fault has not struck: this history has only {} steps", outcome.steps));
             }
-            self.count(&mut totals, &base, outcome);
+            count(&base, outcome);
             if self.every_step && outcome.violation.is_none() {
                 let kinds = if self.kinds.is_empty() { harms } else { &self.kinds };
                 let with_second = |single: History| {
@@ -128,16 +138,14 @@ impl Small {
                 let histories =
                     with_each(base, kinds, 1..=outcome.steps).flat_map(with_second).take_while(|_| goes_on());
                 let work = |history| (run(&history, 0), history);
-                in_parallel(self.jobs, histories, work, |(outcome, history)| {
-                    self.count(&mut totals, &history, &outcome)
-                });
+                in_parallel(self.jobs, histories, work, |(outcome, history)| count(&history, &outcome));
             }
         } else {
-            let count = self.seeds.unwrap_or(if self.time.is_some() { u64::MAX } else { 100 });
-            let seeds = (self.from..=self.from.saturating_add(count - 1)).take_while(|_| goes_on());
+            let most = self.seeds.unwrap_or(if self.time.is_some() { u64::MAX } else { 100 });
+            let seeds = (self.from..=self.from.saturating_add(most - 1)).take_while(|_| goes_on());
             let work = |seed| sample(self.simulation, seed, VARIANTS);
             in_parallel(self.jobs, seeds, work, |results| {
-                results.iter().for_each(|(history, outcome)| self.count(&mut totals, history, outcome));
+                results.iter().for_each(|(history, outcome)| count(history, outcome));
             });
         }
         self.summarize(&totals, first.as_ref(), is_stopped, began.elapsed());

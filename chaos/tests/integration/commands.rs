@@ -19,7 +19,7 @@ fn command(dir: &TempDir, words: &str) -> Command {
 }
 
 /// Runs a command that must end with `code`; returns its output and its errors.
-fn chaos(dir: &TempDir, words: &str, code: i32) -> [String; 2] {
+pub(crate) fn chaos(dir: &TempDir, words: &str, code: i32) -> [String; 2] {
     let ended = command(dir, words).output().expect("it is built");
     let said = [ended.stdout, ended.stderr].map(|bytes| String::from_utf8(bytes).expect("it is text"));
     assert_eq!(ended.status.code(), Some(code), "{words}: {said:?}");

@@ -10,6 +10,7 @@ mod pipelining;
 mod promises;
 mod rehearsal;
 mod scenarios;
+mod small;
 mod subsystems;
 mod sweep;
 mod wire;

@@ -55,6 +55,7 @@ pub(crate) fn conditions(session: &Session<'_>) -> Vec<Condition> {
         |condition: &Condition| match condition.id.as_str() {
         "clock-jumped" => session.may_retain_longer,
         "task-failing" => session.monitor.lock().has_failed_writes,
+        "descriptors-low" => session.shape.lacks_descriptors,
         "stray-directories" => session.may_have_strays(),
         _ => false,
     } || is_any_away;

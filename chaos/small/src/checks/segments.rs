@@ -7,14 +7,17 @@ use ottla_core::{
         LogConfig,
         index::{Entry, OffsetEntry},
     },
-    record::{BatchView, batch::records, retain::plain},
+    record::{
+        BatchView,
+        batch::records,
+        retain::{delete_horizon, plain},
+    },
 };
 
 use super::files::{ReplicaFiles, Segment};
-use crate::{expected::Expected, session::Session};
+use crate::{expected::Expected, session::Session, shape::MARGIN};
 
-/// More than the clocks of a history can differ, and than the timestamps of its records do from them.
-const MARGIN_MS: i64 = 20_000;
+const MARGIN_MS: i64 = MARGIN.as_millis() as i64;
 
 /// The id of a violation, and the end of its sentence.
 pub(super) type Checked = Result<(), (&'static str, String)>;
@@ -45,7 +48,7 @@ pub(super) fn check(
     }
     // After a failure, a log rests for a minute.
     if config.compact && config.min_compaction_lag_ms == 0 && !session.monitor.lock().has_failed_writes {
-        check_compacted(expected, files)?;
+        check_compacted(session, expected, files)?;
     }
     if session.shape.is_tiered && expected.open.is_empty() && files.segments.len() > 2 {
         return Err(("TIER-6", format!("{} stays on its disk", files.segments[0].path)));
@@ -116,17 +119,35 @@ fn check_rolls(config: &LogConfig, segments: &[Segment], start: i64, is_undistur
     Ok(())
 }
 
-/// The sealed segments below the last stable offset have no record that is aborted, or replaced by another of them.
-fn check_compacted(expected: &Expected, files: &ReplicaFiles) -> Checked {
+/// The sealed segments below the last stable offset have no record that is aborted, or replaced by another of them, and no
+/// tombstone that had expired before the last run.
+fn check_compacted(session: &Session<'_>, expected: &Expected, files: &ReplicaFiles) -> Checked {
     let stable = expected.log.stable_end(expected.end());
     let sealed = &files.segments[..files.segments.len().saturating_sub(1)];
     let Some(end) = sealed.iter().map(Segment::end).take_while(|end| *end <= stable).last() else {
         return Ok(());
     };
     let obsolete = expected.log.obsolete(expected.written_at(end));
-    for (_, batch) in sealed.iter().flat_map(Segment::batches) {
-        // Only a later run removes a tombstone.
+    // The last run has come after this time. Replicas keep their tombstones while another is out of sync.
+    let clock = session.clock();
+    let run_ms = clock.wall_ms - (clock.elapsed - expected.written_at(end - 1)).as_millis() as i64;
+    let removes_tombstones = !session.shape.is_replicated() && !session.may_retain_longer;
+    for (_, batch) in
+        sealed.iter().flat_map(Segment::batches).take_while(|(_, batch)| batch.last_offset().0 < end)
+    {
         let plain = plain(&batch).unwrap_or_default();
+        let has_tombstone = !batch.is_control() && records(&plain).any(|record| record.value.is_none());
+        let is_decided = !batch.is_transactional() && batch.base_offset().0 >= expected.log.start();
+        if has_tombstone
+            && is_decided
+            && removes_tombstones
+            && delete_horizon(&batch).is_none_or(|ms| ms < run_ms - MARGIN_MS)
+        {
+            return Err((
+                "NOT EXPIRED",
+                format!("the tombstone in the batch at offset {} does not age", batch.base_offset()),
+            ));
+        }
         let values = records(&plain).filter(|record| record.value.is_some());
         let mut offsets = values.map(|record| batch.base_offset().0 + record.offset_delta);
         if let Some(offset) =

@@ -1,7 +1,13 @@
 //! Files that are lost or corrupt, and disks that are full.
 
 use ottla_client::ErrorCode;
-use ottla_core::{env::disk::parent, log::EPOCHS_FILE, record::batch::SUMMED_FROM};
+use ottla_core::{
+    env::disk::parent,
+    health::Condition,
+    log::{EPOCHS_FILE, journal},
+    record::batch::SUMMED_FROM,
+};
+use ottla_sim::Crash;
 
 use super::{processes, producers::send_once, reads};
 use crate::{
@@ -48,6 +54,23 @@ pub(super) async fn lose_derived_file(session: &mut Session<'_>) -> Checked {
     Ok(())
 }
 
+/// Changes one byte of the journal of a node that has crashed. Its parity repairs that.
+pub(super) async fn corrupt_journal(session: &mut Session<'_>) -> Checked {
+    converge(session).await?;
+    let (node, _) = any_replica(session);
+    processes::stop(session, node, Some(Crash::Process)).await?;
+    let mut files = session.world.files(&host(node));
+    files.retain(|(path, size)| journal::FILES.contains(&path.as_str()) && *size > 0);
+    if !files.is_empty() && !session.has_damaged_journal && session.monitor.lock().take_loss() {
+        let (path, size) = session.pick(&Vec::from_iter(&files));
+        session.world.remark("client", format_args!("script: damages {path} of node {node}"));
+        session.world.corrupt(&host(node), path, session.draw.below(*size.min(&32_768)));
+        session.has_damaged_journal = true;
+    }
+    session.nodes.start(node);
+    Ok(())
+}
+
 /// Stops a node of a settled cluster, damages a segment with live records, and starts it. Returns whether there was one.
 async fn damage_segment(session: &mut Session<'_>, node: usize, index: i32) -> Checked<bool> {
     processes::stop(session, node, None).await?;
@@ -75,13 +98,19 @@ async fn damage_segment(session: &mut Session<'_>, node: usize, index: i32) -> C
     Ok(!live.is_empty())
 }
 
-/// A damaged replica is rebuilt from the others.
+/// A damaged replica is rebuilt from the others, and so are the lost disks of a node that is no controller.
 pub(super) async fn damage_replica(session: &mut Session<'_>) -> Checked {
     processes::start_all(session);
     settle(session).await?;
     if session.monitor.lock().take_loss() {
         let (node, index) = any_replica(session);
-        damage_segment(session, node, index).await?;
+        if session.shape.brokers.contains(&session.shape.nodes) || !session.one_in(4) {
+            damage_segment(session, node, index).await?;
+        } else {
+            processes::stop(session, node, Some(Crash::Process)).await?;
+            session.world.lose_disks(&host(node));
+            session.nodes.start(node);
+        }
         settle(session).await?;
         session.monitor.lock().has_damage = false;
     }
@@ -111,7 +140,9 @@ pub(super) async fn damage_only_replica(session: &mut Session<'_>) -> Checked {
             reads::check_fetched(session, &call.2, reply)?;
         }
     }
-    let is_reported = |session: &mut Session<'_>| match conditions(session).is_empty() && is_found {
+    let is_loss =
+        |condition: &Condition| ["records-corrupt", "log-truncated"].contains(&condition.id.as_str());
+    let is_reported = |session: &mut Session<'_>| match !conditions(session).iter().any(is_loss) && is_found {
         true => Err("HEALTH-1: health does not report that the only replica is damaged".to_owned()),
         false => Ok(()),
     };

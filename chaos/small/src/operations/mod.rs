@@ -1,11 +1,13 @@
 //! The script of a seed. It chooses some kinds of operation, and runs them in random order (swarm testing).
 
 mod damage;
+mod members;
 mod offsets;
 mod processes;
 mod producers;
 mod reads;
 mod replicas;
+mod settings;
 mod topic;
 
 use self::{offsets::Groups, producers::Producers};
@@ -34,7 +36,9 @@ enum Operation {
     Leap,
     FillDisk,
     LoseDerivedFile,
+    CorruptJournal,
     Idle,
+    LimitSize,
     Away,
     Diverge,
     Reassign,
@@ -45,24 +49,30 @@ enum Operation {
 type Applies = fn(&Shape) -> bool;
 
 /// Each operation with its name, its weight, and the shapes that have it. A script has one in so many kinds.
-const OPERATIONS: [(Operation, &str, u64, u64, Applies); 22] = [
+const OPERATIONS: [(Operation, &str, u64, u64, Applies); 24] = [
     (Operation::Produce, "produce", 12, 1, |_| true),
     (Operation::Burst, "burst", 3, 2, |_| true),
     (Operation::Transaction, "transaction", 10, 3, |_| true),
-    (Operation::WrongSequence, "wrong sequence", 3, 2, |shape| !shape.has_retention() && !shape.log.compact),
+    (Operation::WrongSequence, "wrong sequence", 3, 2, |shape| {
+        shape.remembers_producers() && !shape.log.compact
+    }),
     (Operation::Fetch, "fetch", 4, 1, |_| true),
     (Operation::Lookup, "lookup", 3, 1, |_| true),
-    (Operation::DescribeProducers, "describe producers", 1, 2, |shape| !shape.has_retention()),
-    (Operation::Offsets, "offsets", 8, 6, |_| true),
+    (Operation::DescribeProducers, "describe producers", 1, 2, |_| true),
+    (Operation::Offsets, "offsets", 8, 4, |_| true),
     (Operation::Trim, "trim", 2, 3, |shape| shape.log.delete),
     (Operation::Recreate, "recreate", 1, 5, |_| true),
     (Operation::Move, "move", 3, 1, |shape| shape.dirs.len() > 1),
     (Operation::Restart, "restart", 2, 2, |_| true),
     (Operation::RestartFromCopy, "restart from a copy", 1, 5, |shape| !shape.is_replicated()),
-    (Operation::Leap, "leap", 2, 2, |shape| shape.log.compact || shape.log.retention_ms.is_some()),
+    (Operation::Leap, "leap", 2, 2, |shape| {
+        shape.log.compact || shape.log.retention_ms.is_some() || shape.expires_producers
+    }),
     (Operation::FillDisk, "fill a disk", 1, 10, |_| true),
     (Operation::LoseDerivedFile, "lose a derived file", 2, 4, |shape| !shape.is_tiered),
+    (Operation::CorruptJournal, "corrupt the journal", 1, 4, |_| true),
     (Operation::Idle, "idle", 1, 3, |_| true),
+    (Operation::LimitSize, "limit the size", 1, 5, |_| true),
     (Operation::Away, "away", 3, 3, Shape::is_replicated),
     (Operation::Diverge, "diverge", 2, 3, Shape::is_replicated),
     (Operation::Reassign, "reassign", 2, 4, Shape::is_replicated),
@@ -142,14 +152,19 @@ async fn run(
             *producers = Producers::default();
             processes::restart_from_copy(session).await
         }
-        Operation::Leap => processes::leap(session).await,
+        Operation::Leap => {
+            processes::leap(session).await?;
+            reads::describe_producers(session).await
+        }
         Operation::FillDisk => damage::fill_disk(session).await,
         LoseDerivedFile => damage::lose_derived_file(session).await,
+        Operation::CorruptJournal => damage::corrupt_journal(session).await,
         Operation::Idle => check_idle(session).await,
         Operation::Away => replicas::leave_or_return(session).await,
         Operation::Diverge => replicas::diverge(session, producers).await,
         Operation::Reassign => replicas::reassign(session).await,
-        Operation::RaiseMinimum => replicas::raise_minimum(session).await,
+        Operation::RaiseMinimum => settings::raise_minimum(session).await,
+        Operation::LimitSize => settings::limit_size(session).await,
         Operation::DamageReplica => damage::damage_replica(session).await,
     }
 }

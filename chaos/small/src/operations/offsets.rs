@@ -6,7 +6,6 @@ use ottla_client::{ErrorCode, Str};
 use ottla_net::messages::{
     ApiKey,
     generated::{
-        consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse},
         delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse},
         offset_commit::{
             OffsetCommitRequest, OffsetCommitResponse,
@@ -16,10 +15,18 @@ use ottla_net::messages::{
             OffsetDeleteRequest, OffsetDeleteResponse,
             request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic},
         },
-        offset_fetch::{OffsetFetchRequest, OffsetFetchResponse},
+        offset_fetch::{OffsetFetchRequest, OffsetFetchResponse, request::OffsetFetchRequestTopic},
+        txn_offset_commit::{
+            TxnOffsetCommitRequest, TxnOffsetCommitResponse,
+            request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic},
+        },
     },
 };
 
+use super::{
+    members::{Member, join_wrongly},
+    producers::Producer,
+};
 use crate::{
     Checked,
     checks::converge,
@@ -30,9 +37,8 @@ use crate::{
 
 /// As many as `ottla.groups.max` allows.
 const GROUPS: [&str; 2] = ["first", "second"];
-const MEMBER: &str = "member";
-/// The epoch of a client that is no member.
-const NO_EPOCH: i32 = -1;
+/// The id and the epoch of a client that is no member.
+const NO_MEMBER: (&str, i32) = ("", -1);
 
 /// By partition, the offset and its metadata.
 type Offsets = BTreeMap<i32, (i64, Str)>;
@@ -40,7 +46,7 @@ type Offsets = BTreeMap<i32, (i64, Str)>;
 async fn commit(
     session: &mut Session<'_>,
     group: &'static str,
-    epoch: i32,
+    (member, epoch): (&str, i32),
     offsets: &Offsets,
 ) -> Checked<Reply<OffsetCommitResponse>> {
     let partition = |(index, (offset, metadata)): (&i32, &(i64, Str))| OffsetCommitRequestPartition {
@@ -57,7 +63,7 @@ async fn commit(
     let request = OffsetCommitRequest {
         group_id: group.into(),
         generation_id_or_member_epoch: epoch,
-        member_id: if epoch == NO_EPOCH { "" } else { MEMBER }.into(),
+        member_id: member.to_owned().into(),
         topics: vec![topic],
         ..Default::default()
     };
@@ -65,9 +71,21 @@ async fn commit(
     session.wire.ask(To::GroupCoordinator, &Call(ApiKey::OffsetCommit, 9, request, code)).await
 }
 
+fn fetch_call(request: OffsetFetchRequest) -> Call<OffsetFetchRequest, OffsetFetchResponse> {
+    Call(ApiKey::OffsetFetch, 7, request, |response| {
+        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        partitions.map(|partition| partition.error_code).fold(response.error_code, i16::max)
+    })
+}
+
 async fn fetch(session: &mut Session<'_>, group: &'static str) -> Checked<Offsets> {
-    let request = OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() };
-    let call = Call(ApiKey::OffsetFetch, 7, request, |response: &OffsetFetchResponse| response.error_code);
+    let request = OffsetFetchRequest {
+        group_id: group.into(),
+        topics: None,
+        require_stable: true,
+        ..Default::default()
+    };
+    let call = fetch_call(request);
     let partitions = session
         .wire
         .succeed(To::GroupCoordinator, &call)
@@ -106,24 +124,79 @@ async fn delete_group(
     session.wire.ask(To::GroupCoordinator, &Call(ApiKey::DeleteGroups, 2, request, code)).await
 }
 
-/// The epoch 0 joins, and -1 leaves.
-async fn heartbeat(
+/// Commits as a member. Meanwhile nobody else can commit, or delete the group or its offsets.
+async fn commit_as(
+    session: &mut Session<'_>,
+    member: &Member,
+    group: &'static str,
+    offsets: &Offsets,
+) -> Checked {
+    let stale = if member.is_classic { ErrorCode::IllegalGeneration } else { ErrorCode::StaleMemberEpoch };
+    delete_offset(session, group, 0)
+        .await?
+        .expect(ErrorCode::GroupSubscribedToTopic, "the deletion of a member's offset")?;
+    delete_group(session, group)
+        .await?
+        .expect(ErrorCode::NonEmptyGroup, "the deletion of a member's group")?;
+    let other = any_offset(session, "other");
+    for (who, code, what) in [
+        (NO_MEMBER, ErrorCode::UnknownMemberId, "a commit beside a member"),
+        (("nobody", member.epoch), ErrorCode::UnknownMemberId, "an unknown member's commit"),
+        ((&member.id, member.epoch + 5), stale, "a commit in a later epoch"),
+    ] {
+        commit(session, group, who, &other).await?.expect(code, what)?;
+    }
+    commit(session, group, (&member.id, member.epoch), offsets)
+        .await?
+        .expect(ErrorCode::None, "a member's commit")
+        .map(drop)
+}
+
+/// Sends offsets in a transaction, during which they are not stable. Returns whether it has committed it.
+async fn commit_in_transaction(
     session: &mut Session<'_>,
     group: &'static str,
-    epoch: i32,
-) -> Checked<Reply<ConsumerGroupHeartbeatResponse>> {
-    let joins = epoch == 0;
-    let request = ConsumerGroupHeartbeatRequest {
+    offsets: &Offsets,
+) -> Checked<bool> {
+    let mut producer = Producer::init(session, Some("committer".into())).await?;
+    let partition = |(index, (offset, metadata)): (&i32, &(i64, Str))| TxnOffsetCommitRequestPartition {
+        partition_index: *index,
+        committed_offset: *offset,
+        committed_leader_epoch: -1,
+        committed_metadata: Some(metadata.clone()),
+    };
+    let request = TxnOffsetCommitRequest {
+        transactional_id: producer.transactional_id.clone().unwrap_or_default(),
         group_id: group.into(),
-        member_id: MEMBER.into(),
-        member_epoch: epoch,
-        rebalance_timeout_ms: if joins { 60_000 } else { -1 },
-        subscribed_topic_names: joins.then(|| vec![TOPIC.into()]),
-        topic_partitions: joins.then(Vec::new),
+        producer_id: producer.id,
+        producer_epoch: producer.epoch,
+        generation_id_or_member_epoch: NO_MEMBER.1,
+        topics: vec![TxnOffsetCommitRequestTopic {
+            name: TOPIC.into(),
+            partitions: offsets.iter().map(partition).collect(),
+        }],
         ..Default::default()
     };
-    let code = |response: &ConsumerGroupHeartbeatResponse| response.error_code;
-    session.wire.ask(To::GroupCoordinator, &Call(ApiKey::ConsumerGroupHeartbeat, 1, request, code)).await
+    let code = |response: &TxnOffsetCommitResponse| response.topics[0].partitions[0].error_code;
+    session.wire.succeed(To::GroupCoordinator, &Call(ApiKey::TxnOffsetCommit, 5, request, code)).await?;
+    let topics = Some(vec![OffsetFetchRequestTopic {
+        name: TOPIC.into(),
+        partition_indexes: offsets.keys().copied().collect(),
+    }]);
+    let request =
+        OffsetFetchRequest { group_id: group.into(), topics, require_stable: true, ..Default::default() };
+    if session
+        .wire
+        .try_once(To::GroupCoordinator, &fetch_call(request.clone()))
+        .await
+        .is_some_and(|reply| reply.code == ErrorCode::None)
+    {
+        return Err(format!("NOT STABLE: a stable read of the group {group} succeeds during a transaction"));
+    }
+    let committed = session.one_in(2);
+    producer.end_transaction(session, committed).await?;
+    session.wire.succeed(To::GroupCoordinator, &fetch_call(request)).await?;
+    Ok(committed)
 }
 
 /// A restore lowers an offset beyond the end of its log, so none is.
@@ -150,15 +223,15 @@ impl Groups {
             ErrorCode::GroupIdNotFound if may_be_gone => Ok(()),
             code => Err(format!("WRONG RESPONSE: a deletion in the group {group} gets {code}")),
         };
-        match session.between(0, 9) {
+        match session.between(0, 13) {
             0 => {
                 let offsets = any_offset(session, "123456789");
-                commit(session, group, NO_EPOCH, &offsets)
+                commit(session, group, NO_MEMBER, &offsets)
                     .await?
                     .expect(ErrorCode::OffsetMetadataTooLarge, "long metadata")?;
             }
             1 if is_full => {
-                commit(session, "third", NO_EPOCH, &offsets)
+                commit(session, "third", NO_MEMBER, &offsets)
                     .await?
                     .expect(ErrorCode::PolicyViolation, "a group too many")?;
             }
@@ -173,35 +246,25 @@ impl Groups {
                 expect_deleted(reply.code, reply.is_retry || stored.is_empty())?;
                 stored.clear();
             }
-            4 | 5 => {
-                let epoch = heartbeat(session, group, 0)
-                    .await?
-                    .expect(ErrorCode::None, "a new member")?
-                    .response
-                    .member_epoch;
-                delete_offset(session, group, 0)
-                    .await?
-                    .expect(ErrorCode::GroupSubscribedToTopic, "the deletion of a member's offset")?;
-                delete_group(session, group)
-                    .await?
-                    .expect(ErrorCode::NonEmptyGroup, "the deletion of a member's group")?;
-                commit(session, group, NO_EPOCH, &offsets)
-                    .await?
-                    .expect(ErrorCode::UnknownMemberId, "a commit beside a member")?;
-                commit(session, group, epoch + 5, &offsets)
-                    .await?
-                    .expect(ErrorCode::StaleMemberEpoch, "a commit in a later epoch")?;
-                commit(session, group, epoch, &offsets)
-                    .await?
-                    .expect(ErrorCode::None, "a member's commit")?;
-                stored.extend(offsets);
-                let left = heartbeat(session, group, -1).await?;
-                if !left.is_retry {
-                    left.expect(ErrorCode::None, "a member that leaves")?;
+            4..=6 => {
+                let member = match session.one_in(2) {
+                    true => Member::join_classic(session, group).await?,
+                    false => Some(Member::join(session, group).await?),
+                };
+                if let Some(member) = member {
+                    commit_as(session, &member, group, &offsets).await?;
+                    stored.extend(offsets);
+                    member.leave(session).await?;
+                }
+            }
+            7 => join_wrongly(session, group).await?,
+            8 | 9 => {
+                if commit_in_transaction(session, group, &offsets).await? {
+                    stored.extend(offsets);
                 }
             }
             _ => {
-                commit(session, group, NO_EPOCH, &offsets).await?.expect(ErrorCode::None, "a commit")?;
+                commit(session, group, NO_MEMBER, &offsets).await?.expect(ErrorCode::None, "a commit")?;
                 stored.extend(offsets);
             }
         }

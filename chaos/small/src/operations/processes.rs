@@ -97,6 +97,9 @@ pub(super) async fn restart_from_copy(session: &mut Session<'_>) -> Checked {
 
 pub(super) async fn leap(session: &mut Session<'_>) -> Checked {
     converge(session).await?;
+    // An idle time counts from the first check that sees a producer.
+    session.world.sleep(Duration::from_millis(if session.shape.expires_producers { 250 } else { 0 })).await;
+    session.leaps += 1;
     let minutes = session.pick(&[7, 25, 70, 70]);
     session.world.leap(Duration::from_mins(minutes)).await;
     session.monitor.disrupt();

@@ -83,7 +83,7 @@ pub(super) async fn send_once(session: &mut Session<'_>, node: usize, acks: i16)
     let batch = generate(session).build();
     session.expected(0).undecided.push(batch.clone());
     let code = session.wire.try_once(To::Node(node), &call(None, acks, &[(0, batch)].into())).await?.code;
-    if code == ErrorCode::NotEnoughReplicas {
+    if matches!(code, ErrorCode::NotEnoughReplicas | ErrorCode::MessageTooLarge) {
         session.expected(0).undecided.pop();
     }
     Some(code)
@@ -122,17 +122,17 @@ fn acknowledge(
     Ok(offsets)
 }
 
-struct Producer {
-    id: i64,
-    epoch: i16,
-    transactional_id: Option<Str>,
+pub(super) struct Producer {
+    pub(super) id: i64,
+    pub(super) epoch: i16,
+    pub(super) transactional_id: Option<Str>,
     /// By partition, the acknowledged batches of this epoch with their offsets.
     sent: BTreeMap<i32, Vec<(Bytes, i64)>>,
     sequences: BTreeMap<i32, i32>,
 }
 
 impl Producer {
-    async fn init(session: &mut Session<'_>, transactional_id: Option<Str>) -> Checked<Producer> {
+    pub(super) async fn init(session: &mut Session<'_>, transactional_id: Option<Str>) -> Checked<Producer> {
         let to = if transactional_id.is_some() { To::TransactionCoordinator } else { To::AnyBroker };
         let request = InitProducerIdRequest {
             transactional_id: transactional_id.clone(),
@@ -174,7 +174,7 @@ impl Producer {
         let (sent, trimmed) =
             (self.sent.get(&index).into_iter().flatten(), session.partitions[index as usize].trimmed);
         sent.rev()
-            .take_while(|(_, base)| *base >= trimmed && !session.shape.has_retention())
+            .take_while(|(_, base)| *base >= trimmed && session.shape.remembers_producers())
             .cloned()
             .collect()
     }
@@ -188,10 +188,9 @@ impl Producer {
         Ok(())
     }
 
-    async fn end_transaction(&mut self, session: &mut Session<'_>, committed: bool) -> Checked {
-        let (Some(transactional_id), false) = (self.transactional_id.clone(), self.sent.is_empty()) else {
-            return Ok(());
-        };
+    /// Ends the open transaction, and waits for its markers in the topic.
+    pub(super) async fn end_transaction(&mut self, session: &mut Session<'_>, committed: bool) -> Checked {
+        let transactional_id = self.transactional_id.clone().unwrap_or_default();
         for index in self.sent.keys() {
             session.expected(*index).outcomes.insert(self.id, committed);
         }
@@ -283,13 +282,21 @@ impl Producers {
             let committed = session.one_in(2);
             return producer.end_transaction(session, committed).await;
         }
+        let index = session.any_partition();
+        if !producer.sent.contains_key(&index) && session.one_in(6) {
+            // Before version 12, a producer must add the partition to its transaction first.
+            let batches = [(index, producer.stamp(generate(session), producer.epoch, 0))].into();
+            let Call(api, _, request, code) = call(producer.transactional_id.clone(), -1, &batches);
+            let reply = session.wire.ask(To::SlowLeader(index), &Call(api, 11, request, code)).await?;
+            reply.expect(ErrorCode::TransactionAbortable, "a write outside of its transaction")?;
+        }
         let indexes = some_partitions(session).into_iter();
         let batches = indexes.map(|index| (index, producer.next_batch(session, index))).collect();
         producer.write(session, &[batches]).await
     }
 
     pub(super) async fn end_transactions(&mut self, session: &mut Session<'_>) -> Checked {
-        for producer in self.0.iter_mut().flatten() {
+        for producer in self.0[2..].iter_mut().flatten().filter(|producer| !producer.sent.is_empty()) {
             let committed = session.one_in(2);
             producer.end_transaction(session, committed).await?;
         }

@@ -29,7 +29,7 @@ use crate::{
     checks::files::ReplicaFiles,
     expected::{Expected, view},
     session::Session,
-    shape::TOPIC,
+    shape::{LONG, MARGIN, TOPIC},
     wire::{Call, RECOVERY_MAX, Reply, To},
 };
 
@@ -342,8 +342,9 @@ pub(super) async fn describe_producers(session: &mut Session<'_>) -> Checked {
     let code = |response: &DescribeProducersResponse| response.topics[0].partitions[0].error_code;
     let reply =
         session.wire.succeed(To::Leader(index), &Call(ApiKey::DescribeProducers, 0, request, code)).await?;
-    let is_compacted = session.shape.log.compact;
-    let expected = session.expected(index);
+    let (shape, now, expected) =
+        (session.shape, session.world.elapsed(), &session.partitions[index as usize]);
+    let is_compacted = shape.log.compact;
     let mut last = BTreeMap::new();
     for batch in expected.batches.range(expected.trimmed..).map(|(_, written)| view(&written.bytes)) {
         last.extend(batch.producer_id().map(|id| (id.0, batch)));
@@ -352,6 +353,27 @@ pub(super) async fn describe_producers(session: &mut Session<'_>) -> Checked {
     last.retain(|_, batch| !(is_compacted && batch.is_control()));
     let described = &reply.response.topics[0].partitions[0].active_producers;
     for (id, batch) in last {
+        let idle = now - expected.written_at(batch.base_offset().0);
+        if !expected.open.contains_key(&id) && !shape.remembers_producers() {
+            let is_described = described.iter().any(|producer| producer.producer_id == id);
+            // A new process or leader may count a producer's idle time from its start.
+            let must_expire = shape.expires_producers
+                && !shape.is_replicated()
+                && idle > LONG + MARGIN
+                && session.monitor.disruptions() == session.leaps;
+            if is_described && must_expire {
+                return Err(format!(
+                    "NOT EXPIRED: node {} still knows producer {id} after {idle:.0?}",
+                    reply.node
+                ));
+            }
+            // A marker that does not change the epoch is no activity.
+            if shape.has_retention() || idle > LONG - MARGIN || batch.is_control() {
+                continue;
+            }
+        } else if shape.has_retention() {
+            continue;
+        }
         let sequence = if batch.is_control() { -1 } else { batch.last_sequence() };
         let open_since = expected.open.get(&id).map_or(-1, |first| expected.trimmed.max(*first));
         let state = (i32::from(batch.producer_epoch()), sequence, open_since);

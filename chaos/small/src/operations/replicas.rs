@@ -1,6 +1,4 @@
-//! What only happens to replicas: one falls behind, one diverges, they are reassigned, or too few are in sync.
-
-use std::time::Duration;
+//! What only happens to replicas: one falls behind, one diverges, or they are reassigned.
 
 use ottla_client::ErrorCode;
 use ottla_core::types::NodeId;
@@ -12,10 +10,6 @@ use ottla_net::messages::{
             request::{ReassignablePartition, ReassignableTopic},
         },
         elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, request::TopicPartitions},
-        incremental_alter_configs::{
-            IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-            request::{AlterConfigsResource, AlterableConfig},
-        },
     },
 };
 
@@ -33,7 +27,7 @@ use crate::{
 };
 
 /// Starts all nodes, and returns the leader if there are three replicas, so that one can be spared.
-async fn leader_of_three(session: &mut Session<'_>) -> Checked<Option<usize>> {
+pub(super) async fn leader_of_three(session: &mut Session<'_>) -> Checked<Option<usize>> {
     processes::start_all(session);
     converge(session).await?;
     let placed = session.placement(0).filter(|placed| placed.replicas.len() == 3);
@@ -131,44 +125,4 @@ pub(super) async fn reassign(session: &mut Session<'_>) -> Checked {
         replicas[0],
         session.placement(0)
     ))
-}
-
-async fn set_minimum(session: &mut Session<'_>, value: &'static str) -> Checked {
-    const NAME: &str = "min.insync.replicas";
-    const TOPIC_RESOURCE: i8 = 2;
-    let configs = vec![AlterableConfig { name: NAME.into(), config_operation: 0, value: Some(value.into()) }];
-    let resources =
-        vec![AlterConfigsResource { resource_type: TOPIC_RESOURCE, resource_name: TOPIC.into(), configs }];
-    let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
-    let code = |response: &IncrementalAlterConfigsResponse| response.responses[0].error_code;
-    session.monitor.disrupt();
-    session.wire.succeed(To::AnyBroker, &Call(ApiKey::IncrementalAlterConfigs, 1, request, code)).await?;
-    let is_set = |session: &mut Session<'_>| {
-        let is_set = session
-            .nodes
-            .image()
-            .topic(TOPIC)
-            .is_some_and(|topic| topic.configs.get(NAME).is_some_and(|set| set == value));
-        if is_set { Ok(()) } else { Err(format!("NOT DONE: {NAME} does not become {value}")) }
-    };
-    session.eventually(is_set).await?;
-    // The leaders apply it a moment after they have replayed it.
-    session.world.sleep(Duration::from_millis(50)).await;
-    converge(session).await
-}
-
-/// With `min.insync.replicas=3` and a follower that is down, the leader refuses a write.
-pub(super) async fn raise_minimum(session: &mut Session<'_>) -> Checked {
-    let Some(leader) = leader_of_three(session).await? else { return Ok(()) };
-    processes::stop(session, leader % 3 + 1, None).await?;
-    converge(session).await?;
-    set_minimum(session, "3").await?;
-    let leader = session.wire.leader(TOPIC, 0).unwrap_or(leader);
-    let code = send_once(session, leader, -1).await;
-    if code == Some(ErrorCode::None) || code != Some(ErrorCode::NotEnoughReplicas) && session.wire.is_calm() {
-        return Err(format!(
-            "NOT REFUSED: node {leader} responds with {code:?} to a write below min.insync.replicas"
-        ));
-    }
-    set_minimum(session, "2").await
 }

@@ -63,7 +63,7 @@ pub(super) async fn create(session: &mut Session<'_>) -> Checked {
     if reply.code != ErrorCode::TopicAlreadyExists || session.monitor.lock().struck == 0 {
         reply.expect(ErrorCode::None, "CreateTopics")?;
     }
-    session.partitions = (0..shape.partitions).map(|index| Expected::new(index, &shape.log)).collect();
+    session.partitions = (0..shape.partitions).map(|index| Expected::new(index, shape)).collect();
     converge(session).await
 }
 

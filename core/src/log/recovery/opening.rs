@@ -326,7 +326,16 @@ impl<D: Disk> SegmentLoader<'_, D> {
         let mut expected = if entry.is_none() { Some(segment.base) } else { None };
         segment.size = from;
         segment.end = segment.base + entry.map_or(0, |e| i64::from(e.relative));
+        let mut may_trust_cache = self.known.clean || self.known.cache_in_doubt;
+        crate::planted!("log/forgets-a-failed-sync", may_trust_cache = true;);
         loop {
+            // The last process may have died before it could record a failed sync. Records that no checkpoint covers are
+            // therefore read from the device. A log without any stays in the page cache.
+            if !may_trust_cache && reader.at < size && expected >= Some(self.known.recovery_point) {
+                may_trust_cache = true;
+                file.forget_clean();
+                (reader.buf, reader.buf_at) = (Vec::new(), reader.at);
+            }
             let verdict = step("reading a segment", reader.next(expected, self.epoch))?;
             let matches_entry = matches!(&verdict, Next::Batch(batch) if batch.last_offset == segment.end);
             if expected.is_none() && !matches_entry {
