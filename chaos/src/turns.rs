@@ -50,10 +50,12 @@ pub struct Turn {
 /// What a turn has covered.
 #[derive(Default)]
 pub struct Covered {
-    /// The schedules of a model that have passed.
+    /// The schedules of a model.
     pub schedules: u64,
-    /// The histories of a small simulation that have passed.
+    /// The histories of a small simulation.
     pub histories: u64,
+    /// What has ended the turn early.
+    pub failure: Option<Failure>,
     probes: BTreeSet<Probe>,
 }
 
@@ -67,36 +69,38 @@ pub enum Failure {
 
 impl Turn {
     /// Runs until something fails or `is_over` returns true.
-    ///
-    /// # Errors
-    /// The first failure.
-    pub fn take(self, is_over: &mut dyn FnMut() -> bool) -> Result<Covered, Box<Failure>> {
+    pub fn take(self, is_over: &mut dyn FnMut() -> bool) -> Covered {
         let seeds = |count: u64| self.seed..=self.seed.saturating_add(count - 1);
         let mut covered = Covered::default();
         match self.searcher {
-            Searcher::Model(model) => {
-                let report = model.sample(&[], seeds(SCHEDULES), SCHEDULE_STEPS, is_over);
-                let report = report.map_err(|why| Failure::Model(model.name, Err(why)))?;
-                if let End::Violation(found) = report.end {
-                    return Err(Failure::Model(model.name, Ok(found)).into());
+            Searcher::Model(model) => match model.sample(&[], seeds(SCHEDULES), SCHEDULE_STEPS, is_over) {
+                Err(why) => covered.failure = Some(Failure::Model(model.name, Err(why))),
+                Ok(report) => {
+                    let reached =
+                        |(probe, count): (_, u64)| Some(Probe::Model(probe, count.checked_ilog10()?));
+                    covered.probes.extend(report.probes.into_iter().filter_map(reached));
+                    covered.schedules = report.schedules;
+                    if let End::Violation(found) = report.end {
+                        covered.schedules += 1;
+                        covered.failure = Some(Failure::Model(model.name, Ok(found)));
+                    }
                 }
-                let reached = |(probe, count): (_, u64)| Some(Probe::Model(probe, count.checked_ilog10()?));
-                covered.probes.extend(report.probes.into_iter().filter_map(reached));
-                covered.schedules = report.schedules;
-            }
+            },
             Searcher::Small(simulation) => {
-                for seed in seeds(SEEDS).take_while(|_| !is_over()) {
-                    for (history, outcome) in ottla_chaos_small::sample(simulation, seed, 1) {
-                        if let Some(violation) = outcome.violation {
-                            return Err(Failure::Small(history, violation).into());
-                        }
-                        covered.probes.extend(outcome.probes.into_iter().map(Probe::Small));
-                        covered.histories += 1;
+                let seeds = seeds(SEEDS).take_while(|_| !is_over());
+                for (history, outcome) in
+                    seeds.flat_map(|seed| ottla_chaos_small::sample(simulation, seed, 1))
+                {
+                    covered.probes.extend(outcome.probes.into_iter().map(Probe::Small));
+                    covered.histories += 1;
+                    if let Some(violation) = outcome.violation {
+                        covered.failure = Some(Failure::Small(history, violation));
+                        break;
                     }
                 }
             }
         }
-        Ok(covered)
+        covered
     }
 }
 
@@ -116,10 +120,11 @@ pub struct Turns {
 }
 
 impl Turns {
-    /// Searches that begin at different seeds get different turns. Each searcher has one within the first few runs.
+    /// Searches that begin at different seeds get different turns. Each searcher has one before the fourth run.
     pub fn new(first_seed: u64) -> Turns {
-        let small = Simulation::ALL.map(|simulation| (0, Searcher::Small(simulation)));
-        let models = (1..).zip(ALL.iter().map(Searcher::Model));
+        let small = Simulation::ALL.map(|simulation| (1, Searcher::Small(simulation)));
+        let models =
+            [1, 1, 2, 2, 2].into_iter().chain(std::iter::repeat(3)).zip(ALL.iter().map(Searcher::Model));
         let share = |(due, searcher): (u64, Searcher)| Share {
             searcher,
             gap: searcher.gaps().0,

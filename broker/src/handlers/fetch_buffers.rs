@@ -92,10 +92,10 @@ impl<E: Env> PartitionResponse<E> {
         self.records.as_ref().map_or(0, Records::sent_len)
     }
 
-    /// Returns the high watermark and log start offset for the fetch session to cache.
+    /// Returns the high watermark and log start offset for the fetch session to cache. A follower that diverges only
+    /// truncates, so it needs them again.
     pub(super) fn sent_offsets(&self) -> Option<Told> {
-        self.error
-            .is_none()
+        (self.error.is_none() && self.diverging.is_none())
             .then_some(Told { high_watermark: self.high_watermark, log_start: self.log_start })
     }
 }

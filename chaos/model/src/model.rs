@@ -68,15 +68,21 @@ impl Model {
         is_over: &mut dyn FnMut() -> bool,
     ) -> Result<Report, String> {
         let passes = if settings.is_empty() { self.passes } else { &[] };
-        let passes = passes.iter().map(|pass| Vec::from_iter(pass.split(' ')));
+        let all =
+            Vec::from_iter(passes.iter().map(|pass| pass.split(' ').collect()).chain([settings.to_vec()]));
         let mut total: Option<Report> = None;
-        for settings in passes.chain([settings.to_vec()]) {
+        for (done, settings) in (1..).zip(&all) {
             let mut report =
-                self.within(&settings, |report, bounds| (self.exhaust)(report, bounds, states_max, is_over))?;
+                self.within(settings, |report, bounds| (self.exhaust)(report, bounds, states_max, is_over))?;
             if let Some(earlier) = total.take() {
                 report.add_earlier(earlier);
             }
-            if matches!(total.insert(report).end, End::Violation(_) | End::Stopped) {
+            let report = total.insert(report);
+            if matches!(report.end, End::Violation(_) | End::Stopped) {
+                report.skipped_passes = all.len() - done;
+                if report.end == End::Stopped && report.skipped_passes > 0 {
+                    report.depth = 0;
+                }
                 break;
             }
         }

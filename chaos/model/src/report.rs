@@ -13,6 +13,8 @@ pub struct Report {
     pub bounds: Option<Bounds>,
     /// The bounds of the passes before that one. The counts include those.
     pub earlier_bounds: Vec<Bounds>,
+    /// The passes after that one, which have not run.
+    pub skipped_passes: usize,
     /// The distinct states of an exhaustive search.
     pub states: u64,
     /// The random schedules that have run to their end.
@@ -34,6 +36,7 @@ impl Report {
             model,
             bounds: None,
             earlier_bounds: Vec::new(),
+            skipped_passes: 0,
             states: 0,
             schedules: 0,
             steps: 0,

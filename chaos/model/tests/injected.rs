@@ -155,6 +155,9 @@ fn a_search_that_ends_early_is_not_complete() {
     let all = states(u32::MAX).states as u32;
     assert_eq!((states(all).end, states(all - 1).end), (End::Complete, End::StateLimit));
     assert_eq!(named("offsets").unwrap().exhaust(&[], u32::MAX, &mut || true).unwrap().end, End::Stopped);
+    let (raft, mut checks) = (named("raft").unwrap(), 0..1);
+    let stopped = raft.exhaust(&[], u32::MAX, &mut || checks.next().is_none()).unwrap();
+    assert!(stopped.skipped_passes > 0 && stopped.depth == 0, "{stopped:?}");
 }
 
 #[test]

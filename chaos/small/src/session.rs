@@ -86,7 +86,8 @@ impl<'a> Session<'a> {
 
     /// A broker that has missed a deletion, or has crashed at the end of a move, may only set a directory aside.
     pub(crate) fn may_have_strays(&self) -> bool {
-        self.has_deleted && self.monitor.lock().struck > 0 || self.wire.may_be_moving
+        self.has_deleted && (self.shape.is_replicated() || self.monitor.lock().struck > 0)
+            || self.wire.may_be_moving
     }
 
     pub(crate) fn clock(&self) -> Clock {

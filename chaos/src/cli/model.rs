@@ -163,9 +163,14 @@ impl Model {
         match &report.end {
             End::Complete => println!("complete: all properties hold in every state within these bounds"),
             End::StateLimit => println!("incomplete: no violation up to the limit of --states. {covered}"),
+            _ if report.skipped_passes > 0 => println!(
+                "incomplete: no violation until the search was stopped. {} passes have not run, among them that of the default bounds",
+                report.skipped_passes
+            ),
             _ if is_exhaustive => {
                 println!("incomplete: no violation until the search was stopped. {covered}")
             }
+            End::Stopped if self.seeds.is_some() => println!("incomplete: no violation until it was stopped"),
             _ => println!("no violation in these schedules"),
         }
     }
@@ -199,6 +204,7 @@ impl Model {
             "model": report.model,
             "bounds": report.bounds.as_ref().map(values),
             "earlier_bounds": report.earlier_bounds.iter().map(values).collect::<Value>(),
+            "skipped_passes": report.skipped_passes,
             "result": result,
             "states": is_exhaustive.then_some(report.states),
             "depth": is_exhaustive.then_some(report.depth),

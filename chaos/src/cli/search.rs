@@ -73,7 +73,7 @@ enum Job {
 
 enum Done {
     Run(u64, Box<(Plan, Verdict)>),
-    Turn(Turn, Result<Covered, Box<Failure>>),
+    Turn(Turn, Box<Covered>),
 }
 
 impl Search {
@@ -120,19 +120,19 @@ impl Search {
                     let verdict = run(&plan, 0);
                     Done::Run(number, Box::new((*plan, verdict)))
                 }
-                Job::Turn(turn) => Done::Turn(turn, turn.take(&mut &is_told)),
+                Job::Turn(turn) => Done::Turn(turn, Box::new(turn.take(&mut &is_told))),
             },
             |done| {
                 let (number, (plan, verdict)) = match done {
                     Done::Run(number, result) => (number, *result),
-                    Done::Turn(turn, Ok(covered)) => {
+                    Done::Turn(turn, covered) => {
                         schedules += covered.schedules;
                         histories += covered.histories;
-                        return turns.lock().expect(UNBROKEN).learn(turn, &covered);
-                    }
-                    Done::Turn(turn, Err(failure)) => {
+                        let Some(failure) = covered.failure else {
+                            return turns.lock().expect(UNBROKEN).learn(turn, &covered);
+                        };
                         failures.fetch_add(1, Ordering::Relaxed);
-                        return match *failure {
+                        return match failure {
                             Failure::Model(name, found) => self.report_model(name, turn.seed, found),
                             Failure::Small(history, why) => report_failure(&history, &why, self.json),
                         };

@@ -21,12 +21,16 @@ const VARIANTS: usize = 3;
 /// Later failures with the same id are only counted.
 const PRINTED_MAX: u64 = 5;
 
+const OF_ONE_SCRIPT: [&str; 7] = ["seed", "fault", "every_step", "first_step", "pairs", "kinds", "trace"];
+/// The lines of a trace that show the course of a history.
+const OUTLINE: [&str; 4] = ["# script:", "# fault:", "# log:", " crash "];
+
 #[derive(Args)]
 pub(super) struct Small {
     /// `directory`: one broker's log directory, with its flusher, buffer and journal. `replicas`: one partition on three brokers.
     simulation: Simulation,
     /// Run only the script of this seed. Without `--fault` or `--every-step`, it has no fault.
-    #[arg(long, conflicts_with_all = ["from", "seeds"])]
+    #[arg(long)]
     seed: Option<u64>,
     /// Inject this fault, such as `power@120`. Can be repeated.
     #[arg(long, value_name = "KIND@STEP", requires = "seed")]
@@ -34,18 +38,21 @@ pub(super) struct Small {
     /// Run the script once for each of its steps and each kind of fault. A `--fault` is in every run, which gives pairs with it.
     #[arg(long, requires = "seed")]
     every_step: bool,
+    /// With `--every-step`, begin at this step.
+    #[arg(long, value_name = "STEP", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..), requires = "every_step")]
+    first_step: u64,
     /// With `--every-step`, also add a second fault at each of so many steps after the first.
-    #[arg(long, value_name = "STEPS", requires = "every_step")]
+    #[arg(long, value_name = "STEPS", value_parser = clap::value_parser!(u64).range(1..), requires = "every_step")]
     pairs: Option<u64>,
     /// The kinds of fault for `--every-step`: process, power, failed-call, failed-sync, full-disk, space-taken, and for replicas
     /// also pause and isolate. The default is all.
     #[arg(long, value_delimiter = ',', requires = "every_step")]
     kinds: Vec<Harm>,
     /// The first seed. Each runs once without faults, and three times with one or two.
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, default_value_t = 1, conflicts_with_all = OF_ONE_SCRIPT)]
     from: u64,
     /// The number of seeds. The default is 100, or with `--time` as many as fit.
-    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..), conflicts_with_all = OF_ONE_SCRIPT)]
     seeds: Option<u64>,
     /// Start no new history after this time, for example `2m`.
     #[arg(long, value_parser = humantime::parse_duration)]
@@ -56,7 +63,7 @@ pub(super) struct Small {
     /// The number of simulations to run in parallel.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Print this many lines from the end of the trace.
+    /// Print the operations, faults and log lines of the history, and this many lines from the end of its trace.
     #[arg(long, value_name = "LINES", requires = "seed", conflicts_with_all = ["every_step", "json"])]
     trace: Option<usize>,
     /// Print only JSON: one line per failure, then a summary line.
@@ -118,11 +125,17 @@ impl Small {
             is_stopped = is_late() || is_told() || has_enough;
             !is_stopped
         };
-        let mut first = None;
+        let (mut first, mut next_step) = (None, None);
         if let Some(seed) = self.seed {
             let base = History { simulation: self.simulation, seed, faults: self.fault.clone() };
-            let outcome = first.insert(run(&base, self.trace.unwrap_or(0)));
-            outcome.trace.iter().for_each(|line| println!("{line}"));
+            let outcome = first.insert(run(&base, self.trace.map_or(0, |_| usize::MAX)));
+            let (earlier, last) =
+                outcome.trace.split_at(outcome.trace.len().saturating_sub(self.trace.unwrap_or(0)));
+            let outline = earlier.iter().filter(|line| OUTLINE.iter().any(|part| line.contains(part)));
+            outline.chain(last).for_each(|line| println!("{line}"));
+            if outcome.violation.is_none() && self.first_step > outcome.steps {
+                return Err(format!("--first-step: this history has only {} steps", outcome.steps));
+            }
             if outcome.violation.is_none() && outcome.struck < base.faults.len() {
                 return Err(format!("a fault has not struck: this history has only {} steps", outcome.steps));
             }
@@ -135,8 +148,12 @@ impl Small {
                         after + 1..=after.saturating_add(self.pairs.unwrap_or(0)).min(after + outcome.steps);
                     [single.clone()].into_iter().chain(with_each(single, kinds, steps))
                 };
-                let histories =
-                    with_each(base, kinds, 1..=outcome.steps).flat_map(with_second).take_while(|_| goes_on());
+                let histories = with_each(base, kinds, self.first_step..=outcome.steps)
+                    .flat_map(with_second)
+                    .take_while(|history| {
+                        next_step = Some(history.faults[self.fault.len()].step);
+                        goes_on()
+                    });
                 let work = |history| (run(&history, 0), history);
                 in_parallel(self.jobs, histories, work, |(outcome, history)| count(&history, &outcome));
             }
@@ -148,7 +165,15 @@ impl Small {
                 results.iter().for_each(|(history, outcome)| count(history, outcome));
             });
         }
-        self.summarize(&totals, first.as_ref(), is_stopped, began.elapsed());
+        let is_skipped = self.every_step && first.as_ref().is_some_and(|first| first.violation.is_some());
+        let left_out = match next_step {
+            _ if is_skipped => Some("the script fails without a further fault, so none was tried".to_owned()),
+            Some(step) if is_stopped => Some(format!("it was stopped: continue with --first-step {step}")),
+            _ => is_stopped
+                .then(|| "it was stopped before the last seed".to_owned())
+                .filter(|_| self.seeds.is_some() || !is_late()),
+        };
+        self.summarize(&totals, first.as_ref(), left_out, began.elapsed());
         Ok(exit_code(totals.failed.is_empty()))
     }
 
@@ -164,13 +189,13 @@ impl Small {
         }
     }
 
-    fn summarize(&self, totals: &Totals, first: Option<&Outcome>, is_stopped: bool, took: Duration) {
+    fn summarize(&self, totals: &Totals, first: Option<&Outcome>, left_out: Option<String>, took: Duration) {
         let (Totals { histories, struck, .. }, failed) = (totals, totals.failed.values().sum::<u64>());
         let (steps, hash) = first.map(|first| (first.steps, format!("{:016x}", first.trace_hash))).unzip();
         if self.json {
             let summary = json!({
                 "commit": *COMMIT, "version": VERSION, "histories": histories, "histories_failed": failed, "faults": struck,
-                "steps": steps, "trace_hash": hash, "stopped": is_stopped, "real_seconds": took.as_secs_f64(),
+                "steps": steps, "trace_hash": hash, "incomplete": left_out, "real_seconds": took.as_secs_f64(),
             });
             return println!("{summary}");
         }
@@ -179,9 +204,7 @@ impl Small {
         }
         let noun = if *histories == 1 { "history" } else { "histories" };
         println!("{histories} {noun} in {:.1} s; faults that struck: {struck}", took.as_secs_f64());
-        if is_stopped && (self.every_step || self.seeds.is_some()) {
-            println!("incomplete: it was stopped before the last history");
-        }
+        left_out.iter().for_each(|why| println!("incomplete: {why}"));
         let ids = totals.failed.iter().map(|(id, count)| format!("; {count} as {id}"));
         println!("{failed} failed{}", String::from_iter(ids));
     }

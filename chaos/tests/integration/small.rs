@@ -59,6 +59,7 @@ fn every_step_gets_each_fault() {
     let all = summary(&format!("--seed {seed} --every-step --kinds power"));
     assert!(all["faults"] == steps(&seed) && all["histories"] == steps(&seed) + 1, "{all}");
     assert!(chaos(&dir, "small directory --seed 1 --fault power@999999", 2)[1].contains("has not struck"));
+    assert!(chaos(&dir, "small directory --seeds 1 --every-step", 2)[1].contains("--every-step"));
     assert!(chaos(&dir, "small directory --seed 1 --fault pause@1", 2)[1].contains("replicas"));
 }
 

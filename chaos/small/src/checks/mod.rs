@@ -120,14 +120,27 @@ fn check_converged(session: &Session<'_>) -> Result<(), String> {
         let leader = state_of(placed.leader.map_or(1, |leader| leader.0 as usize))?;
         for node in placed.in_sync.iter().map(|node| *node as usize) {
             let state = state_of(node)?;
-            let is_current = state.epoch == placed.leader_epoch
+            let has_role = state.epoch == placed.leader_epoch
                 && state.leads == (placed.leader == Some(NodeId(node as i32)))
-                && state.partition_epoch.is_none_or(|epoch| epoch == placed.partition_epoch.0)
-                && state.high_watermark == state.log_end
-                && state.log_end == leader.log_end
-                // A former leader may have applied retention further.
-                && (state.log_start == leader.log_start || state.log_start > leader.log_start && session.shape.has_retention());
-            require(is_current, &|| format!("node {node} stays at {state:?}, in {placed:?}"))?;
+                && state.partition_epoch.is_none_or(|epoch| epoch == placed.partition_epoch.0);
+            require(has_role, &|| {
+                format!("node {node} does not take its role in epoch {}", placed.leader_epoch)
+            })?;
+            // A former leader may have applied retention further.
+            let start = if session.shape.has_retention() {
+                state.log_start.min(leader.log_start)
+            } else {
+                state.log_start
+            };
+            for (what, own, due) in [
+                ("log end", state.log_end, leader.log_end),
+                ("high watermark", state.high_watermark, leader.log_end),
+                ("log start", start, leader.log_start),
+            ] {
+                require(own == due, &|| {
+                    format!("the {what} of {TOPIC}-{index} on node {node} stays at {own} instead of {due}")
+                })?;
+            }
         }
     }
     Ok(())

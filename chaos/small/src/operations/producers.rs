@@ -117,6 +117,12 @@ fn acknowledge(
             ));
         }
         expected.undecided.retain(|other| other != sent);
+        let (name, last) =
+            (&session.partitions[*index as usize].name, base + i64::from(view(sent).last_offset_delta()));
+        session.world.remark(
+            "client",
+            format_args!("script: node {} acknowledges offsets {base} to {last} of {name}", reply.node),
+        );
         offsets.push(base);
     }
     Ok(offsets)

@@ -57,7 +57,7 @@ pub(super) const MODEL: Model = Model::of::<Quorum>(
     PROBES,
 )
 .with_passes(&[
-    "elections=1 records=1",
+    "voters=2 records=1",
     "elections=1 crashes=1",
     "voters=2 elections=1 crashes=1 slow_writes=1",
     "voters=2 elections=1 delays=1",
