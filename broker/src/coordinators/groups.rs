@@ -6,6 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use ottla_core::{
@@ -32,6 +33,8 @@ use crate::{
 
 /// How many coordinators delete a topic's offsets before the task yields.
 const SHARDS_AT_ONCE: u32 = 8;
+/// The pause before a coordinator that could not append is asked again to delete a topic's offsets.
+const DELETION_BACKOFF: Duration = Duration::from_secs(5);
 
 /// A coordinator of the groups of one partition.
 pub(crate) type GroupDriver<E> = ShardDriver<E, GroupCoordinator>;
@@ -75,7 +78,7 @@ impl<E: Env> Groups<E> {
     pub(crate) fn new(common: &Common<E>) -> Arc<Groups<E>> {
         let (settings, replicas) = (common.settings.clone(), common.replicas.clone());
         let may_have_work = Arc::new(Notify::new());
-        let loaded = may_have_work.clone();
+        let (env, loaded) = (common.env.clone(), may_have_work.clone());
         let coordinators = Coordinators::new(
             common,
             OFFSETS_TOPIC,
@@ -88,10 +91,10 @@ impl<E: Env> Groups<E> {
                 coordinator
             },
             move |driver| {
-                let (replicas, loaded) = (replicas.clone(), loaded.clone());
+                let (env, replicas, loaded) = (env.clone(), replicas.clone(), loaded.clone());
                 Box::pin(async move {
                     loaded.notify_one();
-                    delete_orphaned_offsets(replicas, driver).await;
+                    delete_orphaned_offsets(&env, replicas, &driver);
                 })
             },
         );
@@ -243,25 +246,47 @@ impl<E: Env> Groups<E> {
 
     /// Deletes the offsets that groups have committed for a deleted topic.
     pub(crate) async fn delete_topic_offsets(self: Arc<Self>, topic: String, id: Uuid) {
-        for (n, driver) in (1u32..).zip(self.start_all()) {
-            // Yield, because thousands of topics may be deleted at once, each with its own task.
-            if n.is_multiple_of(SHARDS_AT_ONCE) {
-                self.common.env.yield_now().await;
-            }
-            if let Err(why) = driver.ask(Request::TopicDeleted(topic.clone(), Some(id))).await {
-                tracing::debug!("offsets of deleted topic {topic} remain until they expire: {why}");
-            }
-        }
+        let deletions = self.start_all().into_iter().map(|driver| (driver, topic.clone())).collect();
+        delete_offsets(self.common.env.clone(), deletions, Some(id), |_| true).await;
     }
 }
 
 /// Deletes the committed offsets of topics that no longer exist. They are left behind if a broker stops
 /// between deleting a topic and deleting its offsets, and must not apply to a new topic with the same name.
-async fn delete_orphaned_offsets<E: Env>(replicas: Arc<ReplicaManager<E>>, driver: Arc<GroupDriver<E>>) {
+fn delete_orphaned_offsets<E: Env>(env: &E, replicas: Arc<ReplicaManager<E>>, driver: &Arc<GroupDriver<E>>) {
     let topics = driver.inspect(GroupCoordinator::committed_topics).unwrap_or_default();
-    for topic in topics.into_iter().filter(|topic| replicas.partition_count(topic) == 0) {
-        if let Err(why) = driver.ask(Request::TopicDeleted(topic.clone(), None)).await {
-            tracing::debug!("offsets of deleted topic {topic} remain until they expire: {why}");
+    let is_deleted = move |topic: &str| replicas.partition_count(topic) == 0;
+    let orphaned = topics.into_iter().filter(|topic| is_deleted(topic));
+    let deletions = Vec::from_iter(orphaned.map(|topic| (driver.clone(), topic)));
+    if !deletions.is_empty() {
+        env.spawn("forget-offsets", delete_offsets(env.clone(), deletions, None, is_deleted));
+    }
+}
+
+/// Makes each coordinator delete the offsets of a topic. One that cannot append is asked again. One that is loading, or
+/// its successor, finds the offsets by itself.
+async fn delete_offsets<E: Env>(
+    env: E,
+    mut deletions: Vec<(Arc<GroupDriver<E>>, String)>,
+    id: Option<Uuid>,
+    is_deleted: impl Fn(&str) -> bool,
+) {
+    loop {
+        for (n, (driver, topic)) in (1u32..).zip(std::mem::take(&mut deletions)) {
+            // Yield, because thousands of topics may be deleted at once, each with its own task.
+            if n.is_multiple_of(SHARDS_AT_ONCE) {
+                env.yield_now().await;
+            }
+            if is_deleted(&topic)
+                && let Err(ShardError::TooFewInSync) =
+                    driver.ask(Request::TopicDeleted(topic.clone(), id)).await
+            {
+                deletions.push((driver, topic));
+            }
         }
+        if deletions.is_empty() {
+            return;
+        }
+        env.sleep(DELETION_BACKOFF).await;
     }
 }
