@@ -145,6 +145,10 @@ impl Plan {
                     .extend(row.iter().map(|(name, values)| ((*name).into(), pick(draw, values).into())));
             }
         }
+        if 2 < self.latency_ms {
+            // With one batch for each round trip, a follower would copy no more than the clients write, and never catch up.
+            self.settings.retain(|(name, value)| name != "replica.fetch.response.max.bytes" || value != "1");
+        }
         if draw.below(4) != 0 {
             self.settings.push(("log.segment.delete.delay.ms".into(), pick(draw, &["0", "1000"]).into()));
         }
