@@ -5,6 +5,7 @@
 
 mod checks;
 mod expected;
+mod harms;
 mod history;
 mod monitor;
 mod nodes;
@@ -69,7 +70,7 @@ pub fn sample(simulation: Simulation, seed: u64, variants: usize) -> Vec<(Histor
 
 async fn run_in(world: World, history: History) -> Outcome {
     let shape = Shape::generate(history.simulation, &mut world.draws("shape"));
-    let (events, receivers) = nodes::channels(shape.nodes);
+    let (events, receivers) = harms::channels(shape.nodes);
     let monitor = Arc::new(Monitor::new(&shape, &history.faults, events));
     world.set_observer(monitor.clone());
     let nodes = Nodes::new(&world, &shape, &monitor);

@@ -16,8 +16,8 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::{
+    harms::{Event, begin_harm},
     history::{Fault, Harm},
-    nodes::{Event, begin_harm},
     shape::{Shape, TOPIC, host},
 };
 

@@ -1,7 +1,6 @@
 //! The states that a cluster must reach once it is left alone.
 
 pub(crate) mod files;
-mod segments;
 
 use std::time::Duration;
 

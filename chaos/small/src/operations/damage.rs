@@ -13,8 +13,8 @@ use super::{processes, producers::send_once, reads};
 use crate::{
     Checked,
     checks::{conditions, converge, files::ReplicaFiles, settle},
+    harms::{Event, begin_harm},
     history::Harm,
-    nodes::{Event, begin_harm},
     session::Session,
     shape::{TOPIC, host},
     wire::To,

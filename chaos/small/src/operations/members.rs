@@ -88,8 +88,14 @@ impl Member {
         }
         let deadline = session.world.elapsed() + RECOVERY_MAX;
         loop {
-            let told =
-                heartbeat(session, request.clone()).await?.expect(ErrorCode::None, "a heartbeat")?.response;
+            let reply = heartbeat(session, request.clone()).await?;
+            if reply.is_retry && reply.code == ErrorCode::UnreleasedInstanceId {
+                // The first attempt has taken the instance. As in Kafka, even its owner must leave before it joins again.
+                heartbeat(session, ConsumerGroupHeartbeatRequest { member_epoch: -1, ..request.clone() })
+                    .await?;
+                continue;
+            }
+            let told = reply.expect(ErrorCode::None, "a heartbeat")?.response;
             let assignment = told.assignment.ok_or("WRONG RESPONSE: a full heartbeat gets no assignment")?;
             let assigned =
                 assignment.topic_partitions.iter().map(|topic| topic.partitions.len()).sum::<usize>();

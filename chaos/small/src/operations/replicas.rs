@@ -20,7 +20,7 @@ use super::{
 use crate::{
     Checked,
     checks::converge,
-    nodes::set_isolated,
+    harms::set_isolated,
     session::Session,
     shape::{TOPIC, host},
     wire::{Call, TIMEOUT_MS, To},

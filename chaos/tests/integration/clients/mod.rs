@@ -4,6 +4,7 @@ mod ages;
 mod coordinators;
 mod elections;
 mod erased;
+mod fetch_sessions;
 mod frozen;
 mod isolated;
 mod library;

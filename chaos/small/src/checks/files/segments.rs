@@ -14,7 +14,7 @@ use ottla_core::{
     },
 };
 
-use super::files::{ReplicaFiles, Segment};
+use super::{ReplicaFiles, Segment};
 use crate::{expected::Expected, session::Session, shape::MARGIN};
 
 const MARGIN_MS: i64 = MARGIN.as_millis() as i64;

@@ -1,5 +1,7 @@
 //! Compares the files of the replicas with the model.
 
+mod segments;
+
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -15,7 +17,6 @@ use ottla_core::{
     types::{Offset, PartitionIndex},
 };
 
-use super::segments;
 use crate::{
     Checked,
     expected::Expected,
