@@ -43,6 +43,16 @@ pub(crate) fn prepare(work: &Path) -> Result<Vec<Mutant>, Failure> {
         return Err("mutants need a clone of the repository".into());
     }
     let (copy, mut mutants) = (work.join("source"), Vec::new());
+    // A file that was moved since the last copy would conflict with its successor.
+    let list = work.join("files");
+    for path in
+        fs::read_to_string(&list).unwrap_or_default().split('\0').filter(|path| copy.join(path).is_file())
+    {
+        if !Path::new(REPOSITORY).join(path).is_file() {
+            fs::remove_file(copy.join(path))?;
+        }
+    }
+    update(&list, &listed.stdout)?;
     for path in BTreeSet::from_iter(str::from_utf8(&listed.stdout)?.split('\0')) {
         let original = Path::new(REPOSITORY).join(path);
         if !original.is_file() {

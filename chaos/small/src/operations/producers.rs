@@ -46,7 +46,7 @@ fn generate(session: &mut Session<'_>) -> BatchBuilder {
     for _ in 0..if large.is_some() { 1 } else { session.between(1, 4) } {
         let timestamp = session.world.true_wall_ms() + session.between(0, 20) - late_ms;
         let value = vec![b'v'; large.unwrap_or(session.pick(&[5, 5, 60, 700]))];
-        let value = Some(&value[..]).filter(|_| !session.one_in(6));
+        let value = (!session.one_in(6)).then_some(&value[..]);
         let (key, id) = ([session.pick(b"abcde")], session.draw.bits().to_be_bytes());
         batch.push(timestamp, Some(&key), value, &[(b"id", Some(&id))]);
     }

@@ -138,7 +138,7 @@ impl ReplicaFiles {
                 || session.monitor.disruptions() == 0
                 || ProducerState::restore(&read()).is_some()
         };
-        let files = Vec::from_iter(self.files.iter().cloned().filter(is_usable));
+        let files = Vec::from_iter(self.files.iter().filter(|file| is_usable(file)).cloned());
         // Without a snapshot, it replays the whole log and trusts none of these files.
         if !files.iter().any(|(path, _)| parent(path) == name && path.ends_with(".snapshot")) {
             return Ok(());
