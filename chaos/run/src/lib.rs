@@ -26,4 +26,4 @@ use ottla_chaos_plan as plan;
 pub use run::{LOOK, Verdict, run, verdict::is_invariant};
 pub use serve::{restore_directory, restore_from_bucket};
 pub use serve::{serve, start_broker, stop_broker};
-pub use workloads::{group, readers, target::TOPIC, transactions};
+pub use workloads::{auditor::fetched_from, group, readers, target::TOPIC, transactions};

@@ -14,6 +14,7 @@ use ottla_net::messages::{
         fetch::{
             FetchRequest, FetchResponse,
             request::{FetchPartition, FetchTopic},
+            response::PartitionData,
         },
         list_offsets::{
             ListOffsetsRequest, ListOffsetsResponse,
@@ -219,20 +220,7 @@ impl Auditor {
         if 0 <= data.preferred_read_replica || is_pending {
             return Err(ClientError::Broker(ottla_client::ErrorCode::ReplicaNotAvailable, String::new()));
         }
-        Ok(Fetched {
-            from,
-            is_stable,
-            log_start: data.log_start_offset,
-            last_stable: data.last_stable_offset,
-            high_watermark: data.high_watermark,
-            aborted: data
-                .aborted_transactions
-                .iter()
-                .flatten()
-                .map(|of| (of.producer_id, of.first_offset))
-                .collect(),
-            records: data.records.unwrap_or_default(),
-        })
+        Ok(fetched_from(from, is_stable, &data))
     }
 }
 
@@ -272,4 +260,18 @@ async fn end_of_epoch(
     let found =
         response.topics.first().and_then(|topic| topic.partitions.first()).ok_or(ClientError::Decode)?;
     check(found.error_code, None).map(|()| found.end_offset)
+}
+
+/// Converts a partition's response to a fetch from offset `from` into what the checkers take.
+pub fn fetched_from(from: i64, is_stable: bool, data: &PartitionData) -> Fetched {
+    let aborted = data.aborted_transactions.iter().flatten();
+    Fetched {
+        from,
+        is_stable,
+        log_start: data.log_start_offset,
+        last_stable: data.last_stable_offset,
+        high_watermark: data.high_watermark,
+        aborted: aborted.map(|of| (of.producer_id, of.first_offset)).collect(),
+        records: data.records.clone().unwrap_or_default(),
+    }
 }

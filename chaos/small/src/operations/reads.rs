@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_chaos_check::log::{Fetched, Response};
+use ottla_chaos_run::fetched_from;
 use ottla_client::ErrorCode;
 use ottla_core::record::batch::batches;
 use ottla_net::messages::{
@@ -219,20 +220,7 @@ pub(super) fn check_fetched(
     reply: Reply<FetchResponse>,
 ) -> Checked<Fetched> {
     let (asked, data) = (&request.topics[0].partitions[0], &reply.response.responses[0].partitions[0]);
-    let fetched = Fetched {
-        from: asked.fetch_offset,
-        is_stable: request.isolation_level == 1,
-        log_start: data.log_start_offset,
-        last_stable: data.last_stable_offset,
-        high_watermark: data.high_watermark,
-        aborted: data
-            .aborted_transactions
-            .iter()
-            .flatten()
-            .map(|of| (of.producer_id, of.first_offset))
-            .collect(),
-        records: data.records.clone().unwrap_or_default(),
-    };
+    let fetched = fetched_from(asked.fetch_offset, request.isolation_level == 1, data);
     let (monitor, clock, is_tiered) = (session.monitor, session.clock(), session.shape.is_tiered);
     let expected = session.expected(asked.partition);
     expected.advance(monitor, reply.node, fetched.high_watermark)?;
