@@ -76,7 +76,7 @@ pub(super) struct Ask {
     #[arg(long, default_value_t = 1)]
     from: u64,
     /// The number of simulations to run in parallel.
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = 2, value_parser = crate::parse_jobs)]
     jobs: usize,
     /// The directory for plans and reports. Files with the same names are overwritten.
     #[arg(long, default_value = "target/chaos")]

@@ -55,7 +55,7 @@ pub(super) struct Exhaustive {
     #[arg(long, default_value_t = 300)]
     for_ms: u64,
     /// The number of simulations to run in parallel.
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = 2, value_parser = crate::parse_jobs)]
     jobs: usize,
     /// The directory for failing plans.
     #[arg(long, default_value = "target/chaos")]

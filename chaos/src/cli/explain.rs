@@ -31,7 +31,7 @@ pub(super) struct Explain {
     #[arg(long, value_parser = humantime::parse_duration, default_value = "40s")]
     time: Duration,
     /// The number of simulations to run in parallel.
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = 2, value_parser = crate::parse_jobs)]
     jobs: usize,
     #[command(flatten)]
     draw: Draw,

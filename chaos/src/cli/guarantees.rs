@@ -18,7 +18,7 @@ pub(super) struct Guarantees {
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..1_000_000_000))]
     seeds: u64,
     /// The number of simulations to run in parallel.
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = 2, value_parser = crate::parse_jobs)]
     jobs: usize,
     /// Also write the page to this file.
     #[arg(long)]

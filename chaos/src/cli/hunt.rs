@@ -39,7 +39,7 @@ pub(super) struct Hunt {
     #[arg(long, default_value_t = 1)]
     from: u64,
     /// The number of simulations to run in parallel.
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = 2, value_parser = crate::parse_jobs)]
     jobs: usize,
     /// Start no new seeds after this time, for example `10m`.
     #[arg(long, value_parser = humantime::parse_duration)]

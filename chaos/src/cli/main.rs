@@ -132,7 +132,7 @@ enum Command {
         #[arg(long, default_value_t = 4)]
         schedules: u64,
         /// The number of simulations to run in parallel.
-        #[arg(long, default_value_t = 2)]
+        #[arg(long, default_value_t = 2, value_parser = parse_jobs)]
         jobs: usize,
         /// Start no new runs after this time, for example `2m`.
         #[arg(long, value_parser = humantime::parse_duration)]
@@ -390,6 +390,16 @@ fn write(file: &PathBuf, text: &str) -> Result<(), String> {
     made.and_then(|()| std::fs::write(file, text)).map_err(|e| format!("{}: {e}", file.display()))
 }
 
+fn parse_jobs(text: &str) -> Result<usize, String> {
+    text.parse().ok().filter(|jobs| *jobs > 0).ok_or_else(|| "expected a number of at least 1".into())
+}
+
+/// Parses the time limit of a search.
+fn parse_time_limit(text: &str) -> Result<Duration, String> {
+    let time = humantime::parse_duration(text).map_err(|e| e.to_string())?;
+    if time.is_zero() { Err("nothing would run: --time must be above 0".into()) } else { Ok(time) }
+}
+
 /// Works on items in threads, as many as there are jobs, and takes in what becomes of each as it comes.
 fn in_parallel<I: Send, T: Send>(
     jobs: usize,
@@ -406,7 +416,7 @@ fn in_parallel<I: Send, T: Send>(
             (take.lock().expect(unbroken))(done);
         }
     };
-    thread::scope(|scope| (0..jobs.max(1)).for_each(|_| drop(scope.spawn(one))));
+    thread::scope(|scope| (0..jobs).for_each(|_| drop(scope.spawn(one))));
 }
 
 /// A bar for `count` items. `counted` is the template of what follows their number.

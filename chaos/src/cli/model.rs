@@ -21,7 +21,7 @@ pub(super) struct Model {
     #[arg(long = "set", value_name = "BOUND=VALUE", requires = "name")]
     set: Vec<String>,
     /// Stop after this time, for example `2m`.
-    #[arg(long, value_parser = humantime::parse_duration, requires = "name")]
+    #[arg(long, value_parser = crate::parse_time_limit, requires = "name")]
     time: Option<Duration>,
     /// Stop an exhaustive search at this many states. Each takes about 50 bytes of memory.
     #[arg(

@@ -37,7 +37,7 @@ pub(super) struct Mutants {
     #[arg(long, value_parser = humantime::parse_duration)]
     time: Option<Duration>,
     /// The number of processes to run in parallel.
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = 2, value_parser = crate::parse_jobs)]
     jobs: usize,
     /// Select only bugs whose name contains this text.
     #[arg(long, default_value = "")]

@@ -77,7 +77,7 @@ pub(super) struct Rehearse {
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=1_000))]
     runs: u64,
     /// The number of simulations to run in parallel.
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = 2, value_parser = crate::parse_jobs)]
     jobs: usize,
     /// The directory for the plans of the findings. Files with the same names are overwritten.
     #[arg(long, default_value = "target/chaos/rehearsal")]

@@ -29,7 +29,7 @@ use super::{
 #[derive(Args)]
 pub(super) struct Search {
     /// Start no new runs after this time, for example `10m`.
-    #[arg(long, value_parser = humantime::parse_duration, default_value = "2m")]
+    #[arg(long, value_parser = crate::parse_time_limit, default_value = "2m")]
     time: Duration,
     /// Start no more than this many runs.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
@@ -45,7 +45,7 @@ pub(super) struct Search {
     #[arg(long, default_value_t = 1)]
     from: u64,
     /// The number of simulations to run in parallel.
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = 2, value_parser = crate::parse_jobs)]
     jobs: usize,
     /// Start no new runs after this many failures.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
@@ -78,9 +78,6 @@ enum Done {
 
 impl Search {
     pub(super) fn carry_out(&self) -> Result<ExitCode, String> {
-        if self.time.is_zero() {
-            return Err("nothing would run: --time must be above 0".into());
-        }
         let mut corpus = self.load()?;
         if let Some(other) = corpus.scenario().filter(|of| *of != self.scenario.map(|scenario| scenario.name))
         {
@@ -161,7 +158,7 @@ impl Search {
             let told = serde_json::json!({
                 "commit": *COMMIT, "version": VERSION, "runs": runs, "runs_failed": failed, "probes": probes.len(), "new_probes": new,
                 "corpus_runs": corpus.runs(), "model_schedules": schedules, "small_histories": histories,
-                "simulated_seconds": simulated, "real_seconds": real,
+                "simulated_seconds": simulated, "real_seconds": real, "interrupted": is_told(),
                 "coverage": self.coverage.then(|| probes.iter().copied().collect_tree::<std::collections::BTreeMap<_, _>>()),
             });
             println!("{told}");
@@ -183,6 +180,9 @@ impl Search {
                 );
             }
             println!("{failed} failed");
+            if is_told() {
+                println!("incomplete: the search was interrupted");
+            }
         }
         self.save(&corpus).map(|()| exit_code(failed == 0))
     }

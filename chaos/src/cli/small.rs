@@ -55,13 +55,13 @@ pub(super) struct Small {
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..), conflicts_with_all = OF_ONE_SCRIPT)]
     seeds: Option<u64>,
     /// Start no new history after this time, for example `2m`.
-    #[arg(long, value_parser = humantime::parse_duration)]
+    #[arg(long, value_parser = crate::parse_time_limit)]
     time: Option<Duration>,
     /// Start no new history after this many failures.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_failures: Option<u64>,
     /// The number of simulations to run in parallel.
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = 2, value_parser = crate::parse_jobs)]
     jobs: usize,
     /// Print the operations, faults and log lines of the history, and this many lines from the end of its trace.
     #[arg(long, value_name = "LINES", requires = "seed", conflicts_with_all = ["every_step", "json"])]
@@ -109,9 +109,6 @@ impl Small {
         let mut asked = self.kinds.iter().chain(self.fault.iter().map(|fault| &fault.harm));
         if let Some(harm) = asked.find(|harm| !harms.contains(harm)) {
             return Err(format!("{} is a fault of the simulation `replicas`", harm.name()));
-        }
-        if self.time.is_some_and(|time| time.is_zero()) {
-            return Err("nothing would run: --time must be above 0".into());
         }
         let (is_late, is_told, began) = (is_over_after(self.time), stop_when_told(), Instant::now());
         let (mut totals, mut is_stopped) = (Totals::default(), false);
