@@ -1,6 +1,6 @@
 //! What the operations of a script share.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use ottla_chaos_check::log::Clock;
 use ottla_core::{controller::PartitionImage, types::PartitionIndex};
@@ -34,6 +34,8 @@ pub(crate) struct Session<'a> {
     pub(crate) leaps: u64,
     /// The script has deleted the topic, or one of its replicas.
     pub(crate) has_deleted: bool,
+    /// The nodes that the script has stopped or cut off.
+    pub(crate) interrupted: BTreeSet<usize>,
 }
 
 impl<'a> Session<'a> {
@@ -56,6 +58,7 @@ impl<'a> Session<'a> {
             has_damaged_journal: false,
             leaps: 0,
             has_deleted: false,
+            interrupted: BTreeSet::new(),
         }
     }
 
@@ -85,9 +88,10 @@ impl<'a> Session<'a> {
     }
 
     /// A broker that has missed a deletion, or has crashed at the end of a move, may only set a directory aside.
-    pub(crate) fn may_have_strays(&self) -> bool {
-        self.has_deleted && (self.shape.is_replicated() || self.monitor.lock().struck > 0)
-            || self.wire.may_be_moving
+    pub(crate) fn may_have_strays(&self, node: usize) -> bool {
+        let is_struck = self.monitor.lock().struck > 0;
+        let may_have_missed = self.has_deleted && (self.shape.is_replicated() || is_struck);
+        (may_have_missed || self.wire.may_be_moving) && (is_struck || self.interrupted.contains(&node))
     }
 
     pub(crate) fn clock(&self) -> Clock {

@@ -55,7 +55,8 @@ pub(crate) fn conditions(session: &Session<'_>) -> Vec<Condition> {
         "clock-jumped" => session.may_retain_longer,
         "task-failing" => session.monitor.lock().has_failed_writes,
         "descriptors-low" => session.shape.lacks_descriptors,
-        "stray-directories" => session.may_have_strays(),
+        "stray-directories" => (1..=session.shape.nodes)
+            .any(|node| condition.subject.starts_with(&format!("broker {node}")) && session.may_have_strays(node)),
         _ => false,
     } || is_any_away;
     description.all_conditions().filter(|condition| !is_explained(condition)).collect()

@@ -32,6 +32,7 @@ async fn take_down(session: &mut Session<'_>, nodes: &[usize], crash: Option<Cra
     session.monitor.disrupt();
     let disruptions = session.monitor.disruptions();
     for &node in nodes {
+        session.interrupted.insert(node);
         session.wire.disconnect(node);
         session.nodes.begin_stop(node, crash);
     }

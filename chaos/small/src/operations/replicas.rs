@@ -50,6 +50,7 @@ pub(super) async fn diverge(session: &mut Session<'_>, producers: &mut Producers
     let Some(leader) = leader_of_three(session).await? else { return Ok(()) };
     session.monitor.disrupt();
     let disruptions = session.monitor.disruptions();
+    session.interrupted.insert(leader);
     set_isolated(session.world, &host(leader), true);
     for _ in 0..session.between(1, 3) {
         send_once(session, leader, 1).await;

@@ -201,7 +201,7 @@ pub(crate) fn check_settled(session: &Session<'_>) -> Checked {
                 .map_err(|(id, what)| format!("{id}: node {node} has settled {name}, and {what}"))?;
         }
         let mut files = session.world.files(&host(node));
-        files.retain(|(path, _)| !(path.contains("-stray/") && session.may_have_strays()));
+        files.retain(|(path, _)| !(path.contains("-stray/") && session.may_have_strays(node)));
         let is_left =
             |path: &&String| path.starts_with(TOPIC) && LEFTOVERS.iter().any(|part| path.contains(part));
         if let Some(path) = files.iter().map(|(path, _)| path).find(is_left) {
