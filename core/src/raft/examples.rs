@@ -45,6 +45,12 @@ fn a_voter_grants_one_vote_and_only_to_an_up_to_date_log() {
     node.on(Asked(ballot(2, 5, log(4, 20))), [Answer(NodeId(2), vote(1, 5, false))]);
 }
 
+#[test]
+#[should_panic(expected = "RAFT-11")]
+fn a_node_stops_rather_than_change_its_vote() {
+    elected().raft.check((state(5, Some(2)), Offset(5)), &[]);
+}
+
 /// Figure 8 of the Raft paper.
 #[test]
 fn earlier_entries_commit_only_with_one_of_the_leaders_epoch() {
