@@ -141,5 +141,7 @@ fn each_bug_has_a_saved_plan() {
         "log/trusts-unsynced-topic-id",
         "replica/takes-a-rebuild-for-damage",
     ];
-    assert_eq!(&all - &planned, hidden.into_iter().chain(unreached).collect());
+    // The tests of the small simulations find these.
+    let small = all.iter().copied().filter(|bug| bug.starts_with("checkpoint/"));
+    assert_eq!(&all - &planned, hidden.into_iter().chain(unreached).chain(small).collect());
 }

@@ -38,6 +38,7 @@ situations! {
     EpochFenced = "a producer's epoch is refused",
     TornTail = "recovery cuts what a loss of power left of the last writes",
     SnapshotRestored = "recovery begins from a snapshot of producers",
+    StateRestored = "recovery begins from the state of a light checkpoint",
     VoteRefused = "a voter is refused a vote",
     QuorumLost = "a leader of the quorum has heard of too few, and gives up",
     VotersChanged = "the voters of the quorum change",

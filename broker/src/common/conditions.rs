@@ -54,6 +54,12 @@ pub(crate) const DESCRIPTORS_LOW: Kind = Kind {
     remedy: "raise its open file limit (ulimit -n, LimitNOFILE)",
 };
 
+pub(crate) const DISK_SATURATED: Kind = Kind {
+    id: "disk-saturated",
+    severity: Severity::Warning,
+    remedy: "give the volume more writes or bytes a second, or add a broker (docs/reference/sizing.md)",
+};
+
 pub(crate) const SETTING_IGNORED: Kind = Kind {
     id: "setting-ignored",
     severity: Severity::Warning,

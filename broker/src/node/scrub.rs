@@ -34,7 +34,7 @@ pub(super) async fn run<E: Env>(
         let began = env.now();
         let mut bytes = 0;
         for partition in replicas.all_in(&dir) {
-            bytes += scrub(&env, &dir.disk, &partition).await;
+            bytes += scrub(&env, &dir, &partition).await;
         }
         if dir.is_primary() {
             let quorum = quorum.clone();
@@ -46,7 +46,7 @@ pub(super) async fn run<E: Env>(
 }
 
 /// Reads a partition's log through, as far as it is written now; returns how many bytes that were.
-pub(super) async fn scrub<E: Env>(env: &E, disk: &E::Disk, partition: &Partition<E>) -> u64 {
+pub(super) async fn scrub<E: Env>(env: &E, dir: &LogDir<E>, partition: &Partition<E>) -> u64 {
     let (mut from, mut bytes) = (Offset(0), 0);
     let until = partition.ends().map_or(Offset(0), |(end, _)| end);
     while from < until
@@ -55,12 +55,13 @@ pub(super) async fn scrub<E: Env>(env: &E, disk: &E::Disk, partition: &Partition
         loop {
             let pause = |read: u64| Duration::from_micros(1_000_000 * read / SCRUB_BYTES_PER_S);
             let read;
-            (read, scrub) = disk.run_blocking(move || (scrub.step(), scrub)).await;
+            (read, scrub) = dir.disk.run_blocking(move || (scrub.step(), scrub)).await;
             match read {
                 Ok(0) => break,
                 Ok(read) => {
                     bytes += read;
                     env.sleep(pause(read)).await;
+                    dir.flusher.shared.foreground.give_way().await;
                 }
                 Err(e) => {
                     partition.scrub_failed(&scrub, &e);

@@ -54,6 +54,10 @@ impl<T> Backlog<T> {
         waiting.len()
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.0.lock().expect(NO_PANIC).as_ref().map_or(0, Vec::len)
+    }
+
     /// Takes all queued owners. Their marks stay set, and must be cleared before their work is read.
     pub(crate) fn take(&self) -> Vec<T> {
         self.0.lock().expect(NO_PANIC).as_mut().map_or(Vec::new(), std::mem::take)

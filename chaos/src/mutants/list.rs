@@ -242,6 +242,15 @@ pub const ALL: &[Mutant] = &[
     local("journal/takes-damage-for-retirement", "a journal file with a damaged header counts as retired"),
     local("journal/takes-damage-for-a-torn-write", "a damaged last record of the journal is dropped"),
     mutant("journal/trusts-replicas-after-damage", "a replica whose journal is lost may be elected"),
+    local("checkpoint/syncs-no-segment", "a log's state is stored although its segment is not synced"),
+    local("checkpoint/omits-time-entries", "a log's state lacks the new entries of its time index"),
+    local("checkpoint/forgets-producers", "recovery ignores the producers in a log's state"),
+    local(
+        "checkpoint/advances-the-recovery-point",
+        "recovery trusts the derived files up to the end of a log's state",
+    ),
+    local("checkpoint/stays-light", "a log that gets no more records never gets its derived files"),
+    mutant("checkpoint/state-outlives-truncation", "a stored state describes records that were truncated"),
     local("buffer/is-left-out-of-syncs", "a segment is synced without its buffered batches"),
     local(
         "buffer/is-left-out-of-retirement",

@@ -68,8 +68,9 @@ pub const FRAME_RATE_WINDOW_MS: u64 = 30_000;
 pub const FETCH_COPY_MAX_BYTES: usize = 16 * 1024;
 /// Producer ids that are taken from the metadata log at a time (KIP-730).
 pub const PRODUCER_ID_BLOCK: i64 = 1_000;
-/// Bytes that are appended to a directory's logs between two recovery checkpoints.
-pub const CHECKPOINT_EVERY_BYTES: u64 = 256 * 1024 * 1024;
+/// Bytes that a directory's logs and journal get between two checkpoints. With many partitions it is more, up to the second
+/// number, so that their segments are not synced too often.
+pub const CHECKPOINT_EVERY_BYTES: [u64; 2] = [256 << 20, 1 << 30];
 /// Partitions that one round of a checkpoint covers: each needs a few descriptors, and whoever waits for a sync of its
 /// own waits for one round at most.
 pub const CHECKPOINT_PARTITIONS: usize = 32;

@@ -355,6 +355,8 @@ impl Feature {
     pub(super) const VERSION_HEALTH: i16 = 6;
     /// The level at which `min.insync.replicas` may be left unset in the metadata, and the bucket is rewritten after erasures.
     pub const VERSION_SAFE_DEFAULTS: i16 = 7;
+    /// The level at which checkpoints may be [light](crate::log::state).
+    pub const VERSION_LIGHT_CHECKPOINTS: i16 = 7;
     /// Kafka's feature for share groups. It is at level 0 below [`VERSION_SHARE_GROUPS`](Self::VERSION_SHARE_GROUPS).
     pub const SHARE: &str = "share.version";
 

@@ -10,6 +10,8 @@ use crate::{env::Disk, planted, types::Offset};
 pub(super) struct Durability {
     /// Below this offset, the indexes and the producer snapshot are synced too.
     recovery_point: Offset,
+    /// The end of the last light checkpoint, or a lower offset if there has been a full one since.
+    state_end: Offset,
     /// Below this offset, the segments are synced. From there to the durable end, the journal has the
     /// records.
     synced_end: Offset,
@@ -19,6 +21,8 @@ pub(super) struct Durability {
     /// The bytes appended since the log was opened. `synced_bytes` counts those that have been synced.
     written_bytes: u64,
     synced_bytes: u64,
+    /// The bytes whose writeback has been started.
+    written_back_bytes: u64,
     /// Increases with every truncation. An earlier sync does not cover the records that later take the same
     /// offsets.
     generation: u64,
@@ -33,6 +37,20 @@ impl Durability {
 
     pub(super) fn recovery_point(&self) -> Offset {
         self.recovery_point
+    }
+
+    pub(super) fn checkpointed_end(&self) -> Offset {
+        self.recovery_point.max(self.state_end)
+    }
+
+    /// The bytes at the end of the log that are neither synced nor on their way to the device.
+    pub(super) fn dirty_bytes(&self) -> u64 {
+        self.written_bytes - self.synced_bytes.max(self.written_back_bytes)
+    }
+
+    /// Records that the writeback of all but the last `bytes` has been started.
+    pub(super) fn leave_dirty(&mut self, bytes: u64) {
+        self.written_back_bytes = self.written_bytes - bytes;
     }
 
     pub(super) fn synced_end(&self) -> Offset {
@@ -71,6 +89,7 @@ impl Durability {
             dirs,
             end: log_end,
             recovery_point: None,
+            state: None,
             is_partial: false,
             bytes: self.written_bytes - self.synced_bytes,
             written: self.written_bytes,
@@ -97,6 +116,9 @@ impl Durability {
         if let Some(point) = set.recovery_point {
             self.recovery_point = self.recovery_point.max(point.min(self.synced_end));
         }
+        if let Some(state) = set.state.as_ref().filter(|state| state.end() <= self.synced_end) {
+            self.state_end = state.end();
+        }
         true
     }
 
@@ -118,12 +140,14 @@ impl Durability {
     pub(super) fn prepare_truncation(&mut self, to: Offset) -> bool {
         let was_higher = self.recovery_point > to;
         self.generation += 1;
+        self.state_end = Offset(0);
         self.recovery_point = self.recovery_point.min(to);
         was_higher
     }
 
     pub(super) fn truncate(&mut self, end: Offset) {
         self.generation += 1;
+        self.state_end = Offset(0);
         self.recovery_point = self.recovery_point.min(end);
         self.synced_end = self.synced_end.min(end);
         self.durable_end = self.durable_end.min(end);
@@ -133,8 +157,15 @@ impl Durability {
     /// Counts everything below `offset` as checkpointed, and nothing after it as durable.
     pub(super) fn restart_at(&mut self, offset: Offset) {
         self.recovery_point = offset;
+        self.state_end = Offset(0);
         self.synced_end = offset;
         self.durable_end = offset;
+    }
+
+    /// Records that a light checkpoint of an earlier process has synced the segments up to `end`.
+    pub(super) fn found_synced(&mut self, end: Offset) {
+        self.synced_end = self.synced_end.max(end);
+        self.durable_end = self.synced_end;
     }
 
     #[inline]

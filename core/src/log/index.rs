@@ -1,6 +1,6 @@
 //! The sparse indexes of a segment: offset to position, and timestamp to offset.
 //!
-//! The active segment's entries are held in memory and written at each checkpoint. A sealed segment's entries are read
+//! The active segment's entries are held in memory and written at each full checkpoint. A sealed segment's entries are read
 //! from the file on demand, so old data uses no memory. The files have Kafka's format: ascending fixed-size entries
 //! without a checksum. Recovery trusts them only below the recovery point, and rebuilds an index whose last entry does
 //! not point at a batch.
@@ -24,6 +24,21 @@ pub trait Entry: Copy {
     fn write(&self, out: &mut Vec<u8>);
     /// Decodes an entry from exactly `BYTES` bytes.
     fn read(bytes: &[u8]) -> Self;
+    /// The key and the other field.
+    fn fields(&self) -> [i64; 2];
+    /// The inverse of [`Entry::fields`].
+    fn from_fields(fields: [i64; 2]) -> Self;
+}
+
+/// The last entries of an index, in about a third of the space that they take in its file.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(super) struct IndexTail {
+    /// The number of entries before them.
+    #[prost(uint64, tag = "1")]
+    skipped: u64,
+    /// For each entry, by how much its two fields exceed those of the one before.
+    #[prost(int64, repeated, tag = "2")]
+    deltas: Vec<i64>,
 }
 
 /// The position of the batch whose *last* offset is `base + relative` (`.index`).
@@ -57,6 +72,12 @@ impl Entry for OffsetEntry {
         let word = |at: usize| u32::from_be_bytes(*bytes[at..].first_chunk().expect("an entry is complete"));
         Self { relative: word(0), position: word(4) }
     }
+    fn fields(&self) -> [i64; 2] {
+        [self.relative.into(), self.position.into()]
+    }
+    fn from_fields([relative, position]: [i64; 2]) -> Self {
+        Self { relative: relative as u32, position: position as u32 }
+    }
 }
 
 impl Entry for TimeEntry {
@@ -73,6 +94,12 @@ impl Entry for TimeEntry {
             timestamp: i64::from_be_bytes(*bytes.first_chunk().expect("an entry is complete")),
             relative: u32::from_be_bytes(*bytes[8..].first_chunk().expect("an entry is complete")),
         }
+    }
+    fn fields(&self) -> [i64; 2] {
+        [self.timestamp, self.relative.into()]
+    }
+    fn from_fields([timestamp, relative]: [i64; 2]) -> Self {
+        Self { timestamp, relative: relative as u32 }
     }
 }
 
@@ -182,6 +209,35 @@ impl<T: Entry> Index<T> {
         self.in_file = entries.len();
         self.dirty = false;
         Ok(Some(file))
+    }
+
+    /// The number of leading entries that satisfy `is_before`, in an index that is not sealed.
+    pub(super) fn partition_point(&self, is_before: impl FnMut(&T) -> bool) -> usize {
+        self.memory.as_deref().unwrap_or_default().partition_point(is_before)
+    }
+
+    /// Returns the entries from number `from` on, and any earlier ones that the file lacks.
+    pub(super) fn tail(&self, from: usize) -> IndexTail {
+        let (skipped, mut last) = (from.min(self.in_file), [0; 2]);
+        let deltas = self.memory.iter().flat_map(|entries| &entries[skipped..]).flat_map(|entry| {
+            let before = std::mem::replace(&mut last, entry.fields());
+            [last[0].wrapping_sub(before[0]), last[1].wrapping_sub(before[1])]
+        });
+        IndexTail { skipped: skipped as u64, deltas: deltas.collect() }
+    }
+
+    /// Returns the loaded entries up to the beginning of `tail`, and then those of `tail`. Returns `None` if they do not fit,
+    /// because the file is short or corrupt.
+    pub(super) fn with_tail(&self, tail: &IndexTail) -> Option<Index<T>> {
+        let (in_file, mut last) = (tail.skipped as usize, [0i64; 2]);
+        let mut entries = self.memory.as_ref()?.get(..in_file)?.to_vec();
+        entries.extend(tail.deltas.as_chunks().0.iter().map(|[key, other]| {
+            last = [last[0].wrapping_add(*key), last[1].wrapping_add(*other)];
+            T::from_fields(last)
+        }));
+        let (path, count, last_key) = (self.path.clone(), entries.len(), entries.last().map(Entry::key));
+        let ascends = entries.is_sorted_by(|a, b| a.key() < b.key());
+        ascends.then_some(Index { path, memory: Some(entries), count, in_file, last_key, dirty: true })
     }
 
     /// Truncates the index at the first entry that `keep` rejects. The remaining entries are held in memory, because

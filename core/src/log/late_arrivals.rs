@@ -15,7 +15,7 @@ use crate::{
     types::{Offset, Timestamp},
 };
 
-/// The name of the file in a partition's directory. Checkpoints write it.
+/// The name of the file in a partition's directory. Full checkpoints write it.
 pub const LATE_ARRIVALS_FILE: &str = "late-arrival-checkpoint";
 
 /// A record that arrives within this time of its timestamp ages from the timestamp.
@@ -78,6 +78,10 @@ pub(super) struct LateArrivals {
 impl LateArrivals {
     pub(super) fn is_empty(&self) -> bool {
         self.arrivals.is_empty()
+    }
+
+    pub(super) fn all(&self) -> &[Arrival] {
+        &self.arrivals
     }
 
     /// The latest arrival of a late record among `offsets`.
@@ -178,16 +182,26 @@ impl<D: Disk> Log<D> {
         Ok(Some(Timestamp(estimate)))
     }
 
-    /// Reads the file if the directory `has_file`, and bounds the arrival of the records that it does not cover.
-    pub(super) fn load_late_arrivals(&mut self, has_file: bool, now: Timestamp) -> io::Result<()> {
-        let path = format!("{}/{LATE_ARRIVALS_FILE}", self.dir);
-        let bytes = if has_file { read_file(&self.disk, &path)? } else { None };
+    /// Takes the arrivals of a light checkpoint, or else reads the file if the directory `has_file`. Then bounds the arrival of
+    /// the records that those do not cover.
+    pub(super) fn load_late_arrivals(
+        &mut self,
+        checkpointed: Option<(Offset, Vec<Arrival>)>,
+        has_file: bool,
+        now: Timestamp,
+    ) -> io::Result<()> {
         let mut unknown_from = self.durability.recovery_point();
-        match bytes.map(|bytes| Stored::decode(unframe(&bytes)?).ok()) {
-            Some(Some(stored)) => self.late_arrivals.arrivals = stored.arrivals,
-            // The file is corrupt.
-            Some(None) => (unknown_from, self.late_arrivals.is_dirty) = (self.segments[0].base, true),
-            None => {}
+        if let Some((end, arrivals)) = checkpointed {
+            unknown_from = unknown_from.max(end);
+            self.late_arrivals = LateArrivals { is_dirty: has_file || !arrivals.is_empty(), arrivals };
+        } else if has_file {
+            let bytes = read_file(&self.disk, &format!("{}/{LATE_ARRIVALS_FILE}", self.dir))?;
+            match bytes.map(|bytes| Stored::decode(unframe(&bytes)?).ok()) {
+                Some(Some(stored)) => self.late_arrivals.arrivals = stored.arrivals,
+                // The file is corrupt.
+                Some(None) => (unknown_from, self.late_arrivals.is_dirty) = (self.segments[0].base, true),
+                None => {}
+            }
         }
         self.late_arrivals.retain(self.log_start..self.log_end);
         for segment in self.segments.iter().filter(|s| s.base.max(unknown_from) < s.end) {

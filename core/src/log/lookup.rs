@@ -29,6 +29,8 @@ pub struct Slice<D: Disk> {
     pub len: u64,
     /// Whether compaction has left no record in the first batch.
     pub begins_empty: bool,
+    /// Whether each batch has a record at each offset and is no marker, as far as this process has appended the range.
+    pub is_dense: bool,
     /// When the range's late records had arrived at a leader, if it may have any.
     pub arrival: Option<super::late_arrivals::Arrival>,
     /// What [`Slice::check`] has seen in the batch headers.
@@ -322,6 +324,7 @@ impl<D: Disk> Log<D> {
                 at: first.position,
                 len,
                 begins_empty: !first.has_records,
+                is_dense: self.dense_from <= first.base_offset && segment.end == self.log_end,
                 arrival: self.late_arrivals.within(from..segment.end),
                 contents: Contents::default(),
                 is_followed: segment.end < limit,
@@ -474,6 +477,7 @@ impl<D: Disk> Log<D> {
             at,
             len,
             begins_empty: !batch.has_records,
+            is_dense: false,
             contents: Contents::default(),
             is_followed: false,
             until: at + len,

@@ -41,6 +41,7 @@ pub mod retention_clock;
 pub mod scrub;
 pub mod segment;
 mod sparse;
+pub mod state;
 mod syncing;
 pub mod truncate;
 mod unreplicated;
@@ -215,6 +216,8 @@ pub struct Log<D: Disk> {
     is_as_found: bool,
     /// The end of the preallocated space in the active segment, for a log that must stay writable on a full disk.
     reserved: u64,
+    /// The end of the last marker or compacted batch that this process has appended.
+    dense_from: Offset,
     /// The base of the segment that was read last.
     last_read: AtomicI64,
 }
@@ -285,6 +288,7 @@ impl<D: Disk> Log<D> {
             is_as_found: false,
 
             reserved: 0,
+            dense_from: Offset(0),
             last_read: AtomicI64::new(-1),
         }
     }
@@ -309,7 +313,7 @@ impl<D: Disk> Log<D> {
         self.durability.durable_end()
     }
 
-    /// The offset at which recovery would begin after a crash.
+    /// The offset up to which the last full checkpoint covers the log.
     pub fn recovery_point(&self) -> Offset {
         self.durability.recovery_point()
     }
@@ -511,6 +515,9 @@ impl<D: Disk> Log<D> {
         let active = self.active();
         (active.written_at, active.written_after) = (Some(now), retention_checked_at);
         self.log_end = placed.last_offset + 1;
+        if !placed.has_records || view.is_control() || view.is_sparse() {
+            self.dense_from = self.log_end;
+        }
         self.durability.appended(placed.size);
         self.staged.push(batch);
         Ok(())

@@ -5,6 +5,9 @@
 //! sequence or fails its checksum. All later data is removed, and the caller syncs before appending, so that old
 //! batches cannot reappear after new ones.
 //!
+//! The [state](super::state) of a light checkpoint takes the place of the recovery point in these rules. It also has what
+//! the derived files lack up to its end.
+//!
 //! A backup copied from a running broker is not a point-in-time image: its recovery point may be newer than its
 //! segments. Segments are append-only, so such a copy can only be short at the tail of the log. [`Log::open_copy`]
 //! accepts and reports a missing tail, but still rejects other corruption.
@@ -27,6 +30,7 @@ use super::{
     local_start::{LOCAL_START_FILE, LocalStart},
     producer_state::ProducerState,
     segment::{self, Placed, Segment, remove_segment},
+    state::LogState,
 };
 use crate::{
     env::{Disk, File, OpenMode, disk::read_file},
@@ -53,6 +57,17 @@ impl Known {
     fn needs_nothing_below_start(&self) -> bool {
         !self.clean && self.recovery_point <= self.log_start
     }
+}
+
+/// How a log is opened.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Recovery<'a> {
+    /// Allows what [`Log::open_copy`] does after a crash.
+    pub is_copy: bool,
+    /// See [`Log::writable_from`].
+    pub writable_from: LeaderEpoch,
+    /// The stored state of the log. It is ignored unless it extends the known recovery point.
+    pub state: Option<&'a LogState>,
 }
 
 /// The results of opening a log.
@@ -127,7 +142,7 @@ impl<D: Disk> Log<D> {
         known: Known,
         now: Timestamp,
     ) -> Result<(Log<D>, Report), OpenError> {
-        Log::recover(disk, dir, config, known, false, LeaderEpoch(0), now)
+        Log::recover(disk, dir, config, known, Recovery::default(), now)
     }
 
     /// Opens a backup copy, which may have been taken while the log was being written.
@@ -142,11 +157,10 @@ impl<D: Disk> Log<D> {
         now: Timestamp,
     ) -> Result<(Log<D>, Report), OpenError> {
         // After a clean shutdown the checkpoint cannot be newer than the segments, so the normal rules apply.
-        Log::recover(disk, dir, config, known, !known.clean, LeaderEpoch(0), now)
+        Log::recover(disk, dir, config, known, Recovery { is_copy: !known.clean, ..Recovery::default() }, now)
     }
 
-    /// Opens any log. `is_copy` allows what [`Log::open_copy`] does after a crash, and `writable_from` becomes its
-    /// [`Log::writable_from`].
+    /// Opens any log.
     ///
     /// # Errors
     /// Fails like [`Log::open`] or [`Log::open_copy`].
@@ -155,10 +169,15 @@ impl<D: Disk> Log<D> {
         dir: &str,
         config: Arc<LogConfig>,
         known: Known,
-        is_copy: bool,
-        writable_from: LeaderEpoch,
+        Recovery { is_copy, writable_from, state }: Recovery<'_>,
         now: Timestamp,
     ) -> Result<(Log<D>, Report), OpenError> {
+        let full_point = known.recovery_point;
+        let state = state.filter(|state| !known.clean && state.recovery_point() == full_point);
+        let known = Known { recovery_point: state.map_or(full_point, LogState::end), ..known };
+        crate::planted!("checkpoint/advances-the-recovery-point": full_point = known.recovery_point);
+        // In a copy, the state may be newer than the segments.
+        let derived = state.filter(|_| !is_copy).and_then(LogState::derived);
         let mut bases = Vec::new();
         let (mut snapshots, mut indexes, mut old) = (Vec::new(), Vec::new(), Vec::new());
         let (mut has_derived_files, mut stored) = (false, None);
@@ -223,6 +242,8 @@ impl<D: Disk> Log<D> {
             disk: &disk,
             dir,
             known,
+            full_point,
+            derived: derived.as_ref(),
             is_copy,
             config: &config,
             report: Report { strays, ..Report::default() },
@@ -272,25 +293,42 @@ impl<D: Disk> Log<D> {
         aborting.retain(|base| log.segments.binary_search_by_key(base, |s| s.base).is_ok());
         log.aborted =
             step("reading aborted transactions", AbortedIndex::load(&log.disk, &log.dir, &aborting))?;
-        let recovery_point = known.recovery_point.clamp(log.segments[0].base, log.log_end);
+        let recovery_point = full_point.clamp(log.segments[0].base, log.log_end);
         log.durability.restart_at(if known.clean { log.log_end } else { recovery_point });
+        let end = known.recovery_point;
+        let derived = derived.filter(|_| (recovery_point..=log.log_end).contains(&end));
+        log.durability.found_synced(end.min(log.log_end));
         // Read epochs and producers from where their checkpoints end, not from the beginning of the log.
-        log.load_epochs((!is_copy).then_some(known.log_start))?;
+        let epochs = derived.as_ref().map(|derived| (end, derived.epochs.as_str()));
+        log.load_epochs((!is_copy).then_some(known.log_start), epochs)?;
         if last_epoch.is_some() && last_epoch < log.epochs.latest() {
             // The epoch file has no checksum. A corrupt epoch above that of the last batch would make this log look
             // like the most up-to-date replica.
             log.rebuild_epochs()?;
         }
         log.drop_later_snapshots()?;
-        let summary = log.load_producers()?;
+        let (taken_at, summary) = match derived.as_ref().and_then(|of| ProducerState::restore(&of.producers))
+        {
+            Some((producers, summary)) => {
+                reached(Situation::StateRestored);
+                crate::planted!("checkpoint/forgets-producers": producers = ProducerState::default());
+                log.producers = log.replay_transactions(end, producers)?;
+                (Some(end), summary.to_vec())
+            }
+            None => {
+                let summary = log.load_producers()?;
+                (log.snapshots.last().copied(), summary)
+            }
+        };
         log.lacks_snapshot = log.snapshots.is_empty();
-        if log.snapshots.last().is_some_and(|at| log.aborted.differs_from(&summary, *at, &log.segments)) {
+        if taken_at.is_some_and(|at| log.aborted.differs_from(&summary, at, &log.segments)) {
             let (first, producers) = log.first_producers()?;
             log.replay_transactions(first, producers)?;
             step("writing aborted transactions", log.persist_aborted())?;
         }
         log.advance_start(log_start.clamp(log.log_start, log.log_end));
-        step("reading the arrival times", log.load_late_arrivals(has_late_arrivals, now))?;
+        let arrivals = derived.map(|derived| (end, derived.late_arrivals));
+        step("reading the arrival times", log.load_late_arrivals(arrivals, has_late_arrivals, now))?;
         if is_copy {
             // The copied files may exist only in the page cache.
             log.durability.restart_at(log.segments[0].base);
@@ -306,7 +344,7 @@ impl<D: Disk> Log<D> {
             && !has_leftovers
             && aborting.is_empty()
             && report.cut_bytes == 0
-            && log.recovery_point() == log.log_end;
+            && log.durable_end() == log.log_end;
         // Release the file descriptors, because startup may open thousands of logs.
         log.segments.iter().for_each(Segment::close);
         log.check();
@@ -328,13 +366,24 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// A disk operation fails, or a batch is corrupt.
     pub fn rebuild_epochs(&mut self) -> Result<(), OpenError> {
-        self.load_epochs(None)
+        self.load_epochs(None, None)
     }
 
-    /// `trusted_from` is the checkpointed start of the local records, or `None` if the epoch file is to be ignored.
-    fn load_epochs(&mut self, trusted_from: Option<Offset>) -> Result<(), OpenError> {
-        let read = || read_file(&self.disk, &format!("{}/{EPOCHS_FILE}", self.dir));
-        let text = if self.has_derived_files { step("reading the leader epochs", read())? } else { None };
+    /// `trusted_from` is the checkpointed start of the local records, or `None` if the epoch file is to be ignored. The end and
+    /// the text of a light checkpoint take the place of the recovery point and the file.
+    fn load_epochs(
+        &mut self,
+        trusted_from: Option<Offset>,
+        checkpointed: Option<(Offset, &str)>,
+    ) -> Result<(), OpenError> {
+        let (trusted_to, text) = match checkpointed {
+            Some((end, text)) => (end, Some(text.as_bytes().to_vec())),
+            None if self.has_derived_files => {
+                let text = read_file(&self.disk, &format!("{}/{EPOCHS_FILE}", self.dir));
+                (self.recovery_point(), step("reading the leader epochs", text)?)
+            }
+            None => (self.recovery_point(), None),
+        };
         let stored = text.and_then(|bytes| LeaderEpochs::parse(std::str::from_utf8(&bytes).ok()?));
         let stored = stored.filter(|_| trusted_from.is_some());
         let known = stored.is_some();
@@ -342,7 +391,7 @@ impl<D: Disk> Log<D> {
         let (first, latest) = (self.epochs.first_offset(), self.epochs.latest());
         // Trust the file only below the recovery point, because later entries may predate a truncation. Without the
         // file, scan every batch.
-        self.epochs.truncate_from_end(self.durability.recovery_point());
+        self.epochs.truncate_from_end(trusted_to);
         // Retention shortens the file before the new log start is checkpointed, so a crash can bring back records that it lacks.
         if let Some((start, first)) = trusted_from.zip(first).filter(|(start, first)| start < first) {
             let mut earlier = LeaderEpochs::default();
@@ -351,7 +400,7 @@ impl<D: Disk> Log<D> {
             })?;
             self.epochs.replace_below(first, earlier);
         }
-        let mut from = if known { self.durability.recovery_point() } else { self.log_start };
+        let mut from = if known { trusted_to } else { self.log_start };
         if self.log_start < self.local_start()
             && let Some(stored) = LocalStart::read(&self.disk, &self.dir)?
         {

@@ -1,11 +1,12 @@
 //! Makes a log durable: selects the files for a sync or checkpoint, and closes them afterwards.
 
-use std::io;
+use std::{io, ops::Range};
 
 use super::{
     EPOCHS_FILE, Log,
     late_arrivals::LATE_ARRIVALS_FILE,
     segment::{self, Segment},
+    state::LogState,
 };
 use crate::{
     env::{Disk, OpenMode, disk::begin_write},
@@ -26,6 +27,8 @@ pub struct SyncSet<D: Disk> {
     pub end: Offset,
     /// The recovery point that may be checkpointed once this set is synced.
     pub recovery_point: Option<Offset>,
+    /// The state of a light checkpoint. It may be stored once [`Log::checkpointed_end`] has reached its end.
+    pub state: Option<LogState>,
     /// More sets must follow. The work is split because one set of all files could exhaust the file
     /// descriptors.
     pub is_partial: bool,
@@ -51,6 +54,24 @@ impl<D: Disk> Log<D> {
     /// Whether a sync would make more of the log durable.
     pub fn needs_sync(&self) -> bool {
         self.durability.durable_end() < self.log_end
+    }
+
+    /// Whether the page cache has at least `bytes` of the active segment whose writeback has not been started.
+    pub fn has_dirty(&self, bytes: u64) -> bool {
+        self.dirty_range().is_some_and(|range| range.start + bytes <= range.end)
+    }
+
+    fn dirty_range(&self) -> Option<Range<u64>> {
+        let active = self.segments.last()?;
+        Some(active.size.saturating_sub(self.durability.dirty_bytes())..active.file_bytes())
+    }
+
+    /// Returns the active segment's file and the position of the next `bytes` to write back, if it [has them](Log::has_dirty).
+    pub fn take_dirty(&mut self, bytes: u64) -> Option<(D::File, u64)> {
+        let at = self.dirty_range().filter(|_| self.has_dirty(bytes))?.start;
+        let active = self.segments.last()?;
+        self.durability.leave_dirty(active.size - at - bytes);
+        Some((active.open_file()?, at))
     }
 
     /// Returns the files and directories to sync, so that everything up to the log's end is durable.
@@ -99,8 +120,8 @@ impl<D: Disk> Log<D> {
         before < self.active().times.count()
     }
 
-    /// Writes pending index entries, leader epochs and a producer snapshot, and returns them with the data
-    /// files to sync. After that sync, recovery can begin at the durable end. If the set is partial, sync it
+    /// Begins a full checkpoint. Writes pending index entries, leader epochs and a producer snapshot, and returns them
+    /// with the data files to sync. After that sync, recovery can begin at the durable end. If the set is partial, sync it
     /// and call again.
     ///
     /// # Errors
@@ -166,7 +187,7 @@ impl<D: Disk> Log<D> {
     ///
     /// # Errors
     /// A disk operation fails.
-    pub fn light_checkpoint_set(&mut self) -> io::Result<SyncSet<D>> {
+    pub fn lazy_checkpoint_set(&mut self) -> io::Result<SyncSet<D>> {
         if !self.is_bare() {
             return self.checkpoint_set();
         }
@@ -184,12 +205,13 @@ impl<D: Disk> Log<D> {
         if !self.durability.synced(set, self.completed_end) {
             return;
         }
-        if set.recovery_point.is_none() {
+        if set.recovery_point.is_some() {
+            // The checkpoint of a bare log has no snapshot.
+            self.lacks_snapshot = !self.has_derived_files;
+        } else if set.state.is_none() {
             self.close_sealed();
             return self.check();
         }
-        // The checkpoint of a bare log has no snapshot.
-        self.lacks_snapshot = !self.has_derived_files;
         // A partition that is rarely written should hold no file descriptor between writes.
         self.close_idle();
         for segment in &mut self.segments {

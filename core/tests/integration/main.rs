@@ -6,6 +6,7 @@ mod controller;
 mod golden;
 mod group;
 mod health;
+mod light_checkpoints;
 mod quorum;
 mod raft;
 mod remote;

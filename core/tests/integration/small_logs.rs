@@ -21,8 +21,8 @@ fn config() -> Arc<LogConfig> {
     BrokerConfig::default().log_config(&Default::default())
 }
 
-fn light_checkpoint(disk: &MemDisk, log: &mut Log<MemDisk>) {
-    let set = log.light_checkpoint_set().unwrap();
+fn lazy_checkpoint(disk: &MemDisk, log: &mut Log<MemDisk>) {
+    let set = log.lazy_checkpoint_set().unwrap();
     ready(&mut disk.sync(&set.files, &[DIR])).unwrap().unwrap();
     log.synced(&set);
 }
@@ -39,7 +39,7 @@ fn emptied_log(disk: &MemDisk, producer: Option<ProducerId>) -> Log<MemDisk> {
     log.submit().unwrap();
     assert!(log.poll_writes(&mut Context::from_waker(Waker::noop())).is_ready());
     ready(&mut disk.sync(&[], &[""])).unwrap().unwrap();
-    light_checkpoint(disk, &mut log);
+    lazy_checkpoint(disk, &mut log);
     assert!(log.is_bare());
     log.advance_start(Offset(1));
     log
@@ -67,7 +67,7 @@ fn a_segment_stays_while_it_is_the_only_record_of_a_producer() {
 fn the_next_checkpoint_stores_the_producer_and_frees_the_segment() {
     let disk = MemDisk::default();
     let mut log = emptied_log(&disk, Some(ProducerId(7)));
-    light_checkpoint(&disk, &mut log);
+    lazy_checkpoint(&disk, &mut log);
     assert!(!log.delete_below_start(Offset(1), NOW).unwrap().is_empty());
     assert_eq!(after_power_loss(&disk).producers().len(), 1);
 }

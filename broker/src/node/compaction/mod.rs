@@ -272,7 +272,7 @@ impl<E: Env> Cleaner<E> {
                 partition.compaction().cannot_compact(partition.checkpoint_state().compacted_to, &e);
                 if trouble == Trouble::Failing {
                     // Readers will meet the bad place, too: find it.
-                    scrub(&self.env, &self.dir.disk, partition).await;
+                    scrub(&self.env, &self.dir, partition).await;
                 }
             }
         }
@@ -337,6 +337,7 @@ impl<E: Env> Cleaner<E> {
                 Step::Read(_) if self.is_interrupted() => return Ok(false),
                 Step::Read(bytes) => {
                     self.env.race("a compaction is under way").await;
+                    self.dir.flusher.shared.foreground.give_way().await;
                     self.dir.disk.give_way();
                     if pieces.write_back(&self.env, run)? {
                         self.dir.disk.give_way();

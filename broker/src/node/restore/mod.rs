@@ -38,7 +38,8 @@ use ottla_core::{
         Log,
         checkpoint::{self, Offsets},
         journal::{self, Recovered},
-        recovery::{Known, OpenError, Report},
+        recovery::{Known, OpenError, Recovery, Report},
+        state::{self, LOG_STATES_FILE, LogStates},
         unsynced::UNSYNCED_FILE,
     },
     raft::{ElectionState, LogEnd, Membership},
@@ -61,7 +62,7 @@ use crate::{
     quorum::{self, METADATA_TOPIC, image::records_of, snapshots},
     storage::{
         original,
-        replicas::{CLEAN_FILE, directory, is_clean, log_starts},
+        replicas::{CLEAN_FILE, directory, is_clean, log_starts, log_states},
         sync_state,
     },
 };
@@ -101,6 +102,7 @@ struct Source<D: Disk> {
     unfinished: Option<ClusterId>,
     log_starts: Offsets,
     recovery_points: Offsets,
+    states: LogStates,
     /// The records that the segments lack if the directory was copied after a power loss, or as a volume's snapshot.
     journal: Recovered,
     /// Where the logs begin that were recovered, and up to where they are durable. What the checkpoints say of others may be
@@ -364,6 +366,7 @@ fn open<E: Env>(env: &E, path: &str) -> Result<Source<E::Disk>, StartError> {
         unfinished: id(UNFINISHED_CLUSTER).filter(|_| is_unfinished),
         log_starts,
         recovery_points: compared(checkpoint::RECOVERY_POINT_FILE)?.unwrap_or_default().certain,
+        states: step("reading the states of the logs", path, log_states(&disk))?,
         journal,
         kept_starts: Offsets::new(),
         kept_points: Offsets::new(),
@@ -460,8 +463,10 @@ impl<D: Disk> Source<D> {
         let (recovery_point, log_start) = (of(&self.recovery_points), of(&self.log_starts));
         let known = Known { recovery_point, log_start, clean: false, cache_in_doubt: false };
         let (dir, config) = (directory(topic, index), config.log_config(settings));
+        let how = Recovery { writable_from, ..Recovery::default() };
         if !accepts_damage {
-            return Log::recover(self.disk.clone(), &dir, config, known, true, writable_from, env.wall());
+            let how = Recovery { is_copy: true, state: self.states.get(&key).map(|(_, state)| state), ..how };
+            return Log::recover(self.disk.clone(), &dir, config, known, how, env.wall());
         }
         // No record counts as durable, and the log begins where there is a segment.
         let listed = self.disk.list(&dir);
@@ -474,7 +479,7 @@ impl<D: Disk> Source<D> {
             bases.min().map(Offset).filter(|first| stored.is_none_or(|stored| stored.offset < *first));
         let log_start = log_start.max(first.unwrap_or(Offset(0)));
         let known = Known { recovery_point: Offset(0), log_start, ..known };
-        Log::recover(self.disk.clone(), &dir, config, known, false, writable_from, env.wall())
+        Log::recover(self.disk.clone(), &dir, config, known, how, env.wall())
     }
 
     /// Makes a log durable with its indexes, and notes where it begins and ends; returns its end.
@@ -526,6 +531,10 @@ impl<D: Disk> Source<D> {
             // The old metadata may have been checkpointed further than it was copied.
             recovery_points.insert((METADATA_TOPIC.to_owned(), PartitionIndex(0)), id.offset);
             dirs.push(&dir);
+        }
+        if !self.states.is_empty() {
+            // A log may now end at the recovery point that its state extends.
+            replace_file(disk, LOG_STATES_FILE, state::to_file(LogStates::new()).into()).await?;
         }
         replace_file(disk, checkpoint::LOG_START_FILE, checkpoint::print(&log_starts).into()).await?;
         let points = checkpoint::print(&recovery_points);

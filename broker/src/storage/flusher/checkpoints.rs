@@ -1,9 +1,8 @@
-//! Writes a directory's checkpoint files: recovery points, log start offsets, high watermarks and compacted
+//! Writes a directory's checkpoint files: recovery points, log states, log start offsets, high watermarks and compacted
 //! offsets.
 //!
-//! Checkpoints are written a second after a log's first records, then every
-//! `log.flush.offset.checkpoint.interval.ms` or 256 MiB. While producers use the disk, both kinds are
-//! [paced](super::pace).
+//! A log gets its first checkpoint a second after its first records. The [`schedule`](super::schedule) has the later ones. While
+//! producers use the disk, both kinds are [paced](super::pace).
 
 use std::{
     collections::BTreeSet,
@@ -15,16 +14,29 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
 use ottla_core::{
-    env::{Env, disk::replace_file, until},
-    limits::{CHECKPOINT_EVERY_BYTES, CHECKPOINT_PARTITIONS},
-    log::checkpoint::{self, Offsets},
+    env::{
+        Disk, Env, OpenMode,
+        disk::{finish_replacement, replace_file},
+    },
+    limits::CHECKPOINT_PARTITIONS,
+    log::{
+        checkpoint::{self, Offsets},
+        state::{self, LOG_STATES_FILE, LogStates},
+    },
     types::{Offset, PartitionIndex},
 };
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{Flusher, Inherited, pace::Pace};
-use crate::storage::{original, partition::Partition};
+use crate::storage::{
+    original,
+    partition::{
+        Partition,
+        checkpoints::{Depth, WRITEBACK_BYTES},
+    },
+};
 
 /// The delay between a log's first records and its first checkpoint.
 const FIRST_CHECKPOINT_DELAY: Duration = Duration::from_secs(1);
@@ -32,6 +44,8 @@ const FIRST_CHECKPOINT_DELAY: Duration = Duration::from_secs(1);
 const FIRST_CHECKPOINT_SPREAD_MAX: Duration = Duration::from_secs(30);
 /// The pause after a first checkpoint or a high watermark checkpoint, as a multiple of the time that it took.
 const DISK_SHARE: u32 = 10;
+/// The pause between two pieces of the states' file. It is short, because truncations wait for the write.
+const STATES_PAUSE: Duration = Duration::from_millis(5);
 /// The number of partitions per checkpoint round during a file descriptor shortage. It is small because
 /// appends need descriptors too.
 const PARTITIONS_WHEN_SHORT: usize = 4;
@@ -60,7 +74,15 @@ impl<E: Env> Checkpoints<E> {
         self.inherited.lock()
     }
 
-    fn take_uncovered(&self, count: usize) -> Vec<Arc<Partition<E>>> {
+    pub(super) fn set_uncovered(&self, partitions: &[Arc<Partition<E>>]) {
+        *self.uncovered.lock() = partitions.to_vec();
+    }
+
+    pub(super) fn has_uncovered(&self) -> bool {
+        !self.uncovered.lock().is_empty()
+    }
+
+    pub(super) fn take_uncovered(&self, count: usize) -> Vec<Arc<Partition<E>>> {
         let mut uncovered = self.uncovered.lock();
         let kept = uncovered.len().saturating_sub(count);
         uncovered.split_off(kept)
@@ -88,6 +110,7 @@ impl<E: Env> Flusher<E> {
         partition: &(String, PartitionIndex),
         lines: [(&'static str, Offset); 4],
     ) {
+        self.shared.log_states.withdraw(partition);
         let mut inherited = self.checkpoints.inherited();
         for (file, offset) in lines {
             let offsets = inherited.entry(file).or_default();
@@ -107,30 +130,6 @@ impl<E: Env> Flusher<E> {
         self.shared.node.descriptors.count(self.shared.dir, |_| count);
     }
 
-    /// Checkpoints new records after `interval`, or sooner once `CHECKPOINT_EVERY_BYTES` have been written.
-    pub(crate) async fn run_checkpoints(self: Arc<Self>, interval: Duration) {
-        let mut paced_for = Duration::ZERO;
-        loop {
-            let ended = self.env.now();
-            self.shared.queues.wake_checkpoint.notified().await;
-            // Records that arrived during the last checkpoint have already waited for part of the interval.
-            let waited = paced_for.saturating_sub(self.env.now().since(ended));
-            let woken = self.env.now();
-            until(self.env.sleep(interval.saturating_sub(waited)), async {
-                while self.shared.queues.bytes_since_checkpoint.load(Ordering::Relaxed)
-                    < CHECKPOINT_EVERY_BYTES
-                {
-                    self.shared.queues.wake_checkpoint.notified().await;
-                }
-            })
-            .await;
-            let began = self.env.now();
-            let within = waited + began.since(woken);
-            self.checkpoint_within(within).await;
-            paced_for = self.env.now().since(began).min(within);
-        }
-    }
-
     /// Checkpoints each log's recovery point soon after its first append. Without that entry, a log whose
     /// files are missing at the next startup would be mistaken for a new one. A partition that leaves the
     /// list of unsynced partitions is queued here too, to have that list rewritten.
@@ -142,18 +141,21 @@ impl<E: Env> Flusher<E> {
             // time.
             self.env.sleep(FIRST_CHECKPOINT_DELAY).await;
             let young = self.shared.queues.awaiting_first_checkpoint.take();
-            let mut pace = Pace::new(young.len(), FIRST_CHECKPOINT_SPREAD_MAX, self.env.now());
+            let started = self.env.now();
+            let mut pace = Pace::new(young.len(), FIRST_CHECKPOINT_SPREAD_MAX, started);
+            let used = || self.env.now().since(started).div_duration_f64(2 * FIRST_CHECKPOINT_SPREAD_MAX);
             let (mut rest, mut worked) = (&young[..], Duration::ZERO);
-            if pace.duration_of(young.len()) > FIRST_CHECKPOINT_DELAY {
+            if pace.duration() > FIRST_CHECKPOINT_DELAY {
                 // Until the recovery points are written, the high watermarks show that the logs have records.
                 self.checkpoint_high_watermarks().await;
             }
             while !rest.is_empty() {
+                let count = pace.next(&self.env, &self.shared.foreground, CHECKPOINT_PARTITIONS, used).await;
                 let some;
-                (some, rest) = rest.split_at(self.next_step(&mut pace).await.min(rest.len()));
+                (some, rest) = rest.split_at(count.min(rest.len()));
                 let (_turn, began) = (self.checkpoint_lock.lock().await, self.env.now());
                 // After a failure, the partitions are queued again.
-                if self.sync_for_checkpoint(some).await && rest.is_empty() {
+                if self.sync_for_checkpoint(some, Depth::Full).await && rest.is_empty() {
                     let _ = self.write_recovery_points().await;
                     // If either file is missing, startup treats it as lost and checks every log before
                     // serving.
@@ -175,7 +177,7 @@ impl<E: Env> Flusher<E> {
     /// depends on an offset must therefore ask [`Partition::checkpoint_state`] whether it is covered.
     pub(crate) async fn checkpoint_some(&self, partitions: &[Arc<Partition<E>>]) -> bool {
         let _turn = self.checkpoint_lock.lock().await;
-        self.sync_for_checkpoint(partitions).await && self.write_recovery_points().await.is_ok()
+        self.sync_for_checkpoint(partitions, Depth::Full).await && self.write_recovery_points().await.is_ok()
     }
 
     /// Periodically checkpoints the high watermarks while they advance. After a crash, a partition can serve
@@ -207,10 +209,10 @@ impl<E: Env> Flusher<E> {
     /// that of [`Flusher::checkpoint_some`].
     pub(crate) async fn checkpoint(&self) -> bool {
         let _turn = self.checkpoint_lock.lock().await;
-        let touched = self.take_touched();
+        let touched = self.take_touched(Depth::Full);
         // Once the checkpoint has synced the logs, retiring the journal needs no further segment syncs.
         let has_journal = self.journal.seal().await;
-        let is_covered = self.sync_for_checkpoint(&touched).await;
+        let is_covered = self.sync_for_checkpoint(&touched, Depth::Full).await;
         if has_journal {
             self.journal.retire_soon();
         }
@@ -221,38 +223,9 @@ impl<E: Env> Flusher<E> {
         is_written
     }
 
-    /// Runs a checkpoint in small steps spread over `within`. Truncations and other checkpoints can run
-    /// between the steps.
-    async fn checkpoint_within(&self, within: Duration) {
-        let turn = self.checkpoint_lock.lock().await;
-        let touched = self.take_touched();
-        self.checkpoints.uncovered.lock().clone_from(&touched);
-        drop(turn);
-        let mut pace = Pace::new(touched.len(), within * 2 / 3, self.env.now());
-        let is_written = loop {
-            self.env.race("a checkpoint is under way").await;
-            let count = self.next_step(&mut pace).await;
-            let _turn = self.checkpoint_lock.lock().await;
-            if !self.sync_for_checkpoint(&self.checkpoints.take_uncovered(count)).await {
-                break false;
-            } else if self.checkpoints.uncovered.lock().is_empty() {
-                self.journal.rotate().await;
-                break self.write_all_files().await;
-            }
-        };
-        let (mut pace, mut rest) = (Pace::new(touched.len(), within / 4, self.env.now()), touched.iter());
-        while is_written && 0 < rest.len() {
-            let count = self.next_step(&mut pace).await;
-            rest.by_ref().take(count).for_each(|p| p.syncs().drop_snapshots());
-        }
-    }
-
-    async fn next_step(&self, pace: &mut Pace) -> usize {
-        pace.next(&self.env, &self.syncer.foreground, CHECKPOINT_PARTITIONS).await
-    }
-
     /// Begins a checkpoint, and returns the partitions that it has to cover.
-    fn take_touched(&self) -> Vec<Arc<Partition<E>>> {
+    pub(super) fn take_touched(&self, depth: Depth) -> Vec<Arc<Partition<E>>> {
+        self.all().iter().flatten().for_each(|partition| partition.syncs().age_state(depth));
         self.shared.queues.bytes_since_checkpoint.store(0, Ordering::Relaxed);
         self.count_partitions();
         let (mut touched, mut seen) = (self.checkpoints.take_uncovered(usize::MAX), BTreeSet::new());
@@ -263,8 +236,12 @@ impl<E: Env> Flusher<E> {
     }
 
     /// Ends a checkpoint, and returns whether its recovery points are durable.
-    async fn write_all_files(&self) -> bool {
+    pub(super) async fn write_all_files(&self) -> bool {
         let written = self.write_checkpoints().await;
+        // If this write fails, recovery reads more.
+        if let Ok(points) = self.recovery_points() {
+            let _ = self.write_states(&points, true).await;
+        }
         // If this write fails, the next checkpoint includes the high watermarks.
         let _ = self.write_high_watermarks().await;
         self.note_unsynced().await;
@@ -274,7 +251,7 @@ impl<E: Env> Flusher<E> {
 
     /// Syncs the records and indexes of `partitions`, and returns whether the syncs succeeded. Works in
     /// rounds, to limit the number of open files and to let producers' syncs run in between.
-    async fn sync_for_checkpoint(&self, partitions: &[Arc<Partition<E>>]) -> bool {
+    pub(super) async fn sync_for_checkpoint(&self, partitions: &[Arc<Partition<E>>], depth: Depth) -> bool {
         // Probe the disk first. Indexes are written under the partition locks, so a hung disk would block the
         // serving threads too.
         let mut are_synced = self.shared.writes.is_none() || partitions.is_empty() || self.probe().await;
@@ -283,7 +260,7 @@ impl<E: Env> Flusher<E> {
             let mut left = some.to_vec();
             while !left.is_empty() {
                 let ordering = self.ordering.lock().await;
-                let sets: Vec<_> = left.iter().map(|p| p.syncs().checkpoint_set()).collect();
+                let sets: Vec<_> = left.iter().map(|p| p.syncs().checkpoint_set(depth)).collect();
                 let has_more: Vec<bool> =
                     sets.iter().map(|set| set.as_ref().is_some_and(|set| set.is_partial)).collect();
                 let is_synced = self.sync(&left, sets, ordering).await;
@@ -329,7 +306,8 @@ impl<E: Env> Flusher<E> {
             state.starts_beyond_checkpoint() || state.needs_snapshot
         });
         let are_covered = beyond.is_empty()
-            || self.sync_for_checkpoint(&beyond).await && self.write_recovery_points().await.is_ok();
+            || self.sync_for_checkpoint(&beyond, Depth::Full).await
+                && self.write_recovery_points().await.is_ok();
         are_covered && self.write_starts().await.is_ok()
     }
 
@@ -346,12 +324,42 @@ impl<E: Env> Flusher<E> {
     async fn write_recovery_points(&self) -> io::Result<()> {
         let all = self.all().unwrap_or_default().into_iter();
         let points: Vec<_> = all.map(|p| (p.checkpoint_state().recovery_point, p)).collect();
-        self.write_checkpoint(checkpoint::RECOVERY_POINT_FILE, |p| p.checkpoint_state().recovery_point)
-            .await?;
+        let offsets = self.recovery_points()?;
+        self.write_states(&offsets, false).await?;
+        self.write_offsets(checkpoint::RECOVERY_POINT_FILE, &offsets).await?;
         points.iter().for_each(|(point, partition)| {
             partition.note_checkpointed(|stored| stored.recovery_point = *point)
         });
         Ok(())
+    }
+
+    fn recovery_points(&self) -> io::Result<Offsets> {
+        self.checkpointed(checkpoint::RECOVERY_POINT_FILE, |p| p.checkpoint_state().recovery_point)
+    }
+
+    /// Writes the states of the logs, if the recovery `points` need that or the file `should_be_current`.
+    async fn write_states(&self, points: &Offsets, should_be_current: bool) -> io::Result<()> {
+        let Some((states, rewrite)) = self.shared.log_states.before_storing(points, should_be_current) else {
+            return Ok(());
+        };
+        self.write_file(LOG_STATES_FILE, self.replace_states(states)).await.map(|()| rewrite.done())
+    }
+
+    /// The file can have megabytes, so it is written in pieces.
+    async fn replace_states(&self, states: LogStates) -> io::Result<()> {
+        let (mut rest, mut at) = (Bytes::from(state::to_file(states)), 0);
+        let file = self.disk.open(&format!("{LOG_STATES_FILE}.tmp"), OpenMode::Truncate)?;
+        while !rest.is_empty() {
+            let piece = rest.split_to(rest.len().min(WRITEBACK_BYTES as usize));
+            let len = piece.len() as u64;
+            self.disk.submit(&file, at, &mut vec![piece]).await?;
+            if !rest.is_empty() && self.shared.foreground.is_busy() {
+                self.write_back(file.clone(), at, len).await;
+                self.env.sleep(STATES_PAUSE).await;
+            }
+            at += len;
+        }
+        finish_replacement(&self.disk, LOG_STATES_FILE, file).await
     }
 
     /// Checkpoints the compacted offsets, recovery points and log start offsets. The compacted offsets are
@@ -406,7 +414,7 @@ impl<E: Env> Flusher<E> {
         // Once the broker has stopped, its partitions' offsets are unavailable, so leave the file unchanged.
         let all = self.all().ok_or_else(|| io::Error::other("the broker has stopped"))?;
         for partition in all {
-            let key = || (partition.topic.as_str().to_owned(), partition.index);
+            let key = || partition.checkpoint_key();
             match offset(&partition) {
                 Offset(0) if offsets.is_empty() => None,
                 Offset(0) => offsets.remove(&key()),
@@ -417,8 +425,13 @@ impl<E: Env> Flusher<E> {
     }
 
     async fn write_offsets(&self, file: &'static str, offsets: &Offsets) -> io::Result<()> {
+        self.write_file(file, replace_file(&self.disk, file, checkpoint::print(offsets).into())).await
+    }
+
+    /// Awaits the `write` of a checkpoint file, and reports its failure.
+    async fn write_file(&self, file: &str, write: impl Future<Output = io::Result<()>>) -> io::Result<()> {
         let _under_way = self.syncer.pending.begin(0, 0);
-        let written = replace_file(&self.disk, file, checkpoint::print(offsets).into()).await;
+        let written = write.await;
         if let Err(e) = &written {
             tracing::error!(name: "write-file", "writing {file} failed: {e}");
         }

@@ -6,6 +6,8 @@ mod evidence;
 mod journal;
 mod local_start;
 mod pace;
+mod saturation;
+mod schedule;
 mod syncer;
 mod writeback;
 
@@ -37,7 +39,9 @@ use ottla_core::{
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use self::{checkpoints::Checkpoints, evidence::Evidence, journal::Journal, syncer::Syncer};
+use self::{
+    checkpoints::Checkpoints, evidence::Evidence, journal::Journal, schedule::Schedule, syncer::Syncer,
+};
 use crate::storage::{
     partition::{Partition, shared::Shared},
     pending_syncs::PendingSyncs,
@@ -69,6 +73,7 @@ pub(crate) struct Flusher<E: Env> {
     /// that an earlier one includes, such as a directory, so it must not overtake the earlier one.
     ordering: tokio::sync::Mutex<()>,
     checkpoints: Checkpoints<E>,
+    schedule: Schedule,
     registry: Mutex<Option<Registry<E>>>,
     unsynced: tokio::sync::Mutex<UnsyncedList>,
     evidence: Evidence,
@@ -114,6 +119,7 @@ impl<E: Env> Flusher<E> {
             checkpoint_lock: tokio::sync::Mutex::new(()),
             ordering: tokio::sync::Mutex::new(()),
             checkpoints: Checkpoints::new(),
+            schedule: Schedule::default(),
             registry: Mutex::new(None),
             unsynced: tokio::sync::Mutex::default(),
             evidence: Evidence::default(),
@@ -324,6 +330,8 @@ impl<E: Env> Flusher<E> {
         );
         let set = partition.truncation().truncate(epoch, to, reset, self.env.wall())?;
         let is_synced = self.sync_one(partition, set).await;
+        // The index files still have entries of the truncated records.
+        partition.syncs().request_checkpoint();
         if is_synced && had_local_start && !partition.has_local_start() {
             self.remove_local_start(partition).await?;
         }
@@ -380,7 +388,7 @@ impl<E: Env> Flusher<E> {
 
     /// Writes back buffered records and retires journal files until the node stops.
     pub(crate) async fn run_background(self: Arc<Self>) {
-        until(self.run_writeback(), self.journal.run_retirement()).await;
+        until(self.run_writeback(), until(self.run_device_writeback(), self.journal.run_retirement())).await;
     }
 
     /// Syncs the partitions that bypass the journal.
@@ -392,12 +400,12 @@ impl<E: Env> Flusher<E> {
 
     async fn flush(&self) {
         loop {
+            self.throttle().await;
             let round = self.shared.queues.dirty.take();
             if round.is_empty() {
                 self.shared.queues.wake.notified().await;
                 continue;
             }
-            self.syncer.foreground.note(self.env.now());
             let format = self.journal.format_for(round.len());
             // Buffering leaves the journal with the only on-disk copy of the records, so it requires parity.
             self.shared
@@ -415,9 +423,12 @@ impl<E: Env> Flusher<E> {
     async fn sync_round(&self, round: &[Arc<Partition<E>>]) {
         // Start timing before taking the lock, because a hung checkpoint may be holding it.
         let _under_way = self.syncer.pending.begin(0, 0);
+        let mut measured = self.shared.foreground.begin(0);
         let ordering = self.ordering.lock().await;
         let sets: Vec<_> = round.iter().map(|p| p.syncs().sync_set()).collect();
+        measured.bytes = sets.iter().flatten().map(|set| set.bytes).sum();
         let is_synced = self.sync(round, sets, ordering).await;
+        drop(measured);
         if is_synced && round.iter().any(|p| p.awaits_unsynced_listing()) {
             self.note_unsynced().await;
         }

@@ -5,25 +5,18 @@ use std::{io, sync::Arc};
 use ottla_core::env::{Disk, Env};
 use tokio_util::sync::CancellationToken;
 
-use super::pace::Foreground;
 use crate::storage::{partition::Partition, pending_syncs::PendingSyncs, sync_state::SyncState};
 
 pub(super) struct Syncer<E: Env> {
     pub(super) state: SyncState<E::Disk>,
     pub(super) pending: PendingSyncs<E>,
-    pub(super) foreground: Foreground,
     /// Cancelled when a sync fails.
     pub(super) failed: CancellationToken,
 }
 
 impl<E: Env> Syncer<E> {
     pub(super) fn new(env: E, state: SyncState<E::Disk>) -> Syncer<E> {
-        Syncer {
-            state,
-            pending: PendingSyncs::new(env),
-            foreground: Foreground::default(),
-            failed: CancellationToken::new(),
-        }
+        Syncer { state, pending: PendingSyncs::new(env), failed: CancellationToken::new() }
     }
 
     /// Syncs files and directories that no partition is waiting for. After an error, the disk counts as failed.

@@ -2,9 +2,27 @@
 
 use std::sync::Arc;
 
-use ottla_core::{env::Env, log::SyncSet, types::Offset};
+use ottla_core::{
+    env::{Disk, Env},
+    log::SyncSet,
+    planted,
+    types::{Offset, PartitionIndex},
+};
 
-use super::{Inner, Partition, is_exhausted};
+use super::{Inner, Partition, is_exhausted, replication::Role};
+
+/// Unsynced records go to the device in pieces of this size. A cloud volume counts each as one write.
+pub(in crate::storage) const WRITEBACK_BYTES: u64 = 256 * 1024;
+/// A log gets a full checkpoint after so many light ones. The number differs among logs, so that they do not all at once.
+const LIGHT_CHECKPOINTS: std::ops::Range<u8> = 8..24;
+
+/// Whether a checkpoint must write a log's derived files and advance its recovery point.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Depth {
+    /// It stores the log's [state](ottla_core::log::state) instead, if it can.
+    Light,
+    Full,
+}
 
 /// The flusher's steps for one partition: it asks for the files to sync, and reports when they are durable.
 pub(crate) struct SyncSteps<'a, E: Env> {
@@ -15,6 +33,11 @@ impl<E: Env> Partition<E> {
     /// Returns the flusher's steps for this partition.
     pub(crate) fn syncs(self: &Arc<Self>) -> SyncSteps<'_, E> {
         SyncSteps { partition: self }
+    }
+
+    /// The partition's name in the checkpoint files.
+    pub(crate) fn checkpoint_key(&self) -> (String, PartitionIndex) {
+        (self.topic.as_str().to_owned(), self.index)
     }
 
     /// Returns the last known high watermark, even if the log is offline.
@@ -81,16 +104,50 @@ impl<E: Env> SyncSteps<'_, E> {
         inner.disk_result("opening files to sync", set).ok()
     }
 
-    /// Begins a checkpoint and returns the files that it must sync.
-    pub(crate) fn checkpoint_set(&self) -> Option<SyncSet<E::Disk>> {
-        self.partition.marks.checkpoint_began();
-        let mut inner = self.partition.lock();
-        let log = inner.log.as_mut().ok()?;
-        let set = if self.partition.shared.node.descriptors.exceeds_lazy_threshold() {
-            log.light_checkpoint_set()
-        } else {
-            log.checkpoint_set()
+    pub(crate) fn request_checkpoint(&self) {
+        self.partition.marks.request_checkpoint(self.partition);
+    }
+
+    /// Whether the last checkpoint of the log was light.
+    pub(crate) fn has_state(&self) -> bool {
+        self.partition.lock().log.as_ref().is_ok_and(|log| log.recovery_point() < log.checkpointed_end())
+    }
+
+    /// Notes that a checkpoint of the directory begins. The log is queued if it needs a full one, even without new records.
+    pub(crate) fn age_state(&self, depth: Depth) {
+        let Inner { log: Ok(log), state_age, .. } = &mut *self.partition.lock() else { return };
+        let has_state = log.recovery_point() < log.checkpointed_end();
+        *state_age = match depth {
+            Depth::Full if log.recovery_point() < log.log_end() => u8::MAX,
+            Depth::Light if has_state => state_age.saturating_add(1),
+            _ => 0,
         };
+        planted!("checkpoint/stays-light", return;);
+        if *state_age >= self.light_checkpoints() {
+            self.partition.marks.request_checkpoint(self.partition);
+        }
+    }
+
+    fn light_checkpoints(&self) -> u8 {
+        let number = self.partition.topic_id.0[0].wrapping_add(self.partition.index.0 as u8);
+        LIGHT_CHECKPOINTS.start + number % LIGHT_CHECKPOINTS.len() as u8
+    }
+
+    /// Begins a checkpoint and returns the files that it must sync.
+    pub(crate) fn checkpoint_set(&self, depth: Depth) -> Option<SyncSet<E::Disk>> {
+        self.partition.marks.checkpoint_began();
+        let (mut inner, shared) = (self.partition.lock(), &self.partition.shared);
+        // The metadata log is opened before the states are read.
+        let may_be_light = depth == Depth::Light
+            && shared.log_states.is_enabled()
+            && inner.state_age < self.light_checkpoints()
+            && !matches!(inner.role, Role::Quorum { .. });
+        let log = inner.log.as_mut().ok()?;
+        let is_lazy = shared.node.descriptors.exceeds_lazy_threshold();
+        let light =
+            if may_be_light && !(is_lazy && log.is_bare()) { log.light_checkpoint_set() } else { Ok(None) };
+        let full = || if is_lazy { log.lazy_checkpoint_set() } else { log.checkpoint_set() };
+        let set = light.transpose().unwrap_or_else(full);
         if is_exhausted(&set) {
             self.partition.marks.request_checkpoint(self.partition);
             return None;
@@ -103,10 +160,24 @@ impl<E: Env> SyncSteps<'_, E> {
         let mut inner = self.partition.lock();
         let Ok(log) = &mut inner.log else { return };
         log.synced(set);
+        let is_covered = |end| set.generation == log.generation() && end == log.checkpointed_end();
+        if let Some(state) = set.state.as_ref().filter(|state| is_covered(state.end())) {
+            let Partition { shared, topic_id, .. } = &**self.partition;
+            shared.log_states.insert(self.partition.checkpoint_key(), *topic_id, state.clone());
+        }
         if self.partition.shared.is_short() {
             log.close_idle();
         }
         self.partition.became_durable(&mut inner);
+    }
+
+    /// Returns the file and the position of the next [`WRITEBACK_BYTES`] to write back. The partition is queued again if it has more.
+    pub(crate) fn take_dirty(&self) -> Option<(<E::Disk as Disk>::File, u64)> {
+        self.partition.marks.writeback_began();
+        let mut inner = self.partition.lock();
+        let piece = inner.log.as_mut().ok()?.take_dirty(WRITEBACK_BYTES)?;
+        self.partition.written(&inner);
+        Some(piece)
     }
 
     /// Removes the producer snapshots that the checkpoint has made obsolete.

@@ -15,6 +15,7 @@ pub(super) struct FlushMarks {
     delayed_sync: Mark,
     checkpoint: Mark,
     first_checkpoint: Mark,
+    writeback: Mark,
 }
 
 impl FlushMarks {
@@ -24,6 +25,7 @@ impl FlushMarks {
             delayed_sync: Mark::new(),
             checkpoint: Mark::new(),
             first_checkpoint: Mark::new(),
+            writeback: Mark::new(),
         }
     }
 
@@ -62,5 +64,13 @@ impl FlushMarks {
 
     pub(super) fn first_checkpoint_ended(&self) {
         self.first_checkpoint.clear();
+    }
+
+    pub(super) fn request_writeback<E: Env>(&self, partition: &Arc<Partition<E>>) {
+        partition.shared.queues.enqueue_writeback(&self.writeback, partition);
+    }
+
+    pub(super) fn writeback_began(&self) {
+        self.writeback.clear();
     }
 }

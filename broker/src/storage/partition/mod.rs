@@ -15,7 +15,7 @@
 pub(crate) mod alerts;
 mod arrivals;
 mod checkpoint_state;
-mod checkpoints;
+pub(super) mod checkpoints;
 mod cold;
 mod compaction;
 mod completeness;
@@ -141,6 +141,8 @@ struct Inner<E: Env> {
     errors: StorageErrors,
     tiering: Tiering,
     completeness: completeness::Completeness,
+    /// The number of periodic checkpoints that have begun since the log got a state.
+    state_age: u8,
 }
 
 /// A producer's batch that is waiting to be appended.
@@ -262,6 +264,7 @@ impl<E: Env> Partition<E> {
             errors: StorageErrors::new(shared.node.alerts.clone()),
             tiering: Tiering::default(),
             completeness: Default::default(),
+            state_age: 0,
         };
         if let Ok(log) = &inner.log {
             inner.checkpointed =
@@ -499,8 +502,14 @@ impl<E: Env> Partition<E> {
         {
             self.marks.request_sync_after(self, after);
         }
-        if log.recovery_point() < log.log_end() {
+        let needs_no_sync = inner.is_listed_unsynced || unsynced == 0;
+        if needs_no_sync && log.has_dirty(checkpoints::WRITEBACK_BYTES) && self.shared.foreground.is_busy() {
+            self.marks.request_writeback(self);
+        }
+        if log.checkpointed_end() < log.log_end() {
             self.marks.request_checkpoint(self);
+        }
+        if log.recovery_point() < log.log_end() {
             // Until a checkpoint shows that the log has records, recovery would mistake missing or empty
             // files for a new log.
             if log.local_start() < log.log_end() && inner.checkpointed.recovery_point <= log.local_start() {
@@ -647,10 +656,12 @@ impl<E: Env> Partition<E> {
         self.close_read(&inner);
         let aborted = aborted.map_err(|e| inner.cannot_read(from, &e))?;
         let is_recent = || inner.arrivals.is_recent(from, self.env.now());
-        let checksums = if slice.is_some() && is_recent() {
-            read_checks::Checksums::JustVerified
-        } else {
-            read_checks::Checksums::Unverified
+        let checksums = match slice.as_ref().filter(|_| is_recent()) {
+            Some(slice) if slice.is_dense && slice.len >= read_checks::LONG_BYTES => {
+                read_checks::Checksums::JustAppended
+            }
+            Some(_) => read_checks::Checksums::JustVerified,
+            None => read_checks::Checksums::Unverified,
         };
         drop(inner);
         let slice = self.checked(from, slice, checksums)?;

@@ -6,6 +6,9 @@ use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 /// the data twice.
 const VERIFIED_READS: u32 = 1_000;
 
+/// From this size on, reading the header of each batch is a large part of what a fetch costs.
+pub(super) const LONG_BYTES: u64 = 64 * 1024;
+
 /// Why a read's checksums do or do not need verification.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Checksums {
@@ -13,6 +16,8 @@ pub(super) enum Checksums {
     Unverified,
     /// They were verified on arrival a moment ago, and are still in memory.
     JustVerified,
+    /// The same, for a long range without markers or gaps. Its batch headers are not read either.
+    JustAppended,
     /// The reader is a follower or this broker, and verifies them itself.
     LeftToReader,
 }

@@ -30,6 +30,8 @@ use crate::{
     storage::{
         backlog::{Backlog, Mark},
         descriptors::Descriptors,
+        foreground::Foreground,
+        log_states::LogStateTable,
         pending_syncs::PendingSyncs,
         room::DiskSpace,
         sync_times::SyncTimes,
@@ -84,6 +86,8 @@ pub(crate) struct Shared<E: Env> {
     pub(crate) room: DiskSpace<E>,
     pub(crate) queues: Queues<E>,
     pub(crate) sync_times: SyncTimes,
+    pub(crate) foreground: Foreground<E>,
+    pub(in crate::storage) log_states: LogStateTable,
     pub(in crate::storage) buffer: WriteBuffer<E>,
     /// The writes in flight, if the disk is [isolated](Env::open_isolated_disk).
     pub(in crate::storage) writes: Option<PendingSyncs<E>>,
@@ -104,6 +108,8 @@ impl<E: Env> Shared<E> {
         let sync_times = SyncTimes::new(node.times.of_syncs(path));
         Arc::new(Shared {
             sync_times,
+            foreground: Foreground::new(env.clone()),
+            log_states: LogStateTable::default(),
             buffer,
             dir,
             node,
@@ -130,8 +136,13 @@ pub(crate) struct Queues<E: Env> {
     /// Partitions that the last checkpoint does not cover.
     pub(in crate::storage) touched: Backlog<Arc<Partition<E>>>,
     pub(in crate::storage) wake_checkpoint: Notify,
-    /// The bytes appended since the last checkpoint, as weighted by `Partition::count`.
+    /// The bytes of the journal and the logs since the last checkpoint began, the latter as weighted by `Partition::count`.
     pub(in crate::storage) bytes_since_checkpoint: AtomicU64,
+    /// Set when a file of the journal is full, and so waits for a checkpoint.
+    pub(in crate::storage) is_journal_full: AtomicBool,
+    /// Partitions with enough unsynced bytes in the page cache for a write to the device.
+    pub(in crate::storage) writeback: Backlog<Arc<Partition<E>>>,
+    pub(in crate::storage) wake_writeback: Notify,
     /// Partitions whose first records are not covered by any checkpoint yet.
     pub(in crate::storage) awaiting_first_checkpoint: Backlog<Arc<Partition<E>>>,
     pub(in crate::storage) wake_young: Notify,
@@ -153,6 +164,9 @@ impl<E: Env> Queues<E> {
             touched: Backlog::new(),
             wake_checkpoint: Notify::new(),
             bytes_since_checkpoint: 0.into(),
+            is_journal_full: false.into(),
+            writeback: Backlog::new(),
+            wake_writeback: Notify::new(),
             awaiting_first_checkpoint: Backlog::new(),
             wake_young: Notify::new(),
             flush_deadlines: Backlog::new(),
@@ -196,6 +210,12 @@ impl<E: Env> Queues<E> {
         }
     }
 
+    pub(super) fn enqueue_writeback(&self, mark: &Mark, partition: &Arc<Partition<E>>) {
+        if self.writeback.enqueue(mark, || partition.clone()) == 1 {
+            self.wake_writeback.notify_one();
+        }
+    }
+
     /// Notifies the flusher that the high watermark of a replicated partition has advanced.
     pub(super) fn high_watermark_advanced(&self) {
         if !self.has_high_watermark_advanced.load(Ordering::Relaxed)
@@ -208,12 +228,12 @@ impl<E: Env> Queues<E> {
     /// Counts bytes that recovery would have to read.
     pub(crate) fn count(&self, bytes: u64) {
         let before = self.bytes_since_checkpoint.fetch_add(bytes, Ordering::Relaxed);
-        if before < CHECKPOINT_EVERY_BYTES && CHECKPOINT_EVERY_BYTES <= before + bytes {
+        if CHECKPOINT_EVERY_BYTES.iter().any(|limit| (before + 1..=before + bytes).contains(limit)) {
             self.wake_checkpoint.notify_one();
         }
     }
 
-    /// A number that changes with every append.
+    /// The [counted](Queues::count) bytes since the last checkpoint began. The number changes with every append.
     pub(crate) fn activity(&self) -> u64 {
         self.bytes_since_checkpoint.load(Ordering::Relaxed)
     }
@@ -224,6 +244,7 @@ impl<E: Env> Queues<E> {
         drop((
             self.dirty.close(),
             self.touched.close(),
+            self.writeback.close(),
             self.awaiting_first_checkpoint.close(),
             self.flush_deadlines.close(),
         ));

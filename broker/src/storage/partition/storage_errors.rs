@@ -345,6 +345,9 @@ impl<E: Env> Partition<E> {
     ) -> Result<Option<Slice<E::Disk>>, ErrorCode> {
         let Some(mut slice) = found else { return Ok(None) };
         let verifies = self.read_checks.must_verify(checksums);
+        if !verifies && checksums == Checksums::JustAppended {
+            return Ok(Some(slice));
+        }
         let check =
             |slice: &mut Slice<E::Disk>| if verifies { slice.verify(from) } else { slice.check(from) };
         if check(&mut slice).is_ok() {

@@ -17,7 +17,7 @@ use super::{Partition, replication::Role};
 #[derive(Default)]
 pub(super) struct Truncation {
     is_running: bool,
-    /// The directory's checkpoint may hold a later recovery point than the log's own. This outlasts an
+    /// The directory's checkpoint may hold a later recovery point than the log's own, or a state. This outlasts an
     /// abandoned truncation.
     is_above_checkpoint: bool,
     /// The log start offset to checkpoint while the log may be about to be emptied and restarted.
@@ -94,7 +94,8 @@ impl<E: Env> TruncationSteps<'_, E> {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         let is_reset = reset || to < log.local_start();
-        let is_above = log.lower_recovery_point(to);
+        let had_state = self.partition.shared.log_states.withdraw(&self.partition.checkpoint_key());
+        let is_above = log.lower_recovery_point(to) || had_state;
         let start = log.log_start();
         // A log also restarts, at its start, if that is inside the batch that contains `to`. The lowered
         // recovery point is then below the start. The metadata log always starts between two batches.

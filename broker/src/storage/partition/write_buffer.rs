@@ -118,12 +118,12 @@ impl<E: Env> WriteBuffer<E> {
         self.waiting().tails.range(later).next().map(|(key, _)| *key)
     }
 
-    /// Writes a tail to its file, and starts the writeback of those pages. Writes of one tail may overlap,
+    /// Writes a tail to its file, and with `starts_writeback` sends those pages to the device. Writes of one tail may overlap,
     /// because they put the same bytes at the same positions.
     ///
     /// # Errors
     /// The write fails. The tail then stays buffered, and its partition has been notified.
-    pub(in crate::storage) async fn write(&self, key: Key) -> io::Result<()> {
+    pub(in crate::storage) async fn write(&self, key: Key, starts_writeback: bool) -> io::Result<()> {
         let _writing = self.writing.read().await;
         let found = self.waiting().tails.get(&key).map(|Entry { buffered, partition }| {
             (buffered.file.clone(), buffered.tail.clone(), partition.clone())
@@ -143,7 +143,9 @@ impl<E: Env> WriteBuffer<E> {
                 partition.tail_write_failed(e);
             }
             written?;
-            file.start_writeback(at, len);
+            if starts_writeback {
+                file.start_writeback(at, len);
+            }
             tail.written(at + len);
         }
         let is_empty = |_: &Key, entry: &mut Entry<E>| entry.buffered.tail.start().is_none();
@@ -159,7 +161,7 @@ impl<E: Env> WriteBuffer<E> {
     pub(in crate::storage) async fn write_all_of(&self, partition: PartitionId) -> io::Result<()> {
         let keys: Vec<Key> = self.waiting().tails.range(keys_of(partition)).map(|(key, _)| *key).collect();
         for key in keys {
-            self.write(key).await?;
+            self.write(key, false).await?;
         }
         Ok(())
     }

@@ -11,6 +11,7 @@ use ottla_core::{
         journal::{MARKER_FILE, PENDING_LIST_FILE, Recovered},
         local_start::{LOCAL_START_FILE, LocalStart},
         recovery::Known,
+        state::{self, LOG_STATES_FILE, LogStates},
         unsynced::{UNSYNCED_FILE, Unsynced},
     },
     types::{Offset, PartitionId, PartitionIndex, Uuid},
@@ -26,6 +27,7 @@ use crate::{
 /// The contents of a directory's checkpoints.
 pub(crate) struct Checkpoints {
     recovery_points: Offsets,
+    pub(super) states: LogStates,
     log_starts: Offsets,
     high_watermarks: Offsets,
     compacted: Offsets,
@@ -114,6 +116,18 @@ pub(crate) fn log_starts<D: Disk>(disk: &D, found: Option<Compared>) -> io::Resu
     Ok(starts)
 }
 
+/// Reads the states of the light checkpoints. A corrupt file counts as empty.
+///
+/// # Errors
+/// A disk read fails.
+pub(crate) fn log_states<D: Disk>(disk: &D) -> io::Result<LogStates> {
+    let Some(bytes) = read_file(disk, LOG_STATES_FILE)? else { return Ok(LogStates::new()) };
+    Ok(state::from_file(&bytes).unwrap_or_else(|| {
+        tracing::warn!("{LOG_STATES_FILE} is damaged: the logs are read from their recovery points on");
+        LogStates::new()
+    }))
+}
+
 /// Returns the base offset of each log's first segment.
 fn first_segments<D: Disk>(disk: &D) -> io::Result<Offsets> {
     let mut starts = Offsets::new();
@@ -197,6 +211,8 @@ impl Checkpoints {
         let compacted = offsets(checkpoint::COMPACTED_FILE).ok().flatten().filter(|_| is_marked);
         Ok(Checkpoints {
             recovery_points: recovery_points.unwrap_or_default(),
+            states: log_states(disk)
+                .map_err(|e| StartError::disk(&format!("reading {LOG_STATES_FILE}"), e))?,
             log_starts,
             high_watermarks,
             compacted: compacted.unwrap_or_default(),

@@ -3,7 +3,7 @@
 use std::io;
 
 use ottla_core::{
-    controller::{Image, PartitionImage, TopicImage},
+    controller::{Image, PartitionImage, TopicImage, records::Feature},
     env::{Env, disk::Trouble},
     log::{
         Log,
@@ -34,10 +34,14 @@ pub(super) fn replay_failed(e: &io::Error, known: Known) -> Offline {
 }
 
 impl<E: Env> ReplicaManager<E> {
-    /// Applies the latest settings to the journals.
-    pub(super) fn configure_journal(&self) {
+    /// Applies the latest settings and format version to the journals and checkpoints.
+    pub(super) fn configure_flushers(&self, image: &Image) {
         let settings = self.settings.latest().journal;
-        self.dirs.iter().for_each(|dir| dir.flusher.journal.configure(settings, Format::Parity));
+        let may_be_light = image.feature(Feature::VERSION) >= Feature::VERSION_LIGHT_CHECKPOINTS;
+        for dir in &self.dirs {
+            dir.flusher.journal.configure(settings, Format::Parity);
+            dir.flusher.shared.log_states.set_enabled(may_be_light);
+        }
     }
 
     /// Removes the entries of earlier replicas of these partitions, which a replay would append to the new

@@ -30,7 +30,7 @@ use crate::{
     common::StartError,
     storage::{
         log_dir::{Health, LogDir},
-        partition::Partition,
+        partition::{Partition, shared::Shared},
     },
 };
 
@@ -427,7 +427,7 @@ impl<E: Env> ReplicaManager<E> {
                 // checkpoints.
                 for name in &names {
                     for file in disk.list(name).unwrap_or_default() {
-                        remove(&env, &disk, &format!("{name}/{file}")).await;
+                        remove(&env, &disk, &flusher.shared, &format!("{name}/{file}")).await;
                     }
                 }
                 let mut pause = REWRITE_PAUSE_MIN;
@@ -438,18 +438,18 @@ impl<E: Env> ReplicaManager<E> {
             }
             for name in names {
                 tracing::info!("removing {name}: no partition of this broker needs it");
-                remove(&env, &disk, &name).await;
+                remove(&env, &disk, &flusher.shared, &name).await;
             }
         });
     }
 
     /// Removes files after a delay for readers to finish.
     pub(crate) fn remove_later(&self, dir: &LogDir<E>, paths: Vec<String>, delay_ms: u64) {
-        let (env, disk) = (self.env.clone(), dir.disk.clone());
+        let (env, disk, shared) = (self.env.clone(), dir.disk.clone(), dir.flusher.shared.clone());
         dir.spawn("remove-files", async move {
             env.sleep(Duration::from_millis(delay_ms)).await;
             for path in paths {
-                remove(&env, &disk, &path).await;
+                remove(&env, &disk, &shared, &path).await;
             }
         });
     }
@@ -463,8 +463,9 @@ const REWRITE_PAUSE_MIN: Duration = Duration::from_secs(1);
 const REWRITE_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Removes an obsolete file or directory.
-async fn remove<E: Env>(env: &E, disk: &E::Disk, path: &str) {
+async fn remove<E: Env>(env: &E, disk: &E::Disk, shared: &Shared<E>, path: &str) {
     loop {
+        shared.foreground.give_way().await;
         match disk.remove_beside(path).await {
             Err(e) if Trouble::of(&e) == Trouble::Exhausted => env.sleep(EXHAUSTED_PAUSE).await,
             // Ignore `NotFound`, because retention and the cleanup of a moved partition may remove the same

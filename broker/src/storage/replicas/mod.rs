@@ -39,7 +39,7 @@ use ottla_core::{
 use parking_lot::RwLock;
 
 pub(crate) use self::{
-    checkpoints::{CLEAN_FILE, Checkpoints, clean_marker, is_clean, log_starts, remove_marker},
+    checkpoints::{CLEAN_FILE, Checkpoints, clean_marker, is_clean, log_starts, log_states, remove_marker},
     delta::Delta,
     leftovers::{is_deleted, is_replaced, leftover_name, split},
     topic_id::{is_id_of, stored_id},
@@ -141,6 +141,7 @@ impl<E: Env> ReplicaManager<E> {
                 let (this, index) = (this.clone(), dir.index);
                 let all = move || this.upgrade().map(|replicas| replicas.all_in(&replicas.dirs[index]));
                 dir.flusher.register(checkpoints.inherited(), checkpoints.unsynced.clone(), all);
+                dir.flusher.shared.log_states.inherit(checkpoints.states.clone());
                 *dir.checkpointed.lock() = checkpoints.names();
             }
             ReplicaManager {
@@ -495,7 +496,7 @@ impl<E: Env> ReplicaManager<E> {
     /// are no longer here.
     /// The caller lets one change in at a time.
     pub(crate) async fn apply(self: &Arc<Self>, delta: &Delta, image: &Arc<Image>) -> Vec<Arc<Partition<E>>> {
-        self.configure_journal();
+        self.configure_flushers(image);
         self.probe_before_removals(delta, image).await;
         let mut changed: Vec<_> = delta.removed.iter().flat_map(|id| self.remove_topic(*id)).collect();
         let touched = delta.touched.keys().filter_map(|id| image.topic_by_id(*id));

@@ -205,6 +205,9 @@ impl<E: Env> Pace for Throttled<'_, E> {
         let Throttled { replicas, partition, to } = *self;
         *replicas.moves.progress.lock() = Some((partition.id(), copied));
         replicas.env.race("a replica is partly copied").await;
+        for dir in replicas.dirs.iter().filter(|dir| dir.id == to || dir.holds(partition)) {
+            dir.flusher.shared.foreground.give_way().await;
+        }
         loop {
             if !replicas.is_to_move(partition, to) {
                 return Err(interrupted("it was cancelled, or the replica was replaced"));

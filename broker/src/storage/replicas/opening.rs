@@ -15,7 +15,7 @@ use ottla_core::{
         Log,
         journal::{Entry, Recovered, complete_sealed},
         local_start::LOCAL_START_FILE,
-        recovery::{Known, OpenError, Report},
+        recovery::{Known, OpenError, Recovery, Report},
     },
     types::{Offset, PartitionId, PartitionIndex},
 };
@@ -451,16 +451,11 @@ impl<E: Env> ReplicaManager<E> {
             }
             let (config, writable_from) =
                 (self.log_config(topic), self.image().links().writable_from(topic, index));
-            let is_copy = may_lack_end && !known.clean;
-            let opened = Log::recover(
-                log_dir.disk.clone(),
-                &dir,
-                config,
-                known,
-                is_copy,
-                writable_from,
-                self.env.wall(),
-            );
+            let key = (topic.name.to_string(), index);
+            let state = log_dir.flusher.shared.log_states.for_recovery(&key, topic.id, recovery_point);
+            let how =
+                Recovery { is_copy: may_lack_end && !known.clean, writable_from, state: state.as_ref() };
+            let opened = Log::recover(log_dir.disk.clone(), &dir, config, known, how, self.env.wall());
             let opened = opened.and_then(|(mut log, report)| {
                 if log_dir.is_copy && !may_lack_end {
                     log.rebuild_epochs()?;
@@ -564,6 +559,7 @@ impl<E: Env> ReplicaManager<E> {
             self.is_own(log_dir, topic, &dir)?;
             self.move_aside(log_dir, topic.name.as_str(), index)?;
         }
+        log_dir.flusher.shared.log_states.withdraw(&(topic.name.to_string(), index));
         let config = self.log_config(topic);
         let made =
             Log::create(log_dir.disk.clone(), &dir, config, start, self.env.wall()).and_then(|mut log| {

@@ -4,7 +4,7 @@ use ottla_client::ErrorCode;
 use ottla_core::{
     env::disk::parent,
     health::Condition,
-    log::{EPOCHS_FILE, journal},
+    log::{EPOCHS_FILE, journal, state::LOG_STATES_FILE},
     record::batch::SUMMED_FROM,
 };
 use ottla_sim::Crash;
@@ -21,10 +21,10 @@ use crate::{
 };
 
 /// The endings of the files that recovery can derive from the segments.
-const DERIVED: [&str; 6] =
-    [".index", ".timeindex", ".txnindex", ".snapshot", EPOCHS_FILE, "partition.metadata"];
+const DERIVED: [&str; 7] =
+    [".index", ".timeindex", ".txnindex", ".snapshot", EPOCHS_FILE, "partition.metadata", LOG_STATES_FILE];
 /// Those of them that a checksum covers.
-const CHECKSUMMED: [&str; 2] = [".txnindex", ".snapshot"];
+const CHECKSUMMED: [&str; 3] = [".txnindex", ".snapshot", LOG_STATES_FILE];
 
 fn any_replica(session: &mut Session<'_>) -> (usize, i32) {
     let index = session.any_partition();
@@ -40,7 +40,8 @@ pub(super) async fn lose_derived_file(session: &mut Session<'_>) -> Checked {
     let (name, ending) = (session.expected(index).name.clone(), session.pick(&DERIVED));
     let (corrupts, takes_all) = (CHECKSUMMED.contains(&ending) && session.one_in(2), session.one_in(2));
     for (path, size) in session.world.files(&host(node)) {
-        if parent(&path) != name || !path.ends_with(ending) || !takes_all && session.one_in(2) {
+        if !["", &name].contains(&parent(&path)) || !path.ends_with(ending) || !takes_all && session.one_in(2)
+        {
             continue;
         }
         session.world.remark("client", format_args!("script: damages {path} of node {node}"));

@@ -436,11 +436,18 @@ pub fn read_file<D: Disk>(disk: &D, path: &str) -> io::Result<Option<Vec<u8>>> {
 /// # Errors
 /// The disk refuses a step.
 pub async fn replace_file<D: Disk>(disk: &D, path: &str, contents: Bytes) -> io::Result<()> {
-    let beside = format!("{path}.tmp");
-    let file = disk.open(&beside, OpenMode::Truncate)?;
+    let file = disk.open(&format!("{path}.tmp"), OpenMode::Truncate)?;
     disk.submit(&file, 0, &mut vec![contents]).await?;
+    finish_replacement(disk, path, file).await
+}
+
+/// The last steps of [`replace_file`], for a `file` that was written under `path` with the ending `.tmp`.
+///
+/// # Errors
+/// The disk refuses a step.
+pub async fn finish_replacement<D: Disk>(disk: &D, path: &str, file: D::File) -> io::Result<()> {
     disk.sync(std::slice::from_ref(&file), &[]).await?;
-    disk.rename(&beside, path)?;
+    disk.rename(&format!("{path}.tmp"), path)?;
     disk.sync(&[], &[parent(path)]).await
 }
 

@@ -72,9 +72,9 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     row("ottla.http.security.listener", String, Some(""), Any, false)
         .effect(Authentication, "The name of a listener whose TLS configuration and users the HTTP server shares. Reading metrics then \
             needs `Describe` on the cluster. Without it, a node with an authorizer leaves names out unless the scraper logs in."),
-    row("ottla.journal.bytes", Long, Some("134217728"), AtLeast(0), false)
-        .effect(Durability, "The size of each of the two journal files, with which one sync covers many partitions. A file takes \
-            at most 1/64 of its volume. 0 turns the journal off, so that each partition is synced separately."),
+    row("ottla.journal.bytes", Long, Some("536870912"), AtLeast(0), false)
+        .effect(Durability, "The largest size of each of the two journal files, with which one sync covers many partitions. A file \
+            grows beyond 128 MiB only under a high load on many partitions, and takes at most 1/64 of its volume. 0 turns the journal off, so that each partition is synced separately."),
     row("ottla.journal.buffer.bytes", Long, Some("67108864"), AtLeast(0), false)
         .effect(Durability, "The node's memory for small batches that are in a journal, and not yet in their segments. The default is \
             at most 1/16 of a cgroup's memory limit. 0 writes each batch to its segment at once."),
@@ -485,8 +485,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Durability, "The longest time that a record stays in the page cache before a sync starts. It matters only if \
             `log.flush.interval.messages` is above 1."),
     row("log.flush.offset.checkpoint.interval.ms", Int, Some("60000"), AtLeast(0), false)
-        .effect(Durability, "How often the recovery points of the logs are checkpointed. A restart after a crash checks the \
-            records after that point, and compaction handles only those before it."),
+        .effect(Durability, "How often the logs are checkpointed at least. A restart after a crash checks the records after the \
+            last checkpoint."),
     row("log.flush.scheduler.interval.ms", Long, Some("9223372036854775807"), Any, false)
         .effect(Durability, "The longest time before records are synced, used only if `log.flush.interval.ms` is not set."),
     row("log.flush.start.offset.checkpoint.interval.ms", Int, Some("60000"), AtLeast(0), false),

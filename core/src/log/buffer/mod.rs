@@ -26,11 +26,9 @@ use crate::{
 
 /// The largest append that is buffered. Above this size, an immediate write is cheaper than an extra copy.
 const APPEND_MAX_BYTES: usize = 16 * 1024;
-/// The size at which a tail is large enough to justify a write.
-pub const DUE_BYTES: usize = 64 * 1024;
 /// The tail size at which the next append writes the tail itself, because the background writer has fallen
 /// behind.
-const TAIL_MAX_BYTES: usize = 8 * DUE_BYTES;
+const TAIL_MAX_BYTES: usize = 1 << 20;
 
 /// A tail that has become non-empty or due for writing, and the file that it belongs to.
 pub struct Buffered<D: Disk> {
@@ -40,7 +38,7 @@ pub struct Buffered<D: Disk> {
     pub file: D::File,
     /// The bytes not yet written to the file.
     pub tail: Arc<Tail>,
-    /// Whether the tail has reached [`DUE_BYTES`].
+    /// Whether the tail has reached [`Pool::due_bytes`].
     pub is_due: bool,
 }
 
@@ -61,7 +59,7 @@ impl<D: Disk> Log<D> {
         file.note_buffered(self.staged_at, &self.staged);
         self.staged.clear();
         (active.readable, self.completed_end) = (active.size, self.log_end);
-        let is_due = before < DUE_BYTES && DUE_BYTES <= before + bytes;
+        let is_due = before < pool.due_bytes() && pool.due_bytes() <= before + bytes;
         (before == 0 || is_due).then(|| Buffered { segment: active.base, file, tail: tail.clone(), is_due })
     }
 

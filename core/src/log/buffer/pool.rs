@@ -44,6 +44,11 @@ impl Pool {
         self.capacity_bytes
     }
 
+    /// The size at which a tail is written. A cloud volume counts up to 256 KiB as one write.
+    pub fn due_bytes(&self) -> usize {
+        (self.capacity_bytes / 4).clamp(64 << 10, 256 << 10)
+    }
+
     /// The total size of the pages in use by tails.
     pub fn used_bytes(&self) -> usize {
         self.pages().in_use * PAGE_BYTES

@@ -9,6 +9,7 @@ use crate::{
         LogConfig,
         index::{Index, OffsetEntry, TimeEntry},
         segment::{self, Placed, Segment},
+        state::Derived,
     },
     record::{BatchView, HEADER_BYTES},
     situations::{Situation, reached},
@@ -19,7 +20,11 @@ use crate::{
 pub(super) struct SegmentLoader<'a, D: Disk> {
     pub(super) disk: &'a D,
     pub(super) dir: &'a str,
+    /// Its recovery point is the end of the last checkpoint, light or full.
     pub(super) known: Known,
+    /// The offset below which the index files are durable.
+    pub(super) full_point: Offset,
+    pub(super) derived: Option<&'a Derived>,
     pub(super) is_copy: bool,
     pub(super) config: &'a LogConfig,
     pub(super) report: Report,
@@ -85,7 +90,7 @@ impl<D: Disk> SegmentLoader<'_, D> {
             }
             // A sealed segment ends where the next one begins.
             let mut next = bases.get(at + 1);
-            let trusted = self.known.clean || next.is_some_and(|next| *next <= self.known.recovery_point);
+            let trusted = self.known.clean || next.is_some_and(|next| *next <= self.full_point);
             let (mut segment, size) = self.open_segment(*base, trusted, next.is_some(), now)?;
             let loaded = if trusted {
                 self.load_trusted(&mut segment, size, &bases[at + 1..]).map(Some)
@@ -170,8 +175,10 @@ impl<D: Disk> SegmentLoader<'_, D> {
             (Index::sealed(self.disk, path("index")), Index::sealed(self.disk, path("timeindex")))
         } else {
             // In a backup, an index may be newer than its segment.
-            let is_known = |relative| !self.is_copy && base + i64::from(relative) < self.known.recovery_point;
-            let below = |relative: u32| trusted || is_known(relative);
+            let is_known = |relative| !self.is_copy && base + i64::from(relative) < self.full_point;
+            // Even after a clean stop, the files may have entries of records that were truncated after the last append.
+            let below =
+                |relative: u32| is_known(relative) || trusted && self.full_point == Offset(0) && size > 0;
             let offsets = Index::load(self.disk, path("index"), |e: &OffsetEntry| {
                 below(e.relative) && u64::from(e.position) < size
             });
@@ -187,6 +194,11 @@ impl<D: Disk> SegmentLoader<'_, D> {
         if 0 < offsets.count() && times.count() == 0 && is_missing() {
             return Ok((Segment::unindexed(self.dir, base, size, now), size));
         }
+        let extended = self
+            .derived
+            .filter(|derived| derived.base == base.0 && derived.size <= size)
+            .and_then(|derived| offsets.with_tail(&derived.offsets).zip(times.with_tail(&derived.times)));
+        let (offsets, times) = extended.unwrap_or((offsets, times));
         Ok((Segment::existing(self.dir, base, size, now, offsets, times), size))
     }
 

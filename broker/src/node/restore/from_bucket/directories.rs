@@ -215,6 +215,7 @@ fn empty_source<D: Disk>(path: String, disk: D, node: NodeId) -> Source<D> {
         unfinished: None,
         log_starts: Offsets::new(),
         recovery_points: Offsets::new(),
+        states: Default::default(),
         journal: Recovered::default(),
         kept_starts: Offsets::new(),
         kept_points: Offsets::new(),

@@ -1,6 +1,9 @@
 //! Writes the new records of many partitions to the journal, and syncs it once.
 
-use std::{io, sync::Arc};
+use std::{
+    io,
+    sync::{Arc, atomic::Ordering},
+};
 
 use bytes::Bytes;
 use ottla_core::{
@@ -105,6 +108,7 @@ impl<E: Env> Journal<E> {
             );
         }
         self.mark_synced(cursor, end);
+        self.shared.queues.count(bytes);
         self.env.race("synced, and not told").await;
         ranges.iter().for_each(|(partition, range)| partition.journaled(range));
         // This may seal the pass. Its retirement syncs only the segments that are known to depend on it.
@@ -145,6 +149,7 @@ impl<E: Env> Journal<E> {
     async fn sync_record(&self, file: &FileOf<E>, bytes: u64) -> io::Result<()> {
         planted!("journal/acknowledges-before-sync", return Ok(()););
         let (_under_way, began) = (self.syncer.pending.begin(bytes, 1), self.env.now());
+        let _measured = self.shared.foreground.begin(bytes);
         let result = self.syncer.state.sync_apart(&file.handle).await;
         self.shared.sync_times.observe(self.env.now().since(began), bytes, 1);
         planted!("journal/ignores-failed-syncs": result = Ok(()));
@@ -164,7 +169,8 @@ impl<E: Env> Journal<E> {
         pass.cursor.position = end;
         if 1.0 <= pass.fill() || cursor.format != passes.format {
             passes.seal();
-            self.wake_retirement.notify_one();
+            self.shared.queues.is_journal_full.store(true, Ordering::Relaxed);
+            self.shared.queues.wake_checkpoint.notify_one();
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! While many partitions wait for a sync, the flusher writes their new records to the journal ([`commit`]).
 //! Partitions that cannot use it *bypass* it: their segments are synced by a second loop, so that they do not
-//! delay the others. A third loop retires full files ([`retirement`]). Whenever the journal is unavailable,
+//! delay the others. A checkpoint frees a file for its next use ([`retirement`]). Whenever the journal is unavailable,
 //! all partitions bypass it.
 
 mod commit;
@@ -99,6 +99,15 @@ impl<E: Env> Journal<E> {
             }
             self.wake_bypass.notified().await;
         }
+    }
+
+    pub(super) fn has_entries(&self) -> bool {
+        !self.passes().live.is_empty()
+    }
+
+    /// How full the active file is, from 0 to 1, if the other one is not retired. Otherwise 0.
+    pub(super) fn next_fill(&self) -> f64 {
+        self.passes().live.get(1).map_or(0.0, |next| if next.is_sealed { 1.0 } else { next.fill() })
     }
 
     /// Whether a file of this process may have entries of the partition.

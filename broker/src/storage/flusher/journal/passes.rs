@@ -49,7 +49,6 @@ pub(super) struct Pass<E: Env> {
     pub(super) is_sealed: bool,
     /// The partitions that may have entries, each with the end offset of its last one.
     pub(super) covered: BTreeMap<PartitionId, (Arc<Partition<E>>, Offset)>,
-    pub(super) began: Mono,
     pub(super) entries: usize,
     /// The retirement's progress: the number of partitions whose segments are synced, and the last of them.
     pub(super) synced: (usize, Option<PartitionId>),
@@ -130,7 +129,6 @@ impl<E: Env> Passes<E> {
                 cursor,
                 is_sealed: false,
                 covered: BTreeMap::new(),
-                began: env.now(),
                 entries: 0,
                 synced: (0, None),
             });

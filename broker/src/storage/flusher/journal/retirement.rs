@@ -1,6 +1,13 @@
 //! Retires journal files: syncs the segments that a file covers, and then replaces its header.
+//!
+//! Normally a checkpoint has synced those segments, at its own pace. All other retirements are urgent.
 
-use std::{io, ops::Bound, sync::Arc, time::Duration};
+use std::{
+    io,
+    ops::Bound,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use ottla_core::{
     env::{Disk, Env},
@@ -9,15 +16,11 @@ use ottla_core::{
 };
 
 use super::{Journal, passes::Cursor};
-use crate::storage::{flusher::pace::Pace, partition::Partition};
+use crate::storage::partition::Partition;
 
 /// The number of partitions whose segments are synced per round. Other segment syncs wait for at most one
 /// such round.
 const SYNCED_AT_ONCE: usize = 64;
-/// The longest time over which a retirement is spread.
-const RETIRED_WITHIN: Duration = Duration::from_secs(30);
-/// A retirement should end before the next pass is this full.
-const RETIRED_AT_FILL: f64 = 0.8;
 /// The pause after a retirement that has failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -25,12 +28,12 @@ type Handle<E> = <<E as Env>::Disk as Disk>::File;
 type Covered<E> = Vec<(Arc<Partition<E>>, Offset)>;
 
 impl<E: Env> Journal<E> {
-    /// Retires files as they are sealed.
+    /// Retires the files that no checkpoint will, and tries again after a failure.
     pub(in crate::storage::flusher) async fn run_retirement(&self) {
         loop {
             self.wake_retirement.notified().await;
             while !self.syncer.failed.is_cancelled() {
-                let result = self.settle_inherited().await.and(self.retire_paced().await);
+                let result = self.settle_inherited().await.and(self.retire_sealed().await);
                 let task = format!("emptying the journal in {}", self.shared.room.name());
                 self.shared.node.conditions.note_write(&task, &result);
                 let Err(e) = result else { break };
@@ -46,12 +49,21 @@ impl<E: Env> Journal<E> {
         self.passes().seal()
     }
 
-    /// Seals the active pass and schedules its retirement, unless the other file is still being retired and
-    /// cannot take over.
-    pub(in crate::storage::flusher) async fn rotate(&self) {
+    /// Seals the active pass for a checkpoint, unless the other file is not retired and cannot take over. Returns the sequence
+    /// number of the last sealed pass.
+    pub(in crate::storage::flusher) async fn rotate(&self) -> u64 {
         let _writer = self.writer.lock().await;
         let mut passes = self.passes();
-        if passes.oldest_sealed().is_none() && passes.seal() {
+        if passes.oldest_sealed().is_none() {
+            passes.seal();
+        }
+        self.shared.queues.is_journal_full.store(false, Ordering::Relaxed);
+        passes.live.iter().rfind(|pass| pass.is_sealed).map_or(0, |pass| pass.cursor.sequence)
+    }
+
+    /// Retires the passes up to this sequence number. After a failure, the background task does.
+    pub(in crate::storage::flusher) async fn retire_through(&self, sequence: u64) {
+        if self.retire_up_to(sequence).await.is_err() {
             self.retire_soon();
         }
     }
@@ -100,57 +112,28 @@ impl<E: Env> Journal<E> {
     }
 
     async fn retire_sealed(&self) -> io::Result<()> {
-        while self.passes().oldest_sealed().is_some() {
-            self.retire_step(SYNCED_AT_ONCE).await?;
+        self.retire_up_to(u64::MAX).await
+    }
+
+    async fn retire_up_to(&self, sequence: u64) -> io::Result<()> {
+        while self.passes().oldest_sealed().is_some_and(|pass| pass.cursor.sequence <= sequence) {
+            self.retire_step().await?;
         }
         Ok(())
     }
 
-    /// Retires the sealed files gradually. Each retirement is spread over half the time that its file took to
-    /// fill, or less if the next file fills faster.
-    async fn retire_paced(&self) -> io::Result<()> {
-        while let Some((sequence, mut pace)) = self.plan_retirement() {
-            while let Some(overdue) = self.overdue_partitions(sequence) {
-                let count = match overdue {
-                    0 => pace.next(&self.env, &self.syncer.foreground, SYNCED_AT_ONCE).await,
-                    _ => overdue.min(SYNCED_AT_ONCE),
-                };
-                self.retire_step(count).await?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the sequence number of the next pass to retire, and the pace for it.
-    fn plan_retirement(&self) -> Option<(u64, Pace)> {
-        let (passes, now) = (self.passes(), self.env.now());
-        let pass = passes.oldest_sealed()?;
-        // Extrapolate the fill time, because a checkpoint may have sealed the pass long before it was full.
-        let within = (now.since(pass.began).div_f64(pass.fill().clamp(0.001, 1.0)) / 2).min(RETIRED_WITHIN);
-        Some((pass.cursor.sequence, Pace::new(pass.covered.len(), within, now)))
-    }
-
-    /// Returns by how many partitions the retirement of this pass lags behind the next pass, or `None` once
-    /// it is retired.
-    fn overdue_partitions(&self, sequence: u64) -> Option<usize> {
-        let passes = self.passes();
-        let pass = passes.oldest_sealed().filter(|pass| pass.cursor.sequence == sequence)?;
-        // The file is lost, so the records of this pass are not durable until their segments are synced.
-        if passes.files[pass.cursor.file].is_none() {
-            return Some(usize::MAX);
-        }
-        let fill = passes.live.get(1).map_or(0.0, |next| if next.is_sealed { 1.0 } else { next.fill() });
-        Some(((pass.covered.len() as f64 * fill / RETIRED_AT_FILL) as usize).saturating_sub(pass.synced.0))
-    }
-
-    /// Syncs the segments of up to `count` partitions of the oldest sealed pass, and retires it after the
+    /// Syncs the segments of some partitions of the oldest sealed pass, and retires it after the
     /// last.
-    async fn retire_step(&self, count: usize) -> io::Result<()> {
+    async fn retire_step(&self) -> io::Result<()> {
         let _retiring = self.retiring.lock().await;
-        let Some(some) = self.next_to_sync(count) else { return Ok(()) };
+        let Some(some) = self.next_to_sync() else { return Ok(()) };
         let mut segments = Vec::new();
         for (partition, end) in &some {
-            segments.extend(partition.journaled_files(*end)?);
+            let files = partition.journaled_files(*end)?;
+            if files.is_empty() && !partition.is_offline() {
+                continue;
+            }
+            segments.extend(files);
             planted!("buffer/is-left-out-of-retirement", continue;);
             self.shared.buffer.write_all_of(partition.id()).await?;
         }
@@ -166,12 +149,12 @@ impl<E: Env> Journal<E> {
         Ok(())
     }
 
-    fn next_to_sync(&self, count: usize) -> Option<Covered<E>> {
+    fn next_to_sync(&self) -> Option<Covered<E>> {
         let passes = self.passes();
         let pass = passes.oldest_sealed()?;
         let rest =
             pass.covered.range((pass.synced.1.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
-        Some(rest.take(count).map(|(_, covered)| covered.clone()).collect())
+        Some(rest.take(SYNCED_AT_ONCE).map(|(_, covered)| covered.clone()).collect())
     }
 
     /// Advances the oldest pass. Returns its file and its cursor once all its partitions are synced.
