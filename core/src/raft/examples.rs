@@ -46,6 +46,35 @@ fn a_voter_grants_one_vote_and_only_to_an_up_to_date_log() {
 }
 
 #[test]
+fn followers_of_a_dead_leader_run_in_the_order_of_their_ids() {
+    let deadline = |id| {
+        let (mut node, mut effects) = (Node::start(), Vec::new());
+        node.raft.me = replica(id);
+        for input in [Leads(LOG.epoch, NodeId(2)), Lost(LOG.epoch, NodeId(2))] {
+            node.raft.step(node.now, 0, input, &mut effects);
+        }
+        node.raft.deadline().since(node.now).as_millis()
+    };
+    assert_eq!([deadline(1), deadline(3)], [10, 110]);
+}
+
+#[test]
+fn only_one_of_two_simultaneous_pre_votes_goes_on() {
+    for (other_log, goes_on) in [(LOG, true), (log(4, 11), false)] {
+        let mut node = Node::start();
+        let pre_vote = Ballot { is_pre_vote: true, ..ballot(1, 4, LOG) };
+        node.times_out([Ask(replica(2), pre_vote), Ask(replica(3), pre_vote)]);
+        let granted = |voter| Vote { is_pre_vote: true, ..vote(voter, 4, true) };
+        node.on(
+            Asked(Ballot { is_pre_vote: true, ..ballot(2, 4, other_log) }),
+            [Answer(NodeId(2), granted(1))],
+        );
+        node.raft.step(node.now, 0, Answered(granted(2)), &mut Vec::new());
+        assert_eq!(node.raft.role() == "Candidate", goes_on);
+    }
+}
+
+#[test]
 #[should_panic(expected = "RAFT-11")]
 fn a_node_stops_rather_than_change_its_vote() {
     elected().raft.check((state(5, Some(2)), Offset(5)), &[]);

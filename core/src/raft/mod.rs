@@ -12,7 +12,7 @@
 //! | Follower                           | a timeout as an observer                  | Unattached                                        |
 //! | Prospective                        | a majority of pre-votes                   | Candidate: the next epoch, its own vote, on disk  |
 //! | Prospective                        | a lost or expired pre-vote                | Unattached, for a random backoff                  |
-//! | Prospective                        | granting its vote                         | Unattached                                        |
+//! | Prospective                        | granting its vote, or yielding a pre-vote | Unattached                                        |
 //! | Candidate                          | a majority of votes                       | Leader: the driver appends a leader change record |
 //! | Candidate                          | a majority of refusals                    | Unattached, for a random backoff                  |
 //! | Candidate                          | an expired election                       | Prospective                                       |
@@ -21,7 +21,7 @@
 //! | Leader                             | its removal from the voters has committed | Unattached: it resigns                            |
 //! | Unattached, Follower               | its leader resigns and has chosen it      | Candidate                                         |
 //! | Follower                           | its leader resigns and has chosen another | Unattached, until its turn                        |
-//! | Follower                           | the connection to its leader is lost      | Follower, for a short time only                   |
+//! | Follower                           | the connection to its leader is lost      | Follower, until its turn in the order of the ids  |
 //! | Unattached, Prospective, Candidate | learning its epoch's leader               | Follower                                          |
 //! | Prospective, Candidate             | its removal from the voters               | Unattached                                        |
 //! | any                                | seeing a later epoch                      | Unattached in it, or Follower of its leader       |
@@ -415,7 +415,8 @@ impl Raft {
                     && *leader == lost
                 {
                     *has_answered = false;
-                    self.deadline = self.deadline.min(now + self.timing.lost(random));
+                    let rank = self.others().filter(|voter| voter.node != lost && voter.node < self.me.node);
+                    self.deadline = self.deadline.min(now + self.timing.lost(rank.count(), random));
                 }
             }
             Input::Fetched(voter, epoch, end) => self.fetched(now, voter, epoch, end, effects),
@@ -649,6 +650,9 @@ impl Raft {
             self.role = Role::Unattached;
             self.deadline = now + self.timing.election(self.backoff, random);
         }
+        if is_granted && ballot.is_pre_vote {
+            self.make_way_for(now, ballot);
+        }
         self.is_needed_as_candidate |= is_current && !is_up_to_date && !has_leader && !self.is_voter();
         let epoch = self.state.epoch;
         let leader = match self.role {
@@ -661,6 +665,20 @@ impl Raft {
         }
         let vote = Vote { is_pre_vote: ballot.is_pre_vote, epoch, voter: self.me.node, is_granted, leader };
         effects.push(Effect::Answer(ballot.candidate, vote));
+    }
+
+    /// Keeps this node from running beside a candidate to which it grants a pre-vote. They would split the vote, and wait for
+    /// an election timeout. Of two simultaneous pre-votes, that of the longer log or else the lower id goes on.
+    fn make_way_for(&mut self, now: Mono, ballot: Ballot) {
+        let goes_first = self.log < ballot.last || ballot.candidate < self.me.node;
+        let next_turn = now + self.timing.turn();
+        match self.role {
+            Role::Prospective { .. } if goes_first => {
+                (self.role, self.deadline) = (Role::Unattached, next_turn)
+            }
+            Role::Unattached | Role::Follower { .. } => self.deadline = self.deadline.max(next_turn),
+            _ => {}
+        }
     }
 
     fn on_vote_response(&mut self, now: Mono, random: u64, vote: Vote, effects: &mut Vec<Effect>) {

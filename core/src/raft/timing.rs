@@ -42,9 +42,15 @@ impl Timing {
         self.fetch_timeout + Duration::from_nanos(random % (self.fetch_timeout.as_nanos() as u64 / 4).max(1))
     }
 
-    /// How long a follower that has lost its connection to the leader waits before it starts an election.
-    pub(super) fn lost(&self, random: u64) -> Duration {
-        with_jitter(self.election_timeout / 50, random)
+    /// How long a follower that has lost its connection to the leader waits before it starts an election. All followers of a
+    /// process that dies notice that at once, so they take turns by their `rank`.
+    pub(super) fn lost(&self, rank: usize, random: u64) -> Duration {
+        with_jitter(self.election_timeout / 100, random) + self.turn() * rank.min(8) as u32
+    }
+
+    /// The time that a voter leaves to another one's election.
+    pub(super) fn turn(&self) -> Duration {
+        self.election_timeout / 10
     }
 
     /// How long a leader goes without fetches from a majority before it steps down: 1.5 fetch timeouts

@@ -20,7 +20,7 @@ const CAUSES: &[(&str, &[&str])] = &[
     ("a timeout as an observer", &["Tick"]),
     ("a majority of pre-votes", &["Answered"]),
     ("a lost or expired pre-vote", &["Answered", "Tick"]),
-    ("granting its vote", &["Asked"]),
+    ("granting its vote, or yielding a pre-vote", &["Asked"]),
     ("a majority of votes", &["Answered", "Persisted"]),
     ("a majority of refusals", &["Answered", "Persisted"]),
     ("an expired election", &["Tick"]),
