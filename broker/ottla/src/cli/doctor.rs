@@ -25,6 +25,12 @@ use super::{Failure, Output, cgroup::Limits, resources, serve};
 pub(super) struct DoctorArguments {
     #[command(flatten)]
     broker: serve::SettingsArguments,
+    /// Also estimates what each disk needs for so many MB of records a second, its followers' replicas included
+    #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..))]
+    load: Option<u32>,
+    /// The replicas on each disk that get those records
+    #[arg(long, default_value_t = 1_000, requires = "load", value_parser = clap::value_parser!(u32).range(1..))]
+    partitions: u32,
 }
 
 /// A broker with many clients and partitions needs more open files than most shells allow.
@@ -117,6 +123,19 @@ fn sync_time(env: &TokioEnv, dir: &Path) -> Result<Finding, Failure> {
     Ok(Finding::new(what, median <= SYNC_MAX, mend))
 }
 
+/// What a volume needs for small writes, by the rule of `docs/reference/sizing.md`.
+fn needs(mb_per_s: u32, partitions: u32) -> String {
+    let (load, partitions) = (f64::from(mb_per_s), f64::from(partitions));
+    let checkpoint_seconds = (partitions / 40.0).clamp(128.0 / load, 512.0 / load).min(60.0);
+    let writes = 800.0 + 8.0 * load + 5.0 * partitions / checkpoint_seconds;
+    format!(
+        "{mb_per_s} MB/s on {partitions} partitions need about {:.0} writes and {:.0} MB a second of each disk. For a low \
+         latency, provision twice that",
+        (writes / 100.0).ceil() * 100.0,
+        2.2 * load + 3.0
+    )
+}
+
 /// The directory, or the one where it would be made.
 fn existing(dir: &str) -> PathBuf {
     let dir = std::path::absolute(dir).unwrap_or_else(|_| dir.into());
@@ -148,6 +167,7 @@ pub(super) fn main(env: &TokioEnv, arguments: &DoctorArguments, output: Output) 
             })
         }));
     }
+    findings.extend(arguments.load.map(|load| Finding::new(needs(load, arguments.partitions), true, "")));
     let bad = findings.iter().filter(|finding| finding.mend.is_some()).count();
     match output {
         Output::Json => {

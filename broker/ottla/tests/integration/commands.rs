@@ -284,9 +284,16 @@ fn a_doctor_looks_at_the_directory_that_a_broker_would_have() {
     let mut doctor = Command::new(env!("CARGO_BIN_EXE_ottla"));
     ottla_harness::without_settings(&mut doctor);
     let setting = format!("log.dirs={}", dir.path().join("not/yet/there").display());
-    let out = doctor.args(["doctor", "--set", &setting, "--output", "json"]).output().expect("it ends");
+    let out = doctor
+        .args(["doctor", "--set", &setting, "--load", "20", "--output", "json"])
+        .output()
+        .expect("it ends");
     let found: serde_json::Value = serde_json::from_slice(&out.stdout).expect("it is JSON");
     let found = found.as_array().expect("a list");
+    assert!(
+        found.iter().any(|finding| finding.to_string().contains("about 1200 writes and 47 MB")),
+        "{found:?}"
+    );
     let place = dir.path().display().to_string();
     let syncs =
         |finding: &&serde_json::Value| finding["found"].as_str().is_some_and(|f| f.contains("syncs in"));
