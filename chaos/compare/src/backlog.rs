@@ -3,19 +3,17 @@
 use std::{
     fs::{self, File},
     io::{self, Write},
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
-    process,
     sync::atomic::{AtomicBool, Ordering},
     thread,
     time::{Duration, Instant},
 };
 
 use ottla_harness::{Server, ask, assert_accepted, batch, fetch, load::send, produce, read_answer};
-use rustix::fs::{Advice, fadvise, major, minor};
+use rustix::fs::{Advice, fadvise};
 
 use crate::{
     Options,
+    cgroup::{Limit, READ_BYTES},
     deployment::{Deployment, Flushing, data_of},
     latency::{column, percentiles},
     partitions::create_topics,
@@ -32,41 +30,11 @@ const BACKLOG_BYTES: usize = 128_000_000;
 const MEASURED: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// A cgroup that limits reads. Its processes return to the root when it is dropped.
-struct Limit(PathBuf);
-
-impl Limit {
-    fn on(node: &Server) -> io::Result<Limit> {
-        let (v1, device) = (Path::new("/sys/fs/cgroup/blkio"), fs::metadata(data_of(node))?.dev());
-        let device = format!("{}:{}", major(device), minor(device));
-        // Limits apply to whole disks.
-        let block = Path::new("/sys/dev/block").join(&device);
-        let device =
-            if block.join("partition").exists() { fs::read_to_string(block.join("../dev"))? } else { device };
-        let (root, file, key) = match v1.exists() {
-            true => (v1, "blkio.throttle.read_bps_device", ""),
-            false => (Path::new("/sys/fs/cgroup"), "io.max", "rbps="),
-        };
-        let limit = Limit(root.join(format!("ottla-compare-{}-{}", process::id(), node.id())));
-        fs::create_dir(&limit.0)?;
-        fs::write(limit.0.join(file), format!("{} {key}{READ_BYTES_PER_S}", device.trim()))?;
-        fs::write(limit.0.join("cgroup.procs"), node.id().to_string())?;
-        Ok(limit)
-    }
-}
-
-impl Drop for Limit {
-    fn drop(&mut self) {
-        for process in fs::read_to_string(self.0.join("cgroup.procs")).unwrap_or_default().lines() {
-            let _ = fs::write(self.0.with_file_name("cgroup.procs"), process);
-        }
-        let _ = fs::remove_dir(&self.0);
-    }
-}
-
 pub(crate) fn load(options: &Options, all: &[Deployment], report: &mut Report) {
-    let limits: io::Result<Vec<Limit>> =
-        all.iter().map(|deployment| Limit::on(&deployment.nodes[0])).collect();
+    let limits: io::Result<Vec<Limit>> = all
+        .iter()
+        .map(|deployment| Limit::on(&deployment.nodes[0], &[(READ_BYTES, READ_BYTES_PER_S)]))
+        .collect();
     match &limits {
         Ok(_) => BATCH_BYTES.into_iter().for_each(|bytes| measure(options, all, bytes, report)),
         Err(e) => eprintln!(

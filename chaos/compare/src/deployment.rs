@@ -85,6 +85,23 @@ impl Deployment {
         tool: &Path,
         certified: Option<&Certified>,
     ) -> Deployment {
+        let settings =
+            [format!("log.flush.interval.messages={}", i64::MAX), "offsets.topic.num.partitions=1".into()];
+        Deployment::start_with(product, count, tool, certified, &settings)
+    }
+
+    /// Starts nodes whose internal topics have the product's default partitions and flushing.
+    pub(crate) fn start_with_defaults(product: &Product, count: usize, tool: &Path) -> Deployment {
+        Deployment::start_with(product, count, tool, None, &[])
+    }
+
+    fn start_with(
+        product: &Product,
+        count: usize,
+        tool: &Path,
+        certified: Option<&Certified>,
+        settings: &[String],
+    ) -> Deployment {
         let tls_address = certified.map(|_| format!("127.0.0.1:{}", port()));
         let tls_listener =
             tls_address.as_ref().map(|address| format!(",SSL://{address}")).unwrap_or_default();
@@ -100,16 +117,16 @@ impl Deployment {
                 format!("log.dirs={}", dir.path().join("data").display()),
                 format!("default.replication.factor={count}"),
                 format!("min.insync.replicas={}", count.min(2)),
-                format!("log.flush.interval.messages={}", i64::MAX),
                 format!("log.segment.bytes={SEGMENT_BYTES}"),
                 "process.roles=broker,controller".into(),
                 "controller.listener.names=CONTROLLER".into(),
                 "auto.create.topics.enable=false".into(),
-                "offsets.topic.num.partitions=1".into(),
+                "log.retention.check.interval.ms=30000".into(),
                 // Each round begins with an empty disk.
                 "log.segment.delete.delay.ms=100".into(),
                 "log.initial.task.delay.ms=100".into(),
             ];
+            lines.extend_from_slice(settings);
             if let Some(certified) = certified {
                 let store = dir.path().join("node.pem");
                 fs::write(&store, [certified.key.expose().as_str(), &certified.certificate].concat())
@@ -177,9 +194,20 @@ impl Deployment {
 
     /// Creates the topic `bench` with one record in each partition, and returns the leader of the last partition.
     pub(crate) fn create_topic(&self, partitions: i32, flushing: Flushing) -> &Server {
+        self.create_topic_with(partitions, flushing, &[])
+    }
+
+    /// Does the same with these topic settings.
+    pub(crate) fn create_topic_with(
+        &self,
+        partitions: i32,
+        flushing: Flushing,
+        settings: &[&str],
+    ) -> &Server {
         let syncs = flushing == Flushing::Synced || flushing == Flushing::Default && !self.is_kafka();
-        let options: &[&str] = if syncs { &["--config", "flush.messages=1"] } else { &[] };
-        self.topic(&[&["create", "bench", "-p", &partitions.to_string()], options].concat());
+        let settings = settings.iter().copied().chain(syncs.then_some("flush.messages=1"));
+        let options = Vec::from_iter(settings.flat_map(|setting| ["--config", setting]));
+        self.topic(&[&["create", "bench", "-p", &partitions.to_string()], &options[..]].concat());
         let record = batch(100, 0).0;
         let mut streams: Vec<TcpStream> = self.nodes.iter().map(Server::connect).collect();
         let mut leader = 0;
@@ -200,6 +228,13 @@ impl Deployment {
                 entries.all(|entry| !entry.file_name().to_string_lossy().starts_with("bench")).then_some(())
             });
         }
+    }
+
+    /// Runs a command of `ottla`, and returns its result if it succeeds.
+    pub(crate) fn json(&self, arguments: &[&str]) -> Option<serde_json::Value> {
+        let output =
+            Command::new(&self.tool).args(arguments).args(["-b", &self.bootstrap(), "-o", "json"]).output();
+        serde_json::from_slice(&output.ok().filter(|output| output.status.success())?.stdout).ok()
     }
 
     pub(crate) fn topic(&self, arguments: &[&str]) {

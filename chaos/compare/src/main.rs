@@ -2,7 +2,10 @@
 #![allow(clippy::disallowed_methods)]
 
 mod backlog;
+mod cgroup;
+mod client;
 mod deployment;
+mod elections;
 mod latency;
 mod machine;
 mod partitions;
@@ -14,6 +17,8 @@ mod scale;
 mod single;
 mod steady;
 mod tls;
+mod volume;
+mod work;
 
 use std::{
     fs,
@@ -30,7 +35,7 @@ use self::{
     report::Report,
 };
 
-/// Measures Ottla beside Apache Kafka on this machine. Needs Java 25, Maven and Go; takes about two hours.
+/// Measures Ottla beside Apache Kafka on this machine. Needs Java 25, Maven and Go; takes about three hours.
 #[derive(Parser)]
 #[command(name = "cargo compare")]
 struct Options {
@@ -52,6 +57,12 @@ struct Options {
     /// The numbers of partitions in the part `steady`.
     #[arg(long, value_delimiter = ',', default_value = "1,100,1000,5000", value_parser = clap::value_parser!(i32).range(1..=10_000))]
     partitions: Vec<i32>,
+    /// Runs only these loads of the part `volume`, by their numbers.
+    #[arg(long, value_delimiter = ',', default_value = "1,2,3,4,5", value_parser = clap::value_parser!(u8).range(1..=5))]
+    loads: Vec<u8>,
+    /// The seconds of each load on many partitions in the part `volume`.
+    #[arg(long, default_value_t = 300, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(3..=3_600))]
+    seconds: usize,
     /// Leaves Kafka out.
     #[arg(long, conflicts_with = "plot")]
     without_kafka: bool,
@@ -74,6 +85,9 @@ enum Part {
     Partitions,
     Steady,
     Rate,
+    Volume,
+    Work,
+    Elections,
     Backlog,
     Scale,
     Idle,
@@ -132,8 +146,10 @@ fn compare(options: &Options) -> Result<(), String> {
         eprint!("{}", String::from_utf8_lossy(&version.stdout));
         products.push(Product::Ottla(program.clone()));
     }
-    let load =
-        (options.has(Part::Steady) || options.has(Part::Rate)).then(steady::Load::build).transpose()?;
+    let needs_client =
+        [Part::Steady, Part::Rate, Part::Volume, Part::Work].into_iter().any(|part| options.has(part));
+    let client = needs_client.then(client::Client::build).transpose()?;
+    let (ottlas, load) = (products.clone(), client.as_ref().map(steady::Load));
     let jars = (!options.without_kafka).then(kafka::jars).transpose()?;
     if let Some(jars) = &jars {
         products.insert(0, Product::Kafka(jars.clone()));
@@ -166,12 +182,20 @@ fn compare(options: &Options) -> Result<(), String> {
     if let Some(load) = load.as_ref().filter(|_| options.has(Part::Rate)) {
         load.highest_rate(options, &products, tool, &report);
     }
+    if let Some(client) = client.as_ref().filter(|_| options.has(Part::Volume)) {
+        volume::load(options, client, &ottlas, tool, &report);
+    }
+    if let Some(client) = client.as_ref().filter(|_| options.has(Part::Work)) {
+        work::load(options, client, &products, tool, &mut report);
+    }
+    if options.has(Part::Elections) {
+        elections::load(ottlas.iter().map(|product| Deployment::start(product, 3, tool, None)), &report);
+    }
     if options.has(Part::Backlog) {
         backlog::load(options, &start(1, &[Part::Backlog]), &mut report);
     }
     if options.has(Part::Scale) {
-        let ottlas = products.iter().filter(|product| matches!(product, Product::Ottla(_)));
-        scale::load(ottlas.map(|product| Deployment::start(product, 1, tool, None)), &report);
+        scale::load(ottlas.iter().map(|product| Deployment::start(product, 1, tool, None)), &report);
     }
     if options.has(Part::Tls) {
         tls::load(options, &products, tool, &mut report);

@@ -18,10 +18,13 @@ use crate::{
 /// The bytes that a round produces, and a quarter of those that it fetches.
 const ROUND_BYTES: usize = 500_000_000;
 const MEGABYTE: usize = 1_000_000;
+/// The batches in each response to a fetch.
+const BATCHES: usize = 16;
 
 pub(crate) fn load(options: &Options, all: &[Deployment], report: &mut Report) {
     if options.has(Part::Fetch) {
         fetched(options, all, report);
+        fetched_on_arrival(options, all, report);
     }
     if !options.has(Part::Produce) {
         return;
@@ -94,9 +97,8 @@ impl Produce {
     }
 }
 
-/// Each response has 16 batches from the page cache.
+/// The cost of older records from the page cache.
 fn fetched(options: &Options, all: &[Deployment], report: &mut Report) {
-    const BATCHES: usize = 16;
     const POSITIONS: u64 = 100;
     let (batch, records) = batch(1_000, MEGABYTE / BATCHES);
     for deployment in all {
@@ -118,6 +120,33 @@ fn fetched(options: &Options, all: &[Deployment], report: &mut Report) {
     });
     all.iter().for_each(Deployment::delete_topic);
     report.row("CPU s per GB fetched, 1 MB responses", costs, plains);
+}
+
+/// The same for consumers that keep up: each batch is read within a second of its arrival.
+fn fetched_on_arrival(options: &Options, all: &[Deployment], report: &mut Report) {
+    const POSITIONS: u64 = 8;
+    const STEPS: u64 = 10;
+    let (batch, records) = batch(1_000, MEGABYTE / BATCHES);
+    let (bytes, count) = (BATCHES * batch.len(), (4 * ROUND_BYTES / MEGABYTE / CONNECTIONS) as u64 / STEPS);
+    let mut plains = Vec::new();
+    let costs = options.in_rounds(all, |deployment| {
+        let node = deployment.create_topic(CONNECTIONS as i32, Flushing::PageCache);
+        let step = |step| {
+            send(node, &produce(0, &batch), POSITIONS * BATCHES as u64, CONNECTIONS, 5);
+            let offset = |n| 1 + (step * POSITIONS + n % POSITIONS) as i64 * (BATCHES * records) as i64;
+            let cost = fetch_cost(node, &|partition, n| fetch(partition, offset(n), bytes as i32), count);
+            // Only now does the plain loop go round the same bytes, and so has the same help from the CPU's cache.
+            if step == 0 && !deployment.is_kafka() {
+                let sender = plain::sender(bytes, bytes, &data_of(node));
+                plains.push(fetch_cost(&sender, &|_, _| vec![0; plain::REQUEST_BYTES], STEPS * count));
+            }
+            cost
+        };
+        let cost = (0..STEPS).map(step).sum::<f64>() / STEPS as f64;
+        deployment.delete_topic();
+        cost
+    });
+    report.row("CPU s per GB fetched by a consumer that keeps up", costs, plains);
 }
 
 pub(crate) fn idle(all: &[Deployment], report: &mut Report) {

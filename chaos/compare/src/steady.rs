@@ -1,18 +1,10 @@
-//! The latency from a producer to a consumer at a fixed rate, and the highest rate at which it stays low. The client is the Go
-//! program in `load`. One product runs at a time.
+//! The latency from a producer to a consumer at a fixed rate, and the highest rate at which it stays low. One product runs at a time.
 
-use std::{
-    io::{BufRead, BufReader},
-    path::{Path, PathBuf},
-    process::{Command, Stdio},
-    thread,
-};
-
-use ottla_harness::directory;
-use tempfile::TempDir;
+use std::{path::Path, thread};
 
 use crate::{
     Options,
+    client::Client,
     deployment::{Deployment, Flushing, Product},
     latency::column,
     machine::Cores,
@@ -34,51 +26,20 @@ const RATES: [usize; 15] = [
 const FIGURES: [&str; 5] =
     ["p50 in ms", "p99 in ms", "p99.9 in ms", "the brokers' cores", "read and write calls for each record"];
 
-/// The compiled client.
-pub(crate) struct Load(TempDir);
+pub(crate) struct Load<'a>(pub(crate) &'a Client);
 
-impl Load {
-    pub(crate) fn build() -> Result<Load, String> {
-        let (load, source) = (Load(directory()), concat!(env!("CARGO_MANIFEST_DIR"), "/load"));
-        let mut go = Command::new("go");
-        match go.args(["build", "-buildvcs=false", "-o"]).arg(load.program()).current_dir(source).status() {
-            Ok(status) if status.success() => Ok(load),
-            Ok(_) => Err(format!("go cannot build {source}")),
-            Err(e) => Err(format!("go: {e}; install Go, or leave the parts steady and rate out with --only")),
-        }
-    }
-
-    fn program(&self) -> PathBuf {
-        self.0.path().join("load")
-    }
-
+impl Load<'_> {
     /// Returns the [`FIGURES`] and the machine's idle share, and prints the worst latency of each second.
     fn run(&self, options: &Options, to: &Deployment, shape: Shape) -> [f64; 6] {
         let Shape { partitions, flushing, rate, seconds } = shape;
         to.create_topic(partitions, flushing);
         thread::sleep(SETTLE);
-        let (brokers, per_tick, warm_up) = (to.bootstrap(), rate / 100, options.warm_up.max(2));
-        let arguments = format!(
-            "-brokers {brokers} -partitions {partitions} -per-tick {per_tick} -warm-up {warm_up} -seconds {seconds}"
-        );
-        let mut client = Command::new(self.program())
-            .args(arguments.split(' '))
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("the client starts");
-        let mut lines = BufReader::new(client.stdout.take().expect("it is piped")).lines();
-        let mut line = || lines.next().and_then(Result::ok).expect("the client reports");
-        assert_eq!(line(), "begin");
+        let mut run =
+            self.0.steady(to, partitions, rate, seconds, &format!("-warm-up {}", options.warm_up.max(2)));
         let (cores, cpu, calls) = (Cores::now(), to.total_cpu(), to.io_calls());
-        assert_eq!(line(), "end");
+        run.wait_for_end();
         let (idle, cpu, calls) = (cores.idle_since(), to.total_cpu() - cpu, to.io_calls() - calls);
-        let ms: Vec<f64> = line().split(' ').flat_map(str::parse).collect();
-        eprintln!(
-            "{}, {partitions} partitions, {rate} records/s: worst ms of each second: {}",
-            to.name(),
-            line()
-        );
-        client.wait().expect("the client ends");
+        let ms = run.latencies();
         [ms[0], ms[1], ms[2], cpu / seconds as f64, calls / (rate * seconds) as f64, idle]
     }
 
