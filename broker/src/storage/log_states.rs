@@ -129,3 +129,47 @@ impl LogStateTable {
         Some((current.clone(), Rewrite { table: self, withdrawn: Some(std::mem::take(withdrawn)) }))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use prost::Message as _;
+
+    use super::*;
+
+    fn key() -> Key {
+        ("t".into(), PartitionIndex(0))
+    }
+
+    /// A table whose file has a state from offset 5 to 9.
+    fn stored() -> LogStateTable {
+        let (table, state) = (LogStateTable::default(), LogState::decode(&[8, 5, 16, 9][..]).unwrap());
+        table.inherit([(key(), (Uuid::ZERO, state))].into());
+        table
+    }
+
+    /// The write that must precede storing this recovery point.
+    fn needed(table: &LogStateTable, point: i64) -> Option<(LogStates, Rewrite<'_>)> {
+        table.before_storing(&[(key(), Offset(point))].into(), false)
+    }
+
+    #[test]
+    fn a_withdrawn_state_leaves_the_file_before_its_recovery_point_is_stored() {
+        let table = stored();
+        assert!(needed(&table, 5).is_none());
+        assert!(table.withdraw(&key()));
+        // A write that fails does not count.
+        drop(needed(&table, 5).unwrap());
+        let (states, rewrite) = needed(&table, 5).unwrap();
+        assert!(states.is_empty());
+        rewrite.done();
+        assert!(needed(&table, 5).is_none());
+    }
+
+    #[test]
+    fn a_recovery_point_that_returns_does_not_revive_a_state() {
+        let table = stored();
+        assert!(needed(&table, 0).is_none());
+        assert!(needed(&table, 5).unwrap().0.is_empty());
+        assert!(table.for_recovery(&key(), Uuid::ZERO, Offset(5)).is_none());
+    }
+}

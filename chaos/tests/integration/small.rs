@@ -37,6 +37,9 @@ fn injected_bugs_are_found_and_their_commands_replay() {
     for (bug, simulation) in [
         ("journal/replays-nothing", "directory"),
         ("flusher/syncs-no-directories", "directory"),
+        ("checkpoint/syncs-no-segment", "directory"),
+        ("checkpoint/forgets-producers", "directory"),
+        ("checkpoint/stays-light", "directory"),
         ("producer/appends-duplicates", "directory"),
         ("replica/sees-no-divergence", "replicas"),
     ] {

@@ -56,16 +56,21 @@ fn a_leader_that_nobody_hears_leads_no_more() {
 
 #[test]
 fn a_leader_that_resigns_is_followed_at_once() {
-    let mut world = World::new(8, 3, 0);
-    world.loss_one_in = u64::MAX;
-    world.run(3_000);
-    let led = *world.leaders.values().next().unwrap();
-    world.step(led.0 as usize - 1, Input::Resign);
-    let at = world.now_ms;
-    while world.leaders.len() < 2 {
-        world.tick();
-        assert!(world.now_ms < at + 300, "nobody stands");
-    }
+    let wait_ms = |seed| {
+        let mut world = World::new(seed, 3, 0);
+        world.loss_one_in = u64::MAX;
+        world.run(6_000);
+        let (led, before, at) =
+            (*world.leaders.values().next_back().unwrap(), world.leaders.len(), world.now_ms);
+        world.step(led.0 as usize - 1, Input::Resign);
+        while world.leaders.len() == before && world.now_ms < at + 10_000 {
+            world.tick();
+        }
+        world.now_ms - at
+    };
+    // The chosen successor loses if the other has since fetched more, and then an election timeout passes.
+    let waits = Vec::from_iter((0..20).map(wait_ms));
+    assert!(waits.iter().filter(|ms| **ms < 300).count() >= 15, "{waits:?}");
 }
 
 #[test]
