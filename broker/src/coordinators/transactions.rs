@@ -61,8 +61,6 @@ pub(crate) const IMPLICIT: i16 = 2;
 /// The backoff schedule for writing markers, and for starting a transaction while the previous one's markers
 /// are being written.
 const BACKOFF_MS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
-/// The longest wait of a new transaction for the markers of the one before.
-const MARKERS_WAIT: Duration = Duration::from_millis(5);
 /// The timeout of a request to another broker.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -86,8 +84,6 @@ pub(crate) struct Transactions<E: Env> {
     producer_ids: Arc<ProducerIds<E>>,
     /// Transactions whose markers are being written.
     ending: Mutex<BTreeSet<Speaker>>,
-    /// Notified when one of them is complete.
-    ended: Notify,
     pub(crate) gate: CommitGate,
     /// Notified when a coordinator has loaded, because it may have transactions whose markers are missing.
     loaded: Arc<Notify>,
@@ -123,7 +119,6 @@ impl<E: Env> Transactions<E> {
             markers,
             producer_ids,
             ending,
-            ended: Notify::new(),
             gate,
             loaded,
             is_restoring,
@@ -209,21 +204,7 @@ impl<E: Env> Transactions<E> {
     /// # Errors
     /// The coordinator is on another broker, or is unavailable.
     pub(crate) async fn ask(&self, id: &str, request: Request) -> Result<Answer, ShardError> {
-        if matches!(request, Request::Add(..)) {
-            self.wait_for_markers(id).await;
-        }
         self.ask_driver(&*self.of(id)?, request).await
-    }
-
-    /// Waits briefly until the previous transaction of `id` is complete, which spares the next one a refusal and a backoff. It
-    /// does not wait while other transactions end too, because their requests may be behind this one on the same connection.
-    async fn wait_for_markers(&self, id: &str) {
-        let ended = self.ended.notified();
-        let is_alone =
-            |ending: &BTreeSet<Speaker>| ending.len() == 1 && ending.iter().all(|speaker| speaker.id == id);
-        if is_alone(&self.ending.lock()) {
-            until(self.common.env.sleep(MARKERS_WAIT), ended).await;
-        }
     }
 
     /// Sends a request to `driver`. Before returning an error that is fatal to a producer, confirms that the
@@ -398,7 +379,6 @@ impl<E: Env> Transactions<E> {
                 false => this.end_if_prepared(&driver, &prepared.speaker).await,
             }
             this.ending.lock().remove(&prepared.speaker);
-            this.ended.notify_waiters();
         });
     }
 
