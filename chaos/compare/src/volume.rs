@@ -64,7 +64,7 @@ pub(crate) fn load(options: &Options, client: &Client, ottlas: &[Product], tool:
             Ok(results) => (0..).zip(FIGURES).for_each(|(at, figure)| {
                 report.row_of_ottla(&format!("{name}: {figure}"), results.iter().map(|result| result[at]));
             }),
-            Err(e) => eprintln!("compare: {name} is not measured: {e}. It needs root, and TMPDIR on a disk"),
+            Err(e) => eprintln!("compare: {name} is not measured: {e}. It needs root, and target/ on a disk"),
         }
     }
 }
