@@ -162,7 +162,7 @@ impl Durability {
         self.durable_end = offset;
     }
 
-    /// Records that a light checkpoint of an earlier process has synced the segments up to `end`.
+    /// Records that the segments were already synced up to `end` when the log was opened.
     pub(super) fn found_synced(&mut self, end: Offset) {
         self.synced_end = self.synced_end.max(end);
         self.durable_end = self.synced_end;

@@ -343,19 +343,22 @@ impl<D: Disk> Log<D> {
             && log.snapshots.len() == counts.1
             && !has_leftovers
             && aborting.is_empty()
-            && report.cut_bytes == 0
-            && log.durable_end() == log.log_end;
+            && report.cut_bytes == 0;
         // Release the file descriptors, because startup may open thousands of logs.
         log.segments.iter().for_each(Segment::close);
         log.check();
         Ok((log, report))
     }
 
-    /// Notes that the files which recovery has just found were durable. Unless it has changed them, they need no sync.
-    pub fn found_durable(&mut self) {
-        if std::mem::take(&mut self.is_as_found) {
+    /// Notes that the files which recovery has just found were durable. Returns whether it has left them unchanged, so that
+    /// they need no sync.
+    pub fn found_durable(&mut self) -> bool {
+        let is_as_found = std::mem::take(&mut self.is_as_found);
+        if is_as_found {
             self.dirty.found_durable();
+            self.durability.found_synced(self.log_end);
         }
+        is_as_found
     }
 
     /// Rebuilds the leader epochs from the batches, ignoring the epoch file.

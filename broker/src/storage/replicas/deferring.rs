@@ -84,13 +84,13 @@ impl<E: Env> ReplicaManager<E> {
         });
         let (mut logs, reports): (Vec<_>, Vec<_>) =
             try_join_all(opened).await.ok()?.into_iter().flatten().unzip();
-        if is_synced.load(Ordering::Relaxed) {
-            logs.iter_mut().flatten().for_each(Log::found_durable);
-        }
+        let is_synced = is_synced.load(Ordering::Relaxed);
+        let are_durable: Vec<bool> =
+            logs.iter_mut().map(|log| is_synced && log.as_mut().is_ok_and(Log::found_durable)).collect();
         dir.unless_offline(self.sync_opened(dir, logs.iter_mut().collect())).await?;
         dir.flusher.shared.queues.count(reports.iter().map(|report| report.scanned_bytes).sum());
         let mut opened = Vec::new();
-        for ((old, (known, compacted_to)), log) in waiting.into_iter().zip(logs) {
+        for (((old, (known, compacted_to)), log), is_durable) in waiting.into_iter().zip(logs).zip(are_durable) {
             let partition = image.partition(old.topic_id, old.index).expect("the partition is current");
             let mut log = log.and_then(|log| {
                 self.refuse_emptied(dir, partition, log, known, old.last_high_watermark()).inspect_err(
@@ -108,7 +108,9 @@ impl<E: Env> ReplicaManager<E> {
             });
             if let Ok(log) = &mut log {
                 log.compacted(compacted_to);
-                log.doubt_creation(Some(PARTITION_FILE));
+                if !is_durable {
+                    log.doubt_creation(Some(PARTITION_FILE));
+                }
             }
             let topic = image.topic_by_id(old.topic_id).expect("the partition is current");
             let new = self.partition(Some(dir), (topic, old.index), log, old.last_high_watermark());
