@@ -48,6 +48,10 @@ pub(crate) struct Seen {
     pub(crate) struck: usize,
     /// The number of faults, and of operations after which requests may fail for a while.
     pub(crate) disruptions: u64,
+    /// When a separate controller last lost power. Heartbeats on its silent connections can then miss a session timeout.
+    pub(crate) controller_lost_at: Option<Duration>,
+    /// How many connections between brokers power losses may have broken. The next request on each fails.
+    pub(crate) broken_connections: usize,
     /// The number of events that the supervisors have yet to finish.
     pub(crate) pending_events: usize,
     /// The nodes whose disk has had a fault since their process has started.

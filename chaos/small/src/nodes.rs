@@ -142,6 +142,14 @@ impl<'a> Nodes<'a> {
         let process = &self.processes[node - 1];
         process.served.lock().take();
         process.incarnation.update(|incarnation| incarnation + 1);
+        if how == Crash::Power {
+            let mut seen = self.monitor.lock();
+            if self.shape.brokers.contains(&node) {
+                seen.broken_connections += self.shape.brokers.len() - 1;
+            } else {
+                seen.controller_lost_at = Some(self.world.elapsed());
+            }
+        }
         self.world.crash(&host(node), how).await;
         self.monitor.lock().faulty.remove(&node);
     }

@@ -172,6 +172,14 @@ impl<'a> Wire<'a> {
         self.pipeline(to, &[call]).await.pop()?
     }
 
+    /// Whether a leader may have asked a transaction coordinator over a connection that a power loss had broken.
+    fn may_have_lost_coordinator(&self, code: Option<ErrorCode>, took: Duration) -> bool {
+        let broken = &mut self.monitor.lock().broken_connections;
+        let is_excused = code == Some(ErrorCode::NotEnoughReplicas) && took < PROMPT && *broken > 0;
+        *broken -= usize::from(is_excused);
+        is_excused
+    }
+
     /// Repeats a request until it succeeds or is refused for good.
     pub(crate) async fn ask<Q: Message, A: Message>(
         &mut self,
@@ -192,7 +200,7 @@ impl<'a> Wire<'a> {
             let is_definite =
                 code.is_some_and(|code| !code.is_retriable() && code != ErrorCode::ConcurrentTransactions);
             let is_prompt = took < PROMPT && (is_definite || code == Some(ErrorCode::ConcurrentTransactions));
-            if must_be_prompt && self.is_calm() && !is_prompt {
+            if must_be_prompt && self.is_calm() && !is_prompt && !self.may_have_lost_coordinator(code, took) {
                 return Err(format!(
                     "UNSERVED: {name} gets {what} after {took:.3?}, although nothing is wrong"
                 ));

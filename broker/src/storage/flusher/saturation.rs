@@ -13,6 +13,8 @@ use crate::{
 const WINDOW: Duration = Duration::from_secs(10);
 /// A disk that is slow with fewer bytes a second is sick and not overloaded. The controller's verdicts cover that.
 const LOAD_MIN_BYTES_PER_S: f64 = 2e6;
+/// Producers who always wait for syncs that take this long are limited by the disk, even if that has become its usual time.
+const SLOW_SYNC: Duration = Duration::from_millis(10);
 
 /// The load of a directory since it was last judged.
 pub(super) struct Saturation {
@@ -53,12 +55,16 @@ impl Saturation {
 
 /// Describes the load if producers were delayed for most of the time.
 fn figures(totals: Totals, bytes: u64, partitions: usize, elapsed: Duration) -> Option<String> {
-    let (rate, delayed) = (bytes as f64 / elapsed.as_secs_f64(), totals.delay.div_duration_f64(elapsed));
+    let rate = bytes as f64 / elapsed.as_secs_f64();
+    let mean = totals.took / totals.syncs.max(1);
+    let is_always_busy = mean >= SLOW_SYNC && totals.took >= elapsed * 4 / 5;
+    let delayed =
+        if is_always_busy { totals.took.max(totals.delay) } else { totals.delay }.div_duration_f64(elapsed);
     (rate >= LOAD_MIN_BYTES_PER_S && delayed >= 0.5).then(|| {
         format!(
             "it writes {:.0} MB/s for {partitions} partitions, a sync takes {} ms on average, and producers are delayed {:.0}% of the time",
             rate / 1e6,
-            (totals.took / totals.syncs.max(1)).as_millis(),
+            mean.as_millis(),
             100.0 * delayed.min(1.0)
         )
     })
@@ -68,21 +74,23 @@ fn figures(totals: Totals, bytes: u64, partitions: usize, elapsed: Duration) -> 
 mod tests {
     use super::*;
 
+    fn of(syncs: u32, took_s: u64, delay_s: u64, bytes: u64) -> Option<String> {
+        let seconds = Duration::from_secs;
+        figures(Totals { syncs, took: seconds(took_s), delay: seconds(delay_s) }, bytes, 1_000, seconds(20))
+    }
+
     #[test]
     fn only_lasting_delays_under_load_are_reported() {
-        let seconds = Duration::from_secs;
-        let of = |delay, bytes| {
-            figures(
-                Totals { syncs: 200, took: seconds(18), delay: seconds(delay) },
-                bytes,
-                1_000,
-                seconds(20),
-            )
-        };
         assert_eq!(
-            of(17, 2_400_000_000).unwrap(),
-            "it writes 120 MB/s for 1000 partitions, a sync takes 90 ms on average, and producers are delayed 85% of the time"
+            of(200, 14, 13, 2_400_000_000).unwrap(),
+            "it writes 120 MB/s for 1000 partitions, a sync takes 70 ms on average, and producers are delayed 65% of the time"
         );
-        assert_eq!((of(9, 2_400_000_000), of(17, 1_000_000)), (None, None));
+        assert_eq!((of(200, 14, 9, 2_400_000_000), of(200, 18, 17, 1_000_000)), (None, None));
+    }
+
+    #[test]
+    fn a_disk_that_is_always_busy_is_reported_unless_its_syncs_are_quick() {
+        assert!(of(1_000, 19, 0, 200_000_000).is_some());
+        assert_eq!(of(10_000, 19, 0, 200_000_000), None);
     }
 }

@@ -90,7 +90,9 @@ impl<E: Env> ReplicaManager<E> {
         dir.unless_offline(self.sync_opened(dir, logs.iter_mut().collect())).await?;
         dir.flusher.shared.queues.count(reports.iter().map(|report| report.scanned_bytes).sum());
         let mut opened = Vec::new();
-        for (((old, (known, compacted_to)), log), is_durable) in waiting.into_iter().zip(logs).zip(are_durable) {
+        for (((old, (known, compacted_to)), log), is_durable) in
+            waiting.into_iter().zip(logs).zip(are_durable)
+        {
             let partition = image.partition(old.topic_id, old.index).expect("the partition is current");
             let mut log = log.and_then(|log| {
                 self.refuse_emptied(dir, partition, log, known, old.last_high_watermark()).inspect_err(

@@ -55,7 +55,8 @@ const TIERED_WITHOUT_BEGINNING: &str = ". If no other broker has the partition, 
 /// Advice for the operator when a sole replica is damaged.
 const REMEDY: &str = ". If no other broker has the partition, restore it from a backup; or stop this \
      broker, remove the partition's line in recovery-point-offset-checkpoint (the second line counts \
-     them), and start it: the records before the damage are kept";
+     them), move ottla-journal.pending and journal-pending-list away if they exist, and start it: the \
+     records before the damage are kept";
 
 impl<E: Env> ReplicaManager<E> {
     /// Opens the logs of all partitions that `image` assigns to this broker, and cleans up the directories of
@@ -341,9 +342,8 @@ impl<E: Env> ReplicaManager<E> {
             Ok((log, report)) => {
                 if let Some(end) = report.copied_to {
                     tracing::warn!(
-                        "{dir} ends at offset {end}: it was copied before its broker had written the records up to {}, \
-                         which this copy lacks",
-                        known.recovery_point
+                        "{dir} ends at offset {end}: it was copied while its broker was writing, and lacks the later \
+                         records that its checkpoint names"
                     );
                 }
                 if 0 < report.cut_bytes {

@@ -8,9 +8,19 @@ use ottla_core::{controller::health_view::HealthView, health::Condition, types::
 
 use crate::{Checked, session::Session, shape::TOPIC};
 
+/// A restarted controller has fenced the brokers that it has not heard from after this long: a start and a session timeout.
+const FENCED_WITHIN: Duration = Duration::from_millis(1_500);
+
 /// Waits until the faults have ended, and each running replica is in sync and has committed its whole log.
 pub(crate) async fn converge(session: &mut Session<'_>) -> Checked {
-    session.eventually(|session| check_converged(session).map_err(|what| format!("STUCK: {what}"))).await?;
+    let check = |session: &mut Session<'_>| {
+        let lost_at = session.monitor.lock().controller_lost_at;
+        if lost_at.is_some_and(|at| session.world.elapsed() < at + FENCED_WITHIN) {
+            return Err("STUCK: the controller keeps losing power".to_owned());
+        }
+        check_converged(session).map_err(|what| format!("STUCK: {what}"))
+    };
+    session.eventually(check).await?;
     session.wire.declare_calm();
     take_in_leaders(session)
 }

@@ -43,6 +43,10 @@ impl<E: Env> Journal<E> {
     /// directory.
     pub(crate) async fn inherit(&self, recovered: Recovered, offline: &BTreeSet<PartitionId>) {
         let is_outdated = recovered.has_files();
+        for name in [PENDING_FILE, PENDING_LIST_FILE] {
+            // Only a failed replacement leaves such a file, and nothing reads it.
+            let _ = self.disk.remove(&format!("{name}.tmp"));
+        }
         let mut inherited = Inherited { pending: recovered, stale: BTreeSet::new(), is_outdated };
         planted!("journal/drops-unopened-logs", inherited.forget(|_| true););
         inherited.forget(|partition| !offline.contains(&partition));
