@@ -75,6 +75,30 @@ fn fields(bug: &str) -> (usize, &'static [(&'static str, &'static str)]) {
         "delivers-aborted" | "reads-past-last-stable" => {
             (1, &[("shared.transactional", "2"), ("queue.read_committed", "true")])
         }
+        "order-continues-before-stored" => (
+            1,
+            &[
+                ("queue.order", "Key"),
+                ("shared.keys", "2"),
+                ("shared.every_ms", "5"),
+                (
+                    "events",
+                    "[(at_ms: 1500, fault: Stall(node: 0, point: Synced, by_ms: 300, for_ms: 2500)), \
+                    (at_ms: 2500, fault: Down(node: 1, how: Power, for_ms: 50))]",
+                ),
+            ],
+        ),
+        "order-forgets-next-record" => (1, &[("queue.order", "Key"), ("shared.keys", "2")]),
+        "order-skips-loaded-records" | "order-unblocked-by-load" => (
+            1,
+            &[
+                ("queue.order", "Blocking"),
+                ("queue.reject_one_in", "2"),
+                ("shared.keys", "2"),
+                ("events", CRASHES),
+            ],
+        ),
+        "order-ignores-successor" => (3, &[("queue.order", "Key"), ("shared.keys", "2")]),
         "keeps-state-after-reset" => (1, &[("queue.reset_ms", "2500")]),
         // The leader's last records reach only itself, and an out-of-sync replica takes over.
         "keeps-state-of-lost-records" => (

@@ -26,7 +26,11 @@ def main(given: argparse.Namespace, folder: Path) -> None:
     with supervised(folder, install.programs(given.ottla), Ports.of("queues-benchmark")) as processes:
         try:
             # The module imports confluent-kafka, which is only there after the installation.
-            importlib.import_module("benchmarks.queues.benchmark").run(processes, given.records, given.batch, given.fetch_bytes)
+            if given.ordered:
+                importlib.import_module("benchmarks.queues.ordered").run(processes, given.records, given.batch)
+            else:
+                module = importlib.import_module("benchmarks.queues.benchmark")
+                module.run(processes, given.records, given.batch, given.fetch_bytes)
         except AssertionError:
             print(processes.log_ends())
             raise
@@ -37,6 +41,7 @@ options.add_ottla(ask)
 ask.add_argument("--records", type=int, default=600_000, help="how many records the partition has (%(default)s)")
 ask.add_argument("--batch", type=int, default=10, help="the records in each batch and each fetch (%(default)s)")
 ask.add_argument("--fetch-bytes", type=int, default=4096, help="the size limit of each fetch (%(default)s)")
+ask.add_argument("--ordered", action="store_true", help="measures an ordered queue with 64 workers instead")
 options.add_work(ask)
 arguments = ask.parse_args()
 with options.run_directory(arguments.work) as directory:

@@ -35,6 +35,12 @@ def start_brokers(processes: Processes) -> list[Server]:
     return [kafka, synced, unsynced]
 
 
+def start_load(server: Server, *arguments: object) -> contextlib.closing[JsonProcess]:
+    """Starts load.go with its arguments after the first."""
+    program = install.go_program(Path(__file__).resolve().with_name("load.go"))
+    return contextlib.closing(JsonProcess([program, server.bootstrap, *arguments], server.processes.folder / "load.log"))
+
+
 def acknowledged(load: JsonProcess) -> int:
     return load.ask("count")["acknowledged"]
 
@@ -57,9 +63,7 @@ class Queue:
         self.runs += 1
         group = f"run-{self.runs}"
         groups.configure(self.server, group, {"share.auto.offset.reset": reset, "share.assignment.interval.ms": 0})
-        program = install.go_program(Path(__file__).resolve().with_name("load.go"))
-        command = [program, self.server.bootstrap, TOPIC, group, count, self.batch, self.fetch_bytes]
-        with contextlib.closing(JsonProcess(command, self.server.processes.folder / "load.log")) as load:
+        with start_load(self.server, TOPIC, group, count, self.batch, self.fetch_bytes, 0, "share") as load:
             yield load
 
     def measure(self, workers: int) -> tuple[float, float]:

@@ -1,6 +1,6 @@
 // The benchmark's workers, which accept every record. The arguments are the broker, the topic, the group, the number of
-// workers, and the records and the bytes of each fetch. For each line of input it prints how many records have been
-// acknowledged.
+// workers, the records and the bytes of each fetch, the milliseconds that a job takes, and `share` or `consumer` for the kind of
+// group. For each line of input it prints how many records have been acknowledged, apart from those with the key `hot`.
 package main
 
 import (
@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -22,7 +23,11 @@ func main() {
 	running, stop := context.WithCancel(context.Background())
 	var workers sync.WaitGroup
 	for range number(os.Args[4]) {
-		workers.Go(func() { work(running) })
+		if os.Args[8] == "consumer" {
+			workers.Go(func() { consume(running) })
+		} else {
+			workers.Go(func() { work(running) })
+		}
 	}
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		fmt.Printf("{\"acknowledged\": %d}\n", acknowledged.Load())
@@ -51,13 +56,40 @@ func work(running context.Context) {
 	defer client.Close()
 	for running.Err() == nil {
 		records := client.PollFetches(running).Records()
+		var count int64
 		for _, record := range records {
+			count += run(record)
 			record.Ack(kgo.AckAccept)
 		}
 		if client.FlushAcks(running) == nil {
-			acknowledged.Add(int64(len(records)))
+			acknowledged.Add(count)
 		}
 	}
+}
+
+// A member of a consumer group, which commits in the background.
+func consume(running context.Context) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(os.Args[1]), kgo.ConsumeTopics(os.Args[2]), kgo.ConsumerGroup(os.Args[3]))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	for running.Err() == nil {
+		for _, record := range client.PollRecords(running, number(os.Args[5])).Records() {
+			acknowledged.Add(run(record))
+		}
+	}
+}
+
+var jobTime = time.Duration(number(os.Args[7])) * time.Millisecond
+
+// Runs a job, and returns whether it counts.
+func run(record *kgo.Record) int64 {
+	time.Sleep(jobTime)
+	if string(record.Key) == "hot" {
+		return 0
+	}
+	return 1
 }
 
 func number(text string) int {

@@ -1,6 +1,7 @@
 import java.io.FileWriter;
 import java.io.IOException;
 import java.io.Writer;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
@@ -48,17 +49,22 @@ public class Worker {
         }
     }
 
+    static String name(ConsumerRecord<String, String> record) {
+        var header = record.headers().lastHeader("job");
+        return header == null ? record.key() : new String(header.value(), StandardCharsets.UTF_8);
+    }
+
     static AcknowledgeType decide(ConsumerRecord<String, String> record) {
-        if (record.key().endsWith(":reject")) {
+        if (name(record).endsWith(":reject")) {
             return AcknowledgeType.REJECT;
         }
-        boolean fails = record.key().endsWith(":poison") || record.key().endsWith(":retry") && record.deliveryCount().get() == 1;
+        boolean fails = name(record).endsWith(":poison") || name(record).endsWith(":retry") && record.deliveryCount().get() == 1;
         return fails ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT;
     }
 
     static void write(Writer journal, String event, ConsumerRecord<String, String> record) throws IOException {
         long now = ChronoUnit.MICROS.between(Instant.EPOCH, Instant.now());
         String decision = decide(record).name().toLowerCase(Locale.ROOT);
-        journal.write(event + " " + now + " " + record.key() + " " + record.deliveryCount().get() + " " + decision + "\n");
+        journal.write(event + " " + now + " " + name(record) + " " + record.deliveryCount().get() + " " + decision + "\n");
     }
 }

@@ -4,6 +4,8 @@
             flight is accepted or becomes a dead letter, and none returns after its acknowledgement was confirmed
     safe    the same workers share twelve partitions of a queue from `ottla queue create`, with hangs, kills and two redrives;
             every good flight is accepted, and only poison has letters
+    ordered the same workers get the flights keyed by aircraft from an ordered queue, with hangs and kills; their journals
+            have each aircraft's flights in order
     tools   Apache Kafka's tools consume, list, describe, reset, delete and decode a share group
 
 The full run is: .ci/queues --flights flights.csv.xz --rows 336776 --kills 10
@@ -24,7 +26,7 @@ from support.processes import Processes
 from suites.queues import install
 from suites.queues.inputs import Inputs
 
-CHECKS = ("kills", "safe", "tools")
+CHECKS = ("kills", "safe", "ordered", "tools")
 
 
 def main(given: argparse.Namespace, folder: Path) -> bool:

@@ -12,8 +12,12 @@ from typing import Any, TextIO
 from confluent_kafka import AcknowledgeType, KafkaException, ShareConsumer
 
 
+def name(message: Any) -> str:
+    return dict(message.headers() or ()).get("job", message.key()).decode()
+
+
 def decide(message: Any) -> AcknowledgeType:
-    kind = message.key().decode().partition(":")[2]
+    kind = name(message).partition(":")[2]
     if kind == "reject":
         return AcknowledgeType.REJECT
     fails = kind == "poison" or (kind == "retry" and message.delivery_count() == 1)
@@ -23,7 +27,7 @@ def decide(message: Any) -> AcknowledgeType:
 def write(journal: TextIO, event: str, messages: Iterable[Any]) -> None:
     for message in messages:
         decision = decide(message).name.lower()
-        print(event, time.time_ns() // 1000, message.key().decode(), message.delivery_count(), decision, file=journal)
+        print(event, time.time_ns() // 1000, name(message), message.delivery_count(), decision, file=journal)
     journal.flush()
 
 

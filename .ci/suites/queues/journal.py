@@ -1,6 +1,6 @@
 """Reads the journal of a worker process.
 
-A line is `EVENT MICROSECONDS KEY DELIVERY_COUNT DECISION`. The event `received` is written before the decision is sent, and
+A line is `EVENT MICROSECONDS NAME DELIVERY_COUNT DECISION`. The event `received` is written before the decision is sent, and
 `confirmed` after the broker has responded to it without an error. The decision is `accept`, `release` or `reject`."""
 
 import dataclasses

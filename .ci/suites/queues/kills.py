@@ -53,10 +53,13 @@ class Feed:
         self.batch_size = batch_size
         self.written: list[tuple[bytes, str]] = []
 
+    def record(self, name: bytes, value: str) -> dict[str, object]:
+        return {"key": name, "value": value}
+
     def write(self, count: int) -> None:
         taken = itertools.islice(self.rows, count)
         records = [(f"{number}:{kind(number, row)}".encode(), json.dumps(row)) for number, row in taken]
-        batch = [{"key": key, "value": value} for key, value in records]
+        batch = [self.record(key, value) for key, value in records]
         settings = {"batch.num.messages": self.batch_size, "queue.buffering.max.messages": 0}
         self.server.admin.write(TOPIC, [batch], **settings)
         self.written += records

@@ -73,8 +73,17 @@ func main() {
 	}
 }
 
+func name(record *kgo.Record) string {
+	for _, header := range record.Headers {
+		if header.Key == "job" {
+			return string(header.Value)
+		}
+	}
+	return string(record.Key)
+}
+
 func decide(record *kgo.Record) kgo.AckStatus {
-	_, kind, _ := strings.Cut(string(record.Key), ":")
+	_, kind, _ := strings.Cut(name(record), ":")
 	switch {
 	case kind == "reject":
 		return kgo.AckReject
@@ -85,7 +94,7 @@ func decide(record *kgo.Record) kgo.AckStatus {
 }
 
 func write(journal *bufio.Writer, event string, record *kgo.Record) {
-	fmt.Fprintln(journal, event, time.Now().UnixMicro(), string(record.Key), record.DeliveryCount(), decisions[decide(record)])
+	fmt.Fprintln(journal, event, time.Now().UnixMicro(), name(record), record.DeliveryCount(), decisions[decide(record)])
 }
 
 func must(err error) {

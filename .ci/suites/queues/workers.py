@@ -1,7 +1,8 @@
 """Starts and kills a worker in each language, and collects their journals.
 
 A worker's arguments are the bootstrap servers, its journal, and the number of records to ask for. It reads the topic `flights`
-in the group `workers`, and holds the records of each poll for 100 ms. The end of a record's key says what it does then:
+in the group `workers`, and holds the records of each poll for 100 ms. A job's name is its header `job`, or else its
+key. The end of the name says what the worker does then:
 
     :accept   accepts it
     :reject   rejects it

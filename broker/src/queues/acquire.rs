@@ -1,6 +1,6 @@
 //! A fetch's attempt to acquire records from one queue.
 
-use std::{sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use ottla_core::share::{config::ShareGroupConfig, partition::FetchRules};
 use ottla_core::{
@@ -20,7 +20,8 @@ use ottla_core::{
 use tokio::sync::Notify;
 
 use super::{
-    due::DueTimes,
+    counters::GroupCounts,
+    due::{DueCounts, DueTimes},
     queue::{Active, Queue},
     reader::{Bounds, Obstacle, Reader},
     refusals,
@@ -54,7 +55,7 @@ pub(crate) struct Demand<'a> {
     pub(crate) confirms: bool,
 }
 
-/// Acquired records, and the whole batches that contain them.
+/// Acquired records, and batches that contain them.
 pub(crate) struct Delivery<E: Env> {
     pub(crate) ranges: Vec<Acquired>,
     pub(crate) parts: Vec<Records<E>>,
@@ -98,10 +99,8 @@ impl<E: Env> Queue<E> {
     pub(crate) async fn acquire(self: &Arc<Self>, demand: Demand<'_>) -> Result<Attempt<E>, Refusal> {
         let mut loaded = None;
         for _ in 0..ROUNDS_MAX {
-            if !self.may_deliver()? {
-                break;
-            }
-            let round = self.with(|active, now| self.round(active, now, &demand, loaded))?;
+            let Some(waiters) = self.may_deliver()? else { break };
+            let round = self.with(|active, now| self.round(active, now, &demand, waiters, loaded))?;
             loaded = if let Ok(Round::Cold(from)) = round { Some(from) } else { None };
             match round {
                 Ok(Round::Done(attempt)) => return Ok(attempt),
@@ -138,6 +137,7 @@ impl<E: Env> Queue<E> {
         active: &mut Active,
         now: Time,
         demand: &Demand<'_>,
+        waiters: usize,
         loaded: Option<Offset>,
     ) -> Result<Round<E>, Refusal> {
         let positions = self.positions()?;
@@ -171,19 +171,24 @@ impl<E: Env> Queue<E> {
             allows_oversized: demand.is_first,
             expected_bytes: active.delivered_bytes,
             loaded,
+            keys_from: active.machine.keys_needed_from(),
         };
-        let mut reader = Reader::new(self, bounds, due_times);
+        active.decoded.drop_below(active.machine.start());
+        let mut reader = Reader::new(self, bounds, due_times, &mut active.decoded);
         if let Some(ahead) = active.read_ahead.take() {
             reader.resume(ahead, from);
         }
-        let Demand { session, mode, batch_size, records_max, .. } = *demand;
+        let Demand { session, mut mode, batch_size, mut records_max, .. } = *demand;
+        if let Some(share) = active.machine.fair_share(&session.member, waiters, end) {
+            (mode, records_max) = (AcquireMode::RecordLimit, records_max.min(share));
+        }
         let log_start = positions.log_start;
         let fetch = Fetch { member: &session.member, mode, records_max, batch_size, from, log_start };
         let mut rules = FetchRules::default();
         (rules.follows_records, rules.confirms) = (!demand.is_first, demand.confirms);
         let ranges = active.machine.acquire(now, &fetch, rules, &mut |offset| reader.batch_at(offset));
         if let Some(due_times) = &reader.due_times {
-            self.report(active, due_times, seen);
+            self.report(&mut active.due_counts, &active.counts, due_times, seen..active.machine.end());
         }
         // librdkafka does not acknowledge markers that come without a record. Their locks would stop the queue.
         if !ranges.is_empty() && ranges.iter().all(|range| reader.are_markers(range.first, range.last)) {
@@ -231,7 +236,7 @@ impl<E: Env> Queue<E> {
         ))
     }
 
-    /// Follows the log without a fetch: counts deleted records, and passes markers and compacted and delayed records up to the next
+    /// Follows the log without a fetch: counts deleted records, and passes markers and compacted and waiting records up to the next
     /// job. These would otherwise look like work. Returns where to go on, if it has not reached that job.
     pub(super) fn follow_log(&self) -> Result<Option<Offset>, Refusal> {
         if self.follows_link() {
@@ -243,7 +248,9 @@ impl<E: Env> Queue<E> {
             let (config, end, seen) =
                 (active.machine.config().clone(), active.readable_end(&positions), active.machine.end());
             active.read_ahead = None;
+            active.decoded.clear();
             let may_pass_many = config.delay_header.is_some()
+                || config.is_ordered
                 || config.is_read_committed
                 || self.log.config().is_some_and(|log| log.compact);
             let from = self
@@ -257,8 +264,9 @@ impl<E: Env> Queue<E> {
                 allows_oversized: true,
                 expected_bytes: 0,
                 loaded: None,
+                keys_from: active.machine.keys_needed_from(),
             };
-            let mut reader = Reader::new(self, bounds, self.due_times(&config, now));
+            let mut reader = Reader::new(self, bounds, self.due_times(&config, now), &mut active.decoded);
             let (member, mode, log_start) = (&self.key.group, AcquireMode::RecordLimit, positions.log_start);
             let fetch = Fetch { member, mode, records_max: 1, batch_size: 1, from, log_start };
             let rules = FetchRules { only_looks: true, ..FetchRules::default() };
@@ -271,7 +279,7 @@ impl<E: Env> Queue<E> {
                 })
             });
             if let Some(due_times) = &reader.due_times {
-                self.report(active, due_times, seen);
+                self.report(&mut active.due_counts, &active.counts, due_times, seen..active.machine.end());
             }
             active
                 .machine
@@ -294,14 +302,13 @@ impl<E: Env> Queue<E> {
         Ok(())
     }
 
-    /// Counts and logs the unusable due times of the records from `seen` on, which the queue has seen for the first time.
-    fn report(&self, active: &mut Active, due_times: &DueTimes<'_>, seen: Offset) {
-        let new = seen..active.machine.end();
+    /// Counts and logs the unusable due times of the `new` records, which the queue has seen for the first time.
+    fn report(&self, own: &mut DueCounts, group: &GroupCounts, due_times: &DueTimes<'_>, new: Range<Offset>) {
         let count = |offsets: &[Offset]| offsets.iter().filter(|offset| new.contains(*offset)).count() as u64;
         let (invalid, beyond_retention) = (count(&due_times.invalid), count(&due_times.beyond_retention));
-        active.invalid_due_times += invalid;
-        active.due_beyond_retention += beyond_retention;
-        active.counts.add_due_times(invalid, beyond_retention);
+        own.invalid += invalid;
+        own.beyond_retention += beyond_retention;
+        group.add_due_times(invalid, beyond_retention);
         if 0 < invalid {
             self.context.warn(&format!(
                 "{self} has records whose delay header holds no time, and gives them dead letters: write \

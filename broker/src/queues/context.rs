@@ -24,6 +24,8 @@ pub(super) struct Context<E: Env> {
     pub(super) counts: Counts,
     /// The ranges and locked records of all queues.
     pub(super) size: AtomicUsize,
+    /// The bytes of all queues' decoded batches.
+    pub(super) decoded_bytes: Arc<AtomicUsize>,
     /// How many queues were loaded since the start.
     pub(super) loads: AtomicU64,
     /// A permit for each batch of dead letters.
@@ -45,6 +47,7 @@ impl<E: Env> Context<E> {
             policy,
             counts: Counts::default(),
             size: AtomicUsize::new(0),
+            decoded_bytes: Arc::default(),
             loads: AtomicU64::new(0),
             letter_batches: Semaphore::new(LETTER_BATCHES_MAX),
             sessions: Mutex::new(ShareSessions::new(common.settings.latest().share.sessions_max)),

@@ -24,6 +24,8 @@ use super::{
 /// The one limit that a healthy queue reaches whenever it is busy.
 pub(crate) const AT_LOCK_LIMIT: &str =
     "share.partition.max.record.locks is reached: new records follow as the oldest are finished.";
+/// The blocked records whose offsets a description has.
+const BLOCKED_LISTED_MAX: usize = 1_000;
 /// The partitions that are described at a time.
 const AT_ONCE: usize = 500;
 /// How long a description waits for a record from the object store.
@@ -130,11 +132,20 @@ async fn describe<E: Env>(table: &Table<E>, key: &ShareKey) -> Result<DescribedQ
             dead_letter_error: active.letter_error.clone().filter(|_| 0 < status.archiving).map(Str::from),
             removed_unfinished: status.skipped + active.totals.compacted,
             next_due_timestamp: status.next_due.map_or(-1, |due| due.0),
-            invalid_due_times: active.invalid_due_times as i64,
-            due_beyond_retention: active.due_beyond_retention as i64,
+            invalid_due_times: active.due_counts.invalid as i64,
+            due_beyond_retention: active.due_counts.beyond_retention as i64,
             limit_reached: limit
                 .filter(|_| status.end < active.readable_end(&positions))
                 .map(Str::from_static),
+            is_ordered: active.machine.config().is_ordered,
+            waiting_for_key: status.waiting_for_key,
+            blocked: status.blocked,
+            blocked_offsets: active
+                .machine
+                .blocked()
+                .take(BLOCKED_LISTED_MAX)
+                .map(|offset| offset.0)
+                .collect(),
             ..Default::default()
         };
         (described, status.first_due, active.readable_end(&positions))
@@ -169,7 +180,11 @@ async fn ready<E: Env>(queue: &Queue<E>, check: Check) -> Result<(), Refusal> {
 }
 
 fn limit_reached(status: &Status, may_grow: bool) -> Option<&'static str> {
-    if status.is_at_range_limit {
+    if status.is_at_order_limit {
+        Some(
+            "The window of the ordered queue is full: other keys' records follow as those that wait are finished.",
+        )
+    } else if status.is_at_range_limit {
         Some(
             "The partition has too many separate ranges of waiting records: new ones follow as those are finished.",
         )

@@ -13,6 +13,13 @@ const MISTAKEN: std::ops::Range<i64> = 1..100_000_000_000;
 const YEAR_MS: i64 = 365 * 86_400_000;
 const VALUE_MAX_BYTES: usize = 64;
 
+/// The records with an unusable due time that a queue has come across since its load.
+#[derive(Default)]
+pub(super) struct DueCounts {
+    pub(super) invalid: u64,
+    pub(super) beyond_retention: u64,
+}
+
 /// The search of one acquisition.
 pub(super) struct DueTimes<'a> {
     header: &'a str,

@@ -15,13 +15,18 @@ pub(super) const SMALL_SIZE: usize = 100;
 /// The groups that have counters of their own.
 pub(super) const COUNTED_GROUPS_MAX: usize = 1_000;
 
+/// The decoded batches that a queue keeps. It also keeps a single larger one.
+pub(super) const DECODED_MAX_BYTES: usize = 8 << 20;
+/// The same for all queues together.
+pub(super) const DECODED_TOTAL_MAX_BYTES: usize = 256 << 20;
+
 // One acquisition holds its queue's lock. These bound the time that it takes.
 
 /// The batch headers that one acquisition reads.
 pub(super) const HEADERS_MAX: usize = 8_192;
 /// The separate reads of one acquisition.
 pub(super) const READS_MAX: usize = 64;
-/// One acquisition searches no further batch for due times after this many uncompressed bytes.
+/// One acquisition searches no further batch for due times, and decodes none, after this many uncompressed bytes.
 pub(super) const SEARCHED_MAX_BYTES: usize = 4 << 20;
 
 /// The batches of dead letters that a broker builds or sends at a time.

@@ -16,6 +16,7 @@ use ottla_core::{
 };
 
 use super::{
+    lease::SUCCESSOR_WAIT,
     queue::Queue,
     refusals::{self, NO_STATE, RESET},
 };
@@ -44,6 +45,9 @@ pub(super) async fn load<E: Env>(queue: &Queue<E>) -> Result<(), Refusal> {
     let (check, _) = queue.next_check();
     let read = queue.context.states.read(&queue.key, queue.epoch).await;
     let (mut stored, history, totals) = read.map_err(|code| refusals::of_coordinator(code, NO_STATE))?;
+    if queue.config().is_ordered && stored.writer_epoch.is_some_and(|writer| writer != queue.epoch) {
+        queue.context.common.env.sleep(SUCCESSOR_WAIT).await;
+    }
     let log = LeaderLog::of(queue)?;
     let start = match stored.start {
         Some(start) => {

@@ -30,6 +30,9 @@ use super::read_ahead::ReadAhead;
 use super::{
     context::Context,
     counters::GroupCounts,
+    decoded::DecodedCache,
+    due::DueCounts,
+    lease::Lease,
     limits::{SMALL_SIZE, TOTAL_SIZE_MAX},
     refusals::{self, LOADING, NOT_LEADER, NOT_STARTED, RESET, UNLOADED},
 };
@@ -103,11 +106,12 @@ pub(super) struct Active {
     /// Whether a task is writing the dead letters, and why its last attempt failed.
     pub(super) writes_letters: bool,
     pub(super) letter_error: Option<String>,
-    pub(super) invalid_due_times: u64,
-    pub(super) due_beyond_retention: u64,
+    pub(super) due_counts: DueCounts,
     /// The bytes that the last fetch has got, from which the next one guesses how much to read.
     pub(super) delivered_bytes: u64,
     pub(super) read_ahead: Option<ReadAhead>,
+    pub(super) decoded: DecodedCache,
+    lease: Lease,
     /// The next read, while that waits for the object store. No fetch is woken for it meanwhile.
     pub(super) pending_read: Option<Offset>,
     /// The acknowledgements that wait for their writes.
@@ -224,10 +228,11 @@ impl<E: Env> Queue<E> {
             is_writing: false,
             writes_letters: false,
             letter_error: None,
-            invalid_due_times: 0,
-            due_beyond_retention: 0,
+            due_counts: DueCounts::default(),
             delivered_bytes: 0,
             read_ahead: None,
+            decoded: DecodedCache::new(&self.context.decoded_bytes),
+            lease: Lease::default(),
             pending_read: None,
             storing: Vec::new(),
             source,
@@ -257,6 +262,12 @@ impl<E: Env> Queue<E> {
     /// The number of records that a member holds.
     pub(crate) fn held_by(&self, member: &str) -> i64 {
         if let Phase::Active(active) = &self.lock().phase { active.machine.held_by(member) } else { 0 }
+    }
+
+    /// For how long a member has kept keys of an ordered queue from going on, if it does.
+    pub(crate) fn keys_held_for(&self, member: &str, now: Mono) -> Option<Duration> {
+        let Phase::Active(active) = &self.lock().phase else { return None };
+        active.machine.config().is_ordered.then(|| active.machine.held_for(member, now))?
     }
 
     /// Takes the group's settings from the latest metadata, if they have changed.
@@ -434,10 +445,13 @@ impl<E: Env> Queue<E> {
         }
     }
 
-    /// Whether a fetch may acquire records.
-    pub(super) fn may_deliver(&self) -> Result<bool, Refusal> {
-        let required = self.lock().required;
-        self.is_ready(required)
+    /// Returns how many fetches wait, if a fetch may acquire records.
+    pub(super) fn may_deliver(&self) -> Result<Option<usize>, Refusal> {
+        let (required, waiters) = {
+            let state = self.lock();
+            (state.required, state.waiters.len())
+        };
+        Ok(self.is_ready(required)?.then_some(waiters))
     }
 
     /// Waits until [`Queue::is_ready`]. A check has no time limit of its own.
@@ -487,6 +501,23 @@ impl<E: Env> Queue<E> {
         Ok(Storing { queue: self.clone(), stored })
     }
 
+    /// Returns what must be stored before the records that were just acquired may be sent. Only an ordered queue has to wait.
+    pub(crate) fn confirm_order(self: &Arc<Self>) -> Option<Storing<E>> {
+        let (stored, starts_writer) = {
+            let Phase::Active(active) = &mut self.lock().phase else { return None };
+            let mut write = active.machine.write_before_delivery()?;
+            if !active.lease.is_held(self.context.common.env.now()) {
+                active.machine.request_write();
+                write = active.machine.latest_write();
+            }
+            (active.await_write(write)?, active.claim_write())
+        };
+        if starts_writer {
+            self.start_writer();
+        }
+        Some(Storing { queue: self.clone(), stored: Some(stored) })
+    }
+
     /// Waits until the changes so far are stored.
     pub(super) async fn flush(self: &Arc<Self>) -> Result<(), Refusal> {
         let stored = self.with(|active, _| active.await_write(active.machine.latest_write()))?;
@@ -509,9 +540,11 @@ impl<E: Env> Queue<E> {
         let mut stored = None;
         loop {
             let (check, _) = self.next_check();
+            let began = self.context.common.env.now();
             let next = self.with(|active, _| {
-                if let Some((id, _)) = stored {
+                if let Some((id, _, began)) = stored {
                     active.machine.write_stored(id);
+                    active.lease.renew(began);
                 }
                 active.is_writing = active.machine.has_write();
                 active.take_counters();
@@ -520,13 +553,13 @@ impl<E: Env> Queue<E> {
                     .take_write()
                     .map(|(id, write)| (id, write, std::mem::take(&mut active.history), active.totals))
             })?;
-            if let Some((_, check)) = stored {
+            if let Some((_, check, _)) = stored {
                 self.pass(check);
             }
             let Some((id, write, history, totals)) = next else { return Ok(()) };
             let written = self.context.states.write(&self.key, write, history, totals).await;
             written.map_err(|code| refusals::of_coordinator(code, RESET))?;
-            stored = Some((id, check));
+            stored = Some((id, check, began));
         }
     }
 }

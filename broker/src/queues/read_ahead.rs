@@ -12,6 +12,7 @@ pub(super) struct Found {
     pub(super) place: Range<u64>,
     pub(super) first: Offset,
     pub(super) last: Offset,
+    pub(super) crc: u32,
     pub(super) contents: Contents,
     pub(super) is_control: bool,
     pub(super) is_sparse: bool,

@@ -1,22 +1,24 @@
-//! Reads the batches that one acquisition asks for. Only their headers are read, unless the group has a delay header.
+//! Reads the batches that one acquisition asks for. Only their headers are read, unless the group has a delay header
+//! or is ordered, or a small part of a batch is acquired.
 //!
 //! A read of the log checks every header in its range, and clients allow ranges of many megabytes for a few records. So the
 //! reader begins with about as much as the last fetch has needed, and reads on if that was too little.
 
-use std::ops::Range;
+use std::{io, ops::Range, sync::Arc};
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use ottla_core::record::retain::plain;
 use ottla_core::{
     env::Env,
     errors::ErrorCode,
     record::BatchView,
-    share::partition::{Acquired, Contents, LogBatch},
+    share::partition::{Acquired, Contents, Keys, LogBatch},
     types::{LeaderEpoch, Offset},
 };
 
 use super::read_ahead::{Found, ReadAhead};
 use super::{
+    decoded::{Decoded, DecodedCache, SAVING_MIN_BYTES},
     due::DueTimes,
     limits::{HEADERS_MAX, READS_MAX, SEARCHED_MAX_BYTES},
     queue::Queue,
@@ -45,6 +47,8 @@ pub(super) struct Bounds {
     pub(super) expected_bytes: u64,
     /// The offset that was just loaded into the page cache. A read there goes ahead in any case.
     pub(super) loaded: Option<Offset>,
+    /// Batches with this offset or later ones are returned with their keys.
+    pub(super) keys_from: Option<Offset>,
 }
 
 /// Why a reader has given up early.
@@ -69,13 +73,19 @@ pub(super) struct Reader<'a, E: Env> {
     runs: std::vec::IntoIter<LogBatch>,
     pub(super) due_times: Option<DueTimes<'a>>,
     buffer: BytesMut,
-    /// The uncompressed size of the aborted batches that were read.
-    aborted_bytes: usize,
+    cache: &'a mut DecodedCache,
+    /// The uncompressed size of the batches that were decoded, other than for due times.
+    decoded_bytes: usize,
     pub(super) obstacle: Option<Obstacle>,
 }
 
 impl<'a, E: Env> Reader<'a, E> {
-    pub(super) fn new(queue: &'a Queue<E>, bounds: Bounds, due_times: Option<DueTimes<'a>>) -> Reader<'a, E> {
+    pub(super) fn new(
+        queue: &'a Queue<E>,
+        bounds: Bounds,
+        due_times: Option<DueTimes<'a>>,
+        cache: &'a mut DecodedCache,
+    ) -> Reader<'a, E> {
         Reader {
             queue,
             read_bytes: bounds.expected_bytes + bounds.expected_bytes / 8,
@@ -86,7 +96,8 @@ impl<'a, E: Env> Reader<'a, E> {
             runs: Vec::new().into_iter(),
             due_times,
             buffer: BytesMut::new(),
-            aborted_bytes: 0,
+            cache,
+            decoded_bytes: 0,
             obstacle: None,
         }
     }
@@ -135,7 +146,7 @@ impl<'a, E: Env> Reader<'a, E> {
         let is_full = self.bounds.bytes_max == 0 && !self.bounds.allows_oversized;
         if self.bounds.end <= offset
             || is_full
-            || self.aborted_bytes >= SEARCHED_MAX_BYTES
+            || self.decoded_bytes >= SEARCHED_MAX_BYTES
             || self.due_times.as_ref().is_some_and(has_searched_enough)
         {
             return Ok(None);
@@ -152,13 +163,18 @@ impl<'a, E: Env> Reader<'a, E> {
                 .read_into(&mut self.buffer)
                 .map_err(|e| unreadable(&self.queue.log, &e))?;
             let plain = BatchView::new(&self.buffer).and_then(|view| plain(&view).ok());
-            self.aborted_bytes += plain.as_ref().map_or(SEARCHED_MAX_BYTES, |plain| plain.len());
+            self.decoded_bytes += plain.as_ref().map_or(SEARCHED_MAX_BYTES, |plain| plain.len());
             if plain.is_some_and(|plain| super::redriven::are_marked(&plain, self.queue.log.topic.as_str())) {
                 batch.contents = Contents::Records;
             }
         }
-        let mut whole =
-            LogBatch { first: batch.first, last: batch.last, contents: batch.contents, due: Vec::new() };
+        let mut whole = LogBatch {
+            first: batch.first,
+            last: batch.last,
+            contents: batch.contents,
+            due: Vec::new(),
+            keys: Keys::None,
+        };
         if batch.contents == Contents::Records {
             let bytes = batch.place.end - batch.place.start;
             if self.bounds.bytes_max < bytes && !self.bounds.allows_oversized {
@@ -166,6 +182,10 @@ impl<'a, E: Env> Reader<'a, E> {
             }
             self.bounds.bytes_max = self.bounds.bytes_max.saturating_sub(bytes);
             self.bounds.allows_oversized = false;
+            if !batch.is_control && self.bounds.keys_from.is_some_and(|from| batch.last >= from) {
+                whole.keys = self.decode(self.passed)?.keys();
+            }
+            let batch = &self.found[self.passed];
             if !batch.is_control && (batch.is_sparse || self.due_times.is_some()) {
                 self.buffer.clear();
                 let read = self.reads[batch.read].part(batch.place.clone()).read_into(&mut self.buffer);
@@ -180,6 +200,27 @@ impl<'a, E: Env> Reader<'a, E> {
         }
         self.passed += 1;
         Ok(self.runs.find(|run| run.last >= offset).or(Some(whole)))
+    }
+
+    /// Returns the records of the batch with this index in `found`.
+    fn decode(&mut self, index: usize) -> Result<Arc<Decoded>, Obstacle> {
+        let (batch, log) = (&self.found[index], &self.queue.log);
+        if let Some(decoded) = self.cache.get(batch.last, batch.crc) {
+            return Ok(decoded);
+        }
+        self.buffer.clear();
+        self.reads[batch.read]
+            .part(batch.place.clone())
+            .read_into(&mut self.buffer)
+            .map_err(|e| unreadable(log, &e))?;
+        let corrupt =
+            || unreadable(log, &io::Error::new(io::ErrorKind::InvalidData, "a batch fails its checksum"));
+        let decoded = Arc::new(Decoded::new(&self.buffer).ok_or_else(corrupt)?);
+        self.decoded_bytes += decoded.cost_bytes();
+        if self.buffer.len() > SAVING_MIN_BYTES {
+            self.cache.insert(batch.last, &decoded);
+        }
+        Ok(decoded)
     }
 
     /// Adds the batches from `from` on to `found`.
@@ -231,7 +272,16 @@ impl<'a, E: Env> Reader<'a, E> {
                 _ if is_aborted => Contents::Aborted,
                 _ => Contents::Records,
             };
-            found.push(Found { read, place, first, last, contents, is_control, is_sparse: view.is_sparse() });
+            found.push(Found {
+                read,
+                place,
+                first,
+                last,
+                crc: view.crc(),
+                contents,
+                is_control,
+                is_sparse: view.is_sparse(),
+            });
         });
         self.reads.push(records);
         visited.map_err(|e| unreadable(&self.queue.log, &e))
@@ -243,27 +293,52 @@ impl<'a, E: Env> Reader<'a, E> {
         later.iter().take_while(|batch| batch.first <= last).all(|batch| batch.is_control)
     }
 
-    /// Returns the parts of the log that have the batches of the `acquired` records.
-    pub(super) fn parts(&self, acquired: &[Acquired]) -> Vec<Records<E>> {
-        let mut parts: Vec<(usize, Range<u64>)> = Vec::new();
-        for batch in &self.found[..self.passed] {
-            let next = acquired.get(acquired.partition_point(|range| range.last < batch.first));
-            if next.is_none_or(|range| batch.last < range.first) {
+    /// Returns the batches of the `acquired` records. One of which little is acquired is replaced by a batch of only those records.
+    pub(super) fn parts(&mut self, acquired: &[Acquired]) -> Vec<Records<E>> {
+        let mut parts = Vec::new();
+        // Whole batches that lie together.
+        let mut span: Option<(usize, Range<u64>)> = None;
+        for index in 0..self.passed {
+            let Found { read, ref place, first, last, .. } = self.found[index];
+            let place = place.clone();
+            let later = &acquired[acquired.partition_point(|range| range.last < first)..];
+            let inside = &later[..later.partition_point(|range| range.first <= last)];
+            if inside.is_empty() {
                 continue;
             }
-            match parts.last_mut() {
-                Some((read, place)) if (*read, place.end) == (batch.read, batch.place.start) => {
-                    place.end = batch.place.end;
+            let part = self.part_of(index, inside);
+            match &mut span {
+                Some((in_read, span)) if part.is_none() && (*in_read, span.end) == (read, place.start) => {
+                    span.end = place.end
                 }
-                _ => parts.push((batch.read, batch.place.clone())),
+                _ => {
+                    let ended = std::mem::replace(&mut span, part.is_none().then_some((read, place)));
+                    parts.extend(ended.map(|(read, place)| self.reads[read].part(place)));
+                    parts.extend(part.map(Records::Remote));
+                }
             }
         }
-        parts.into_iter().map(|(read, place)| self.reads[read].part(place)).collect()
+        parts.extend(span.map(|(read, place)| self.reads[read].part(place)));
+        parts
+    }
+
+    /// Returns a batch with only the `acquired` records of the one with this index in `found`, if that saves much.
+    fn part_of(&mut self, index: usize, acquired: &[Acquired]) -> Option<Bytes> {
+        let Found { ref place, first, last, .. } = self.found[index];
+        let records: i64 =
+            acquired.iter().map(|range| range.last.min(last) - range.first.max(first) + 1).sum();
+        let may_save_much =
+            2 * records <= last - first + 1 && place.end - place.start > SAVING_MIN_BYTES as u64;
+        if !may_save_much || self.decoded_bytes >= 2 * SEARCHED_MAX_BYTES && !self.cache.has(last) {
+            return None;
+        }
+        // The client detects a corrupt batch, and the failure is noted for the partition.
+        self.decode(index).ok()?.part(acquired)
     }
 }
 
 /// Lets the partition's next reads find out what is damaged.
-fn unreadable<E: Env>(log: &Partition<E>, e: &std::io::Error) -> Obstacle {
+fn unreadable<E: Env>(log: &Partition<E>, e: &io::Error) -> Obstacle {
     log.cannot_send(e);
     Obstacle::Failed(ErrorCode::KafkaStorageError)
 }

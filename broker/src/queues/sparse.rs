@@ -2,7 +2,7 @@
 
 use ottla_core::{
     record::{BatchView, batch::records, retain::plain},
-    share::partition::{Contents, LogBatch},
+    share::partition::{Contents, Keys, LogBatch},
 };
 
 /// Splits `whole`, which describes `batch`, into its runs of records and an empty rest. The offsets between them are in none.
@@ -12,7 +12,13 @@ pub(super) fn split(batch: &BatchView<'_>, whole: &LogBatch) -> Option<Vec<LogBa
     let mut runs = Vec::from_iter(offsets.chunk_by(|a, b| *a + 1 == *b).map(|run| {
         let (first, last) = (run[0], run[run.len() - 1]);
         let [from, to] = [first, last + 1].map(|at| whole.due.partition_point(|(offset, _)| *offset < at));
-        LogBatch { first, last, contents: Contents::Records, due: whole.due[from..to].to_vec() }
+        LogBatch {
+            first,
+            last,
+            contents: Contents::Records,
+            due: whole.due[from..to].to_vec(),
+            keys: whole.keys.clone(),
+        }
     }));
     let first = *offsets.last()? + 1;
     runs.extend((first <= whole.last).then(|| LogBatch {
@@ -20,6 +26,7 @@ pub(super) fn split(batch: &BatchView<'_>, whole: &LogBatch) -> Option<Vec<LogBa
         last: whole.last,
         contents: Contents::Empty,
         due: Vec::new(),
+        keys: Keys::None,
     }));
     Some(runs)
 }

@@ -52,6 +52,10 @@ const BUGS: &[(&str, &str, &str, &str)] = &[
     ("share/archiving-not-resumed", "queue", "", "DEAD LETTER"),
     ("share/lock-lost-during-write", "queue", "", "ASSERTION: QUEUE-2"),
     ("share/delivers-aborted", "queue", "batch=1 aborted=1", "ABORTED"),
+    ("share/order-continues-before-stored", "queue", "keys=1", "KEY ORDER"),
+    ("share/order-skips-loaded-records", "queue", "keys=1 batch=1", "KEY ORDER"),
+    ("share/order-forgets-next-record", "queue", "keys=1", "STUCK"),
+    ("share/order-unblocked-by-load", "queue", "keys=1 blocks=1", "TWICE"),
     ("share/write-moves-epoch", "queue", "", "ZOMBIE"),
 ];
 

@@ -53,7 +53,7 @@ pub use self::{
     machine::MachinePlan,
     mechanisms::Mechanism,
     operator::{OperatorStep, WrongVoters},
-    queue::{DeadLetters, QueuePlan},
+    queue::{DeadLetters, Order, QueuePlan},
     rules::Rule,
     scenario::ScenarioPlan,
     shared::SharedPlan,

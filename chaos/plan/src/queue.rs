@@ -42,6 +42,8 @@ pub struct QueuePlan {
     pub record_locks: u64,
     /// Where rejected and exhausted records go.
     pub dead_letters: DeadLetters,
+    /// Whether each key's records are delivered in order.
+    pub order: Order,
     /// `share.release.backoff.ms`.
     pub backoff_ms: u64,
     /// Whether the backoff doubles with each delivery.
@@ -77,6 +79,17 @@ pub enum DeadLetters {
     Late,
 }
 
+/// The order of a queue's records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// They have none.
+    Off,
+    /// A record waits for the earlier ones with its key.
+    Key,
+    /// A failed record also blocks its key, until the operator retries or skips it.
+    Blocking,
+}
+
 impl Default for QueuePlan {
     fn default() -> QueuePlan {
         QueuePlan {
@@ -89,6 +102,7 @@ impl Default for QueuePlan {
             delivery_limit: 5,
             record_locks: 2_000,
             dead_letters: DeadLetters::Off,
+            order: Order::Off,
             backoff_ms: 0,
             exponential: false,
             delay_ms: 0,
@@ -146,6 +160,7 @@ impl QueuePlan {
             renew_one_in: pick(draw, &[0, 0, 30]),
             restart_ms: pick(draw, &[0, 1_500, 5_000]),
             reset_ms: if draw.below(5) == 0 { draw.range(1, 1_000 * seconds) } else { 0 },
+            order: pick(draw, &[Order::Off, Order::Off, Order::Off, Order::Key, Order::Blocking]),
         }
     }
 }

@@ -397,6 +397,27 @@ pub const ALL: &[Mutant] = &[
         "after an unclean election, new records at finished offsets are skipped",
         &["UNPROCESSED"],
     ),
+    queue(
+        "share/order-continues-before-stored",
+        "a key's next record is delivered before the end of the last one is stored",
+        &["KEY ORDER"],
+    ),
+    queue(
+        "share/order-skips-loaded-records",
+        "after a load, records that cannot be delivered now do not hold their keys",
+        &["KEY ORDER"],
+    ),
+    queue("share/order-forgets-next-record", "a key's next record keeps waiting", &["STUCK"]),
+    queue(
+        "share/order-unblocked-by-load",
+        "a new leader delivers a blocked record again",
+        &["WRONG COUNT", "RETURNED"],
+    ),
+    queue(
+        "share/order-ignores-successor",
+        "a replaced leader delivers a record that its successor has passed",
+        &["KEY ORDER"],
+    ),
     tiering(
         "remote/deletes-before-upload",
         "redpanda#29674: local segments go before their upload",

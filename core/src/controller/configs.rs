@@ -7,7 +7,7 @@ use super::{
     Image, Refusal, TopicImage, client_metrics,
     image::{BROKER, GROUP, MIN_IN_SYNC, SUBSCRIPTION, UNCLEAN},
     partitions::{elect_unclean, recount_eligible},
-    records::{self, Record},
+    records::{self, Feature, Record},
     refuse,
 };
 use crate::{
@@ -15,6 +15,7 @@ use crate::{
     config::{self, BrokerConfig, Kind, Setting},
     errors::ErrorCode,
     limits::STRING_LENGTH_MAX_BYTES,
+    share::config::ORDERED,
     types::{NodeId, TopicName, is_internal},
 };
 
@@ -219,6 +220,13 @@ fn record_group(
     }
     for (name, value) in values.iter().filter_map(|(name, value)| Some((name, value.as_ref()?))) {
         config::check_group(broker, name, value).or_else(|e| refuse(ErrorCode::InvalidConfig, e.why))?;
+        if name == ORDERED
+            && value.eq_ignore_ascii_case("true")
+            && image.feature(Feature::VERSION) < Feature::VERSION_ORDERED_QUEUES
+        {
+            let why = "Ordered queues need format version 7: finalize the upgrade first.";
+            return refuse(ErrorCode::UnsupportedVersion, why);
+        }
     }
     Ok(changed(GROUP, group, image.group_configs(group), values))
 }

@@ -357,6 +357,8 @@ impl Feature {
     pub const VERSION_SAFE_DEFAULTS: i16 = 7;
     /// The level at which checkpoints may be [light](crate::log::state).
     pub const VERSION_LIGHT_CHECKPOINTS: i16 = 7;
+    /// The level at which a share group may be ordered. A broker of an earlier release would ignore that.
+    pub const VERSION_ORDERED_QUEUES: i16 = 7;
     /// Kafka's feature for share groups. It is at level 0 below [`VERSION_SHARE_GROUPS`](Self::VERSION_SHARE_GROUPS).
     pub const SHARE: &str = "share.version";
 

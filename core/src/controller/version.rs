@@ -9,7 +9,7 @@
 //! | 4 | share groups, their settings and their state |
 //! | 5 | tiered topics, whose logs lack the segments below their local start |
 //! | 6 | parity blocks in the journal, and its marker file; the health of brokers in the metadata |
-//! | 7 | an unset `min.insync.replicas`, which is 2 from three replicas on |
+//! | 7 | an unset `min.insync.replicas`, which is 2 from three replicas on; light checkpoints; ordered queues |
 //!
 //! A node stops when it replays a level that its release does not support, before it serves any data in that
 //! format. A broker opens every level, but serves only from [`SERVED_MIN`] on, to which the nodes raise a lower one.

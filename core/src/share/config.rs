@@ -100,6 +100,10 @@ pub const RETAINED_TOPICS: &str = "ottla.share.retained.topics";
 pub const MEMBER_RECORDS_MAX: &str = "ottla.share.member.max.records";
 /// The group's setting for [`ShareGroupConfig::assigns_all`].
 pub const ASSIGNS_ALL: &str = "ottla.share.assign.all.partitions";
+/// The group's setting for [`ShareGroupConfig::is_ordered`].
+pub const ORDERED: &str = "ottla.share.ordered";
+/// The group's setting for [`ShareGroupConfig::blocks_on_failure`].
+pub const BLOCK_ON_FAILURE: &str = "ottla.share.ordered.block.on.failure";
 /// Stored among a group's settings, where only the controller can change it: a host, a space and a principal.
 pub const DEAD_LETTER_AUTHOR: &str = "ottla.share.dead.letter.author";
 
@@ -196,6 +200,10 @@ pub struct ShareGroupConfig {
     pub backoff_max_ms: i32,
     /// The name of the header with a record's due time.
     pub delay_header: Option<String>,
+    /// Whether a record waits until all earlier ones with its key are durably finished.
+    pub is_ordered: bool,
+    /// Whether a failed record waits for an operator instead of getting a dead letter. Only an ordered group does that.
+    pub blocks_on_failure: bool,
     /// How many records a member may hold on one broker.
     pub member_records_max: Option<i32>,
     /// Whether each member is assigned all partitions of its topics.
@@ -260,6 +268,8 @@ impl ShareGroupConfig {
             backoff_ms: number("share.release.backoff.ms").min(backoff_limit_ms),
             backoff_max_ms: number("share.release.backoff.max.ms"),
             delay_header: optional("ottla.share.delay.header"),
+            is_ordered: is_true(ORDERED),
+            blocks_on_failure: is_true(ORDERED) && is_true(BLOCK_ON_FAILURE),
             member_records_max: Some(number(MEMBER_RECORDS_MAX)).filter(|most| *most > 0),
             assigns_all: is_true(ASSIGNS_ALL),
             dead_letter_author_groups: own

@@ -15,6 +15,10 @@ pub(crate) const UNPACKED_RANGES_MAX: usize = 4_000;
 /// A share partition with this many packed ranges takes no new records from the log. Each takes 2 to 10 bytes.
 pub(crate) const PACKED_RANGES_MAX: usize = 2_500_000;
 
+/// An ordered share partition that knows the keys of this many unfinished records reads no further. Each takes about 100 bytes,
+/// and at most two ranges.
+pub const ORDERED_RECORDS_MAX: usize = 40_000;
+
 /// The share partitions in one partition of `__share_group_state`.
 pub const STATES_PER_SHARD_MAX: usize = 100_000;
 /// The partitions in all share sessions of a broker.
@@ -25,3 +29,4 @@ pub const GROUP_ID_MAX_BYTES: usize = i16::MAX as usize;
 pub const MEMBER_ID_MAX_BYTES: usize = 1_024;
 
 const _: () = assert!(RANGES_AND_LOCKS_MAX + 2 * EXACT_RANGES_MAX < STORED_RANGES_MAX);
+const _: () = assert!(2 * ORDERED_RECORDS_MAX < RANGES_MAX);

@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod apply;
+pub mod blocked_jobs;
 pub mod configuration;
 pub mod connectors;
 pub mod dead_letters;

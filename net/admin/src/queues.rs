@@ -26,6 +26,8 @@ pub const SHARE: &str = "share";
 /// How long a question is repeated while a coordinator or a leader loads.
 const LOADED_WITHIN: Duration = Duration::from_secs(2);
 const GROUPS_AT_ONCE: usize = 50;
+/// The blocked jobs that a sentence names.
+const OFFSETS_NAMED: usize = 10;
 
 /// A share group in all of its partitions.
 pub struct Queue {
@@ -81,11 +83,31 @@ impl QueuePartition {
         Some(format!("{letters} of {} cannot be written: {why}", self.name()))
     }
 
+    /// Says which failed jobs block their keys, if any.
+    pub fn blocked_keys(&self) -> Option<String> {
+        let status = self.status.as_ref().ok().filter(|status| status.blocked > 0)?;
+        let named = Vec::from_iter(status.blocked_offsets.iter().take(OFFSETS_NAMED).map(i64::to_string));
+        let rest = match status.blocked - named.len() as i64 {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        let (jobs, block) = match status.blocked {
+            1 => ("job at offset", "blocks its key"),
+            _ => ("jobs at offsets", "block their keys"),
+        };
+        Some(format!(
+            "the failed {jobs} {}{rest} of {} {block}: use `ottla queue retry` or `ottla queue skip`",
+            named.join(", "),
+            self.name()
+        ))
+    }
+
     /// Says that a limit keeps back all new records, and that workers have nothing to finish that would end this.
     fn stall(&self) -> Option<String> {
         let status =
             self.status.as_ref().ok().filter(|status| status.in_flight + status.awaiting_retry == 0)?;
-        self.limit(status)
+        // Records that wait for their key follow a job that workers can take, unless that is not due.
+        self.limit(status).filter(|_| status.waiting_for_key == 0 || status.not_due > 0)
     }
 
     fn limit(&self, status: &QueueStatus) -> Option<String> {
@@ -116,7 +138,7 @@ impl QueuePartition {
             (0 < count).then(|| format!("{before} {} of {name} {after}", counted(count, "record")))
         };
 
-        counts.into_iter().filter_map(sentence).chain(self.limit(status)).collect()
+        counts.into_iter().filter_map(sentence).chain(self.blocked_keys()).chain(self.limit(status)).collect()
     }
 }
 
@@ -143,6 +165,13 @@ impl Queue {
         Ok(Queue { partitions: offsets.into_iter().map(partition).collect() })
     }
 
+    /// Whether a leader has said that the group is ordered.
+    pub fn is_ordered(&self) -> bool {
+        self.partitions
+            .iter()
+            .any(|partition| partition.status.as_ref().is_ok_and(|status| status.is_ordered))
+    }
+
     /// The unfinished records of all partitions, if all are known.
     pub fn lag(&self) -> Option<i64> {
         self.partitions.iter().map(|partition| partition.offset.lag).sum()
@@ -164,7 +193,7 @@ impl Queue {
         self.partitions.iter().filter_map(QueuePartition::stuck_dead_letters).collect()
     }
 
-    /// A sentence for each loss of records, each wrong due time and each limit that is reached.
+    /// A sentence for each loss of records, each wrong due time, blocked keys, and each limit that is reached.
     pub fn warnings(&self) -> Vec<String> {
         self.partitions.iter().flat_map(QueuePartition::warnings).chain(self.danger()).collect()
     }
@@ -272,7 +301,7 @@ pub(crate) async fn deletion_risk<E: Env>(
 /// What a look at all share groups has found.
 #[derive(Default)]
 pub struct QueueCheck {
-    /// By group, the first sentence about dead letters that cannot be written, or a partition that has stalled at a limit.
+    /// By group, the first sentence about dead letters that cannot be written, blocked keys, or a partition that has stalled at a limit.
     pub stuck: BTreeMap<String, String>,
     /// A group whose dropped records the cluster's health may not show yet.
     pub dropping: Option<String>,
@@ -311,8 +340,10 @@ impl QueueCheck {
     fn add(&mut self, group: &str, queue: Result<Queue, ClientError>) {
         let failure = match queue {
             Ok(queue) => {
-                let stuck =
-                    queue.partitions.iter().find_map(|p| p.stuck_dead_letters().or_else(|| p.stall()));
+                let stuck = queue
+                    .partitions
+                    .iter()
+                    .find_map(|p| p.stuck_dead_letters().or_else(|| p.blocked_keys()).or_else(|| p.stall()));
                 self.stuck.extend(stuck.or_else(|| queue.danger()).map(|why| (group.to_owned(), why)));
                 if queue
                     .partitions

@@ -1,6 +1,6 @@
 //! A worker of a queue that keeps a journal of what it receives, and of which acknowledgements the broker confirms.
 //!
-//! The suite `.ci/queues` runs it beside workers in other languages. A record's key says what is to happen to it.
+//! The suite `.ci/queues` runs it beside workers in other languages. A job's name says what is to happen to it.
 
 // The journals of several processes are compared by the system's clock.
 #![allow(clippy::disallowed_methods)]
@@ -17,8 +17,13 @@ use ottla_client::{
     share::{Acknowledgement, AcquireMode, Outcome, ShareConfig, ShareConsumer, ShareRecord},
 };
 
+fn name(record: &ShareRecord) -> &[u8] {
+    let header = record.headers.iter().find(|(name, _)| name == "job");
+    header.map_or(&record.key, |(_, value)| value).as_deref().unwrap_or_default()
+}
+
 fn decide(record: &ShareRecord) -> (Acknowledgement, &'static str) {
-    let key = record.key.as_deref().unwrap_or_default();
+    let key = name(record);
     if key.ends_with(b":reject") {
         (Acknowledgement::Reject, "reject")
     } else if key.ends_with(b":poison") || key.ends_with(b":retry") && record.delivery_count == 1 {
@@ -30,7 +35,7 @@ fn decide(record: &ShareRecord) -> (Acknowledgement, &'static str) {
 
 fn write(journal: &mut impl Write, event: &str, record: &ShareRecord) -> io::Result<()> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_err(io::Error::other)?.as_micros();
-    let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default());
+    let key = String::from_utf8_lossy(name(record));
     writeln!(journal, "{event} {now} {key} {} {}", record.delivery_count, decide(record).1)
 }
 

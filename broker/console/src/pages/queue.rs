@@ -96,7 +96,7 @@ pub(super) async fn blocks<E: Env>(
         }
         _ => Cell::count(dead),
     };
-    let facts = Facts::default()
+    let mut facts = Facts::default()
         .with("State", state_badge(&group.state))
         .with("Lag", Cell::count(queue.lag()))
         .with("In flight", Cell::count(queue.total(|s| s.in_flight)))
@@ -108,6 +108,11 @@ pub(super) async fn blocks<E: Env>(
         .with("Members", count(group.members.len()))
         .with("Finished per second", Cell::rate(finished))
         .with("Protocol", Cell::from(group.kind));
+    if queue.is_ordered() {
+        facts = facts
+            .with("Waiting for their key", Cell::count(queue.total(|s| s.waiting_for_key)))
+            .with("Blocked", Cell::count(queue.total(|s| s.blocked)));
+    }
     let columns = [
         "Partition",
         "Start offset",

@@ -111,7 +111,7 @@ enum Command {
     Topic(topic::TopicArguments),
     /// Lists, describes, configures and deletes consumer groups and share groups, and resets their offsets.
     Group(group::GroupArguments),
-    /// Creates work queues.
+    /// Creates work queues, and retries or skips their blocked jobs.
     Queue(queue::QueueArguments),
     /// Lists, describes and aborts transactions, and finds hanging ones.
     Txn(txn::TxnArguments),

@@ -4,15 +4,19 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use ottla_admin::{
+    blocked_jobs::{self, Selection},
     safe_queue::{LETTER_TOPIC, SafeQueue},
     settings::Edits,
 };
-use ottla_client::table::NewTopic;
-use ottla_core::{config::keys::Scope, share::config::MEMBER_RECORDS_MAX};
+use ottla_client::{Client, share::Resolution, table::NewTopic};
+use ottla_core::{
+    config::keys::Scope,
+    share::config::{BLOCK_ON_FAILURE, MEMBER_RECORDS_MAX, ORDERED},
+};
 use ottla_net::env::TokioEnv;
 use serde_json::json;
 
-use super::{Connect, Failure, Output, complete, consent, printable, terminal::print_result};
+use super::{Connect, Failure, Output, complete, consent, counted, printable, terminal::print_result};
 
 #[derive(Args)]
 pub(super) struct QueueArguments {
@@ -29,6 +33,29 @@ enum QueueCommand {
     /// The group starts at the beginning, and retries with a backoff. Retention and compaction wait for its unfinished jobs, and its
     /// dead letters do not expire. A group that exists gets these settings, and keeps its progress. `ottla group` does the rest.
     Create(Create),
+    /// Gives failed jobs that block their keys one more delivery.
+    Retry(Blocked),
+    /// Turns failed jobs that block their keys into dead letters, so that their keys continue.
+    Skip(Blocked),
+}
+
+#[derive(Args)]
+struct Blocked {
+    /// The share group.
+    #[arg(add = complete::groups())]
+    group: String,
+    /// The jobs' offsets, comma-separated.
+    #[arg(long, value_delimiter = ',', required_unless_present = "all")]
+    offset: Vec<i64>,
+    /// Takes all blocked jobs, up to 1,000 in each partition.
+    #[arg(long, conflicts_with = "offset")]
+    all: bool,
+    /// The jobs' topic (default: any).
+    #[arg(long, add = complete::topics())]
+    topic: Option<String>,
+    /// The jobs' partition (default: any).
+    #[arg(long, short)]
+    partition: Option<i32>,
 }
 
 #[derive(Args)]
@@ -57,13 +84,48 @@ struct Create {
     /// How many jobs a worker may hold from each broker, or 0 for any number (default: 50).
     #[arg(long, value_name = "N")]
     prefetch: Option<u32>,
+    /// Delivers a job only once all earlier jobs with its key are finished.
+    #[arg(long)]
+    ordered: bool,
+    /// Lets a job that fails for good block its key until it is retried or skipped, instead of becoming a dead letter.
+    #[arg(long, requires = "ordered")]
+    block_on_failure: bool,
     /// Another setting of the group, as name=value.
     #[arg(long = "config", short)]
     configs: Vec<String>,
 }
 
 pub(super) async fn main(env: TokioEnv, arguments: QueueArguments, output: Output) -> Result<(), Failure> {
-    let QueueCommand::Create(create) = arguments.command;
+    let (jobs, resolution) = match arguments.command {
+        QueueCommand::Create(queue) => return create(&env, &arguments.connect, queue, output).await,
+        QueueCommand::Retry(jobs) => (jobs, Resolution::Retry),
+        QueueCommand::Skip(jobs) => (jobs, Resolution::Skip),
+    };
+    resolve(&arguments.connect.client(&env).await?, jobs, resolution, output).await
+}
+
+async fn resolve(
+    client: &Client,
+    jobs: Blocked,
+    resolution: Resolution,
+    output: Output,
+) -> Result<(), Failure> {
+    let selection = Selection { topic: jobs.topic, partition: jobs.partition, offsets: jobs.offset };
+    let plan = blocked_jobs::resolve(client, &jobs.group, selection, resolution).await?;
+    let resolved = consent::apply(plan, false, output).await?;
+    let count: usize = resolved.jobs.iter().map(|(_, offsets)| offsets.len()).sum();
+    let verb = if resolution == Resolution::Retry { "retried" } else { "skipped" };
+    let mut text = format!("{verb} {}", counted(count, "job"));
+    if resolved.remaining > 0 {
+        text += &format!("; run this again for the other {}", resolved.remaining);
+    }
+    let partitions = resolved.jobs.iter().map(
+        |((topic, partition), offsets)| json!({ "topic": topic, "partition": partition, "offsets": offsets }),
+    );
+    print_result(output, text, json!({ verb: Vec::from_iter(partitions), "remaining": resolved.remaining }))
+}
+
+async fn create(env: &TokioEnv, connect: &Connect, create: Create, output: Output) -> Result<(), Failure> {
     let topic = create.topic.as_str();
     let edits = Edits::parse(Scope::Group, &create.configs, &[])?;
     let mut settings = edits.pairs();
@@ -75,7 +137,10 @@ pub(super) async fn main(env: TokioEnv, arguments: QueueArguments, output: Outpu
     ] {
         settings.extend(value.map(|value| (name.to_owned(), value.to_string())));
     }
-    let client = arguments.connect.client(&env).await?;
+    for (name, is_on) in [(ORDERED, create.ordered), (BLOCK_ON_FAILURE, create.block_on_failure)] {
+        settings.extend(is_on.then(|| (name.to_owned(), "true".to_owned())));
+    }
+    let client = connect.client(env).await?;
     let group = create.group.as_deref().unwrap_or(topic);
     let new_topic = NewTopic::new(create.partitions.unwrap_or(-1), create.replication_factor);
     let plan = SafeQueue { group, topic, new_topic, settings }.plan(&client).await?;

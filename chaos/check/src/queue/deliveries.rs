@@ -14,7 +14,7 @@ pub(super) fn check(deliveries: &[Delivery], rules: &Rules) -> Vec<Violation> {
         by_record.entry((delivery.is_after_reset, delivery.place)).or_default().push(delivery);
     }
     let check_record = |all: &Vec<&Delivery>| {
-        let is_stable = !(rules.may_lose || rules.may_reset_again && all[0].is_after_reset);
+        let is_stable = rules.is_stable(all[0]);
         let mut pairs = (0..all.len()).flat_map(|a| (0..all.len()).map(move |b| (a, b)));
         all.iter().find_map(|delivery| alone(delivery, rules)).or_else(|| {
             pairs.find_map(|(a, b)| (a != b && is_stable).then(|| pair(all[a], all[b], rules)).flatten())
@@ -23,13 +23,14 @@ pub(super) fn check(deliveries: &[Delivery], rules: &Rules) -> Vec<Violation> {
     by_record.values().filter_map(check_record).collect()
 }
 
-fn describe(delivery: &Delivery) -> String {
+pub(super) fn describe(delivery: &Delivery) -> String {
     let Delivery { worker, count, leader, received, .. } = delivery;
     format!("q{worker} from b{leader} at {received:.3?} with count {count}")
 }
 
 fn alone(delivery: &Delivery, rules: &Rules) -> Option<Violation> {
-    let (id, why) = if !(1..=rules.delivery_limit).contains(&delivery.count) {
+    let is_retried = delivery.resolved_at.is_some_and(|at| at < delivery.received);
+    let (id, why) = if delivery.count < 1 || delivery.count > rules.delivery_limit && !is_retried {
         ("WRONG COUNT", format!("the limit is {}", rules.delivery_limit))
     } else if delivery.place.offset < delivery.origin.log_start {
         ("DELETED", format!("the log starts at offset {}", delivery.origin.log_start))
@@ -51,7 +52,9 @@ fn pair(first: &Delivery, second: &Delivery, rules: &Rules) -> Option<Violation>
     let precedes = |at: Duration| at < second.requested && !second.origin.is_outdated;
     let has_same_memory = first.origin.memory.is_some() && first.origin.memory == second.origin.memory;
     let is_next = has_same_memory && first.count < second.count;
-    let (id, why) = if first.confirmed(&[Kind::Accept, Kind::Reject]).is_some_and(precedes) {
+    let is_retried = second.resolved_at.is_some_and(|at| at < second.received);
+    let finishing: &[Kind] = if is_retried { &[Kind::Accept] } else { &[Kind::Accept, Kind::Reject] };
+    let (id, why) = if first.confirmed(finishing).is_some_and(precedes) {
         ("RETURNED", "it was finished")
     } else if second.count < first.count && precedes(first.received) {
         ("WRONG COUNT", "it had gone")
@@ -61,7 +64,7 @@ fn pair(first: &Delivery, second: &Delivery, rules: &Rules) -> Option<Violation>
         ("WRONG COUNT", "the leader has loaded no state since it went")
     } else if is_next && second.received < held_until(first, rules) {
         ("TWO HOLDERS", "it is still locked after it went")
-    } else if is_next && second.received < backoff_until(first, rules) {
+    } else if is_next && !is_retried && second.received < backoff_until(first, rules) {
         ("NOT DUE", "its backoff is running after it went")
     } else {
         return None;
@@ -88,7 +91,7 @@ fn lock_end(delivery: &Delivery, rules: &Rules) -> Duration {
 
 /// Until when a worker has certainly held a record. The end of its session would release the record, but the client sends no
 /// acknowledgement after that. So the session has lasted until the last one that was confirmed.
-fn held_until(delivery: &Delivery, rules: &Rules) -> Duration {
+pub(super) fn held_until(delivery: &Delivery, rules: &Rules) -> Duration {
     let mut given = delivery.acknowledgements.iter();
     let last = given.rfind(|given| matches!(given.outcome, Outcome::Confirmed(_)));
     last.map_or(Duration::ZERO, |last| last.asked.min(lock_end(delivery, rules)))

@@ -2,6 +2,7 @@
 
 mod completion;
 mod deliveries;
+mod order;
 #[cfg(test)]
 mod tests;
 
@@ -76,6 +77,8 @@ pub struct Origin {
     pub is_outdated: bool,
     /// The leader's lowest log start offset.
     pub log_start: i64,
+    /// The highest log start offset that any replica has had until then.
+    pub highest_log_start: i64,
 }
 
 /// A record that a worker has received. Times are those of the run.
@@ -89,6 +92,10 @@ pub struct Delivery {
     pub digest: u64,
     /// The digest of its key and value alone.
     pub contents: u64,
+    /// The digest of its key, if it has one.
+    pub key: Option<u64>,
+    /// When an operator first asked to retry or skip the record.
+    pub resolved_at: Option<Duration>,
     /// The delivery count.
     pub count: i16,
     /// The node that delivered it.
@@ -137,11 +144,28 @@ pub struct Rules {
     pub may_lose: bool,
     /// A request to reset the offsets went unanswered, so it may have been applied again at any later time.
     pub may_reset_again: bool,
+    /// `ottla.share.ordered`.
+    pub is_ordered: bool,
+    /// `ottla.share.ordered.block.on.failure`.
+    pub blocks_on_failure: bool,
+    /// Compaction may remove unfinished records.
+    pub may_compact: bool,
 }
 
-/// Checks what workers have received, and returns the first violation for each record.
+impl Rules {
+    /// Whether the stored state cannot go back after a delivery.
+    fn is_stable(&self, delivery: &Delivery) -> bool {
+        !(self.may_lose || self.may_reset_again && delivery.is_after_reset)
+    }
+}
+
+/// Checks what workers have received, and returns the first violation for each record and each key.
 pub fn check_deliveries(deliveries: &[Delivery], rules: &Rules) -> Vec<Violation> {
-    deliveries::check(deliveries, rules)
+    let mut found = deliveries::check(deliveries, rules);
+    if rules.is_ordered {
+        found.extend(order::check(deliveries, rules));
+    }
+    found
 }
 
 /// Checks that the group has finished only what it may, and returns the violations.

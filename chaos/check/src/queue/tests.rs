@@ -9,6 +9,9 @@ const RULES: Rules = Rules {
     has_dead_letters: true,
     may_lose: false,
     may_reset_again: false,
+    is_ordered: false,
+    blocks_on_failure: false,
+    may_compact: false,
 };
 const OWED: Owed = Owed { place: Place { partition: 0, offset: 0 }, digest: 0 };
 
@@ -151,4 +154,20 @@ fn the_final_position_is_recounted() {
     assert_eq!(check(2, Some(0), None, false), "UNPROCESSED");
     assert_eq!(check(2, Some(0), Some(1), false), "");
     assert_eq!(check(2, Some(0), Some(0), false), "UNCOUNTED");
+}
+
+#[test]
+fn a_key_has_one_record_in_flight_and_never_goes_back() {
+    let rules = Rules { is_ordered: true, blocks_on_failure: true, ..RULES };
+    let first = |at, given: &[(Kind, u64)]| Delivery { key: Some(7), ..delivery(at, 1, given) };
+    let second = |at| Delivery { place: Place { partition: 0, offset: 1 }, ..first(at, &[]) };
+    let check = |history: [Delivery; 2]| ids(check_deliveries(&history, &rules));
+    assert_eq!(check([first(0, &[(Kind::Accept, 50)]), second(60)]), "");
+    assert_eq!(check([first(0, &[(Kind::Accept, 50)]), second(20)]), "KEY ORDER");
+    assert_eq!(check([first(0, &[(Kind::Accept, 50)]), Delivery { key: Some(8), ..second(20) }]), "");
+    let outdated = Origin { is_outdated: true, ..Origin::default() };
+    assert_eq!(check([second(0), Delivery { origin: outdated, ..first(20, &[]) }]), "KEY ORDER");
+    let rejected = first(0, &[(Kind::Reject, 50)]);
+    assert_eq!(check([rejected.clone(), second(100)]), "KEY ORDER");
+    assert_eq!(check([Delivery { resolved_at: Some(ms(80)), ..rejected }, second(100)]), "");
 }

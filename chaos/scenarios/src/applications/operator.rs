@@ -220,7 +220,8 @@ impl Operator {
             self.number += 1;
             for workload in self.workloads() {
                 let record = ProducerRecord::new(workload.name(), format!("{:<VALUE_BYTES$}", self.number));
-                let receipt = producer.post(record.with_key(self.number.to_string())).await;
+                let key = if workload == Workload::Queue { self.number % queue::KEYS } else { self.number };
+                let receipt = producer.post(record.with_key(key.to_string())).await;
                 receipts.push((workload, self.number, receipt));
             }
             self.sleep_ms(self.below(100)).await;

@@ -21,6 +21,9 @@ pub(super) struct Outside {
     /// How often each job has succeeded, and the jobs that have failed once.
     pub(super) runs: BTreeMap<u64, u32>,
     pub(super) rejected: BTreeSet<u64>,
+    /// The poll in which each job has first arrived, and the number of polls.
+    pub(super) arrivals: BTreeMap<u64, u64>,
+    pub(super) polls: u64,
     pub(super) stop: Option<String>,
 }
 

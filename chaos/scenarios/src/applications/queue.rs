@@ -1,6 +1,9 @@
-//! A queue whose first job is not due during the run, so that only its hold retains the others. Some jobs fail once.
+//! An ordered queue whose first job is not due during the run, so that only its hold retains the others. Some jobs fail once.
 
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use ottla_admin::{
     redrive::{self, Options, Report},
@@ -22,6 +25,8 @@ pub(super) const GROUP: &str = "workers";
 pub(super) const LETTERS: &str = "dlq.workers";
 /// The number of the job that is not due.
 const DELAYED: u64 = 0;
+/// The other jobs have so many keys in turn.
+pub(super) const KEYS: u64 = 7;
 
 pub(super) async fn create(client: &Client<SimEnv>, topic: &str, replicas: usize) -> Result<(), String> {
     let env = client.env();
@@ -29,6 +34,7 @@ pub(super) async fn create(client: &Client<SimEnv>, topic: &str, replicas: usize
         ("share.record.lock.duration.ms", "3000"),
         ("share.delivery.count.limit", "10"),
         ("ottla.share.delay.header", "due"),
+        ("ottla.share.ordered", "true"),
     ];
     let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
     let queue =
@@ -52,8 +58,11 @@ pub(super) async fn work(Process { client, input, outside, stopping }: Process) 
             continue;
         };
         let mut outside = outside.lock();
+        outside.polls += 1;
+        let poll = outside.polls;
         for record in &records {
             let job = number_of(record);
+            outside.arrivals.entry(job).or_insert(poll);
             if job % 5 == 3 && outside.rejected.insert(job) {
                 consumer.reject(record);
             } else {
@@ -85,7 +94,22 @@ pub(super) async fn offsets_with_letters(client: &Client<SimEnv>) -> Result<Vec<
 pub(super) fn compare(outside: &Outside, jobs: &[u64]) -> Result<(), String> {
     let left = Vec::from_iter(jobs.iter().filter(|job| !outside.runs.contains_key(job)));
     match left[..] {
-        [&DELAYED] => Ok(()),
+        [&DELAYED] => check_order(outside, jobs),
         _ => Err(format!("has the unfinished jobs {left:?}, instead of only job {DELAYED}")),
     }
+}
+
+/// Each job first arrives in a later poll than the job before it with its key. Restores and failovers may repeat jobs.
+fn check_order(outside: &Outside, jobs: &[u64]) -> Result<(), String> {
+    let mut last_by_key = BTreeMap::new();
+    for job in BTreeSet::from_iter(jobs).into_iter().filter(|job| **job != DELAYED) {
+        if let Some(before) = last_by_key.insert(job % KEYS, job)
+            && outside.arrivals[job] <= outside.arrivals[before]
+        {
+            return Err(format!(
+                "has got job {job} before it had finished job {before}, which has the same key"
+            ));
+        }
+    }
+    Ok(())
 }

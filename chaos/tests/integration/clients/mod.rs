@@ -13,6 +13,7 @@ mod moves;
 mod nodes;
 mod operations;
 mod pods;
+mod queue_order;
 mod queue_totals;
 mod queues;
 mod quotas;

@@ -81,6 +81,17 @@ pub fn retain(
     ))
 }
 
+/// Returns a batch with this header, whose records are the `count` uncompressed ones in `plain`.
+///
+/// # Panics
+/// `header` is too short.
+pub fn with_plain_records(header: &[u8], plain: &[u8], count: i32) -> Bytes {
+    let view = BatchView::new(header).expect("it is a header");
+    let attributes = view.attributes() & !attributes::CODEC;
+    let (base_timestamp, max_timestamp) = (view.base_timestamp(), view.max_timestamp());
+    rebuild(header, plain, Header { attributes, base_timestamp, max_timestamp, count })
+}
+
 fn is_tombstone(record: &Record<'_>) -> bool {
     record.key.is_some() && record.value.is_none()
 }

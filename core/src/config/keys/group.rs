@@ -85,6 +85,12 @@ pub(in crate::config) const OTTLA: &[Key] = &[
     topic("ottla.share.member.max.records", Int, "0", AtLeast(0), &[])
         .effect(Queues, "How many records a member of a share group may hold on each broker. The client's own limit is then \
             exact too, instead of being rounded up to whole batches. With 0, there is no limit."),
+    topic("ottla.share.ordered", Boolean, "false", Any, &[])
+        .effect(Queues, "Whether a share group delivers a record only once all earlier records of its partition with the same \
+            key are finished. It needs format version 7."),
+    topic("ottla.share.ordered.block.on.failure", Boolean, "false", Any, &[])
+        .effect(Queues, "Whether a record that is rejected or reaches the delivery limit in an ordered group blocks its key until \
+            an operator retries or skips it. Otherwise it gets a dead letter, and its key continues."),
     topic("ottla.share.retained.topics", List, "", Any, &[])
         .effect(Queues, "The topics whose retention and compaction wait until this share group has finished a record."),
 ];

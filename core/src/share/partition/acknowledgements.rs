@@ -35,6 +35,10 @@ impl AcknowledgeType {
 pub const HAND_BACK: i8 = 100;
 /// Ottla's own acknowledge type for a record that is about to reach the application. Its delivery counts, and its lock starts again.
 pub const CONFIRM: i8 = 101;
+/// Ottla's own acknowledge type with which an operator gives a blocked record one more delivery. It applies to a whole batch.
+pub const RETRY_BLOCKED: i8 = 102;
+/// Ottla's own acknowledge type with which an operator gives a blocked record up. It applies to a whole batch.
+pub const SKIP_BLOCKED: i8 = 103;
 /// What a member that confirms redeliveries adds to its `ShareAcquireMode`.
 pub const CONFIRMING_MODE: i8 = 100;
 
@@ -50,6 +54,10 @@ pub struct Acknowledgement<'a> {
 }
 
 impl Acknowledgement<'_> {
+    fn is_operators(&self) -> bool {
+        matches!(self.types, [RETRY_BLOCKED | SKIP_BLOCKED])
+    }
+
     /// Returns the runs of one type, each with its first offset and its end. The batch must have passed [`check_form`].
     pub(super) fn runs(&self) -> impl Iterator<Item = (Offset, Offset, i8)> {
         let mut next = self.first;
@@ -65,7 +73,7 @@ impl Acknowledgement<'_> {
 pub(super) fn check_form(batches: &[Acknowledgement<'_>], is_renew_request: bool) -> Result<bool, Refusal> {
     let valid = |is_valid, message| require(is_valid, ErrorCode::InvalidRequest, message);
     let (mut next, mut renews) = (Offset(0), false);
-    for &Acknowledgement { first, last, types } in batches {
+    for batch @ &Acknowledgement { first, last, types } in batches {
         let is_ordered = next <= first && first <= last && last.0 < i64::MAX;
         valid(is_ordered, "Acknowledged ranges must ascend from 0 and must not overlap.")?;
         let is_complete = types.len() == 1 || types.len() as i64 == last - first + 1;
@@ -73,7 +81,7 @@ pub(super) fn check_form(batches: &[Acknowledgement<'_>], is_renew_request: bool
         let are_known = types
             .iter()
             .all(|number| AcknowledgeType::of(*number).is_some() || [HAND_BACK, CONFIRM].contains(number));
-        valid(are_known, "An acknowledge type is unknown.")?;
+        valid(are_known || batch.is_operators(), "An acknowledge type is unknown.")?;
         renews |= types.contains(&(AcknowledgeType::Renew as i8));
         next = last + 1;
     }
@@ -81,7 +89,7 @@ pub(super) fn check_form(batches: &[Acknowledgement<'_>], is_renew_request: bool
     Ok(renews)
 }
 
-/// Checks that `member` holds each acknowledged record from the start offset on.
+/// Checks that `member` holds each acknowledged record from the start offset on. For an operator, they must be blocked.
 pub(super) fn check_holder(
     window: &Window,
     member: &str,
@@ -92,10 +100,14 @@ pub(super) fn check_holder(
     if batch.last < window.start() {
         return Ok(());
     }
+    let mut ranges = window.ranges_from(batch.first).take_while(|(first, _)| *first <= batch.last);
+    if batch.is_operators() {
+        let are_blocked = batch.last < window.end() && ranges.all(|(_, range)| range.state == State::Blocked);
+        return require(are_blocked, ErrorCode::InvalidRecordState, "The record is not blocked.");
+    }
     require(window.start() < window.end(), ErrorCode::InvalidRecordState, NOT_HELD)?;
     let message = "The acknowledged offsets go beyond the acquired records.";
     require(batch.last < window.end(), ErrorCode::InvalidRequest, message)?;
-    let mut ranges = window.ranges_from(batch.first).take_while(|(first, _)| *first <= batch.last);
     let is_held = ranges.all(
         |(_, range)| matches!(&range.state, State::Acquired { member: holder, .. } if **holder == *member),
     );

@@ -30,6 +30,7 @@ impl Admission {
         let locks_max = config.record_locks_max as i64;
         let locks = locks_max - window.index().locked_records;
         let may_wait = config.delay_header.is_some()
+            || config.is_ordered
             || config.backoff_mode != BackoffMode::Off
             || config.dead_letter_topic.is_some()
             || !window.index().letters.is_empty();

@@ -56,6 +56,19 @@ pub struct LogBatch {
     pub contents: Contents,
     /// The records that have a due time, in the order of their offsets. Empty unless the group has a delay header.
     pub due: Vec<(Offset, Timestamp)>,
+    /// The records' keys.
+    pub keys: Keys,
+}
+
+/// The keys of a batch's records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Keys {
+    /// No record has one, or the batch ends before [`keys_needed_from`](super::SharePartition::keys_needed_from).
+    None,
+    /// The records that have a key, in the order of their offsets, each with its key's hash.
+    Hashes(Arc<[(Offset, u64)]>),
+    /// The records cannot be decoded. They are delivered one at a time, after all earlier records and before all later ones.
+    Unreadable,
 }
 
 /// What a batch holds.

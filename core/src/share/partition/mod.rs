@@ -14,9 +14,11 @@
 mod acknowledgements;
 mod admission;
 mod backoff;
+mod blocking;
 mod dead_letters;
 mod fetch;
 mod narrowing;
+mod order;
 mod pack;
 mod packing;
 mod range;
@@ -28,9 +30,11 @@ mod writes;
 use std::{sync::Arc, time::Duration};
 
 pub use self::{
-    acknowledgements::{AcknowledgeType, Acknowledgement, CONFIRM, CONFIRMING_MODE, HAND_BACK},
+    acknowledgements::{
+        AcknowledgeType, Acknowledgement, CONFIRM, CONFIRMING_MODE, HAND_BACK, RETRY_BLOCKED, SKIP_BLOCKED,
+    },
     dead_letters::{DeadLetters, LetterEnd},
-    fetch::{AcquireMode, Acquired, Contents, Fetch, FetchRules, INVALID_DUE_TIME, LogBatch},
+    fetch::{AcquireMode, Acquired, Contents, Fetch, FetchRules, INVALID_DUE_TIME, Keys, LogBatch},
     range::Cause,
     status::{Counters, Status},
     writes::WriteId,
@@ -39,6 +43,7 @@ use self::{
     acknowledgements::{check_form, check_holder},
     admission::Admission,
     backoff::backoff,
+    order::KeyOrder,
     range::{Bundle, Range, State},
     selection::{Action, Selection, Step},
     window::Window,
@@ -58,6 +63,8 @@ use crate::{
 
 /// So many packed ranges take the memory of one that is not packed.
 const PACKED_PER_RANGE: i64 = 32;
+/// The same for the keys of an ordered queue.
+const KEYS_PER_RANGE: usize = 2;
 
 /// The time of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +80,8 @@ pub struct Time {
 pub struct SharePartition {
     config: Arc<ShareGroupConfig>,
     window: Window,
+    /// Present if the group is ordered.
+    order: Option<KeyOrder>,
     writes: Writes,
     /// The write that stores the first start offset; 0 if that was loaded.
     start_write: WriteId,
@@ -92,6 +101,7 @@ impl SharePartition {
         reset_to: Offset,
     ) -> SharePartition {
         let mut partition = SharePartition {
+            order: config.is_ordered.then(KeyOrder::default),
             config,
             window: Window::new(stored.start.unwrap_or(reset_to)),
             writes: Writes::new(stored.state_epoch, leader_epoch),
@@ -104,7 +114,7 @@ impl SharePartition {
         if must_store_start {
             partition.start_write = partition.writes.request();
         }
-        let packs = partition.config.packs_ranges && stored.batches.len() > UNPACKED_RANGES_MAX;
+        let packs = partition.may_pack() && stored.batches.len() > UNPACKED_RANGES_MAX;
         let mut rest = &stored.batches[..];
         while let Some(batch) = rest.first() {
             let packed = if packs { packing::load(&mut partition.window, rest) } else { 0 };
@@ -129,7 +139,12 @@ impl SharePartition {
             planted!("share/holes-lost-by-load": state = State::Finished);
             self.window.set(seen, Range::plain(first, state));
         }
+        let is_blocked = self.blocks_at(delivery_count);
+        planted!("share/order-unblocked-by-load": is_blocked = false);
         let range = match batch.state {
+            DeliveryState::Available if is_blocked => {
+                Range { delivery_count, ..Range::plain(end, State::Blocked) }
+            }
             DeliveryState::Available | DeliveryState::Acquired => {
                 let bundle = (0 < delivery_count).then_some(Bundle { first, end });
                 Range { end, state: State::Available, delivery_count, bundle }
@@ -167,12 +182,22 @@ impl SharePartition {
 
     /// The ranges and the locked records together, which the machine's memory is proportional to.
     pub fn size(&self) -> usize {
-        (self.window.ranges_and_locks() + self.window.index().packed_ranges / PACKED_PER_RANGE) as usize
+        let ranges = self.window.ranges_and_locks() + self.window.index().packed_ranges / PACKED_PER_RANGE;
+        ranges as usize + self.order.as_ref().map_or(0, |order| order.records() / KEYS_PER_RANGE)
     }
 
     /// The number of records that a member holds.
     pub fn held_by(&self, member: &str) -> i64 {
         self.window.index().locked_by_member.get(member).copied().unwrap_or(0)
+    }
+
+    /// How long ago a member has acquired or renewed the oldest record that it holds, if it holds any.
+    pub fn held_for(&self, member: &str, now: Mono) -> Option<Duration> {
+        let index = self.window.index();
+        index.locked_by_member.get(member)?;
+        let is_holder = |first: Offset| matches!(&self.window.at(first).1.state, State::Acquired { member: holder, .. } if **holder == *member);
+        let (until, _) = index.timers.iter().find(|(_, first)| is_holder(*first))?;
+        Some(self.lock_end(now).since(*until))
     }
 
     /// The group's settings.
@@ -194,7 +219,14 @@ impl SharePartition {
                 self.window.set(first, Range::plain(end, state));
             }
         }
+        // The isolation level decides which records have a place in the order.
+        let order_of = |config: &ShareGroupConfig| config.is_ordered.then_some(config.is_read_committed);
+        if order_of(&config) != order_of(&self.config) {
+            self.order = config.is_ordered.then(|| KeyOrder::new(self.writes.latest()));
+            self.window.reset_order();
+        }
         self.config = config;
+        self.unblock_by_settings();
         self.drop_unwanted_dead_letters();
         self.settle();
     }
@@ -202,7 +234,27 @@ impl SharePartition {
     /// Returns the offset to read the log from, which may be inside a batch or at the log's end. `None` if nothing can be
     /// acquired whatever the log holds.
     pub fn next_read(&self) -> Option<Offset> {
-        Admission::new(&self.window, &self.config).next_read(&self.window).filter(|_| self.is_ready())
+        let next =
+            Admission::new(&self.window, &self.config).next_read(&self.window).filter(|_| self.is_ready())?;
+        self.order.as_ref().map_or(Some(next), |order| order.next_read(&self.window, next))
+    }
+
+    /// The offset from which batches must come with their [`Keys`], if the group is ordered.
+    pub fn keys_needed_from(&self) -> Option<Offset> {
+        self.order.as_ref().map(KeyOrder::scanned_to)
+    }
+
+    /// How many records a member should get at most, if an ordered queue has too few keys for all who want records. Otherwise
+    /// a few members would hold all keys. `others` is the number of members that hold nothing and wait in a fetch.
+    pub fn fair_share(&self, member: &str, others: usize, log_end: Offset) -> Option<i32> {
+        let holders = &self.window.index().locked_by_member;
+        let members = holders.len() + usize::from(!holders.contains_key(member)) + others;
+        Some(self.order.as_ref()?.fair_share(log_end, members)? as i32)
+    }
+
+    /// The write that must be stored before acquired records are sent, if the group is ordered.
+    pub fn write_before_delivery(&self) -> Option<WriteId> {
+        self.order.as_ref().map(KeyOrder::unknown_keys_write)
     }
 
     /// Acquires records from the batches that `read` returns. It is given the next offset that can be acquired, and returns the
@@ -227,7 +279,9 @@ impl SharePartition {
         }
         let mut base = None;
         let mut read = |offset: Offset| read(offset).inspect(|batch| _ = base.get_or_insert(batch.first));
-        for step in Selection::new(&self.window, &self.config, fetch, rules, now.wall).run(&mut read) {
+        let selection =
+            Selection::new(&self.window, self.order.as_mut(), &self.config, fetch, rules, now.wall);
+        for step in selection.run(&mut read) {
             acquired.extend(self.apply(now.mono, fetch.member, rules.confirms, step));
         }
         planted!(
@@ -268,12 +322,18 @@ impl SharePartition {
             Action::Delay { first_due, last_due } => {
                 self.window.set(first, Range::plain(end, State::Delayed { first_due, last_due }));
             }
+            Action::WaitForKey => {
+                self.window.set(first, Range { delivery_count, ..Range::plain(end, State::WaitingForKey) });
+            }
             Action::Refuse => self.give_up(first, Range::plain(end, State::Available), Cause::InvalidDueTime),
             Action::Archive { is_compacted } => {
                 let count =
                     if is_compacted { &mut self.counters.compacted } else { &mut self.counters.without_job };
                 *count += (end - first) as u64;
                 self.finish(first, end, DeliveryState::Archived, delivery_count);
+                if is_compacted && let Some(order) = &mut self.order {
+                    order.note_removal(self.writes.latest());
+                }
             }
         }
         None
@@ -314,7 +374,8 @@ impl SharePartition {
                 match AcknowledgeType::of(kind) {
                     Some(kind) => self.acknowledge_range(now, first, range, kind, random),
                     None if kind == CONFIRM => self.restart_lock(now, first, range),
-                    None => self.take_back(first, range),
+                    None if kind == HAND_BACK => self.take_back(first, range),
+                    None => self.resolve(first, range, kind),
                 }
                 first = next;
             }
@@ -410,10 +471,13 @@ impl SharePartition {
     /// including those that are held or wait for a dead letter.
     pub fn advance_log_start(&mut self, log_start: Offset) {
         if self.window.start() < log_start {
+            let write = self.writes.request();
+            if let Some(order) = &mut self.order {
+                order.finish(self.window.start()..log_start, write);
+            }
             let skipped = self.window.drop_below(log_start);
             self.skipped = self.skipped.saturating_add(skipped);
             self.counters.skipped += skipped as u64;
-            self.writes.request();
             self.settle();
         }
     }
@@ -482,11 +546,16 @@ impl SharePartition {
                 | State::Delayed { .. }
                 | State::Packed(_)
                 | State::Due { .. }
+                | State::WaitingForKey
+                | State::Blocked
                 | State::Acquired { .. }
                 | State::BackingOff { .. }
                 | State::Finished => panic!("QUEUE-3"),
             };
             self.window.set(first, Range { state, ..range });
+        }
+        if let Some(order) = &mut self.order {
+            order.write_stored(&mut self.window, write);
         }
         self.drop_unwanted_dead_letters();
         self.settle();
@@ -512,7 +581,13 @@ impl SharePartition {
     /// Counts the records in each state. This visits every range.
     /// Packed records that are due at `now` do not count as delayed.
     pub fn status(&self, now: Timestamp) -> Status {
-        Status::new(&self.window, &Admission::new(&self.window, &self.config), self.skipped, now)
+        Status::new(
+            &self.window,
+            self.order.as_ref(),
+            &Admission::new(&self.window, &self.config),
+            self.skipped,
+            now,
+        )
     }
 
     /// The offsets that were removed from the log before they were finished, since the state was created.
@@ -546,6 +621,15 @@ impl SharePartition {
 
     /// Ends the deliveries of records that were not processed.
     fn give_up(&mut self, first: Offset, range: Range, cause: Cause) {
+        if self.config.blocks_on_failure {
+            self.block(first, range)
+        } else {
+            self.archive(first, range, cause)
+        }
+    }
+
+    /// Lets records wait for their dead letters, or drops them if they get none.
+    fn archive(&mut self, first: Offset, range: Range, cause: Cause) {
         let Range { end, delivery_count, .. } = range;
         let has_default_letter = self.config.has_default_letters && cause != Cause::Rejected;
         if self.config.dead_letter_topic.is_none() && !has_default_letter {
@@ -565,14 +649,23 @@ impl SharePartition {
     }
 
     fn finish(&mut self, first: Offset, end: Offset, state: DeliveryState, delivery_count: i16) {
-        self.writes.note(first, end, state, delivery_count);
+        let write = self.writes.note(first, end, state, delivery_count);
         self.window.set(first, Range::plain(end, State::Finished));
+        if let Some(order) = &mut self.order {
+            order.finish(first..end, write);
+            planted!("share/order-continues-before-stored", order.write_stored(&mut self.window, write););
+        }
+    }
+
+    /// An ordered queue packs nothing, because it must read the key of each unfinished record, and has few of them.
+    fn may_pack(&self) -> bool {
+        self.config.packs_ranges && self.order.is_none()
     }
 
     /// Ends each call that changes ranges: moves the start, and checks the invariants.
     fn settle(&mut self) {
         self.window.drop_finished();
-        if self.config.packs_ranges {
+        if self.may_pack() {
             packing::pack(&mut self.window);
         }
         self.writes.trim(self.window.start());

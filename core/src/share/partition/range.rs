@@ -42,6 +42,10 @@ pub(super) enum State {
     Due {
         last_due: Timestamp,
     },
+    /// A fetch has found that an earlier record with the same key is not durably finished.
+    WaitingForKey,
+    /// It has failed for good, and waits for an operator.
+    Blocked,
     /// Its first record is unfinished.
     Packed(Arc<Pack>),
     Acquired {

@@ -1,10 +1,11 @@
-//! Chooses what a fetch does with the batches that were read. It changes nothing: the result is a list of steps.
+//! Chooses what a fetch does with the batches that were read. It changes no record: the result is a list of steps.
 
 use super::fetch::FetchRules;
 use super::{
     admission::Admission,
     fetch::{AcquireMode, Contents, Fetch, INVALID_DUE_TIME, LogBatch},
     narrowing::Narrowing,
+    order::KeyOrder,
     range::{Bundle, State},
     window::Window,
 };
@@ -39,6 +40,7 @@ pub(super) enum Action {
     Archive {
         is_compacted: bool,
     },
+    WaitForKey,
     /// The due time cannot be read.
     Refuse,
 }
@@ -58,6 +60,8 @@ struct Piece {
 
 pub(super) struct Selection<'a> {
     window: &'a Window,
+    /// It learns the keys of the batches that are read.
+    order: Option<&'a mut KeyOrder>,
     fetch: &'a Fetch<'a>,
     only_looks: bool,
     wall: Timestamp,
@@ -77,6 +81,7 @@ pub(super) struct Selection<'a> {
 impl<'a> Selection<'a> {
     pub(super) fn new(
         window: &'a Window,
+        order: Option<&'a mut KeyOrder>,
         config: &ShareGroupConfig,
         fetch: &'a Fetch<'a>,
         rules: FetchRules,
@@ -87,6 +92,7 @@ impl<'a> Selection<'a> {
         let cursor = fetch.from.max(window.start());
         Selection {
             window,
+            order,
             fetch,
             wall,
             admission,
@@ -104,7 +110,12 @@ impl<'a> Selection<'a> {
     /// Returns the steps in the order of their offsets. It takes no more batches than it needs.
     pub(super) fn run(mut self, read: &mut dyn FnMut(Offset) -> Option<LogBatch>) -> Vec<Step> {
         while self.wants_batch() && self.steps.len() < STEPS_MAX {
-            let Some(batch) = self.next_piece().and_then(|piece| read(piece.first)) else { break };
+            let Some(piece) = self.next_piece() else { break };
+            let batch = match &mut self.order {
+                Some(order) => order.read(self.window, piece.first, read),
+                None => read(piece.first),
+            };
+            let Some(batch) = batch else { break };
             let contents = batch.contents;
             planted!("share/delivers-aborted": contents = match contents {
                 Contents::Aborted => Contents::Records,
@@ -170,8 +181,17 @@ impl<'a> Selection<'a> {
         is_allowed.then_some(Piece { first, end, delivery_count, bundle, delayed, lockable })
     }
 
-    /// Acquires the first records of `piece`, or delays them.
+    /// Acquires the first records of `piece`, or lets them wait for their keys or due times.
     fn deliver(&mut self, mut piece: Piece, batch: &LogBatch) -> Option<()> {
+        if let Some(order) = &self.order
+            && let Some(waiting) = order.first_waiting(piece.first..piece.end)
+        {
+            if waiting == piece.first {
+                self.push(&piece, order.waiting_end(piece.first..piece.end), Action::WaitForKey);
+                return Some(());
+            }
+            piece.end = waiting;
+        }
         // A record that was delivered before is due, whatever the clock says now.
         if piece.delivery_count == 0 {
             let later = &batch.due[batch.due.partition_point(|(offset, _)| *offset < piece.first)..];

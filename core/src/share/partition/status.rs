@@ -1,7 +1,7 @@
 //! What a share partition reports to tools and metrics. All counts are of offsets, so they include transaction markers.
 
 use super::range::Range;
-use super::{admission::Admission, range::State, window::Window};
+use super::{admission::Admission, order::KeyOrder, range::State, window::Window};
 use crate::share::state::Totals;
 use crate::types::{Offset, Timestamp};
 
@@ -30,6 +30,10 @@ pub struct Status {
     pub next_due: Option<Timestamp>,
     /// Records that wait for their dead letters.
     pub archiving: i64,
+    /// Records that a fetch has found to wait for an earlier one with their key.
+    pub waiting_for_key: i64,
+    /// Failed records that wait for an operator.
+    pub blocked: i64,
     /// Finished records above the start. The lag is the log's end less the start and these.
     pub finished: i64,
     /// Offsets that were removed from the log before they were finished, since the state was created.
@@ -40,16 +44,25 @@ pub struct Status {
     pub is_at_lock_limit: bool,
     /// No new records are delivered, because the bound on ranges is reached.
     pub is_at_range_limit: bool,
+    /// No new records are delivered, because the bound on an ordered queue's records is reached.
+    pub is_at_order_limit: bool,
 }
 
 impl Status {
-    pub(super) fn new(window: &Window, admission: &Admission, skipped: i64, now: Timestamp) -> Status {
+    pub(super) fn new(
+        window: &Window,
+        order: Option<&KeyOrder>,
+        admission: &Admission,
+        skipped: i64,
+        now: Timestamp,
+    ) -> Status {
         let mut status = Status {
             start: window.start(),
             end: window.end(),
             first_due: window.end(),
             in_flight: window.index().locked_records,
-
+            waiting_for_key: order.map_or(0, |order| order.waiting_records() as i64),
+            is_at_order_limit: order.is_some_and(KeyOrder::is_full),
             skipped,
             ranges: window.range_count(),
             is_at_lock_limit: admission.records <= 0 || admission.new_below <= window.end(),
@@ -84,14 +97,17 @@ impl Status {
                 }
                 return;
             }
-            State::Available | State::Delayed { .. } | State::Due { .. } | State::Releasing { .. } => {
-                self.awaiting_retry += if_above(0)
-            }
+            State::Available
+            | State::Delayed { .. }
+            | State::Due { .. }
+            | State::Releasing { .. }
+            | State::WaitingForKey => self.awaiting_retry += if_above(0),
             State::Acquired { .. } => self.retries += if_above(1),
             State::BackingOff { .. } => {
                 self.awaiting_retry += records;
                 self.backing_off += records;
             }
+            State::Blocked => self.blocked += records,
             State::Archiving { .. } => self.archiving += records,
         }
         self.first_due = self.first_due.min(first);

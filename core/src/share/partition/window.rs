@@ -25,7 +25,7 @@ pub(super) struct Window {
     changes: usize,
 }
 
-/// The first offsets of the unfinished ranges. Each is in one of the sets.
+/// The first offsets of the unfinished ranges. Each is in one of the sets, unless it waits for its key.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Index {
     /// Ranges that a fetch may acquire.
@@ -36,6 +36,7 @@ pub(super) struct Index {
     pub(super) storing: BTreeSet<(WriteId, Offset)>,
     /// Ranges whose dead letters may be written.
     pub(super) letters: BTreeSet<Offset>,
+    pub(super) blocked: BTreeSet<Offset>,
     /// Packs by their first due times, and the number of ranges in them.
     pub(super) packs: BTreeSet<(Timestamp, Offset)>,
     pub(super) packed_ranges: i64,
@@ -112,6 +113,29 @@ impl Window {
         self.join(end);
         self.join(first);
         self.changes += usize::from(self.ranges.len() > UNPACKED_RANGES_MAX);
+    }
+
+    /// Makes the record at `offset` available, if it waits for its key.
+    pub(super) fn end_key_wait(&mut self, offset: Offset) {
+        if (self.start..self.end).contains(&offset)
+            && let (_, Range { state: State::WaitingForKey, delivery_count, .. }) = self.at(offset)
+        {
+            self.set(
+                offset,
+                Range { delivery_count: *delivery_count, ..Range::plain(offset + 1, State::Available) },
+            );
+        }
+    }
+
+    /// Makes all records available that wait for their keys, and opens all packs.
+    pub(super) fn reset_order(&mut self) {
+        for (_, first) in self.index.packs.clone() {
+            self.unpack(first);
+        }
+        let waiting = self.ranges.iter().filter(|(_, range)| range.state == State::WaitingForKey);
+        for (first, range) in Vec::from_iter(waiting.map(|(first, range)| (*first, range.clone()))) {
+            self.set(first, Range { state: State::Available, ..range });
+        }
     }
 
     /// Whether a large window has had this many changes. If so, the count is reset.
@@ -247,7 +271,8 @@ impl Index {
                 toggle(&mut self.storing, (write, first), is_added)
             }
             State::Archiving { write: None, .. } => toggle(&mut self.letters, first, is_added),
-            State::Finished => {}
+            State::Blocked => toggle(&mut self.blocked, first, is_added),
+            State::WaitingForKey | State::Finished => {}
         }
     }
 }

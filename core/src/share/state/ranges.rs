@@ -10,7 +10,7 @@ use crate::{share::limits::EXACT_RANGES_MAX, types::Offset};
 pub enum DeliveryState {
     /// It may be delivered.
     Available = 0,
-    /// A member holds it. Leaders do not store this state, and load it as available.
+    /// A member holds it. Leaders store this state only for a blocked record that is retried, and load it as available.
     Acquired = 1,
     /// A member has accepted it.
     Acknowledged = 2,

@@ -7,8 +7,8 @@ use ottla_core::{
     share::{
         config::{BackoffMode, ShareGroupConfig},
         partition::{
-            Acknowledgement, AcquireMode, Contents, Fetch, FetchRules, LetterEnd, LogBatch, SharePartition,
-            Time, WriteId,
+            Acknowledgement, AcquireMode, Contents, Fetch, FetchRules, Keys, LetterEnd, LogBatch,
+            SharePartition, Time, WriteId,
         },
         sessions::{SessionFetch, SessionKey, ShareSessions},
         state::{DeliveryState, Reply, StateWrite, StoredState},
@@ -175,7 +175,7 @@ impl World {
             // The offsets are in no batch. A log never ends with such a hole.
             return self.append();
         }
-        self.log.push(LogBatch { first, last, contents, due });
+        self.log.push(LogBatch { first, last, contents, due, keys: Keys::None });
     }
 
     /// Whether the record may be delivered, if its backoff ends at `backoff_end`.

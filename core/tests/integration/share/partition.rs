@@ -1,5 +1,7 @@
 //! A share partition: examples that were measured on Kafka 4.3.1, Ottla's differences, and the bounds.
 
+mod order;
+
 use std::{sync::Arc, time::Duration};
 
 use ottla_core::{
@@ -9,7 +11,7 @@ use ottla_core::{
         limits::{RANGES_AND_LOCKS_MAX, RANGES_MAX},
         partition::{
             AcknowledgeType::{self, Accept, Reject, Release, Renew},
-            Acknowledgement, AcquireMode, Cause, Contents, Fetch, FetchRules, LetterEnd, LogBatch,
+            Acknowledgement, AcquireMode, Cause, Contents, Fetch, FetchRules, Keys, LetterEnd, LogBatch,
             SharePartition, Status, Time,
         },
         state::{Reply, Request},
@@ -38,7 +40,13 @@ impl Queue {
         let partition = SharePartition::load(Arc::new(config), LeaderEpoch(0), &store.read(key(0), 0), end);
         let log = sizes.iter().map(|size| {
             end = end + *size;
-            LogBatch { first: end + -size, last: end + -1, contents: Contents::Records, due: Vec::new() }
+            LogBatch {
+                first: end + -size,
+                last: end + -1,
+                contents: Contents::Records,
+                due: Vec::new(),
+                keys: Keys::None,
+            }
         });
         let now = Time { mono: Mono(0), wall: Timestamp(0) };
         Queue { store, partition, log: log.collect(), mode: AcquireMode::BatchOptimized, now }

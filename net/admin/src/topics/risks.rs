@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ottla_client::{Client, ClientError, Env};
-use ottla_core::{env::until, types::is_internal};
+use ottla_client::{Client, ClientError, Env, ErrorCode};
+use ottla_core::{env::until, share::config::STATE_TOPIC, types::is_internal};
 
 use crate::{
     configuration::{entries_of_topics, of_broker},
@@ -142,7 +142,49 @@ pub(crate) async fn of_growth<E: Env>(
         );
         risks.push((name, Risk::new(harm, "add partitions anyway")));
     }
+    if !names.is_empty() {
+        let found =
+            until(client.env().sleep(QUEUES_WITHIN), of_ordered_queues(client, names, &mut risks)).await;
+        if let Err(error) = found.unwrap_or(Err(ClientError::Timeout)) {
+            let harm = |name| {
+                format!(
+                    "it is not known whether an ordered queue reads {name}, whose keys would move: {error}"
+                )
+            };
+            risks.extend(
+                names.iter().map(|name| (name.clone(), Risk::new(harm(name), "add partitions anyway"))),
+            );
+        }
+    }
     Ok(risks)
+}
+
+/// Adds a risk for each topic that an ordered share group reads.
+async fn of_ordered_queues<E: Env>(
+    client: &Client<E>,
+    names: &[String],
+    risks: &mut Vec<(String, Risk)>,
+) -> Result<(), ClientError> {
+    // Without share groups, no coordinator has to respond.
+    let metadata = client.describe_topics(Some(&[STATE_TOPIC])).await?;
+    if metadata.topics.iter().all(|topic| topic.error_code == ErrorCode::UnknownTopicOrPartition.code()) {
+        return Ok(());
+    }
+    for listed in client.list_groups().await?.into_iter().filter(is_share) {
+        let group: &str = &listed.group_id;
+        let queue = Queue::ask(client, group).await?;
+        for name in names {
+            let statuses = queue.partitions.iter().filter(|p| p.place.0 == *name).map(|p| p.status.as_ref());
+            if statuses.flatten().any(|status| status.is_ordered) {
+                let harm = format!(
+                    "the ordered queue {group} reads {name}, and with more partitions its keys map to other ones, so \
+                     their new jobs can run before their unfinished ones"
+                );
+                risks.push((name.clone(), Risk::new(harm, "add partitions anyway")));
+            }
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

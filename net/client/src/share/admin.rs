@@ -84,12 +84,20 @@ pub struct QueueStatus {
     pub removed_unfinished: i64,
     /// The earliest due time of the records that are not due, in milliseconds since the Unix epoch.
     pub next_due_timestamp: Option<i64>,
-    /// Records whose delay header held no time, since the leader loaded the partition. They are delivered at once.
+    /// Records whose delay header held no time, since the leader loaded the partition. They get dead letters.
     pub invalid_due_times: i64,
     /// Records that are due after the topic's `retention.ms`, since the leader loaded the partition.
     pub due_beyond_retention: i64,
     /// The limit that keeps new records from being delivered, if one is reached.
     pub limit_reached: Option<String>,
+    /// Whether the group delivers each key's records in order.
+    pub is_ordered: bool,
+    /// Records that the leader has found to wait for an earlier one with their key.
+    pub waiting_for_key: i64,
+    /// Failed records that block their keys until [`Client::resolve_blocked`] is called.
+    pub blocked: i64,
+    /// The offsets of the first 1,000 of them.
+    pub blocked_offsets: Vec<i64>,
     /// What has become of the group's records. Brokers before 0.3.0 do not say.
     pub totals: Option<QueueTotals>,
 }
@@ -372,6 +380,10 @@ fn status_of(partition: &DescribedQueuePartition) -> Result<QueueStatus, ClientE
     check(partition.error_code, partition.error_message.as_ref())?;
     Ok(QueueStatus {
         totals: None,
+        is_ordered: partition.is_ordered,
+        waiting_for_key: partition.waiting_for_key,
+        blocked: partition.blocked,
+        blocked_offsets: partition.blocked_offsets.clone(),
         start_offset: known(partition.start_offset),
         in_flight: partition.in_flight,
         awaiting_retry: partition.awaiting_retry,

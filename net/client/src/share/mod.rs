@@ -7,6 +7,7 @@
 
 mod acquired;
 pub mod admin;
+mod blocked;
 mod config;
 mod locks;
 mod member;
@@ -23,6 +24,7 @@ use ottla_base::env::{Env, until};
 
 use self::state::{Demand, Shared, State};
 pub use self::{
+    blocked::Resolution,
     config::{AcquireMode, ShareConfig},
     record::{Acknowledgement, ShareRecord},
     report::{AcknowledgedRange, CommitReport, Outcome},

@@ -245,6 +245,14 @@ pub mod response {
         pub due_beyond_retention: i64,
         /// Every version.
         pub limit_reached: Option<Str>,
+        /// Every version, tag 0.
+        pub is_ordered: bool,
+        /// Every version, tag 1.
+        pub waiting_for_key: i64,
+        /// Every version, tag 2.
+        pub blocked: i64,
+        /// Every version, tag 3.
+        pub blocked_offsets: Vec<i64>,
     }
 
     impl Default for DescribedQueuePartition {
@@ -266,6 +274,10 @@ pub mod response {
                 invalid_due_times: 0,
                 due_beyond_retention: 0,
                 limit_reached: None,
+                is_ordered: false,
+                waiting_for_key: 0,
+                blocked: 0,
+                blocked_offsets: Vec::new(),
             }
         }
     }
@@ -273,6 +285,10 @@ pub mod response {
     impl Message for DescribedQueuePartition {
         fn read(&mut self, r: &mut Reader, v: i16) -> Result<(), DecodeError> {
             let _ = v;
+            self.is_ordered = false;
+            self.waiting_for_key = 0;
+            self.blocked = 0;
+            self.blocked_offsets.clear();
             self.index = r.i32()?;
             self.error_code = r.i16()?;
             self.error_message = r.nullable_string()?;
@@ -289,12 +305,21 @@ pub mod response {
             self.invalid_due_times = r.i64()?;
             self.due_beyond_retention = r.i64()?;
             self.limit_reached = r.nullable_string()?;
-            r.skip_tags()
+            r.tagged(|tag, r| {
+                match tag {
+                    0 => self.is_ordered = r.bool()?,
+                    1 => self.waiting_for_key = r.i64()?,
+                    2 => self.blocked = r.i64()?,
+                    3 => r.array_into(&mut self.blocked_offsets, |r, x| { *x = r.i64()?; Ok(()) })?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })
         }
 
         fn encode(&self, w: &mut Writer<'_>, v: i16) {
             let _ = v;
-            let Self { index, error_code, error_message, start_offset, in_flight, awaiting_retry, redelivered, not_due, archiving, dead_letter_error, oldest_timestamp, removed_unfinished, next_due_timestamp, invalid_due_times, due_beyond_retention, limit_reached } = self;
+            let Self { index, error_code, error_message, start_offset, in_flight, awaiting_retry, redelivered, not_due, archiving, dead_letter_error, oldest_timestamp, removed_unfinished, next_due_timestamp, invalid_due_times, due_beyond_retention, limit_reached, is_ordered, waiting_for_key, blocked, blocked_offsets } = self;
             w.i32(*index);
             w.i16(*error_code);
             w.nullable_string(error_message.as_deref());
@@ -311,7 +336,16 @@ pub mod response {
             w.i64(*invalid_due_times);
             w.i64(*due_beyond_retention);
             w.nullable_string(limit_reached.as_deref());
-            w.no_tags();
+            let _ = is_ordered;
+            let _ = waiting_for_key;
+            let _ = blocked;
+            let _ = blocked_offsets;
+            w.tagged(|tags| {
+                if *is_ordered != false { tags.put(0, |w| w.bool(*is_ordered)); }
+                if *waiting_for_key != 0 { tags.put(1, |w| w.i64(*waiting_for_key)); }
+                if *blocked != 0 { tags.put(2, |w| w.i64(*blocked)); }
+                if *blocked_offsets != Vec::new() { tags.put(3, |w| w.array(blocked_offsets, |w, x| w.i64(*x))); }
+            });
         }
 
         #[inline]
@@ -334,6 +368,10 @@ pub mod response {
             m.invalid_due_times = s.i64("invalid_due_times");
             m.due_beyond_retention = s.i64("due_beyond_retention");
             m.limit_reached = if s.null("limit_reached") { None } else { Some(s.string("limit_reached")) };
+            m.is_ordered = s.bool("is_ordered");
+            m.waiting_for_key = s.i64("waiting_for_key");
+            m.blocked = s.i64("blocked");
+            m.blocked_offsets = (0..s.length("blocked_offsets")).map(|_| s.i64("blocked_offsets")).collect();
             m
         }
     }

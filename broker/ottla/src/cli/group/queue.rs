@@ -75,6 +75,10 @@ pub(super) async fn describe(
         "DROPPED",
     ];
     table::print(head, queue.partitions.iter().map(row))?;
+    if queue.is_ordered() {
+        let waiting = number(queue.total(|s| s.waiting_for_key));
+        writeln!(stdout(), "ordered by key; jobs that wait for their key: {waiting}")?;
+    }
     for problem in &problems {
         writeln!(stdout(), "{}", printable(problem))?;
     }
@@ -111,6 +115,10 @@ fn partition_json(partition: &QueuePartition, members: &[&str], now_ms: i64) -> 
         "not_due": partition.figure(|s| s.not_due),
         "next_due_timestamp": status.and_then(|s| s.next_due_timestamp),
         "archiving": partition.figure(|s| s.archiving),
+        "ordered": status.map(|s| s.is_ordered),
+        "waiting_for_key": partition.figure(|s| s.waiting_for_key),
+        "blocked": partition.figure(|s| s.blocked),
+        "blocked_offsets": status.map(|s| &s.blocked_offsets),
         "dead_letter_error": status.and_then(|s| s.dead_letter_error.as_deref()),
         "removed_unfinished": partition.figure(|s| s.removed_unfinished),
         "oldest_age_ms": partition.oldest_age_ms(now_ms),

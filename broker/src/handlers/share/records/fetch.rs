@@ -40,6 +40,8 @@ use crate::{
 const LOAD_WAIT: Duration = Duration::from_secs(1);
 /// How long a member that holds all it may waits for its empty response. Its acknowledgements wait behind that.
 const FULL_WAIT: Duration = Duration::from_millis(50);
+/// The shortest wait of a member that holds records of an ordered queue.
+const HOLDER_WAIT_MIN: Duration = Duration::from_millis(1);
 /// The partitions of one response that keep a file open, where the process may open fewer files than it has partitions.
 const FILES_AT_ONCE: usize = 32;
 /// After so many partitions others may use the core.
@@ -97,7 +99,8 @@ impl<E: Env> QueueApis<'_, E> {
             any_queue = any_queue.or_else(|| sources.first().map(|source| source.queue.clone()));
             let room = room_of(&session.member, &sources);
             if 0 < request.max_records && room == Some(0) {
-                self.env.sleep_until(deadline.min(self.env.now() + FULL_WAIT)).await;
+                let deadline = deadline.min(self.env.now() + FULL_WAIT);
+                self.env.sleep_until(self.shorten_for_holder(&session.member, &sources, deadline)).await;
             } else if 0 < request.max_records && self.wait_for_quota(deadline).await {
                 let demand = Demand {
                     session,
@@ -111,7 +114,12 @@ impl<E: Env> QueueApis<'_, E> {
                 };
                 let enough = (request.min_bytes.max(0) as u64).min(demand.bytes_max);
                 if 1 < enough {
-                    self.gather(&sources, enough, deadline).await;
+                    self.gather(
+                        &sources,
+                        enough,
+                        self.shorten_for_holder(&session.member, &sources, deadline),
+                    )
+                    .await;
                 }
                 // As with Fetch, nothing is enough for a minimum of 0 bytes.
                 let deadline = if 0 < request.min_bytes { deadline } else { self.env.now() };
@@ -120,6 +128,7 @@ impl<E: Env> QueueApis<'_, E> {
             if 0 < request.max_records {
                 self.refuse_cut_off(&sources, &mut answers);
             }
+            confirm_order(&answers).await;
             finish(&sources, &mut answers);
             for id in &entered.added {
                 answers.entry(*id).or_default();
@@ -231,6 +240,15 @@ impl<E: Env> QueueApis<'_, E> {
         Ok(queue)
     }
 
+    /// Returns an earlier deadline for a member that holds records of an ordered queue. A client that fetches ahead sends their
+    /// acknowledgements only after this response, and their keys wait meanwhile. The wait is a quarter of the jobs' time so far,
+    /// so that long jobs cause few requests.
+    fn shorten_for_holder(&self, member: &str, sources: &[Source<E>], deadline: Mono) -> Mono {
+        let now = self.env.now();
+        let held = sources.iter().filter_map(|source| source.queue.keys_held_for(member, now)).min();
+        held.map_or(deadline, |held| deadline.min(now + (held / 4).max(HOLDER_WAIT_MIN)))
+    }
+
     /// Waits until the client is within its byte quota, and returns whether it is by the deadline.
     async fn wait_for_quota(&self, deadline: Mono) -> bool {
         let debt = self.caller.origin.meters.charge(QuotaKind::Fetch, 0.0, || self.env.now());
@@ -276,7 +294,7 @@ impl<E: Env> QueueApis<'_, E> {
         demand: Demand<'_>,
         sources: &mut Vec<Source<E>>,
         answers: &mut Answers<E>,
-        deadline: Mono,
+        mut deadline: Mono,
     ) {
         // Its own signal, because a log keeps those of former waiters until it grows.
         let mut signal: Option<Arc<Notify>> = None;
@@ -288,6 +306,9 @@ impl<E: Env> QueueApis<'_, E> {
                 sources.is_empty() && answers.values().any(|answer| answer.fetch_error.is_some());
             if is_done || has_moved || have_all_failed || deadline <= self.env.now() {
                 return;
+            }
+            if signal.is_none() {
+                deadline = self.shorten_for_holder(&demand.session.member, sources, deadline);
             }
             let signal = signal.get_or_insert_default();
             for source in sources.iter_mut().filter(|source| source.waiting.is_none()) {
@@ -376,6 +397,15 @@ fn room_of<E: Env>(member: &str, sources: &[Source<E>]) -> Option<i32> {
     let most = sources.first()?.queue.config().member_records_max?;
     let held: i64 = sources.iter().map(|source| source.queue.held_by(member)).sum();
     Some((i64::from(most) - held).max(0) as i32)
+}
+
+/// Waits until the records of ordered queues may be sent.
+async fn confirm_order<E: Env>(answers: &Answers<E>) {
+    let deliveries = answers.values().filter_map(|answer| answer.records.as_ref());
+    for storing in Vec::from_iter(deliveries.filter_map(|(queue, _)| queue.confirm_order())) {
+        // A failure ends the queue, which `finish` reports.
+        let _ = storing.stored().await;
+    }
 }
 
 /// Gives an error to each partition whose start is not stored yet, or whose queue has ended and so has forgotten its locks.

@@ -11,8 +11,8 @@ use ottla_core::{
     share::{
         config::{BackoffMode, ShareGroupConfig},
         partition::{
-            AcknowledgeType, Acknowledgement, AcquireMode, Contents, Fetch, FetchRules, LetterEnd, LogBatch,
-            SharePartition, Time, WriteId,
+            AcknowledgeType, Acknowledgement, AcquireMode, Contents, Fetch, FetchRules, Keys, LetterEnd,
+            LogBatch, RETRY_BLOCKED, SKIP_BLOCKED, SharePartition, Time, WriteId,
         },
         state::{EpochHistory, Reply, Request, ShareKey, ShareStates, StateWrite, StoredState, Totals},
     },
@@ -42,13 +42,17 @@ pub(super) const MODEL: Model = Model::of::<Queue>(
             .within(0, 1),
         Bound::new("deliveries", 2, (2, 5), "share.delivery.count.limit").within(2, 10),
         Bound::new("dead_letters", 1, (0, 1), "1 gives the group a dead-letter topic").within(0, 1),
+        Bound::new("keys", 0, (0, 3), "keys that the records have in turn; 0 turns their order off")
+            .within(0, 50),
+        Bound::new("blocks", 0, (0, 1), "1 lets a failed record block its key, with at most two retries")
+            .within(0, 1),
         Bound::new("ticks", 1, (0, 12), "clock ticks"),
         Bound::new("lock", 1, (1, 2), "ticks after which a lock expires").within(1, 10),
         Bound::new("failovers", 1, (0, 4), "changes of the partition's leader"),
     ],
     PROBES,
 )
-.with_passes(&["members=1 batch=1 aborted=1"]);
+.with_passes(&["members=1 batch=1 aborted=1", "keys=2", "keys=1 blocks=1 members=1 records=2"]);
 
 probes! {
     REDELIVERED = "a record is delivered again",
@@ -56,6 +60,8 @@ probes! {
     NOT_HELD = "an acknowledgement without a lock is refused",
     LETTER = "a dead letter is written",
     WRITE_FENCED = "a write of the former leader is refused",
+    KEY_CONTINUES = "a record follows another with its key",
+    RESOLVED = "a blocked record is retried or skipped",
     DRAINED = "all records are finished and stored",
 }
 
@@ -76,6 +82,11 @@ enum Step {
     /// The share coordinator stores the write that is under way, and the leader learns that.
     Store,
     WriteLetter(usize),
+    /// An operator retries or skips a blocked record.
+    Resolve {
+        at: usize,
+        is_retry: bool,
+    },
     Tick,
     /// A write that is under way is stored before the new leader reads the state, or else arrives after that.
     Failover {
@@ -123,6 +134,9 @@ struct Queue {
     members: u8,
     batch: usize,
     lock: u8,
+    /// 0 if the group is not ordered.
+    keys: usize,
+    retries_left: u8,
 }
 
 fn key() -> ShareKey {
@@ -158,6 +172,19 @@ impl Queue {
         Time { mono: now.mono, wall: now.wall }
     }
 
+    /// The earlier records with the key of this one.
+    fn predecessors(&self, at: usize) -> impl Iterator<Item = usize> {
+        (0..at).filter(move |before| {
+            self.keys > 0 && (at - before).is_multiple_of(self.keys) && !self.records[*before].is_aborted
+        })
+    }
+
+    /// The first of them that is not durably finished.
+    fn awaited_by(&self, at: usize) -> Option<usize> {
+        let is_unfinished = |record: &Entry| record.state != Durable::Finished || record.write.is_some();
+        self.predecessors(at).find(|before| is_unfinished(&self.records[*before]))
+    }
+
     /// Reads the stored state as the current leader.
     fn read(&mut self) -> Result<(StoredState, EpochHistory, Totals), Halt> {
         match handle(&mut self.store, Request::Read(key(), self.leader_epoch))? {
@@ -172,9 +199,11 @@ impl Queue {
         let (stored, _, totals) = self.read()?;
         self.totals = totals;
         let config = self.partition.config().clone();
-        self.partition = Shared::new(SharePartition::load(config, self.leader_epoch, &stored, Offset(0)));
+        self.partition =
+            Shared::new(SharePartition::load(config.clone(), self.leader_epoch, &stored, Offset(0)));
         for (at, record) in self.records.iter_mut().enumerate() {
-            (record.state, record.holder, record.write) = (Durable::of(&stored, offset(at)), None, None);
+            (record.state, record.holder, record.write) =
+                (Durable::of(&stored, offset(at), &config), None, None);
         }
         self.next_write = WriteId(1);
         Ok(())
@@ -189,7 +218,7 @@ impl Queue {
         for (at, expected) in
             writing.expected.iter().enumerate().filter(|(at, _)| !self.records[*at].is_aborted)
         {
-            let found = Durable::of(&stored, offset(at));
+            let found = Durable::of(&stored, offset(at), self.partition.config());
             check!(
                 found == *expected,
                 "NOT STORED",
@@ -207,13 +236,16 @@ impl Queue {
 
     fn fetch(&mut self, member: u8, is_single: bool, notes: &mut Notes) -> Checked {
         let (id, now, end): (Arc<str>, _, _) = (name(member).into(), self.time(), offset(self.records.len()));
-        let (records, size) = (&self.records, self.batch);
+        let (records, size, key_count) = (&self.records, self.batch, self.keys.max(1));
         let mut read = |from: Offset| {
             let first = from.0 as usize / size * size;
             let is_aborted = records.get(from.0 as usize)?.is_aborted;
             let contents = if is_aborted { Contents::Aborted } else { Contents::Records };
             let last = offset((first + size).min(records.len()) - 1);
-            Some(LogBatch { first: offset(first), last, contents, due: Vec::new() })
+            let keys = Keys::Hashes(
+                (first..=last.0 as usize).map(|at| (offset(at), (at % key_count) as u64)).collect(),
+            );
+            Some(LogBatch { first: offset(first), last, contents, due: Vec::new(), keys })
         };
         let (mode, records_max) =
             if is_single { (AcquireMode::RecordLimit, 1) } else { (AcquireMode::BatchOptimized, 100) };
@@ -223,7 +255,9 @@ impl Queue {
                 Fetch { member: &id, mode, records_max, batch_size: records_max, from, log_start: Offset(0) };
             acquired = self.partition.acquire(now, &fetch, FetchRules::default(), &mut read);
         }
-        if let Some(at) = self.records.iter().position(|record| record.next_delivery().is_some()) {
+        let is_available =
+            |at: &usize| self.records[*at].next_delivery().is_some() && self.awaited_by(*at).is_none();
+        if let Some(at) = (0..self.records.len()).find(is_available) {
             let is_served = acquired.first().is_some_and(|range| range.first <= offset(at));
             check!(is_served, "STUCK", "offset {at} is available, and the fetch passes it over");
         }
@@ -234,6 +268,12 @@ impl Queue {
             ));
             notes.reach_if(1 < range.delivery_count, REDELIVERED);
             for at in range.first.0 as usize..=range.last.0 as usize {
+                if let Some(before) = self.awaited_by(at) {
+                    return Err(Halt::Violation(format!(
+                        "KEY ORDER: offset {at} is delivered before offset {before}, which has its key, is durably finished"
+                    )));
+                }
+                notes.reach_if(self.predecessors(at).next().is_some(), KEY_CONTINUES);
                 let record = &mut self.records[at];
                 check!(
                     !record.is_aborted,
@@ -242,7 +282,7 @@ impl Queue {
                 );
                 let Some(count) = record.next_delivery() else {
                     return Err(Halt::Violation(format!(
-                        "TWICE: offset {at} is delivered while it is locked, finished or being stored"
+                        "TWICE: offset {at} is delivered while it is locked, blocked, finished or being stored"
                     )));
                 };
                 check!(
@@ -291,6 +331,17 @@ impl Queue {
                 AcknowledgeType::Renew => record.holder = Some((member, self.now + self.lock)),
             }
         }
+        Ok(())
+    }
+
+    fn resolve(&mut self, at: usize, is_retry: bool) -> Checked {
+        let types = &[if is_retry { RETRY_BLOCKED } else { SKIP_BLOCKED }];
+        let batch = Acknowledgement { first: offset(at), last: offset(at), types };
+        let now = self.time().mono;
+        let result = self.partition.acknowledge(now, "operator", &[batch], false, 0);
+        check!(result.is_ok(), "STUCK", "offset {at} is blocked, and the operator is refused: {result:?}");
+        self.retries_left -= u8::from(is_retry);
+        self.records[at].resolve(is_retry, self.partition.config(), self.next_write);
         Ok(())
     }
 
@@ -366,6 +417,8 @@ impl Machine for Queue {
             (i32::from(lock) * TICK_MS, bounds.get("deliveries").into());
         (config.allows_renew, config.backoff_mode) = (true, BackoffMode::Off);
         config.dead_letter_topic = (bounds.get("dead_letters") == 1).then(|| "dlq.orders".into());
+        config.is_ordered = bounds.get("keys") > 0;
+        config.blocks_on_failure = config.is_ordered && bounds.get("blocks") == 1;
         let mut store = ShareStates::new(2);
         let initialize =
             Request::Initialize { key: key(), state_epoch: 1, start: Some(Offset(0)), leader_epoch: None };
@@ -395,6 +448,8 @@ impl Machine for Queue {
             members: bounds.get("members"),
             batch,
             lock,
+            keys: bounds.get("keys").into(),
+            retries_left: 2,
         };
         queue.load().map_err(|_| "the first leader cannot load the share partition")?;
         Ok(queue)
@@ -431,6 +486,11 @@ impl Machine for Queue {
         steps.extend(
             (0..self.records.len()).filter(|at| self.records[*at].needs_letter()).map(Step::WriteLetter),
         );
+        for at in (0..self.records.len()).filter(|at| matches!(self.records[*at].state, Durable::Blocked(_)))
+        {
+            steps.push(Step::Resolve { at, is_retry: false });
+            steps.extend((self.retries_left > 0).then_some(Step::Resolve { at, is_retry: true }));
+        }
         steps.extend(self.writing.is_some().then_some(Step::Store));
         steps.extend((0 < self.ticks_left).then_some(Step::Tick));
         if 0 < self.failovers_left {
@@ -460,6 +520,8 @@ impl Machine for Queue {
             Step::Close(member) => format!("the session of member {} ends", name(member)),
             Step::Store => "the share coordinator stores the leader's write".into(),
             Step::WriteLetter(at) => format!("the dead letter of offset {at} is written"),
+            Step::Resolve { at, is_retry: true } => format!("an operator retries offset {at}"),
+            Step::Resolve { at, is_retry: false } => format!("an operator skips offset {at}"),
             Step::Tick => "the clock ticks".into(),
             Step::Failover { is_write_stored: true } => {
                 "the leader changes just after its write is stored".into()
@@ -489,6 +551,10 @@ impl Machine for Queue {
                 notes.reach(LETTER);
                 self.partition.end_dead_letters(offset(at), offset(at), LetterEnd::Written);
                 self.records[at].change(Durable::Finished, self.next_write);
+            }
+            Step::Resolve { at, is_retry } => {
+                notes.reach(RESOLVED);
+                self.resolve(at, is_retry)?;
             }
             Step::Tick => {
                 (self.now, self.ticks_left) = (self.now + 1, self.ticks_left - 1);

@@ -14,6 +14,8 @@ use ottla_core::{
 pub(super) enum Durable {
     /// It is to be delivered, and was delivered so often.
     Available(i16),
+    /// It has failed for good after so many deliveries, and waits for an operator.
+    Blocked(i16),
     /// It waits for its dead letter.
     Archiving,
     Finished,
@@ -21,7 +23,7 @@ pub(super) enum Durable {
 
 impl Durable {
     /// Returns what the share coordinator has for `offset`.
-    pub(super) fn of(stored: &StoredState, offset: Offset) -> Durable {
+    pub(super) fn of(stored: &StoredState, offset: Offset, config: &ShareGroupConfig) -> Durable {
         if stored.start.is_some_and(|start| offset < start) {
             return Durable::Finished;
         }
@@ -30,6 +32,11 @@ impl Durable {
             return Durable::Available(0);
         };
         match batch.state {
+            DeliveryState::Available
+                if config.blocks_on_failure && batch.delivery_count >= config.delivery_count_limit =>
+            {
+                Durable::Blocked(batch.delivery_count)
+            }
             DeliveryState::Available | DeliveryState::Acquired => Durable::Available(batch.delivery_count),
             DeliveryState::Archiving => Durable::Archiving,
             DeliveryState::Acknowledged | DeliveryState::Archived => Durable::Finished,
@@ -76,6 +83,23 @@ impl Entry {
     }
 
     pub(super) fn give_up(&mut self, config: &ShareGroupConfig, write: WriteId) {
+        match self.state {
+            Durable::Available(count) if config.blocks_on_failure => {
+                self.change(Durable::Blocked(config.delivery_count_limit.max(count + 1)), write);
+            }
+            _ => self.archive(config, write),
+        }
+    }
+
+    /// Retries or skips a blocked record.
+    pub(super) fn resolve(&mut self, is_retry: bool, config: &ShareGroupConfig, write: WriteId) {
+        match self.state {
+            Durable::Blocked(count) if is_retry => self.change(Durable::Available(count), write),
+            _ => self.archive(config, write),
+        }
+    }
+
+    fn archive(&mut self, config: &ShareGroupConfig, write: WriteId) {
         self.change(
             if config.dead_letter_topic.is_some() { Durable::Archiving } else { Durable::Finished },
             write,

@@ -8,7 +8,7 @@ use ottla_core::collect::CollectTree;
 use crate::{cluster::look::Look, workloads::queue::TOPIC};
 
 /// The origin of a delivery by a node that could not be observed, as while it starts or stops.
-const UNKNOWN: Origin = Origin { memory: None, is_outdated: true, log_start: 0 };
+const UNKNOWN: Origin = Origin { memory: None, is_outdated: true, log_start: 0, highest_log_start: i64::MAX };
 
 /// A state that a replica reached between two looks.
 struct Change {
@@ -55,6 +55,7 @@ impl Leaders {
                 ),
                 is_outdated: state.leads && state.epoch.0 < self.highest[&state.index.0].epoch,
                 log_start: state.log_start.0,
+                highest_log_start: self.highest[&state.index.0].log_start,
             };
             seen.insert((*node, state.index.0), origin);
         }
@@ -79,6 +80,7 @@ impl Leaders {
             memory: a.memory.filter(|_| a.memory == b.memory),
             is_outdated: a.is_outdated || b.is_outdated,
             log_start: a.log_start.min(b.log_start),
+            highest_log_start: a.highest_log_start.max(b.highest_log_start),
         };
         during.map(|change| change.origin).reduce(common).unwrap_or(UNKNOWN)
     }

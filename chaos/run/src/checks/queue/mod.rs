@@ -16,8 +16,8 @@ use super::{
 };
 use crate::{
     cluster::look::Look,
-    plan::{DeadLetters, Oracle, Plan},
-    workloads::queue::{Queue, TOPIC, ending::Final},
+    plan::{DeadLetters, Oracle, Order, Plan},
+    workloads::queue::{Board, Queue, TOPIC, ending::Final},
 };
 
 /// The queue of a run, and what was observed of it.
@@ -104,14 +104,20 @@ impl QueueChecks {
             has_dead_letters: queue.dead_letters != DeadLetters::Off,
             may_lose,
             may_reset_again: self.queue.board().may_reset_again,
+            is_ordered: queue.order != Order::Off,
+            blocks_on_failure: queue.order == Order::Blocking,
+            may_compact: self.is_compacted,
         }
     }
 
     /// Checks what the workers have received so far.
     pub(crate) fn check_deliveries(&self, may_lose: bool) -> Option<Violation> {
         let rules = self.rules(may_lose);
-        let deliveries = &mut self.queue.board().deliveries;
-        deliveries.iter_mut().for_each(|delivery| delivery.origin = self.leaders.origin(delivery));
+        let Board { deliveries, resolved, .. } = &mut *self.queue.board();
+        for delivery in deliveries.iter_mut() {
+            delivery.origin = self.leaders.origin(delivery);
+            delivery.resolved_at = resolved.get(&delivery.place).copied();
+        }
         check_deliveries(deliveries, &rules).into_iter().next()
     }
 

@@ -12,7 +12,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use ottla_chaos_check::{log::digest, queue::Delivery};
+use ottla_chaos_check::{
+    log::digest,
+    queue::{Delivery, Place},
+};
 use ottla_client::{consumer::ConsumerRecord, producer::ProducerRecord};
 use ottla_core::env::Env;
 use ottla_sim::SimEnv;
@@ -35,6 +38,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 #[derive(Default)]
 pub(crate) struct Board {
     pub(crate) deliveries: Vec<Delivery>,
+    /// When the operator first asked to retry or skip each blocked record.
+    pub(crate) resolved: BTreeMap<Place, Duration>,
     /// The partitions that were assigned to any worker.
     pub(crate) assigned: BTreeSet<i32>,
     /// The workers that have a consumer.

@@ -1,14 +1,19 @@
-//! The operator of a queue: it configures the group, resets its offsets, and in the end waits until the queue is drained.
+//! The operator of a queue: it configures the group, resets its offsets, resolves blocked records, and in the end waits until the queue is drained.
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_client::{Client, ClientError, ErrorCode, group_admin::Offsets};
-use ottla_core::{collect::CollectTree, env::Env};
+use ottla_chaos_check::queue::Place;
+use ottla_client::{Client, ClientError, ErrorCode, group_admin::Offsets, share::Resolution};
+use ottla_core::{
+    collect::CollectTree,
+    env::Env,
+    share::config::{BLOCK_ON_FAILURE, ORDERED},
+};
 use ottla_sim::SimEnv;
 
-use super::{DEAD_LETTER_TOPIC, DUE_HEADER, GROUP, IDLE_GROUP, PAUSE, Queue, TOPIC};
+use super::{DEAD_LETTER_TOPIC, DUE_HEADER, GROUP, IDLE_GROUP, PAUSE, Queue, TOPIC, happens};
 use crate::{
-    plan::{DeadLetters, QueuePlan},
+    plan::{DeadLetters, Order, QueuePlan},
     workloads::target::Target,
 };
 
@@ -27,6 +32,9 @@ struct Operator {
 /// Works until the queue is drained.
 pub(crate) async fn operate(env: SimEnv, queue: Queue, to: Target) {
     let operator = Operator { client: Client::new(env.clone(), to.client_config()), queue, to };
+    if operator.queue.plan.order == Order::Blocking {
+        env.spawn("resolve-blocked", resolve_blocked(operator.client.clone(), operator.queue.clone()));
+    }
     let (Operator { client, queue, .. }, plan) = (&operator, operator.queue.plan);
     let settings = group_settings(&plan);
     let changes: Vec<_> = settings.iter().map(|(name, value)| (*name, Some(value.as_str()))).collect();
@@ -51,6 +59,23 @@ pub(crate) async fn operate(env: SimEnv, queue: Queue, to: Target) {
     queue.board().drained = Some(drained);
 }
 
+/// Retries or skips each blocked record, after it has blocked its key for a while.
+async fn resolve_blocked(client: Client<SimEnv>, queue: Queue) {
+    let env = client.env();
+    let places = Vec::from_iter((0..queue.partitions).map(|partition| (TOPIC.to_owned(), partition)));
+    while queue.board().drained.is_none() {
+        env.sleep(5 * PAUSE).await;
+        for ((_, partition), status) in client.describe_queues(GROUP, &places).await {
+            for offset in status.map(|status| status.blocked_offsets).unwrap_or_default() {
+                let resolution = if happens(env, 2) { Resolution::Retry } else { Resolution::Skip };
+                queue.board().resolved.entry(Place { partition, offset }).or_insert(env.world().elapsed());
+                // The next round finds the record again if this fails.
+                let _ = client.resolve_blocked(GROUP, TOPIC, partition, &[offset], resolution).await;
+            }
+        }
+    }
+}
+
 fn group_settings(plan: &QueuePlan) -> Vec<(&'static str, String)> {
     let mut all = vec![
         ("share.auto.offset.reset", if plan.from_latest { "latest" } else { "earliest" }.to_owned()),
@@ -60,6 +85,8 @@ fn group_settings(plan: &QueuePlan) -> Vec<(&'static str, String)> {
     ];
     all.extend(plan.read_committed.then(|| ("share.isolation.level", "read_committed".to_owned())));
     all.extend(plan.has_delays().then(|| (DELAY_SETTING, DUE_HEADER.to_owned())));
+    all.extend((plan.order != Order::Off).then(|| (ORDERED, "true".to_owned())));
+    all.extend((plan.order == Order::Blocking).then(|| (BLOCK_ON_FAILURE, "true".to_owned())));
     if plan.dead_letters == DeadLetters::Off {
         all.push(("errors.deadletterqueue.topic.name", String::new()));
     } else {

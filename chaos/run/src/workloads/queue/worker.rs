@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ottla_chaos_check::{
-    log::Response,
+    log::{self, Response},
     queue::{self, Delivery, Kind, Place},
 };
 use ottla_client::{
@@ -150,6 +150,7 @@ impl Worker {
             place: Place { partition: record.partition, offset },
             digest,
             contents: contents_of(record),
+            key: record.key.as_deref().map(|key| log::digest(Some(key), None, std::iter::empty())),
             count: record.delivery_count,
             leader,
             requested: now.saturating_sub(age(record.requested_at) + error),
