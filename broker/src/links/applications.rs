@@ -15,7 +15,7 @@ use ottla_core::{
     config::share::DEAD_LETTER_TOPIC,
     controller::Image,
     env::Env,
-    share::config::{DEAD_LETTER_AUTHOR, RETAINED_TOPICS, retained_topics},
+    share::config::{DEAD_LETTER_AUTHOR, ORDERED, RETAINED_TOPICS, retained_topics},
 };
 
 use super::{commands::submit_changes, link::Link, source::Source};
@@ -50,6 +50,27 @@ pub(super) async fn copy<E: Env>(link: &Link<E>) -> bool {
     let problem = copied.as_ref().err().filter(|failure| failure.is_lasting);
     link.report("applications", Vec::from_iter(problem.map(|failure| failure.why.clone())));
     copied.map(|needs| *link.uncopied.lock() = needs).is_ok()
+}
+
+/// Copies the settings of an ordered queue. This precedes its progress, which would otherwise continue here without the order.
+pub(super) async fn copy_if_ordered<E: Env>(
+    link: &Link<E>,
+    source: &Source<E>,
+    group: &str,
+) -> Result<(), String> {
+    let image = link.common.replicas.image();
+    let applications = Applications { link, source, image: &image };
+    let settings = match applications.read_settings(group).await {
+        // `copy` reports that the link may not read them.
+        Err(e) if !e.is_retriable() => return Ok(()),
+        read => read.map_err(|e| source.explain(&e))?,
+    };
+    if !settings.get(ORDERED).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+        return Ok(());
+    }
+    let changes = applications.changes(group, settings, true);
+    let stored = submit_changes(link, Operation::CopyGroupSettings, &changes).await;
+    stored.map_err(|why| format!("its settings cannot be stored here: {why}"))
 }
 
 struct Failure {
@@ -132,13 +153,17 @@ impl<E: Env> Applications<'_, E> {
         Ok(needs.into_iter().take(NEEDS_MAX).map(|need| format!("{need:.500}")).collect())
     }
 
-    /// A share group's own settings, and the topics that it consumes or holds.
-    async fn read_queue(&self, group: &str) -> Result<(Settings, BTreeSet<String>), ClientError> {
+    async fn read_settings(&self, group: &str) -> Result<Settings, ClientError> {
         let all = self.source.client.group_configs(group).await?;
         let own = all.iter().filter(|entry| entry.config_source == DYNAMIC_GROUP_CONFIG);
-        let settings = Settings::from_items(
+        Ok(Settings::from_items(
             own.filter_map(|entry| Some((entry.name.to_string(), entry.value.as_ref()?.to_string()))),
-        );
+        ))
+    }
+
+    /// A share group's own settings, and the topics that it consumes or holds.
+    async fn read_queue(&self, group: &str) -> Result<(Settings, BTreeSet<String>), ClientError> {
+        let settings = self.read_settings(group).await?;
         let consumed = self.source.client.share_offsets(group).await?.into_keys().map(|(topic, _)| topic);
         let used = BTreeSet::from_items(consumed.chain(held(&settings).map(str::to_owned)));
         Ok((settings, used))

@@ -214,6 +214,7 @@ impl<'a, E: Env> Round<'a, E> {
                     self.recreated(source, states.keys().map(|(topic, _)| &**topic).collect_tree()).await?;
                 states.retain(|(topic, _), _| !recreated.contains(topic));
                 if !states.is_empty() {
+                    Box::pin(super::applications::copy_if_ordered(link, source, group)).await?;
                     let has_all = copy.store(states, self.ends().await, copied).await?;
                     self.has_skipped |= !has_all;
                 }

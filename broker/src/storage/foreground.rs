@@ -44,6 +44,7 @@ pub(crate) struct Totals {
     pub(crate) syncs: u32,
     pub(crate) took: Duration,
     pub(crate) delay: Duration,
+    pub(crate) bytes: u64,
 }
 
 #[derive(Default)]
@@ -60,8 +61,10 @@ impl Delays {
         let next = if took < usual { usual - usual / 100 } else { usual + usual / 1_000 };
         self.usual = Some(next.min(2 * took).clamp(USUAL.0, USUAL.1));
         let delay = took.saturating_sub(2 * usual + MARGIN + Duration::from_nanos(bytes * BYTE_NANOS));
-        let Totals { syncs, took: all, delay: delayed } = self.totals;
-        self.totals = Totals { syncs: syncs.saturating_add(1), took: all + took, delay: delayed + delay };
+        self.totals.syncs = self.totals.syncs.saturating_add(1);
+        self.totals.took += took;
+        self.totals.delay += delay;
+        self.totals.bytes += bytes;
         let was_longest = self.hold.end == self.hold.start + HOLD_MAX;
         if delay.is_zero() || was_longest && now < self.hold.end + HOLD_PAUSE {
             return;

@@ -145,7 +145,7 @@ impl<'a> Nodes<'a> {
         if how == Crash::Power {
             let mut seen = self.monitor.lock();
             if self.shape.brokers.contains(&node) {
-                seen.broken_connections += self.shape.brokers.len() - 1;
+                seen.broken_connections += self.shape.brokers.clone().count() - 1;
             } else {
                 seen.controller_lost_at = Some(self.world.elapsed());
             }

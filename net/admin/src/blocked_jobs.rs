@@ -43,6 +43,11 @@ pub async fn resolve<E: Env>(
         topic.as_ref().is_none_or(|topic| *topic == p.place.0)
             && partition.is_none_or(|index| index == p.place.1)
     });
+    if queue.partitions.is_empty() {
+        return Err(Error::invalid(format!(
+            "there is no share group {group}, or it has no such topic or partition"
+        )));
+    }
     if let Some(why) = queue.why_unknown() {
         return Err(Error::invalid(why));
     }
@@ -63,7 +68,7 @@ pub async fn resolve<E: Env>(
     }
     if resolved.jobs.is_empty() && !offsets.is_empty() {
         return Err(Error::invalid(format!(
-            "no such job of {group} is blocked: `ottla group describe` lists those that are"
+            "no partition of {group} has blocked jobs at all of these offsets: see `ottla group describe`"
         )));
     }
     if resolved.jobs.len() > 1 && !offsets.is_empty() {

@@ -16,46 +16,50 @@ const LOAD_MIN_BYTES_PER_S: f64 = 2e6;
 /// Producers who always wait for syncs that take this long are limited by the disk, even if that has become its usual time.
 const SLOW_SYNC: Duration = Duration::from_millis(10);
 
-/// The load of a directory since it was last judged.
+/// The condition lasts this long after the disk was last too slow, because the load of a checkpoint comes and goes.
+const CLEARED_AFTER: Duration = Duration::from_secs(60);
+
+/// Whether a directory is reported.
 pub(super) struct Saturation {
+    /// When its load was last judged.
     since: Mono,
-    bytes: u64,
-    is_reported: bool,
+    reported_until: Option<Mono>,
 }
 
 impl Saturation {
     pub(super) fn new(now: Mono) -> Saturation {
-        Saturation { since: now, bytes: 0, is_reported: false }
+        Saturation { since: now, reported_until: None }
     }
 
     pub(super) fn is_reported(&self) -> bool {
-        self.is_reported
+        self.reported_until.is_some()
     }
 
-    /// Raises or clears the condition. Call this before each periodic checkpoint.
+    /// Raises or clears the condition. Call this before each periodic checkpoint and between its steps, since a checkpoint takes
+    /// minutes on such a disk.
     pub(super) fn check<E: Env>(&mut self, shared: &Shared<E>, now: Mono) {
-        self.bytes += shared.queues.activity();
         let elapsed = now.since(self.since);
         if elapsed < WINDOW {
             return;
         }
-        let figures =
-            figures(shared.foreground.take_totals(), self.bytes, shared.queues.touched.len(), elapsed);
-        let is_reported = figures.is_some();
-        // The figures stay those of the beginning, because each change is written to the metadata log.
-        if is_reported != self.is_reported {
-            let name = shared.room.name();
-            let cause =
-                figures.map(|figures| format!("the disk of {name} is too slow for its load: {figures}"));
-            shared.node.conditions.set(DISK_SATURATED, name, cause);
+        self.since = now;
+        let name = shared.room.name();
+        if let Some(figures) = figures(shared.foreground.take_totals(), shared.queues.touched.len(), elapsed)
+        {
+            // The figures stay those of the beginning, because each change is written to the metadata log.
+            if self.reported_until.replace(now + CLEARED_AFTER).is_none() {
+                let cause = format!("the disk of {name} is too slow for its load: {figures}");
+                shared.node.conditions.set(DISK_SATURATED, name, Some(cause));
+            }
+        } else if self.reported_until.take_if(|until| *until <= now).is_some() {
+            shared.node.conditions.set(DISK_SATURATED, name, None);
         }
-        *self = Saturation { since: now, bytes: 0, is_reported };
     }
 }
 
 /// Describes the load if producers were delayed for most of the time.
-fn figures(totals: Totals, bytes: u64, partitions: usize, elapsed: Duration) -> Option<String> {
-    let rate = bytes as f64 / elapsed.as_secs_f64();
+fn figures(totals: Totals, partitions: usize, elapsed: Duration) -> Option<String> {
+    let rate = totals.bytes as f64 / elapsed.as_secs_f64();
     let mean = totals.took / totals.syncs.max(1);
     let is_always_busy = mean >= SLOW_SYNC && totals.took >= elapsed * 4 / 5;
     let delayed =
@@ -76,7 +80,7 @@ mod tests {
 
     fn of(syncs: u32, took_s: u64, delay_s: u64, bytes: u64) -> Option<String> {
         let seconds = Duration::from_secs;
-        figures(Totals { syncs, took: seconds(took_s), delay: seconds(delay_s) }, bytes, 1_000, seconds(20))
+        figures(Totals { syncs, took: seconds(took_s), delay: seconds(delay_s), bytes }, 1_000, seconds(20))
     }
 
     #[test]

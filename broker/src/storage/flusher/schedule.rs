@@ -64,7 +64,7 @@ impl<E: Env> Flusher<E> {
             let within = waited + began.since(woken);
             saturation.check(&self.shared, began);
             self.schedule.0.lock().is_frequent = within <= DIRTY_EXPIRY;
-            self.checkpoint_within(within, interval.max(within)).await;
+            self.checkpoint_within(within, interval.max(within), &mut saturation).await;
             paced_for = self.env.now().since(began).min(within);
         }
     }
@@ -87,7 +87,7 @@ impl<E: Env> Flusher<E> {
 
     /// Runs a checkpoint in small steps. It is spread over most of `within`, and ends before `limit` however busy the disk is.
     /// Truncations and other checkpoints can run between the steps.
-    async fn checkpoint_within(&self, within: Duration, limit: Duration) {
+    async fn checkpoint_within(&self, within: Duration, limit: Duration, saturation: &mut Saturation) {
         let (turn, began) = (self.checkpoint_lock.lock().await, self.env.now());
         let sealed = self.journal.rotate().await;
         // A directory that gets no writes has the time to complete its derived files.
@@ -103,6 +103,7 @@ impl<E: Env> Flusher<E> {
         let is_written = loop {
             self.schedule.0.lock().progress = Some(pace.progress());
             self.env.race("a checkpoint is under way").await;
+            saturation.check(&self.shared, self.env.now());
             let count = pace.next(&self.env, &self.shared.foreground, CHECKPOINT_PARTITIONS, used).await;
             let _turn = self.checkpoint_lock.lock().await;
             if !self.sync_for_checkpoint(&self.checkpoints.take_uncovered(count), Depth::Light).await {
