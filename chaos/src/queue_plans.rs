@@ -76,15 +76,21 @@ fn fields(bug: &str) -> (usize, &'static [(&'static str, &'static str)]) {
             (1, &[("shared.transactional", "2"), ("queue.read_committed", "true")])
         }
         "order-continues-before-stored" => (
-            1,
+            3,
             &[
                 ("queue.order", "Key"),
-                ("shared.keys", "2"),
-                ("shared.every_ms", "5"),
+                ("seconds", "6"),
+                ("queue.workers", "4"),
+                ("queue.lock_ms", "2000"),
+                ("queue.max_records", "1"),
+                ("shared.producers", "2"),
+                ("shared.partitions", "3"),
+                ("shared.keys", "3"),
+                ("shared.every_ms", "10"),
                 (
                     "events",
-                    "[(at_ms: 1500, fault: Stall(node: 0, point: Synced, by_ms: 300, for_ms: 2500)), \
-                    (at_ms: 2500, fault: Down(node: 1, how: Power, for_ms: 50))]",
+                    "[(at_ms: 2500, fault: Message(api: \"WriteShareGroupState\", response: false, node: 0, one_in: 1, \
+                     fate: Drop, for_ms: 600)), (at_ms: 3000, fault: AllDown(how: Process, for_ms: 50))]",
                 ),
             ],
         ),
@@ -98,7 +104,19 @@ fn fields(bug: &str) -> (usize, &'static [(&'static str, &'static str)]) {
                 ("events", CRASHES),
             ],
         ),
-        "order-ignores-successor" => (3, &[("queue.order", "Key"), ("shared.keys", "2")]),
+        // A backoff ends on the replaced leader, while its successor has not waited for it.
+        "order-ignores-successor" => (
+            3,
+            &[
+                ("seconds", "8"),
+                ("queue.order", "Key"),
+                ("queue.release_one_in", "8"),
+                ("queue.backoff_ms", "4000"),
+                ("shared.partitions", "3"),
+                ("shared.keys", "12"),
+                ("events", "[(at_ms: 2500, fault: Cut(node: 1, for_ms: 5400))]"),
+            ],
+        ),
         "keeps-state-after-reset" => (1, &[("queue.reset_ms", "2500")]),
         // The leader's last records reach only itself, and an out-of-sync replica takes over.
         "keeps-state-of-lost-records" => (

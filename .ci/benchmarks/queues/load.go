@@ -54,6 +54,7 @@ func work(running context.Context) {
 		log.Fatal(err)
 	}
 	defer client.Close()
+	awaitOthers()
 	for running.Err() == nil {
 		records := client.PollFetches(running).Records()
 		var count int64
@@ -74,6 +75,7 @@ func consume(running context.Context) {
 		log.Fatal(err)
 	}
 	defer client.Close()
+	awaitOthers()
 	for running.Err() == nil {
 		for _, record := range client.PollRecords(running, number(os.Args[5])).Records() {
 			acknowledged.Add(run(record))
@@ -82,6 +84,13 @@ func consume(running context.Context) {
 }
 
 var jobTime = time.Duration(number(os.Args[7])) * time.Millisecond
+
+// With slow jobs the rate depends on the number of workers, so all get a heartbeat interval to join.
+func awaitOthers() {
+	if jobTime > 0 {
+		time.Sleep(6 * time.Second)
+	}
+}
 
 // Runs a job, and returns whether it counts.
 func run(record *kgo.Record) int64 {

@@ -15,6 +15,8 @@ from benchmarks.queues.benchmark import VALUE, acknowledged, row, start_brokers,
 WORKERS = 64
 KEYS = 1000
 FETCH_RECORDS = 50
+# What an ordered queue gives each of these workers at a time.
+SHARED_RECORDS = 6
 FETCH_BYTES = 65536
 # With half of the jobs on one key, the window lasts for about six seconds.
 WARM_UP_SECONDS = 1.5
@@ -28,6 +30,7 @@ class Group:
     server: Server
     kind: str = "share"
     is_ordered: bool = False
+    fetch_records: int = FETCH_RECORDS
 
     def measure(self, topic: str, job_ms: int, records: int) -> tuple[float, float]:
         """Returns the jobs in a second, and the broker's microseconds of CPU for each."""
@@ -40,10 +43,8 @@ class Group:
 
         name = f"run-{next(RUNS)}"
         settings = {"share.auto.offset.reset": "earliest", "share.assignment.interval.ms": 0}
-        # Kafka's default of 2,000 would leave some workers without records.
-        settings |= {"share.partition.max.record.locks": 4000}
         groups.configure(self.server, name, settings | ({"ottla.share.ordered": "true"} if self.is_ordered else {}))
-        with start_load(self.server, topic, name, WORKERS, FETCH_RECORDS, FETCH_BYTES, job_ms, self.kind) as load:
+        with start_load(self.server, topic, name, WORKERS, self.fetch_records, FETCH_BYTES, job_ms, self.kind) as load:
             self.server.processes.wait("the workers get no records", lambda: acknowledged(load))
             before = sample(WARM_UP_SECONDS, records // 3)
             seconds, cpu, count = (now - then for now, then in zip(sample(MEASURED_SECONDS, records * 9 // 10), before))
@@ -65,8 +66,8 @@ def run(processes: Processes, records: int, batch: int) -> None:
         fill(server, "skewed", records, batch, 0.5)
     compared = [
         Group("Kafka, consumer group", kafka, "consumer"),
-        Group("Kafka, share group", kafka),
-        Group("Ottla, unordered", ottla),
+        Group("Kafka, share group", kafka, fetch_records=SHARED_RECORDS),
+        Group("Ottla, unordered", ottla, fetch_records=SHARED_RECORDS),
         Group("Ottla, ordered", ottla, is_ordered=True),
     ]
     for _ in range(2):

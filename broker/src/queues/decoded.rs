@@ -1,8 +1,10 @@
 //! Batches whose records a queue has decoded, for their keys or in order to send only some of them.
 //!
-//! A large batch is delivered in many small parts, so it is decompressed once and kept for the next fetches.
+//! A large batch is delivered in many small parts, so it is decompressed once and kept for the next fetches. An ordered
+//! queue delivers from many batches at a time, and takes them from here without reading the log again.
 
 use std::{
+    borrow::Cow,
     collections::BTreeMap,
     hash::{DefaultHasher, Hasher},
     sync::{
@@ -15,7 +17,7 @@ use bytes::Bytes;
 use ottla_core::{
     limits::DECOMPRESSED_SIZE_MAX_BYTES,
     record::{
-        BatchView, HEADER_BYTES, Record,
+        BatchView, Codec, HEADER_BYTES, Record,
         retain::{plain, with_plain_records},
     },
     share::partition::{Acquired, Keys},
@@ -24,15 +26,16 @@ use ottla_core::{
 
 use super::limits::{DECODED_MAX_BYTES, DECODED_TOTAL_MAX_BYTES};
 
-/// A batch is sent in part only if that saves at least this much, and half of it.
-pub(super) const SAVING_MIN_BYTES: usize = 1_024;
+/// A smaller batch is not decoded just to send a part of it.
+pub(super) const PART_OF_MIN_BYTES: u64 = 2_048;
+/// What a batch takes in a cache besides its records.
+const ENTRY_BYTES: usize = 256;
 
 /// The uncompressed records of one batch.
 pub(super) struct Decoded {
-    header: [u8; HEADER_BYTES],
-    /// The size of the batch in the log.
-    stored_bytes: usize,
-    plain: Vec<u8>,
+    /// The batch as the log has it.
+    pub(super) stored: Bytes,
+    plain: Bytes,
     /// Each record's offset and its end in `plain`. Empty if the records cannot be decoded.
     ends: Vec<(Offset, usize)>,
     keys: OnceLock<Arc<[(Offset, u64)]>>,
@@ -40,9 +43,12 @@ pub(super) struct Decoded {
 
 impl Decoded {
     /// Returns `None` if the batch fails its checksum.
-    pub(super) fn new(batch: &[u8]) -> Option<Decoded> {
-        let view = BatchView::new(batch).filter(BatchView::is_intact)?;
-        let plain = plain(&view).unwrap_or_default().into_owned();
+    pub(super) fn new(stored: Bytes) -> Option<Decoded> {
+        let view = BatchView::new(&stored).filter(BatchView::is_intact)?;
+        let plain = match plain(&view).unwrap_or_default() {
+            Cow::Borrowed(plain) => stored.slice_ref(plain),
+            Cow::Owned(plain) => plain.into(),
+        };
         let (mut ends, mut end, mut next) = (Vec::new(), 0, view.base_offset());
         while let Some((record, size)) = Record::read(&plain[end..])
             && (next - view.base_offset()..=view.last_offset_delta().into()).contains(&record.offset_delta)
@@ -55,18 +61,17 @@ impl Decoded {
         if ends.len() != view.record_count() as usize {
             ends.clear();
         }
-        Some(Decoded {
-            header: *batch.first_chunk()?,
-            stored_bytes: batch.len(),
-            plain,
-            ends,
-            keys: OnceLock::new(),
-        })
+        Some(Decoded { stored, plain, ends, keys: OnceLock::new() })
+    }
+
+    pub(super) fn view(&self) -> BatchView<'_> {
+        BatchView::new(&self.stored).expect("the batch is intact")
     }
 
     /// Its size in memory, with the keys.
-    pub(super) fn bytes(&self) -> usize {
-        self.plain.len() + 2 * size_of_val(&self.ends[..])
+    fn bytes(&self) -> usize {
+        let decompressed = if self.view().codec() == Some(Codec::None) { 0 } else { self.plain.len() };
+        ENTRY_BYTES + self.stored.len() + decompressed + 2 * size_of_val(&self.ends[..])
     }
 
     /// The uncompressed bytes that decoding it has cost. A failed attempt may have cost as much as the largest batch.
@@ -100,9 +105,9 @@ impl Decoded {
         let runs =
             indexes.map(|indexes| &self.plain[self.start_of(indexes.start)..self.start_of(indexes.end)]);
         let bytes = HEADER_BYTES + runs.clone().map(<[u8]>::len).sum::<usize>();
-        let saves_much = bytes + bytes.max(SAVING_MIN_BYTES) <= self.stored_bytes;
+        let saves_much = 2 * bytes <= self.stored.len();
         (count > 0 && saves_much)
-            .then(|| with_plain_records(&self.header, &Vec::from_iter(runs).concat(), count as i32))
+            .then(|| with_plain_records(&self.stored, &Vec::from_iter(runs).concat(), count as i32))
     }
 }
 
@@ -128,18 +133,14 @@ impl DecodedCache {
         }
     }
 
-    /// Returns the batch with this last offset and checksum. Compaction may have rewritten the one in the cache.
-    pub(super) fn get(&mut self, last: Offset, crc: u32) -> Option<Arc<Decoded>> {
-        let (used, batch) = self.batches.get_mut(&last)?;
-        BatchView::new(&batch.header).filter(|view| view.crc() == crc)?;
+    /// Returns the batch that contains `offset`. Committed batches stay valid within a queue's leader epoch.
+    pub(super) fn get(&mut self, offset: Offset) -> Option<Arc<Decoded>> {
+        let found = self.batches.range_mut(offset..).next();
+        let (&last, (used, batch)) = found.filter(|(_, (_, batch))| batch.view().base_offset() <= offset)?;
         self.uses += 1;
         self.by_use.remove(&std::mem::replace(used, self.uses));
         self.by_use.insert(self.uses, last);
         Some(batch.clone())
-    }
-
-    pub(super) fn has(&self, last: Offset) -> bool {
-        self.batches.contains_key(&last)
     }
 
     pub(super) fn insert(&mut self, last: Offset, batch: &Arc<Decoded>) {

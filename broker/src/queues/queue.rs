@@ -280,6 +280,8 @@ impl<E: Env> Queue<E> {
         if !is_current {
             active.source = self.config_source();
             active.machine.configure(active.source.config());
+            // Another isolation level may hide its batches.
+            active.decoded.clear();
             self.settle(&mut state, self.context.now());
         }
     }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla_core::{share::partition::Contents, types::Offset};
+use ottla_core::{record::BatchView, share::partition::Contents, types::Offset};
 
 /// A batch whose header was read.
 pub(super) struct Found {
@@ -16,6 +16,21 @@ pub(super) struct Found {
     pub(super) contents: Contents,
     pub(super) is_control: bool,
     pub(super) is_sparse: bool,
+}
+
+impl Found {
+    pub(super) fn new(read: usize, place: Range<u64>, view: &BatchView<'_>, contents: Contents) -> Found {
+        Found {
+            read,
+            place,
+            first: view.base_offset(),
+            last: view.last_offset(),
+            crc: view.crc(),
+            contents,
+            is_control: view.is_control(),
+            is_sparse: view.is_sparse(),
+        }
+    }
 }
 
 /// One read in memory, with at least one batch. Committed batches stay valid within a queue's leader epoch.

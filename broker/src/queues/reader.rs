@@ -18,7 +18,7 @@ use ottla_core::{
 
 use super::read_ahead::{Found, ReadAhead};
 use super::{
-    decoded::{Decoded, DecodedCache, SAVING_MIN_BYTES},
+    decoded::{Decoded, DecodedCache, PART_OF_MIN_BYTES},
     due::DueTimes,
     limits::{HEADERS_MAX, READS_MAX, SEARCHED_MAX_BYTES},
     queue::Queue,
@@ -76,6 +76,8 @@ pub(super) struct Reader<'a, E: Env> {
     cache: &'a mut DecodedCache,
     /// The uncompressed size of the batches that were decoded, other than for due times.
     decoded_bytes: usize,
+    /// How many of `reads` have come from the cache.
+    cached_reads: usize,
     pub(super) obstacle: Option<Obstacle>,
 }
 
@@ -98,6 +100,7 @@ impl<'a, E: Env> Reader<'a, E> {
             buffer: BytesMut::new(),
             cache,
             decoded_bytes: 0,
+            cached_reads: 0,
             obstacle: None,
         }
     }
@@ -152,7 +155,11 @@ impl<'a, E: Env> Reader<'a, E> {
             return Ok(None);
         }
         self.passed += self.found[self.passed..].partition_point(|batch| batch.last < offset);
-        if self.passed == self.found.len() && self.reads.len() < READS_MAX && self.found.len() < HEADERS_MAX {
+        if self.passed == self.found.len()
+            && self.found.len() < HEADERS_MAX
+            && !self.read_cached(offset)
+            && self.reads.len() - self.cached_reads < READS_MAX
+        {
             self.read(offset)?;
         }
         let Some(batch) = self.found.get_mut(self.passed) else { return Ok(None) };
@@ -183,7 +190,7 @@ impl<'a, E: Env> Reader<'a, E> {
             self.bounds.bytes_max = self.bounds.bytes_max.saturating_sub(bytes);
             self.bounds.allows_oversized = false;
             if !batch.is_control && self.bounds.keys_from.is_some_and(|from| batch.last >= from) {
-                whole.keys = self.decode(self.passed)?.keys();
+                whole.keys = self.cached(self.passed).map_or_else(|| self.decode(self.passed), Ok)?.keys();
             }
             let batch = &self.found[self.passed];
             if !batch.is_control && (batch.is_sparse || self.due_times.is_some()) {
@@ -202,24 +209,33 @@ impl<'a, E: Env> Reader<'a, E> {
         Ok(self.runs.find(|run| run.last >= offset).or(Some(whole)))
     }
 
-    /// Returns the records of the batch with this index in `found`.
+    /// Adds the batch that contains `offset` to `found`, if an ordered queue has it in its cache. Returns whether it has.
+    fn read_cached(&mut self, offset: Offset) -> bool {
+        let Some(batch) = self.bounds.keys_from.and_then(|_| self.cache.get(offset)) else { return false };
+        let place = 0..batch.stored.len() as u64;
+        self.found.push(Found::new(self.reads.len(), place, &batch.view(), Contents::Records));
+        self.reads.push(Records::Remote(batch.stored.clone()));
+        self.cached_reads += 1;
+        true
+    }
+
+    /// Returns the batch with this index in `found`, if the cache has it. Compaction may have rewritten it since.
+    fn cached(&mut self, index: usize) -> Option<Arc<Decoded>> {
+        let Found { last, crc, .. } = self.found[index];
+        self.cache.get(last).filter(|batch| batch.view().crc() == crc)
+    }
+
+    /// Reads the records of the batch with this index in `found`, and adds them to the cache.
     fn decode(&mut self, index: usize) -> Result<Arc<Decoded>, Obstacle> {
         let (batch, log) = (&self.found[index], &self.queue.log);
-        if let Some(decoded) = self.cache.get(batch.last, batch.crc) {
-            return Ok(decoded);
-        }
-        self.buffer.clear();
-        self.reads[batch.read]
-            .part(batch.place.clone())
-            .read_into(&mut self.buffer)
-            .map_err(|e| unreadable(log, &e))?;
+        let records = self.reads[batch.read].part(batch.place.clone());
+        let mut stored = BytesMut::with_capacity(records.len() as usize);
+        records.read_into(&mut stored).map_err(|e| unreadable(log, &e))?;
         let corrupt =
             || unreadable(log, &io::Error::new(io::ErrorKind::InvalidData, "a batch fails its checksum"));
-        let decoded = Arc::new(Decoded::new(&self.buffer).ok_or_else(corrupt)?);
+        let decoded = Arc::new(Decoded::new(stored.freeze()).ok_or_else(corrupt)?);
         self.decoded_bytes += decoded.cost_bytes();
-        if self.buffer.len() > SAVING_MIN_BYTES {
-            self.cache.insert(batch.last, &decoded);
-        }
+        self.cache.insert(batch.last, &decoded);
         Ok(decoded)
     }
 
@@ -260,7 +276,7 @@ impl<'a, E: Env> Reader<'a, E> {
         }
         let (read, found) = (self.reads.len(), &mut self.found);
         let visited = records.visit_headers(&mut |place, view| {
-            let (first, last, is_control) = (view.base_offset(), view.last_offset(), view.is_control());
+            let first = view.base_offset();
             let is_aborted = view.is_transactional()
                 && aborted.iter().any(|transaction| {
                     let is_same_producer = Some(transaction.producer) == view.producer_id();
@@ -272,16 +288,7 @@ impl<'a, E: Env> Reader<'a, E> {
                 _ if is_aborted => Contents::Aborted,
                 _ => Contents::Records,
             };
-            found.push(Found {
-                read,
-                place,
-                first,
-                last,
-                crc: view.crc(),
-                contents,
-                is_control,
-                is_sparse: view.is_sparse(),
-            });
+            found.push(Found::new(read, place, view, contents));
         });
         self.reads.push(records);
         visited.map_err(|e| unreadable(&self.queue.log, &e))
@@ -327,13 +334,13 @@ impl<'a, E: Env> Reader<'a, E> {
         let Found { ref place, first, last, .. } = self.found[index];
         let records: i64 =
             acquired.iter().map(|range| range.last.min(last) - range.first.max(first) + 1).sum();
-        let may_save_much =
-            2 * records <= last - first + 1 && place.end - place.start > SAVING_MIN_BYTES as u64;
-        if !may_save_much || self.decoded_bytes >= 2 * SEARCHED_MAX_BYTES && !self.cache.has(last) {
+        if 2 * records > last - first + 1 {
             return None;
         }
-        // The client detects a corrupt batch, and the failure is noted for the partition.
-        self.decode(index).ok()?.part(acquired)
+        let may_decode =
+            place.end - place.start >= PART_OF_MIN_BYTES && self.decoded_bytes < 2 * SEARCHED_MAX_BYTES;
+        // A corrupt batch is sent whole, for the client to detect.
+        self.cached(index).or_else(|| may_decode.then(|| self.decode(index).ok())?)?.part(acquired)
     }
 }
 

@@ -28,11 +28,11 @@ fn a_worker_gets_only_its_records_of_a_large_batch() {
         let site = Site::start(world, Setup::default()).await;
         let mut worker = site.worker("one").await;
         let value = |number: i64| number.wrapping_mul(0x1e37_79b9_7f4a_7c15).to_be_bytes();
-        for (first, codec) in (0..).step_by(2_000).zip(Codec::ALL) {
+        for (first, codec) in (0..).step_by(1_000).zip(Codec::ALL) {
             let mut batch = BatchBuilder::new(codec);
-            (first..first + 2_000).for_each(|at| batch.push(1_000 + at, None, Some(&value(at)), &[]));
+            (first..first + 1_000).for_each(|at| batch.push(1_000 + at, None, Some(&value(at)), &[]));
             site.produce_batch(batch.build()).await;
-            for (from, count, sent) in [(first, 3, 3), (first + 3, 5, 5), (first + 8, 1_992, 2_000)] {
+            for (from, count, sent) in [(first, 3, 3), (first + 3, 5, 5), (first + 8, 992, 1_000)] {
                 let response = worker.send(worker.request(count, 5_000, &[])).await;
                 let last = from + i64::from(count) - 1;
                 assert_eq!(ranges(&response), [(from, last, 1)]);
@@ -62,6 +62,7 @@ fn a_blocked_key_outlasts_a_failover_until_it_is_retried_or_skipped() {
         crash(&site, site.leader().await).await;
         let (mut worker, got) = site.fetched("two", 10).await;
         assert_eq!(got, [(3, 3, 1)]);
+        assert_eq!(worker.acknowledge(&[(3, 3, ACCEPT)]).await, 0);
         let status = site.status().await;
         assert_eq!((status.blocked_offsets, status.waiting_for_key), (vec![0], 1));
 

@@ -18,6 +18,8 @@ use crate::{planted, share::limits::ORDERED_RECORDS_MAX, types::Offset};
 
 /// Some clients fetch the next records while their application works on the last ones.
 const FETCHES_PER_MEMBER: usize = 2;
+/// The other keys stay free, so that a fetch rarely has to wait.
+const SHARED_PERCENT: usize = 85;
 
 /// The records with keys that are not durably finished, as far as the log has been read.
 #[derive(Clone, Debug, Default, Hash)]
@@ -34,6 +36,8 @@ pub(super) struct KeyOrder {
     unknown_keys_write: WriteId,
     /// A record with an unreadable key may have any key. It waits for all records before it, and all later ones wait for it.
     is_at_barrier: bool,
+    /// The window was full, and most of its records have waited for their keys ever since.
+    are_keys_scarce: bool,
 }
 
 impl KeyOrder {
@@ -89,6 +93,7 @@ impl KeyOrder {
             let batch = read(self.next_read(window, offset)?)?;
             if batch.last >= self.scanned_to && self.can_scan() {
                 self.scanned_to = self.scan(window, &batch);
+                self.are_keys_scarce |= self.is_full();
             }
             if offset <= batch.last && offset < self.scanned_to {
                 let (first, last) = (batch.first.min(self.scanned_to), batch.last.min(self.scanned_to + -1));
@@ -183,14 +188,15 @@ impl KeyOrder {
             }
         }
         self.is_at_barrier &= !self.keys.is_empty();
+        self.are_keys_scarce &= 2 * self.waiting.len() > self.keys.len();
     }
 
     /// How many records a fetch should get with so many members, if the keys that are known are all that can be reached.
     pub(super) fn fair_share(&self, log_end: Offset, members: usize) -> Option<usize> {
-        let is_exhausted = self.scanned_to >= log_end || self.keys.len() >= ORDERED_RECORDS_MAX / 10 * 9;
+        let is_exhausted = self.scanned_to >= log_end || self.are_keys_scarce;
         let keys = self.keys.len() - self.waiting.len();
         (is_exhausted && !self.waiting.is_empty() && members > 1)
-            .then(|| (keys / (FETCHES_PER_MEMBER * members)).max(1))
+            .then(|| (keys * SHARED_PERCENT / 100 / (FETCHES_PER_MEMBER * members)).max(1))
     }
 }
 

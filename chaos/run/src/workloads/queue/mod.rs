@@ -2,6 +2,7 @@
 
 pub(crate) mod ending;
 pub(crate) mod operator;
+mod straggler;
 pub(crate) mod supervisor;
 pub(crate) mod worker;
 
@@ -21,7 +22,7 @@ use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::plan::{Fault, Plan, QueuePlan, Topic};
+use crate::plan::{Event, Fault, Plan, QueuePlan, Topic};
 
 pub(crate) const TOPIC: &str = Topic::Shared.name();
 pub(crate) const GROUP: &str = "workers";
@@ -69,6 +70,8 @@ pub(crate) struct Board {
 pub(crate) struct Queue {
     pub(crate) plan: QueuePlan,
     pub(crate) partitions: i32,
+    /// The nodes that a fault cuts off from the other nodes, but not from clients.
+    cut_nodes: BTreeSet<usize>,
     board: Arc<Mutex<Board>>,
 }
 
@@ -78,7 +81,10 @@ impl Queue {
             plan.events.iter().filter(|e| matches!(e.fault, Fault::Jump { .. } | Fault::WrongClock { .. }));
         let delays_until = jumps.map(|e| Duration::from_millis(e.at_ms)).min().unwrap_or(Duration::MAX);
         let board = Arc::new(Mutex::new(Board { delays_until, ..Board::default() }));
-        Some(Queue { plan: plan.queue?, partitions: plan.shared?.partitions, board })
+        let cut =
+            |e: &Event| if let Fault::Cut { node: node @ 1.., .. } = e.fault { Some(node) } else { None };
+        let cut_nodes = plan.events.iter().filter_map(cut).filter(|node| *node <= plan.nodes).collect();
+        Some(Queue { plan: plan.queue?, partitions: plan.shared?.partitions, cut_nodes, board })
     }
 
     pub(crate) fn board(&self) -> MutexGuard<'_, Board> {

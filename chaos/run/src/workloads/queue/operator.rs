@@ -40,6 +40,11 @@ pub(crate) async fn operate(env: SimEnv, queue: Queue, to: Target) {
     let changes: Vec<_> = settings.iter().map(|(name, value)| (*name, Some(value.as_str()))).collect();
     operator.insist(|| client.alter_group_configs(GROUP, &changes)).await;
     queue.board().is_configured = true;
+    // A straggler is no member, so it would not wait for a reset.
+    for node in queue.cut_nodes.iter().filter(|_| plan.order != Order::Off && plan.reset_ms == 0) {
+        let client = Client::new(env.clone(), operator.to.client_config());
+        env.spawn("straggler", super::straggler::straggle(client, queue.clone(), *node));
+    }
     if plan.dead_letters == DeadLetters::On {
         operator.create_dead_letter_topic().await;
     }
