@@ -7,6 +7,8 @@ use crate::types::TopicName;
 
 /// The group's setting that names its dead-letter topic.
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+/// The group's setting that turns key order on.
+pub const ORDERED: &str = "ottla.share.ordered";
 /// The broker's setting with which that name must begin.
 pub const DEAD_LETTER_PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 

@@ -15,7 +15,6 @@ use crate::{
     config::{self, BrokerConfig, Kind, Setting},
     errors::ErrorCode,
     limits::STRING_LENGTH_MAX_BYTES,
-    share::config::ORDERED,
     types::{NodeId, TopicName, is_internal},
 };
 
@@ -220,7 +219,7 @@ fn record_group(
     }
     for (name, value) in values.iter().filter_map(|(name, value)| Some((name, value.as_ref()?))) {
         config::check_group(broker, name, value).or_else(|e| refuse(ErrorCode::InvalidConfig, e.why))?;
-        if name == ORDERED
+        if name == config::share::ORDERED
             && value.eq_ignore_ascii_case("true")
             && image.feature(Feature::VERSION) < Feature::VERSION_ORDERED_QUEUES
         {

@@ -4,6 +4,7 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use crate::acl::Requester;
+pub use crate::config::share::ORDERED;
 use crate::{
     config::{
         BrokerConfig, group_bounds, group_setting,
@@ -100,8 +101,6 @@ pub const RETAINED_TOPICS: &str = "ottla.share.retained.topics";
 pub const MEMBER_RECORDS_MAX: &str = "ottla.share.member.max.records";
 /// The group's setting for [`ShareGroupConfig::assigns_all`].
 pub const ASSIGNS_ALL: &str = "ottla.share.assign.all.partitions";
-/// The group's setting for [`ShareGroupConfig::is_ordered`].
-pub const ORDERED: &str = "ottla.share.ordered";
 /// The group's setting for [`ShareGroupConfig::blocks_on_failure`].
 pub const BLOCK_ON_FAILURE: &str = "ottla.share.ordered.block.on.failure";
 /// Stored among a group's settings, where only the controller can change it: a host, a space and a principal.

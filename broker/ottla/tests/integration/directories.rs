@@ -673,7 +673,7 @@ fn a_copy_of_a_running_directory_serves_what_it_has() {
     node.stop();
     let mut said = String::new();
     log.read_to_string(&mut said).expect("it is text");
-    assert!(said.contains("orders-0 ends at offset 2: it was copied before"), "{said}");
+    assert!(said.contains("orders-0 ends at offset 2: it was copied while"), "{said}");
     assert!(said.contains("later-0 was renamed to later-0."), "{said}");
     let node = serving(&copy, at);
     assert_eq!(ottla(at, &["consume", "orders"], ""), "one\ntwo\nanother\n");

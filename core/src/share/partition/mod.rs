@@ -317,7 +317,8 @@ impl SharePartition {
                 return acquired;
             }
             Action::Leave(bundle) => {
-                self.window.set(first, Range { bundle: Some(bundle), ..Range::plain(end, State::Available) });
+                self.window
+                    .set(first, Range { end, state: State::Available, delivery_count, bundle: Some(bundle) });
             }
             Action::Delay { first_due, last_due } => {
                 self.window.set(first, Range::plain(end, State::Delayed { first_due, last_due }));

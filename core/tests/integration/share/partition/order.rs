@@ -1,6 +1,10 @@
 //! A share partition in key order: its bounds, and what neither the model checker nor the simulator reaches.
 
-use ottla_core::share::limits::ORDERED_RECORDS_MAX;
+use ottla_core::{
+    config::BrokerConfig,
+    controller::{Image, Subject, replace_configs},
+    share::{config::ORDERED, limits::ORDERED_RECORDS_MAX, partition::RETRY_BLOCKED},
+};
 
 use super::*;
 
@@ -95,4 +99,25 @@ fn few_keys_are_spread_over_the_members() {
     assert_eq!(queue.partition.fair_share("b", 2, Offset(100)), Some(2));
     assert_eq!(queue.partition.fair_share("a", 0, Offset(100)), None, "it is the only member");
     assert_eq!(queue.partition.fair_share("b", 2, Offset(200)), None, "the log may have more keys");
+}
+
+#[test]
+fn neighbours_that_are_retried_keep_their_delivery_counts() {
+    let mut queue = ordered(&[2], |offset| Some(offset as u64));
+    configure(&mut queue, |config| config.blocks_on_failure = true);
+    assert_eq!(queue.fetch("a", 10), [(0, 1, 1)]);
+    queue.acknowledge("a", 0, 1, Reject);
+    assert_eq!(queue.send("operator", &[(0, 1, &[RETRY_BLOCKED])], false), ErrorCode::None);
+    queue.flush();
+    assert_eq!([queue.fetch("a", 10), queue.fetch("b", 10)], [[(0, 0, 6)], [(1, 1, 6)]]);
+}
+
+#[test]
+fn order_is_refused_below_its_format_version() {
+    let broker = BrokerConfig::default();
+    let set = |value: &str| {
+        replace_configs(&Image::default(), Subject::Group("g", &broker), &[(ORDERED.into(), value.into())])
+    };
+    assert_eq!(set("true").unwrap_err().code, ErrorCode::UnsupportedVersion);
+    assert!(set("false").is_ok());
 }
