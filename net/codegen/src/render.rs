@@ -156,7 +156,11 @@ fn print_encode(out: &mut String, api: &Api, s: &Struct) {
         let _ = writeln!(out, "            w.tagged(|tags| {{");
         for field in &s.fields {
             if let Some((tag, versions)) = field.tag {
-                let mut wanted = format!("*{} != {}", field.name, default(field));
+                // A comparison with an empty array of numbers is ambiguous once another crate lets them equal its own type.
+                let mut wanted = match default(field).as_str() {
+                    "Vec::new()" => format!("!{}.is_empty()", field.name),
+                    default => format!("*{} != {default}", field.name),
+                };
                 if let Some(condition) = condition(api, versions) {
                     wanted = format!("{condition} && {wanted}");
                 }

@@ -125,9 +125,9 @@ pub mod response {
             let _ = finalized_features;
             let _ = zk_migration_ready;
             w.tagged(|tags| {
-                if 3 <= v && *supported_features != Vec::new() { tags.put(0, |w| w.array(supported_features, |w, x| x.encode(w, v))); }
+                if 3 <= v && !supported_features.is_empty() { tags.put(0, |w| w.array(supported_features, |w, x| x.encode(w, v))); }
                 if 3 <= v && *finalized_features_epoch != -1 { tags.put(1, |w| w.i64(*finalized_features_epoch)); }
-                if 3 <= v && *finalized_features != Vec::new() { tags.put(2, |w| w.array(finalized_features, |w, x| x.encode(w, v))); }
+                if 3 <= v && !finalized_features.is_empty() { tags.put(2, |w| w.array(finalized_features, |w, x| x.encode(w, v))); }
                 if 3 <= v && *zk_migration_ready != false { tags.put(3, |w| w.bool(*zk_migration_ready)); }
             });
         }

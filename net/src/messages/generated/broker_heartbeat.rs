@@ -106,7 +106,7 @@ pub mod request {
             let _ = newest_kind;
             let _ = retention;
             w.tagged(|tags| {
-                if 1 <= v && *offline_log_dirs != Vec::new() { tags.put(0, |w| w.array(offline_log_dirs, |w, x| w.uuid(*x))); }
+                if 1 <= v && !offline_log_dirs.is_empty() { tags.put(0, |w| w.array(offline_log_dirs, |w, x| w.uuid(*x))); }
                 if 2 <= v && *cordoned_log_dirs != None { tags.put(1, |w| w.nullable_array(cordoned_log_dirs.as_deref(), |w, x| w.uuid(*x))); }
                 if *wall_clock_ms != -1 { tags.put(1000, |w| w.i64(*wall_clock_ms)); }
                 if *round_trip_ms != -1 { tags.put(1001, |w| w.i32(*round_trip_ms)); }

@@ -93,7 +93,7 @@ pub mod request {
             let _ = in_doubt;
             let _ = founder;
             w.tagged(|tags| {
-                if *in_doubt != Vec::new() { tags.put(1000, |w| w.array(in_doubt, |w, x| x.encode(w, v))); }
+                if !in_doubt.is_empty() { tags.put(1000, |w| w.array(in_doubt, |w, x| x.encode(w, v))); }
                 if *founder != Uuid::ZERO { tags.put(1001, |w| w.uuid(*founder)); }
             });
         }

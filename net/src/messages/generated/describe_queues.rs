@@ -344,7 +344,7 @@ pub mod response {
                 if *is_ordered != false { tags.put(0, |w| w.bool(*is_ordered)); }
                 if *waiting_for_key != 0 { tags.put(1, |w| w.i64(*waiting_for_key)); }
                 if *blocked != 0 { tags.put(2, |w| w.i64(*blocked)); }
-                if *blocked_offsets != Vec::new() { tags.put(3, |w| w.array(blocked_offsets, |w, x| w.i64(*x))); }
+                if !blocked_offsets.is_empty() { tags.put(3, |w| w.array(blocked_offsets, |w, x| w.i64(*x))); }
             });
         }
 

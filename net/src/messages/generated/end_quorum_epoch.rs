@@ -313,7 +313,7 @@ pub mod response {
             w.array(topics, |w, x| x.encode(w, v));
             let _ = node_endpoints;
             w.tagged(|tags| {
-                if 1 <= v && *node_endpoints != Vec::new() { tags.put(0, |w| w.array(node_endpoints, |w, x| x.encode(w, v))); }
+                if 1 <= v && !node_endpoints.is_empty() { tags.put(0, |w| w.array(node_endpoints, |w, x| x.encode(w, v))); }
             });
         }
 

@@ -221,7 +221,7 @@ pub mod response {
             w.i32(*throttle_time_ms);
             let _ = node_endpoints;
             w.tagged(|tags| {
-                if 10 <= v && *node_endpoints != Vec::new() { tags.put(0, |w| w.array(node_endpoints, |w, x| x.encode(w, v))); }
+                if 10 <= v && !node_endpoints.is_empty() { tags.put(0, |w| w.array(node_endpoints, |w, x| x.encode(w, v))); }
             });
         }
 
