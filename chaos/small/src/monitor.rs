@@ -50,8 +50,8 @@ pub(crate) struct Seen {
     pub(crate) disruptions: u64,
     /// When a separate controller last lost power. Heartbeats on its silent connections can then miss a session timeout.
     pub(crate) controller_lost_at: Option<Duration>,
-    /// How many connections between brokers power losses may have broken. The next request on each fails.
-    pub(crate) broken_connections: usize,
+    /// The brokers that may still have a connection to a broker that has lost power. Their next request on it fails.
+    pub(crate) with_broken_connection: BTreeSet<usize>,
     /// The number of events that the supervisors have yet to finish.
     pub(crate) pending_events: usize,
     /// The nodes whose disk has had a fault since their process has started.

@@ -145,13 +145,14 @@ impl<'a> Nodes<'a> {
         if how == Crash::Power {
             let mut seen = self.monitor.lock();
             if self.shape.brokers.contains(&node) {
-                seen.broken_connections += self.shape.brokers.clone().count() - 1;
+                seen.with_broken_connection.extend(self.shape.brokers.clone().filter(|other| *other != node));
             } else {
                 seen.controller_lost_at = Some(self.world.elapsed());
             }
         }
         self.world.crash(&host(node), how).await;
         self.monitor.lock().faulty.remove(&node);
+        self.monitor.lock().with_broken_connection.remove(&node);
     }
 
     fn boot(&self, node: usize) {

@@ -173,11 +173,9 @@ impl<'a> Wire<'a> {
     }
 
     /// Whether a leader may have asked a transaction coordinator over a connection that a power loss had broken.
-    fn may_have_lost_coordinator(&self, code: Option<ErrorCode>, took: Duration) -> bool {
-        let broken = &mut self.monitor.lock().broken_connections;
-        let is_excused = code == Some(ErrorCode::NotEnoughReplicas) && took < PROMPT && *broken > 0;
-        *broken -= usize::from(is_excused);
-        is_excused
+    fn may_have_lost_coordinator<A>(&self, api: ApiKey, reply: &Reply<A>) -> bool {
+        (api, reply.code) == (ApiKey::Produce, ErrorCode::NotEnoughReplicas)
+            && self.monitor.lock().with_broken_connection.remove(&reply.node)
     }
 
     /// Repeats a request until it succeeds or is refused for good.
@@ -200,7 +198,11 @@ impl<'a> Wire<'a> {
             let is_definite =
                 code.is_some_and(|code| !code.is_retriable() && code != ErrorCode::ConcurrentTransactions);
             let is_prompt = took < PROMPT && (is_definite || code == Some(ErrorCode::ConcurrentTransactions));
-            if must_be_prompt && self.is_calm() && !is_prompt && !self.may_have_lost_coordinator(code, took) {
+            let is_excused = || {
+                took < PROMPT
+                    && reply.as_ref().is_some_and(|reply| self.may_have_lost_coordinator(call.0, reply))
+            };
+            if must_be_prompt && self.is_calm() && !is_prompt && !is_excused() {
                 return Err(format!(
                     "UNSERVED: {name} gets {what} after {took:.3?}, although nothing is wrong"
                 ));
