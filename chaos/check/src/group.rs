@@ -1,4 +1,4 @@
-//! Judges what a group's members were told.
+//! Checks the history of a consumer group's members: ownership of partitions, reads and offset commits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use ottla_client::{assignor::Partitions, group::Protocol, group_admin::Offsets};
 
 use crate::workload::MemberPlan;
 
-/// An action of a member, or an answer that it received.
+/// An action of a member, or a response that it received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Told {
     /// The member owns these partitions in a generation.
@@ -21,11 +21,12 @@ pub enum Told {
     Commits(usize, i32, Offsets),
     /// The member's commit of this number was acknowledged.
     Committed(usize),
-    /// The member's partitions went to others before the member knew.
+    /// The member's partitions were assigned to others before it could revoke them.
     Lost,
 }
 
-/// The group's generations by the offsets where they were written: one partition has them all.
+/// The group's generations, by the offset of their records. All of them are in one partition of
+/// `__consumer_offsets`.
 pub type Generations = BTreeMap<i64, i32>;
 
 /// Stands in [`Generations`] for a tombstone of the group before its first committed offset. Coordinators remove an empty
@@ -35,13 +36,13 @@ pub const REMOVED: i32 = -1;
 /// Counts from the members' history, for the sweep's totals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
-    /// Generations that anybody was in.
+    /// The number of generations in which a member received an assignment.
     pub generations: u64,
     /// Commits that were acknowledged.
     pub commits: u64,
 }
 
-/// The group's state at the end, as its coordinators keep it.
+/// The group's final state, as its coordinator has stored it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Kept {
     /// The committed offsets.
@@ -57,7 +58,7 @@ enum Fence {
     Group,
     /// Commits of an older generation to the same partition: each member has an epoch of its own.
     Partition,
-    /// No commits: generations do not tell who came first.
+    /// No commits: generation numbers do not show which member came first.
     None,
 }
 
@@ -70,15 +71,15 @@ pub struct Losses {
     pub commits: bool,
 }
 
-/// Judges the history of members, and what is kept in the end.
+/// Checks the members' history against the group's final state.
 ///
-/// A group that stands empty, and whose next member speaks the other protocol, is replaced: generations begin anew, and
-/// who is of the old group is known by ids that the new one does not have. In a run where that happens, generations do
-/// not tell who came first. Where all members speak one protocol they fall only when an empty group is removed before its
-/// first commit.
+/// An empty group is replaced when its next member uses the other protocol. Generation numbers then restart,
+/// and members of the old group are fenced by their unknown member ids. In such a run, generation numbers do
+/// not show which member came first. If all members use one protocol, the generation decreases only when an
+/// empty group is removed before its first commit.
 ///
 /// # Errors
-/// The violation, as a sentence that begins with its name.
+/// Returns the first violation. Its message begins with its id.
 pub fn check(
     history: &[(usize, Told)],
     kept: &Kept,
@@ -98,15 +99,15 @@ pub fn check(
         (None, false) => Fence::Group,
     };
     if fence != Fence::None {
-        one_owner_in_each_generation(history, &reused(&generations))?;
+        check_single_owner(history, &reused(&generations))?;
     }
     if !losses.records {
-        nothing_skipped(history)?;
+        check_nothing_skipped(history)?;
     }
-    let acknowledged = commits_go_forward(history, &kept.committed, fence, losses.records || losses.commits)?;
+    let acknowledged = check_commits(history, &kept.committed, fence, losses.records || losses.commits)?;
     let generations: BTreeSet<i32> = history
         .iter()
-        .filter_map(|(_, told)| if let Told::Owns(generation, _) = told { Some(*generation) } else { None })
+        .filter_map(|(_, event)| if let Told::Owns(generation, _) = event { Some(*generation) } else { None })
         .collect_tree();
     Ok(Seen { generations: generations.len() as u64, commits: acknowledged })
 }
@@ -121,11 +122,12 @@ fn reused(generations: &[i32]) -> BTreeSet<i32> {
     reused
 }
 
-/// Of each generation, or member epoch, a partition has one owner; a static member that came back is the same one.
-fn one_owner_in_each_generation(history: &[(usize, Told)], reused: &BTreeSet<i32>) -> Result<(), Violation> {
+/// Checks that a partition has at most one owner in each generation or member epoch. A static member that has
+/// restarted counts as the same member.
+fn check_single_owner(history: &[(usize, Told)], reused: &BTreeSet<i32>) -> Result<(), Violation> {
     let mut owners: BTreeMap<(i32, String, i32), usize> = BTreeMap::new();
-    for (member, told) in history {
-        let Told::Owns(generation, partitions) = told else { continue };
+    for (member, event) in history {
+        let Told::Owns(generation, partitions) = event else { continue };
         if reused.contains(generation) {
             continue;
         }
@@ -144,29 +146,30 @@ fn one_owner_in_each_generation(history: &[(usize, Told)], reused: &BTreeSet<i32
 }
 
 /// Checks that members skip no record, and commit no offset beyond the records that were read.
-fn nothing_skipped(history: &[(usize, Told)]) -> Result<(), Violation> {
+fn check_nothing_skipped(history: &[(usize, Told)]) -> Result<(), Violation> {
     let mut read: BTreeMap<(String, i32), i64> = BTreeMap::new();
-    for (member, told) in history {
-        match told {
-            Told::Read(place, offset) => {
-                let next = read.entry(place.clone()).or_default();
-                // Records come in order; who begins anew begins at or before where others were.
+    for (member, event) in history {
+        match event {
+            Told::Read(partition, offset) => {
+                let next = read.entry(partition.clone()).or_default();
+                // Records arrive in order, and a new owner starts at or before the position that earlier
+                // owners reached.
                 if *next < *offset {
                     return Err(Violation::new(format!(
-                        "SKIPPED: member {member} was given {}-{} at offset {offset}, and nobody the one at {next}",
-                        place.0, place.1
-                    )).partition_of(&place.0, place.1));
+                        "SKIPPED: member {member} received {}-{} at offset {offset}, and no member has received offset {next}",
+                        partition.0, partition.1
+                    )).partition_of(&partition.0, partition.1));
                 }
                 *next = (*next).max(offset + 1);
             }
             Told::Commits(_, _, offsets) => {
-                for (place, offset) in offsets {
-                    let next = read.get(place).copied().unwrap_or(0);
+                for (partition, offset) in offsets {
+                    let next = read.get(partition).copied().unwrap_or(0);
                     if next < *offset {
                         return Err(Violation::new(format!(
                             "SKIPPED: member {member} commits {}-{} up to {offset}, and it was read up to {next}",
-                            place.0, place.1
-                        )).partition_of(&place.0, place.1));
+                            partition.0, partition.1
+                        )).partition_of(&partition.0, partition.1));
                     }
                 }
             }
@@ -176,76 +179,87 @@ fn nothing_skipped(history: &[(usize, Told)]) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A commit, and the newest generations that had committed when it was asked for: of anything, and of each partition.
-struct Asked {
+/// A commit request. It includes the newest generations that had committed when it was sent: for the whole
+/// group, and for each partition.
+struct CommitRequest {
     generation: i32,
     offsets: Offsets,
     newest: i32,
     newest_of: BTreeMap<(String, i32), i32>,
-    is_answered: bool,
+    is_acknowledged: bool,
 }
 
-/// Commits of an older generation are refused once a newer one has committed: anything, where all members are in one
-/// generation; the same partition, where each has an epoch of its own. What was acknowledged stays, unless the same
-/// generation asked before for what is there instead, and never had an answer: on a connection that was given up that may
-/// arrive late, and nothing in it tells a coordinator that newer commits have overtaken it, here as in Kafka.
-fn commits_go_forward(
+/// Checks that stale commits are fenced and acknowledged commits are not lost. Returns the number of
+/// acknowledged commits.
+///
+/// A commit of an older generation must be refused once a newer generation has committed. That applies to the
+/// whole group if all members share one generation, and to each partition if every member has its own epoch.
+///
+/// An acknowledged commit may be overwritten only by an unacknowledged request of the same or a newer
+/// generation. Such a request can arrive late on an abandoned connection. As in Kafka, the coordinator cannot
+/// detect that later commits have overtaken it.
+fn check_commits(
     history: &[(usize, Told)],
     committed: &Offsets,
     fence: Fence,
     may_fall: bool,
 ) -> Result<u64, Violation> {
-    let mut asked: BTreeMap<(usize, usize), Asked> = BTreeMap::new();
-    // The newest generation that committed, and the farthest offsets that were acknowledged.
-    let (mut newest, mut kept, mut acknowledged) = (-1, Offsets::new(), 0);
+    let mut requests: BTreeMap<(usize, usize), CommitRequest> = BTreeMap::new();
+    // The newest generation that has committed, and the highest acknowledged offsets.
+    let (mut newest, mut highest, mut acknowledged) = (-1, Offsets::new(), 0);
     let mut newest_of: BTreeMap<(String, i32), i32> = BTreeMap::new();
-    // The same by generations.
-    let mut kept_by: BTreeMap<(String, i32), BTreeMap<i32, i64>> = BTreeMap::new();
-    let mut lives: BTreeMap<usize, usize> = BTreeMap::new();
-    // Where an owner must begin at least.
+    // The highest acknowledged offsets of each generation.
+    let mut highest_by_generation: BTreeMap<(String, i32), BTreeMap<i32, i64>> = BTreeMap::new();
+    let mut incarnations: BTreeMap<usize, usize> = BTreeMap::new();
+    // The lowest offset at which each new owner may start reading.
     let mut floors: BTreeMap<(usize, (String, i32)), i64> = BTreeMap::new();
-    for (member, told) in history {
-        let life = lives.entry(*member).or_default();
-        match told {
+    for (member, event) in history {
+        let incarnation = incarnations.entry(*member).or_default();
+        match event {
             Told::Owns(generation, partitions) => {
                 for (topic, indexes) in partitions {
                     for index in indexes {
-                        let place = (topic.clone(), *index);
+                        let partition = (topic.clone(), *index);
                         // A member may learn late of its partitions, when a newer generation owns them. Only
                         // commits up to the member's own generation count.
-                        let before = kept_by.get(&place).map(|by| by.range(..=generation).map(|(_, at)| *at));
+                        let before = highest_by_generation
+                            .get(&partition)
+                            .map(|by| by.range(..=generation).map(|(_, at)| *at));
                         let floor = before.and_then(Iterator::max).unwrap_or(0);
-                        floors.insert((*member, place), floor);
+                        floors.insert((*member, partition), floor);
                     }
                 }
             }
-            Told::Read(place, offset) => {
-                let floor = floors.remove(&(*member, place.clone())).unwrap_or(0);
-                if *offset < floor && !may_fall && !may_come_late(&asked, &newest_of, place, *offset) {
+            Told::Read(partition, offset) => {
+                let floor = floors.remove(&(*member, partition.clone())).unwrap_or(0);
+                if *offset < floor && !may_fall && !may_arrive_late(&requests, &newest_of, partition, *offset)
+                {
                     return Err(Violation::new(format!(
                         "COMMIT LOST: member {member} begins {}-{} at offset {offset}, and {floor} was committed before",
-                        place.0, place.1
+                        partition.0, partition.1
                     )));
                 }
             }
             Told::Commits(number, generation, offsets) => {
                 if *number == 1 {
-                    *life += 1;
+                    *incarnation += 1;
                 }
                 let newest_of = newest_of.clone();
                 let (generation, offsets) = (*generation, offsets.clone());
-                let commit = Asked { generation, offsets, newest, newest_of, is_answered: false };
-                asked.insert((*member, (*life << 32) + number), commit);
+                let commit = CommitRequest { generation, offsets, newest, newest_of, is_acknowledged: false };
+                requests.insert((*member, (*incarnation << 32) + number), commit);
             }
             Told::Committed(number) => {
-                let Some(commit) = asked.get_mut(&(*member, (*life << 32) + number)) else { continue };
-                commit.is_answered = true;
+                let Some(commit) = requests.get_mut(&(*member, (*incarnation << 32) + number)) else {
+                    continue;
+                };
+                commit.is_acknowledged = true;
                 let generation = commit.generation;
                 acknowledged += 1;
                 let before = match fence {
                     Fence::Group => commit.newest,
                     Fence::Partition => {
-                        let of = |place| commit.newest_of.get(place).copied();
+                        let of = |partition| commit.newest_of.get(partition).copied();
                         commit.offsets.keys().filter_map(of).max().unwrap_or(-1)
                     }
                     Fence::None => -1,
@@ -256,55 +270,59 @@ fn commits_go_forward(
                     )));
                 }
                 newest = newest.max(generation);
-                for (place, offset) in &commit.offsets {
-                    let newest = newest_of.entry(place.clone()).or_insert(generation);
+                for (partition, offset) in &commit.offsets {
+                    let newest = newest_of.entry(partition.clone()).or_insert(generation);
                     *newest = generation.max(*newest);
-                    let by = kept_by.entry(place.clone()).or_default().entry(generation).or_default();
+                    let by = highest_by_generation
+                        .entry(partition.clone())
+                        .or_default()
+                        .entry(generation)
+                        .or_default();
                     *by = (*by).max(*offset);
-                    let at = kept.entry(place.clone()).or_default();
+                    let at = highest.entry(partition.clone()).or_default();
                     *at = (*at).max(*offset);
                 }
             }
             _ => {}
         }
     }
-    for (place, offset) in &kept {
-        let found = committed.get(place).copied().unwrap_or(-1);
-        if found < *offset && !may_fall && !may_come_late(&asked, &newest_of, place, found) {
+    for (partition, offset) in &highest {
+        let found = committed.get(partition).copied().unwrap_or(-1);
+        if found < *offset && !may_fall && !may_arrive_late(&requests, &newest_of, partition, found) {
             return Err(Violation::new(format!(
                 "COMMIT LOST: {}-{} was committed up to {offset}, and {found} is committed",
-                place.0, place.1
+                partition.0, partition.1
             )));
         }
-        let farthest = asked.values().filter_map(|commit| commit.offsets.get(place)).max();
+        let farthest = requests.values().filter_map(|commit| commit.offsets.get(partition)).max();
         if farthest.is_none_or(|farthest| *farthest < found) {
             return Err(Violation::new(format!(
-                "COMMIT FABRICATED: {}-{} is committed up to {found}, which nobody asked for",
-                place.0, place.1
+                "COMMIT FABRICATED: {}-{} is committed up to {found}, which no member has requested",
+                partition.0, partition.1
             )));
         }
     }
     Ok(acknowledged)
 }
 
-/// Whether somebody asked to commit `offset` in the newest generation that has committed the partition, or a newer one,
-/// and never had an answer.
-fn may_come_late(
-    asked: &BTreeMap<(usize, usize), Asked>,
+/// Whether an unacknowledged commit of `offset` may have arrived late. Its generation must be at least the
+/// newest one that has committed for the partition.
+fn may_arrive_late(
+    requests: &BTreeMap<(usize, usize), CommitRequest>,
     newest_of: &BTreeMap<(String, i32), i32>,
-    place: &(String, i32),
+    partition: &(String, i32),
     offset: i64,
 ) -> bool {
-    let newest = newest_of.get(place).copied().unwrap_or(-1);
-    let mut of_the_newest = asked.values().filter(|commit| newest <= commit.generation);
-    of_the_newest.any(|commit| !commit.is_answered && commit.offsets.get(place) == Some(&offset))
+    let newest = newest_of.get(partition).copied().unwrap_or(-1);
+    let mut of_the_newest = requests.values().filter(|commit| newest <= commit.generation);
+    of_the_newest.any(|commit| !commit.is_acknowledged && commit.offsets.get(partition) == Some(&offset))
 }
 
-/// Whether the members that are up share all partitions, in one generation.
+/// Whether the running members, `up`, own every partition exactly once in one generation.
 pub fn is_stable(history: &[(usize, Told)], up: &[usize], topic: &str, partitions: i32) -> bool {
     let mut owned: BTreeMap<usize, Option<(i32, Partitions)>> = BTreeMap::new();
-    for (member, told) in history {
-        match told {
+    for (member, event) in history {
+        match event {
             Told::Owns(generation, partitions) => {
                 owned.insert(*member, Some((*generation, partitions.clone())));
             }
@@ -321,8 +339,8 @@ pub fn is_stable(history: &[(usize, Told)], up: &[usize], topic: &str, partition
             Told::Read(..) | Told::Commits(..) | Told::Committed(_) => {}
         }
     }
-    // Members without partitions do not count: they may have given them up in a group that another has
-    // replaced since.
+    // Members without partitions do not count: their last generation may belong to a group that has since
+    // been replaced.
     let owners = || {
         let owned = up.iter().filter_map(|member| owned.get(member)?.as_ref());
         owned.filter(|(_, partitions)| partitions.values().any(|indexes| !indexes.is_empty()))
@@ -410,7 +428,7 @@ mod tests {
         assert_eq!(verdict(&[(0, owns(1, &[0])), (1, owns(1, &[0]))], 0), "TWO OWNERS");
         assert_eq!(verdict(&[(0, read(0, 1))], 0), "SKIPPED");
         assert_eq!(verdict(&[(0, read(0, 0)), (0, commits(1, 1, 5))], 0), "SKIPPED");
-        // A commit that had no answer arrives behind a later one; one of an older generation is refused.
+        // An unacknowledged commit may arrive after a later one, unless it is from an older generation.
         let late = |generation: i32| {
             [
                 (0, owns(1, &[0])),
@@ -426,7 +444,7 @@ mod tests {
         let mut back = moved.to_vec();
         back.insert(6, (1, read(0, 0)));
         assert_eq!(verdict(&back, 2), "COMMIT LOST");
-        // Member 3 got the partition in an earlier generation, and hears of it after later commits.
+        // Member 3 got the partition in an earlier generation, and learns of that only after later commits.
         let mut replaced = moved.to_vec();
         replaced.extend([(2, owns(1, &[2])), (2, Told::Read((T.to_owned(), 2), 0))]);
         replaced.splice(..0, [(3, Told::Read((T.to_owned(), 0), 0))]);
@@ -436,7 +454,8 @@ mod tests {
         late.extend([(0, commits(2, 1, 2)), (0, Told::Committed(2))]);
         assert_eq!(verdict(&late, 2), "TWO OWNERS");
         assert_eq!(verdict_of(&late, 2, &[Protocol::Consumer], &[1, 2]), "TWO OWNERS");
-        // A member that is not told of the next epoch yet goes on with what stays its own.
+        // A member that has not learned its next epoch yet may still commit for the partitions that it
+        // retains.
         let of_another = Told::Commits(2, 1, Offsets::from([((T.to_owned(), 1), 0)]));
         let mut beside = moved.to_vec();
         beside.extend([(0, of_another), (0, Told::Committed(2))]);
@@ -447,14 +466,14 @@ mod tests {
     }
 
     #[test]
-    fn generations_that_begin_anew_tell_nothing_and_fall_in_no_group_of_one_protocol() {
-        let anew = [(0, owns(2, &[0])), (1, owns(2, &[0])), (1, read(0, 0)), (1, commits(1, 2, 1))];
+    fn generations_may_restart_only_in_a_group_with_both_protocols() {
+        let restarted = [(0, owns(2, &[0])), (1, owns(2, &[0])), (1, read(0, 0)), (1, commits(1, 2, 1))];
         let both = [Protocol::Classic, Protocol::Consumer];
-        assert_eq!(verdict_of(&anew, 1, &both, &[1, 2, 3, 1, 2]), "holds");
-        assert_eq!(verdict_of(&anew, 1, &both, &[1, 2, 3]), "TWO OWNERS");
-        assert_eq!(verdict_of(&anew, 1, &both[..1], &[1, 2, 3, 1, 2]), "GENERATION FELL");
-        assert_eq!(verdict_of(&anew, 1, &both[1..], &[1, 2, 3, 1, 2]), "GENERATION FELL");
-        let mut lost = anew.to_vec();
+        assert_eq!(verdict_of(&restarted, 1, &both, &[1, 2, 3, 1, 2]), "holds");
+        assert_eq!(verdict_of(&restarted, 1, &both, &[1, 2, 3]), "TWO OWNERS");
+        assert_eq!(verdict_of(&restarted, 1, &both[..1], &[1, 2, 3, 1, 2]), "GENERATION FELL");
+        assert_eq!(verdict_of(&restarted, 1, &both[1..], &[1, 2, 3, 1, 2]), "GENERATION FELL");
+        let mut lost = restarted.to_vec();
         lost.push((1, Told::Committed(1)));
         assert_eq!(verdict_of(&lost, 0, &both, &[1, 2, 3, 1, 2]), "COMMIT LOST");
     }
@@ -478,14 +497,14 @@ mod stability_tests {
 
     const T: &str = "t";
 
-    fn places(indexes: &[i32]) -> Partitions {
+    fn assignment(indexes: &[i32]) -> Partitions {
         Partitions::from([(T.to_owned(), indexes.to_vec())])
     }
 
     #[test]
     fn a_group_is_stable_when_its_members_share_everything() {
-        let owns = |generation: i32, indexes: &[i32]| Told::Owns(generation, places(indexes));
-        let gave_up = |indexes: &[i32]| Told::GaveUp(places(indexes));
+        let owns = |generation: i32, indexes: &[i32]| Told::Owns(generation, assignment(indexes));
+        let gave_up = |indexes: &[i32]| Told::GaveUp(assignment(indexes));
         let history = [(0, owns(1, &[0, 1])), (0, gave_up(&[0, 1])), (0, owns(2, &[0])), (1, owns(2, &[1]))];
         assert!(is_stable(&history, &[0, 1], T, 2));
         assert!(!is_stable(&history, &[0], T, 2));
@@ -493,9 +512,9 @@ mod stability_tests {
         assert!(is_stable(&history[..1], &[0, 1], T, 2));
         let less = [(0, owns(2, &[0, 1])), (0, gave_up(&[1]))];
         assert!(!is_stable(&less, &[0], T, 2));
-        // A group that was emptied begins anew when its next member speaks the other protocol.
-        let anew = [(0, owns(7, &[0, 1])), (0, gave_up(&[0, 1])), (1, owns(1, &[0, 1]))];
-        assert!(is_stable(&anew, &[0, 1], T, 2));
+        // An empty group restarts its generations when its next member uses the other protocol.
+        let restarted = [(0, owns(7, &[0, 1])), (0, gave_up(&[0, 1])), (1, owns(1, &[0, 1]))];
+        assert!(is_stable(&restarted, &[0, 1], T, 2));
         assert!(!is_stable(&[(0, owns(7, &[0])), (1, owns(1, &[0, 1]))], &[0, 1], T, 2));
     }
 }

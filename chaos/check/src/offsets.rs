@@ -19,7 +19,7 @@ impl Register {
         self.applied.insert(value);
     }
 
-    /// Notes a commit that may or may not take effect.
+    /// Records a commit whose outcome is unknown. It may take effect at any later time.
     pub fn doubt(&mut self, value: i64) {
         self.uncertain.insert(value);
     }
@@ -33,7 +33,7 @@ impl Register {
     /// the markers of a transaction.
     ///
     /// # Errors
-    /// The violation, for the group `group`.
+    /// Returns a violation for `group` if the value was never committed, or if a confirmed commit is lost.
     pub fn check(&self, group: &str, read: Option<i64>, is_stable: bool) -> Result<(), Violation> {
         let last = self.applied.last().copied();
         match (read, last) {

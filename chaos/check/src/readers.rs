@@ -1,4 +1,5 @@
-//! What a consumer must never see.
+//! Checks what consumers have read: the order of offsets, gaps, and agreement with each other and with the
+//! final log.
 
 use std::collections::BTreeMap;
 
@@ -10,38 +11,39 @@ use crate::{Violation, history::TOPIC};
 pub enum Saw {
     /// A record: partition, offset and value.
     Record(i32, i64, Vec<u8>),
-    /// The end of what is committed of a partition.
+    /// A partition and its high watermark, as reported to the reader.
     End(i32, i64),
 }
 
-/// The changes of the log that are no violation.
+/// The changes to the log that do not count as violations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Allowed {
-    /// Records are removed on purpose: readers go on at the new start.
+    /// Records are deleted on purpose, so readers may skip to the new log start.
     pub removed: bool,
-    /// Committed records may be lost (unclean elections). An offset may then have another record later, and
-    /// ends may fall.
+    /// Committed records may be lost in unclean elections. An offset may then hold a different record later,
+    /// and the high watermark may decrease.
     pub lost: bool,
 }
 
-/// Judges what readers saw, and what is there in the end; the first violation of each kind.
+/// Checks the readers' observations against each other and against the final `contents`. Returns the first
+/// violation of each kind for each reader.
 pub fn check(readings: &[Vec<Saw>], contents: &Contents, allowed: Allowed) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut values: BTreeMap<(i32, i64), (usize, &[u8])> = BTreeMap::new();
     for (reader, saw) in readings.iter().enumerate() {
-        found.extend(in_order(reader, saw, allowed));
+        found.extend(check_consecutive(reader, saw, allowed));
         if allowed.lost {
             continue;
         }
-        found.extend(ends(reader, saw));
+        found.extend(check_high_watermarks(reader, saw));
         let records = saw.iter().filter_map(|saw| match saw {
             Saw::Record(partition, offset, value) => Some(((*partition, *offset), &value[..])),
             Saw::End(..) => None,
         });
-        let differs = records.clone().find_map(|(place, value)| {
-            let (other, first) = *values.entry(place).or_insert((reader, value));
+        let differs = records.clone().find_map(|(position, value)| {
+            let (other, first) = *values.entry(position).or_insert((reader, value));
             (first != value).then(|| {
-                let ((partition, offset), first, value) = (place, name(first), name(value));
+                let ((partition, offset), first, value) = (position, name(first), name(value));
                 Violation::new(format!(
                     "INCONSISTENT: partition {partition} has {first} at offset {offset} for reader {other}, and {value} for reader {reader}"
                 )).partition_of(TOPIC, partition).offset(offset)
@@ -49,15 +51,17 @@ pub fn check(readings: &[Vec<Saw>], contents: &Contents, allowed: Allowed) -> Ve
         });
         found.extend(differs);
         found.extend(
-            records.into_iter().find_map(|(place, value)| gone(reader, (place, value), contents, allowed)),
+            records.into_iter().find_map(|(position, value)| {
+                check_still_stored(reader, (position, value), contents, allowed)
+            }),
         );
     }
     found
 }
 
-/// Finds a record that was read, and is missing or another in the end. Only committed records are read, and
-/// they stay.
-fn gone(
+/// Checks that a record that was read is still present and unchanged at the end. Consumers read only
+/// committed records, which must not be lost.
+fn check_still_stored(
     reader: usize,
     ((partition, offset), value): ((i32, i64), &[u8]),
     contents: &Contents,
@@ -72,11 +76,11 @@ fn gone(
     };
     let at = usize::try_from(offset.checked_sub(first).filter(|at| 0 <= *at)?).ok()?;
     match stored.get(at) {
-        Some((_, kept)) if kept == value => None,
-        Some((_, kept)) => Some(Violation::new(format!(
+        Some((_, found_value)) if found_value == value => None,
+        Some((_, found_value)) => Some(Violation::new(format!(
             "INCONSISTENT: reader {reader} saw {} at offset {offset} of partition {partition}, and {} is there",
             name(value),
-            name(kept)
+            name(found_value)
         )).partition_of(TOPIC, partition).offset(offset)),
         None => Some(Violation::new(format!(
             "READ AND LOST: reader {reader} saw {} at offset {offset} of partition {partition}, which ends at {}",
@@ -86,8 +90,8 @@ fn gone(
     }
 }
 
-/// Offsets follow each other: nobody is given a record twice, or misses one.
-fn in_order(reader: usize, saw: &[Saw], allowed: Allowed) -> Option<Violation> {
+/// Checks that a reader's offsets are consecutive, so that it neither repeats nor skips a record.
+fn check_consecutive(reader: usize, saw: &[Saw], allowed: Allowed) -> Option<Violation> {
     let mut last: BTreeMap<i32, i64> = BTreeMap::new();
     saw.iter().find_map(|saw| {
         let Saw::Record(partition, offset, _) = saw else { return None };
@@ -106,8 +110,9 @@ fn in_order(reader: usize, saw: &[Saw], allowed: Allowed) -> Option<Violation> {
     })
 }
 
-/// The end of what is committed never falls, nor is anything read beyond what is told later (KIP-207).
-fn ends(reader: usize, saw: &[Saw]) -> Option<Violation> {
+/// Checks that a reported high watermark is never below an earlier one, or below a record that was already
+/// read (KIP-207).
+fn check_high_watermarks(reader: usize, saw: &[Saw]) -> Option<Violation> {
     let mut known: BTreeMap<i32, i64> = BTreeMap::new();
     saw.iter().find_map(|saw| {
         let (partition, end) = match saw {
@@ -118,7 +123,7 @@ fn ends(reader: usize, saw: &[Saw]) -> Option<Violation> {
         known.insert(partition, end.max(before));
         let falls = matches!(saw, Saw::End(..)) && end < before;
         falls.then(|| {
-            Violation::new(format!("END FELL: partition {partition} is told to end at {end} to reader {reader}, who knew of {before}")).partition_of(TOPIC, partition).offset(end)
+            Violation::new(format!("END FELL: reader {reader} saw partition {partition} end at {end}, after it had seen the end at {before}")).partition_of(TOPIC, partition).offset(end)
         })
     })
 }

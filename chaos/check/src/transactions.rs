@@ -1,4 +1,5 @@
-//! The judge of transactions: each committed record is there once, no aborted one is, and the copy has the same.
+//! Checks transactions: each committed record is stored exactly once, no aborted record is visible, and the
+//! copied topic has the same records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,16 +15,17 @@ pub struct Written {
     pub is_committed: Option<bool>,
     /// A request that succeeded after another producer had taken the transactional id.
     pub zombie: Option<String>,
-    /// A record that a reader of committed records got before the client ended the transaction.
+    /// A record that a `read_committed` consumer received before the client ended the transaction.
     pub read_early: Option<String>,
-    /// The unusual steps of the transaction, in words.
+    /// Descriptions of the transaction's unusual steps.
     pub steps: Vec<&'static str>,
 }
 
-/// The committed records in the end, by partition: those that were written, and their copies.
+/// The final committed records by partition: first of the source topic, then of the topic that it was copied
+/// to.
 pub type Found = [BTreeMap<i32, Vec<String>>; 2];
 
-/// Compares what is there with what clients were told.
+/// Compares the stored records with the outcomes that clients observed.
 ///
 /// # Errors
 /// The first anomaly, with its name.
@@ -65,7 +67,7 @@ pub fn check(transactions: &[Written], [written, copied]: &Found) -> Result<(), 
             }
             (Some(false), Some(there), _) => {
                 return Err(Violation::new(format!(
-                    "ABORTED: {} is read, though to its client it was not committed{steps}",
+                    "ABORTED: {} is visible, although its client did not commit it{steps}",
                     name(there.as_bytes())
                 ))
                 .record(there));
@@ -117,25 +119,25 @@ mod tests {
                 BTreeMap::from([(0, values.iter().map(|value| (*value).to_owned()).collect::<Vec<_>>())])
             })
         };
-        let judged = |transactions: &[Written], written: &[&str], copied: &[&str]| {
-            let judged = check(transactions, &found(written, copied));
-            judged.map_or_else(|why| why.split(':').next().unwrap().to_owned(), |()| "holds".to_owned())
+        let verdict = |transactions: &[Written], written: &[&str], copied: &[&str]| {
+            let verdict = check(transactions, &found(written, copied));
+            verdict.map_or_else(|why| why.split(':').next().unwrap().to_owned(), |()| "holds".to_owned())
         };
         let all = [
             transaction(Some(true), &["a", "b"]),
             transaction(Some(false), &["c"]),
             transaction(None, &["d", "e"]),
         ];
-        assert_eq!(judged(&all, &["a", "b"], &["a", "b"]), "holds");
-        assert_eq!(judged(&all, &["a", "b", "d", "e"], &["a", "b", "d", "e"]), "holds");
-        assert_eq!(judged(&all, &["a"], &["a"]), "LOST");
-        assert_eq!(judged(&all, &["a", "b", "c"], &["a", "b", "c"]), "ABORTED");
-        assert_eq!(judged(&all, &["a", "b", "d"], &["a", "b", "d"]), "TORN");
-        assert_eq!(judged(&all, &["a", "b", "a"], &["a", "b", "a"]), "TWICE");
-        assert_eq!(judged(&all, &["a", "b"], &["a"]), "COPIED");
-        assert_eq!(judged(&all, &["a", "b"], &["a", "b", "b"]), "COPIED");
+        assert_eq!(verdict(&all, &["a", "b"], &["a", "b"]), "holds");
+        assert_eq!(verdict(&all, &["a", "b", "d", "e"], &["a", "b", "d", "e"]), "holds");
+        assert_eq!(verdict(&all, &["a"], &["a"]), "LOST");
+        assert_eq!(verdict(&all, &["a", "b", "c"], &["a", "b", "c"]), "ABORTED");
+        assert_eq!(verdict(&all, &["a", "b", "d"], &["a", "b", "d"]), "TORN");
+        assert_eq!(verdict(&all, &["a", "b", "a"], &["a", "b", "a"]), "TWICE");
+        assert_eq!(verdict(&all, &["a", "b"], &["a"]), "COPIED");
+        assert_eq!(verdict(&all, &["a", "b"], &["a", "b", "b"]), "COPIED");
         let early = |of: &Written| [Written { read_early: Some("a".into()), ..of.clone() }];
-        assert_eq!(judged(&early(&all[0]), &["a", "b"], &["a", "b"]), "READ OPEN");
-        assert_eq!(judged(&[Written { zombie: Some("c".into()), ..all[1].clone() }], &[], &[]), "ZOMBIE");
+        assert_eq!(verdict(&early(&all[0]), &["a", "b"], &["a", "b"]), "READ OPEN");
+        assert_eq!(verdict(&[Written { zombie: Some("c".into()), ..all[1].clone() }], &[], &[]), "ZOMBIE");
     }
 }

@@ -1,4 +1,4 @@
-//! A failed check, with what it is about.
+//! A failed check and its location.
 
 use std::{fmt, ops::Deref, time::Duration};
 
@@ -55,7 +55,7 @@ pub struct Location {
     pub offsets: Vec<i64>,
     /// The [names](crate::history::name) of the records concerned.
     pub records: Vec<String>,
-    /// What else it is about.
+    /// Another subject that the violation concerns, such as a group.
     pub subject: Option<Subject>,
     /// When it was found, in the time of the run.
     pub at: Option<Duration>,
@@ -63,11 +63,11 @@ pub struct Location {
     pub is_decision: bool,
 }
 
-/// A failed check. It dereferences to its sentence, which begins with its id and a colon.
+/// A failed check. It dereferences to its message, which begins with its id and a colon.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Violation {
     text: String,
-    /// What it is about.
+    /// Where the check failed.
     pub location: Box<Location>,
 }
 
@@ -147,7 +147,7 @@ impl Violation {
         self
     }
 
-    /// Changes the sentence, and keeps the location.
+    /// Replaces the message and keeps the location.
     pub fn reworded(self, words: impl FnOnce(&str) -> String) -> Violation {
         Violation { text: words(&self.text), ..self }
     }
@@ -167,7 +167,7 @@ impl fmt::Display for Violation {
     }
 }
 
-/// The JSON of a verdict has the sentence.
+/// In the JSON of a verdict, a violation is only its message.
 impl Serialize for Violation {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self)

@@ -3,19 +3,19 @@
 use ottla_client::group::Protocol;
 use serde::{Deserialize, Serialize};
 
-/// When records say that they were made.
+/// The timestamps that a producer gives its records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Timestamps {
-    /// When they are sent.
+    /// The time of sending.
     #[default]
     Now,
-    /// Records have no time.
+    /// No timestamp.
     Absent,
     /// Ten years ago.
     Past,
     /// In ten years.
     Future,
-    /// Each as one of the others.
+    /// Each record uses one of the other variants.
     Mixed,
 }
 
@@ -23,23 +23,25 @@ pub enum Timestamps {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MemberPlan {
-    /// How the group shares out.
+    /// The group protocol.
     #[serde(with = "ProtocolText")]
     pub protocol: Protocol,
     /// Whether the member has a `group.instance.id`.
     pub is_static: bool,
-    /// Whether the member names its topic by a regular expression, where the protocol has them.
+    /// Whether the member subscribes with a regular expression, if its protocol supports that.
     pub has_pattern: bool,
-    /// The group shares out in turn, and not by ranges; the coordinator by ranges, and not evenly.
+    /// Whether the member uses a non-default assignor: round-robin instead of range in the classic protocol,
+    /// and range instead of uniform in the consumer protocol.
     pub takes_turns: bool,
-    /// Members of a classic group keep what they have as far as the shares are even, also while the group rebalances.
+    /// Whether a member of a classic group uses the cooperative sticky assignor, and so keeps its partitions
+    /// during a rebalance.
     #[serde(default)]
     pub cooperates: bool,
     /// Milliseconds between two heartbeats.
     pub heartbeat_ms: u64,
-    /// Milliseconds that it works on what a poll gave, at most.
+    /// The maximum time in milliseconds that the member spends processing the records of one poll.
     pub work_ms: u64,
-    /// One in so many polls with records is followed by a commit.
+    /// The member commits after one in this many polls that return records.
     pub commits_one_in: u64,
 }
 

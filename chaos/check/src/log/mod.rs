@@ -1,7 +1,7 @@
 //! A model of one partition: every record that was ever committed, and what may have been removed since.
 //!
-//! The model never forgets a record. Replicas and responses are compared with it, so it says both what they must contain and
-//! what they may lack.
+//! The model never forgets a record. It defines both what replicas and responses must contain and what they
+//! may lack.
 
 mod removal;
 mod responses;
@@ -39,7 +39,7 @@ pub fn digest<'a>(
     hasher.finish()
 }
 
-/// A record as a batch has it.
+/// The compared fields of a record in a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Stored {
     offset: i64,
@@ -50,7 +50,7 @@ struct Stored {
     is_tombstone: bool,
 }
 
-/// The records of a batch. One that cannot be decompressed has none.
+/// Decodes the records of a batch. Returns none if the batch cannot be decompressed.
 fn stored(batch: &BatchView<'_>) -> Vec<Stored> {
     let has_append_time = batch.attributes() & attributes::LOG_APPEND_TIME != 0;
     let one = |record: ottla_base::record::batch::Record<'_>| Stored {
@@ -72,7 +72,7 @@ pub fn has_record(batch: &BatchView<'_>, offset: i64) -> bool {
     stored(batch).iter().any(|record| record.offset == offset)
 }
 
-/// The part that a record has in a transaction.
+/// A record's role in a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
     Plain,
@@ -97,7 +97,7 @@ struct Entry {
 }
 
 impl Entry {
-    /// Whether a reader of committed records gets it.
+    /// Whether a `read_committed` consumer receives the record.
     fn is_visible(&self) -> bool {
         matches!(self.role, Role::Plain | Role::Ended { is_committed: true, .. })
     }
@@ -155,7 +155,7 @@ impl CommittedLog {
         }
     }
 
-    /// From now on a broker may forget a producer that was idle for this long.
+    /// Sets how long a producer must be idle before a broker may expire its state.
     pub fn set_producer_expiry(&mut self, idle: Duration) {
         self.producer_expiry = idle;
     }
@@ -182,8 +182,10 @@ impl CommittedLog {
         firsts.fold(high_watermark, i64::min)
     }
 
-    /// Takes in batches that replicas have written beyond the log's end. A marker among them decides its transaction: if it is lost,
-    /// the coordinator writes the same one again. So a replica that has it may act on it.
+    /// Records the markers among batches that replicas have written beyond the committed end.
+    ///
+    /// A marker decides its transaction even before it is committed: if it is lost, the coordinator writes
+    /// the same one again. A replica that has it may therefore act on it.
     pub fn note_uncommitted<'a>(&mut self, batches: impl Iterator<Item = BatchView<'a>>) {
         if !self.open.is_empty() {
             let producers = batches.filter(BatchView::is_control).filter_map(|marker| marker.producer_id());
@@ -206,7 +208,7 @@ impl CommittedLog {
         self.entries.get(usize::try_from(offset).ok()?)
     }
 
-    /// Takes in the next committed batch, as its leader has appended it at the time `written`.
+    /// Appends the next committed batch, which its leader wrote at the time `written`.
     ///
     /// # Errors
     /// The batch lacks records, or its producer should have been refused.
@@ -255,7 +257,8 @@ impl CommittedLog {
         }
     }
 
-    /// A producer's epochs never fall, and within one its sequence numbers are consecutive.
+    /// Checks that a producer's epoch never decreases, and that its sequence numbers are consecutive within
+    /// an epoch.
     fn check_sequence(
         &mut self,
         producer: i64,
@@ -269,7 +272,7 @@ impl CommittedLog {
         let active_at = before.filter(|_| batch.is_control()).map_or(written, |before| before.active_at);
         self.producers.insert(producer, Latest { epoch, sequence, offset, active_at });
         let before = before.filter(|before| written.saturating_sub(before.active_at) < self.producer_expiry);
-        // A broker forgets a producer with its last record.
+        // A broker drops a producer's state when the producer's last record is removed.
         let Some(before) =
             before.filter(|before| self.rules.remembers_producers && self.start <= before.offset)
         else {

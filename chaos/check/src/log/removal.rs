@@ -1,4 +1,5 @@
-//! What retention and compaction may remove from a log, and what they must remove in the end.
+//! The records that retention and compaction may remove from a log, and those that they must eventually
+//! remove.
 
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
@@ -7,10 +8,10 @@ use ottla_base::record::{BatchView, batch::batches};
 
 use super::{CommittedLog, Entry, Role, stored};
 
-/// Correct clocks of two nodes differ by less than this, so a node may act so much too early.
+/// The maximum difference between two correct clocks. A node may remove a record early by this much.
 const CLOCK_ERROR_MS: i64 = 2_200;
 
-/// The configuration of a topic, as far as it decides what its logs keep.
+/// The topic settings that decide which records a log retains.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rules {
     /// Whether `cleanup.policy` includes `compact`.
@@ -53,12 +54,12 @@ impl Clock {
 }
 
 impl CommittedLog {
-    /// The highest log start offset that a replica was seen with.
+    /// The highest log start offset that was observed on any replica.
     pub fn start(&self) -> i64 {
         self.start
     }
 
-    /// Takes in the topic's present configuration. The former one still allows removals until it is
+    /// Updates the topic's configuration. The previous one still allows removals until it is
     /// [retired](CommittedLog::retire_rules).
     pub fn follow_rules(&mut self, rules: Rules) {
         if rules != self.rules {
@@ -66,14 +67,15 @@ impl CommittedLog {
         }
     }
 
-    /// The former configurations allow the removal of no record that is appended after the time `at`.
+    /// Retires the previous configurations: they no longer allow the removal of records appended after the
+    /// time `at`.
     pub fn retire_rules(&mut self, at: Duration) {
         for (_, until) in &mut self.former_rules {
             *until = at.min(*until);
         }
     }
 
-    /// Whether some rules that a replica may have applied to a record allow something.
+    /// Whether `allow` holds for any configuration that a replica may have applied to the record.
     fn any_rules(&self, entry: &Entry, allow: impl Fn(&Rules) -> bool) -> bool {
         allow(&self.rules)
             || self.former_rules.iter().any(|(rules, until)| entry.written <= *until && allow(rules))
@@ -86,8 +88,8 @@ impl CommittedLog {
             .is_some_and(|key| self.latest.get(&key).is_some_and(|last| entry.record.offset < *last))
     }
 
-    /// Says why a replica must have a record; `None` if compaction may have removed it.
-    fn why_kept(&self, entry: &Entry, clock: Clock) -> Option<&'static str> {
+    /// Returns the reason why a replica must have a record, or `None` if compaction may have removed it.
+    fn why_required(&self, entry: &Entry, clock: Clock) -> Option<&'static str> {
         let Rules { tombstone_ms, compaction_lag_ms, .. } = self.rules;
         let compacts = self.any_rules(entry, |rules| rules.compacts);
         let has_expired = clock.may_have_stayed(entry, tombstone_ms);
@@ -115,11 +117,12 @@ impl CommittedLog {
             Role::Ended { is_committed, .. } => is_read_committed && !is_committed,
             Role::Plain | Role::Open => false,
         };
-        self.why_kept(entry, clock).filter(|_| !is_withheld).map(|_| entry.record.digest)
+        self.why_required(entry, clock).filter(|_| !is_withheld).map(|_| entry.record.digest)
     }
 
-    /// Finds an offset in `range` whose record must be there, among those that `counts`, with the reason.
-    pub(super) fn first_kept(
+    /// Finds the first record in `range` that passes the filter `counts` and must be present. Returns its
+    /// offset and the reason.
+    pub(super) fn first_required(
         &self,
         range: Range<i64>,
         clock: Clock,
@@ -128,7 +131,7 @@ impl CommittedLog {
         let entries = (range.start.max(self.start)..range.end).map_while(|offset| self.entry(offset));
         entries
             .filter(|entry| counts(entry))
-            .find_map(|entry| Some((entry.record.offset, self.why_kept(entry, clock)?)))
+            .find_map(|entry| Some((entry.record.offset, self.why_required(entry, clock)?)))
     }
 
     pub(super) fn wrong_at(&self, offset: i64, text: String) -> Violation {
@@ -138,7 +141,7 @@ impl CommittedLog {
     /// Compares consecutive batches with the log from the offset `from` on, and returns the offsets of their records.
     ///
     /// # Errors
-    /// The rest of a sentence about a record that is changed or missing.
+    /// A record is changed, missing or out of order. The caller adds the subject of the message.
     pub(super) fn compare<'a>(
         &self,
         batches: impl Iterator<Item = BatchView<'a>>,
@@ -146,7 +149,7 @@ impl CommittedLog {
         clock: Clock,
     ) -> Result<BTreeSet<i64>, Violation> {
         let (mut present, mut next) = (BTreeSet::new(), from);
-        let check_missing = |range: Range<i64>| match self.first_kept(range, clock, |_| true) {
+        let check_missing = |range: Range<i64>| match self.first_required(range, clock, |_| true) {
             Some((offset, why)) => {
                 Err(self.wrong_at(offset, format!("lacks offset {offset} of {}, although {why}", self.name)))
             }
@@ -179,11 +182,13 @@ impl CommittedLog {
         Ok(present)
     }
 
-    /// Checks what compaction has left of a replica that starts at `start`, and returns the offsets of its records. It must not
-    /// have a record without the tombstone or marker that applies to it, whether it has removed that or never fetched it.
+    /// Checks a compacted replica whose log starts at `start`, and returns the offsets of its records.
+    ///
+    /// The replica must not have a record without the tombstone or marker that applies to it. It makes no
+    /// difference whether the replica removed that tombstone or marker or never fetched it.
     ///
     /// # Errors
-    /// The violation.
+    /// Returns a LOG-9 violation if the replica differs from the model.
     pub fn check_replica(
         &self,
         node: usize,
@@ -212,8 +217,8 @@ impl CommittedLog {
         Ok(present)
     }
 
-    /// Takes in a replica's log start offset. Operators have asked for the removal of the records below `trimmed`, and a leader has
-    /// appended `uncommitted_bytes` beyond the log's end.
+    /// Checks and records a replica's log start offset. Operators have requested the deletion of the records
+    /// below `trimmed`, and a leader has appended `uncommitted_bytes` beyond the committed end.
     ///
     /// # Errors
     /// Nothing justifies the removal of a record.
@@ -236,8 +241,8 @@ impl CommittedLog {
                 rules.retention_ms.is_some_and(is_old)
                     || rules.retention_bytes.is_some_and(|limit| left >= limit)
             });
-            // A record that compaction has removed no longer keeps its segment.
-            !is_expired && self.why_kept(entry, clock).is_some()
+            // A record that compaction has removed no longer prevents the deletion of its segment.
+            !is_expired && self.why_required(entry, clock).is_some()
         };
         let young = (self.start.max(trimmed)..start)
             .filter_map(|offset| self.entry(offset))
@@ -257,7 +262,7 @@ impl CommittedLog {
         self.entries.partition_point(|entry| entry.written < time)
     }
 
-    /// The offsets that compaction must remove in the end, for reasons that existed at the time `since`.
+    /// The offsets that compaction must eventually remove, for reasons that existed at the time `since`.
     pub fn obsolete(&self, since: Duration) -> BTreeSet<i64> {
         let expired = since.saturating_sub(Duration::from_millis(self.rules.tombstone_ms as u64));
         let is_old =
@@ -279,18 +284,20 @@ impl CommittedLog {
         obsolete
     }
 
-    /// The offset that retention must pass in the end, for reasons that existed at the time `since`. It is 0 for a log that has
-    /// been compacted, whose segments are merged with younger ones.
+    /// The offset that the log start must eventually reach through retention, for reasons that existed at the
+    /// time `since`. It is 0 for a log that has been compacted, because compaction merges old segments with
+    /// younger ones.
     pub fn expired(&self, since: Clock) -> i64 {
         let Rules { compacts, retention_ms, retention_bytes, .. } = self.rules;
         let was_compacted = self.former_rules.iter().any(|(rules, _)| rules.compacts);
-        // A record with an old timestamp stays for the retention after its arrival. That is days once the setting is reset.
+        // A record with an old timestamp is retained for `retention.ms` after its arrival. That is days once
+        // the setting is reset.
         let stay_ms = retention_ms.filter(|_| !self.former_rules.is_empty()).unwrap_or(0);
         let arrived = since.elapsed.saturating_sub(Duration::from_millis(stay_ms as u64));
         let known = &self.entries[..self.written_before(arrived)];
         let by_time = retention_ms.map_or(0, |limit| {
             let now = since.wall_ms;
-            // A single record from the future keeps its segment, and all later ones.
+            // A single record with a future timestamp retains its segment and all later ones.
             let has_future = self.entries.iter().any(|entry| now + 3_600_000 < entry.record.timestamp);
             let is_old = |entry: &&Entry| !has_future && (0..now - limit).contains(&entry.record.timestamp);
             known.iter().take_while(is_old).count()

@@ -1,4 +1,4 @@
-//! Compares what a client was told about a partition with its committed log.
+//! Compares the responses that clients received with the committed log of their partition.
 
 use std::collections::BTreeSet;
 
@@ -11,9 +11,9 @@ use super::{Clock, CommittedLog, Entry, Role, stored};
 /// A partition's part of a response to Fetch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fetched {
-    /// The offset that was asked for.
+    /// The fetch offset.
     pub from: i64,
-    /// Whether the client asked with `read_committed`.
+    /// Whether the request used `read_committed`.
     pub is_stable: bool,
     /// The log start offset.
     pub log_start: i64,
@@ -27,7 +27,7 @@ pub struct Fetched {
     pub records: Bytes,
 }
 
-/// What a client was told about a partition.
+/// A response that a client received about a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
     /// A record was acknowledged with `acks=all`.
@@ -59,7 +59,7 @@ pub enum Response {
     Fetched(Fetched),
     /// A search by time has found an offset, or -1.
     Found {
-        /// The timestamp that was asked for, or -3 for the largest.
+        /// The requested timestamp, or -3 for the largest.
         timestamp: i64,
         /// The high watermark before the search.
         end: i64,
@@ -68,11 +68,11 @@ pub enum Response {
     },
     /// A response to OffsetForLeaderEpoch.
     EpochEnd {
-        /// The epoch that was asked for.
+        /// The requested leader epoch.
         epoch: i32,
         /// The high watermark before the request.
         end: i64,
-        /// Where the epoch is said to end.
+        /// The end offset in the response.
         offset: i64,
     },
 }
@@ -108,7 +108,7 @@ impl CommittedLog {
     /// Checks a response that `client` received. The log has reached its [`committed_end`](Response::committed_end).
     ///
     /// # Errors
-    /// The violation.
+    /// Returns a violation if the response contradicts the committed log.
     pub fn check(&self, client: &str, response: &Response, clock: Clock) -> Result<(), Violation> {
         let name = &self.name;
         let has = |offset, digest| self.entry(offset).filter(|entry| entry.record.digest == digest);
@@ -129,7 +129,7 @@ impl CommittedLog {
                 _ => Ok(()),
             },
             Response::Consumed { after, offset, digest } => {
-                let skipped = after.and_then(|after| self.first_kept(after + 1..offset, clock, Entry::is_visible));
+                let skipped = after.and_then(|after| self.first_required(after + 1..offset, clock, Entry::is_visible));
                 match (has(offset, digest), skipped) {
                     (None, _) => Err(Violation::new(format!("INCONSISTENT: {client} has read another record at offset {offset} of {name} than was committed")).partition(name).offset(offset)),
                     (Some(entry), _) if !entry.is_visible() => {
@@ -144,15 +144,16 @@ impl CommittedLog {
             }
             Response::Found { timestamp, end, offset } => self
                 .check_found(timestamp, end, offset, clock)
-                .map_err(|what| Violation::new(format!("WRONG OFFSET: {client} is told offset {offset} of {name} for the time {timestamp}, {what}")).partition(name).offset(offset)),
+                .map_err(|what| Violation::new(format!("WRONG OFFSET: {client} receives offset {offset} of {name} for the time {timestamp}, {what}")).partition(name).offset(offset)),
             Response::EpochEnd { epoch, end, offset } => {
                 let later = self.entries.partition_point(|entry| entry.record.epoch <= epoch) as i64;
-                // The epoch of the leader ends with its log, and a removed epoch where the log starts.
+                // The current epoch ends at the leader's log end. An epoch whose records were removed ends at
+                // the log start.
                 let is_right = if end <= later { end <= offset } else { offset == later || (later..=self.start).contains(&offset) };
                 match is_right {
                     true => Ok(()),
                     false => Err(Violation::new(format!(
-                        "WRONG OFFSET: {client} is told that epoch {epoch} of {name} ends at offset {offset}, and its records end at offset {later}"
+                        "WRONG OFFSET: the response to {client} says that epoch {epoch} of {name} ends at offset {offset}, and its records end at offset {later}"
                     )).partition(name).offset(offset)),
                 }
             }
@@ -167,13 +168,14 @@ impl CommittedLog {
         let (before, least) = match (timestamp, found) {
             (0.., Some(_)) => (offset, timestamp),
             (0.., None) => (end, timestamp),
-            // The largest timestamp may belong to a record that is not committed, which is not told.
+            // The largest timestamp may belong to an uncommitted record, whose offset the broker does not
+            // return.
             (_, None) => return Ok(()),
             (_, Some(found)) => (end, found + 1),
         };
         let is_better = |entry: &Entry| entry.role != Role::Marker && least <= entry.record.timestamp;
-        match self.first_kept(0..before, clock, is_better) {
-            Some((better, _)) => Err(format!("and should be told offset {better}").into()),
+        match self.first_required(0..before, clock, is_better) {
+            Some((better, _)) => Err(format!("and should receive offset {better}").into()),
             None => Ok(()),
         }
     }
@@ -204,10 +206,10 @@ impl CommittedLog {
                 format!("has a batch at offset {} of {name}, and {what}", wrong.base_offset()),
             ));
         }
-        // A broker passes over markers that no record precedes, because some clients advance only past a record.
+        // A broker skips markers that no record precedes, because some clients advance only past a record.
         let first = all().next().map_or(limit, |first| first.base_offset().0).max(from);
         if let Some((offset, why)) =
-            self.first_kept(from.max(log_start)..first, clock, |entry| entry.role != Role::Marker)
+            self.first_required(from.max(log_start)..first, clock, |entry| entry.role != Role::Marker)
         {
             return Err(self.wrong_at(offset, format!("lacks offset {offset} of {name}, although {why}")));
         }

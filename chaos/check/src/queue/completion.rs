@@ -1,4 +1,4 @@
-//! What a share group may finish, and what it must report in the end.
+//! Checks which records a share group has finished, and the final position that it reports.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +14,7 @@ use super::{Delivery, Kind, Place, Rules};
 /// A record that the group must not skip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Owed {
-    /// The record's place.
+    /// The record's partition and offset.
     pub place: Place,
     /// The record's [`digest`](crate::log::digest).
     pub digest: u64,
@@ -36,13 +36,13 @@ pub struct Evidence {
 /// A record of the dead-letter topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Letter {
-    /// The place that it names.
+    /// The partition and offset of the original record.
     pub place: Place,
     /// The digest of the key and value, if they were copied.
     pub contents: Option<u64>,
 }
 
-/// What is reported of a partition in the end.
+/// The final position that the group reports for a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {
     /// The start offset.
@@ -60,7 +60,8 @@ pub struct Position {
 pub struct Ending {
     /// The group's position in each partition.
     pub positions: BTreeMap<i32, Position>,
-    /// The records that every replica still has, from where the group began or was reset to.
+    /// The records that every replica still has, from the offset at which the group started or to which it
+    /// was reset.
     pub records: Vec<Owed>,
     /// The dead letters.
     pub letters: Vec<Letter>,
@@ -72,7 +73,7 @@ pub struct Ending {
 
 struct Checker<'a> {
     by_place: BTreeMap<Place, Vec<&'a Delivery>>,
-    lettered: BTreeSet<Place>,
+    dead_lettered: BTreeSet<Place>,
     evidence: &'a Evidence,
     ending: &'a Ending,
     rules: &'a Rules,
@@ -86,8 +87,8 @@ pub(super) fn check(
 ) -> Vec<Violation> {
     let mut by_place: BTreeMap<Place, Vec<&Delivery>> = BTreeMap::new();
     deliveries.iter().for_each(|delivery| by_place.entry(delivery.place).or_default().push(delivery));
-    let lettered = ending.letters.iter().map(|letter| letter.place).collect_tree();
-    let checker = Checker { by_place, lettered, evidence, ending, rules };
+    let dead_lettered = ending.letters.iter().map(|letter| letter.place).collect_tree();
+    let checker = Checker { by_place, dead_lettered, evidence, ending, rules };
     let mut found = Vec::from_iter(checker.skipped());
     if !rules.may_lose {
         found.extend(deliveries.iter().find_map(|delivery| checker.unstarted(delivery)));
@@ -109,11 +110,12 @@ impl Checker<'_> {
         self.evidence.counts.get(&place).is_some_and(|count| *count >= self.rules.delivery_limit)
     }
 
-    /// Says why a record cannot be finished, if so. With `is_after_reset`, earlier deliveries do not count.
+    /// Returns the reason why a record must not be finished, if there is one. With `is_after_reset`,
+    /// deliveries before the reset do not count.
     fn why_unfinished(&self, owed: &Owed, is_after_reset: bool) -> Option<&'static str> {
         let counts = |d: &&Delivery| d.digest == owed.digest && (d.is_after_reset || !is_after_reset);
         let may_have = |kind| self.deliveries(owed.place).filter(counts).any(|d| d.may_have(kind));
-        if may_have(Kind::Accept) || self.lettered.contains(&owed.place) {
+        if may_have(Kind::Accept) || self.dead_lettered.contains(&owed.place) {
             None
         } else if may_have(Kind::Reject)
             || self.may_be_exhausted(owed.place)
@@ -201,7 +203,7 @@ impl Checker<'_> {
     }
 
     fn uncounted(&self, partition: i32, position: &Position) -> Option<Violation> {
-        // What was removed before the group began does not count.
+        // Records that were removed before the group started do not count.
         let began = self.by_place.keys().find(|place| place.partition == partition)?;
         let passed = *began..Place { partition, offset: position.start? };
         let removed = self.evidence.removed.iter().filter(|owed| passed.contains(&owed.place));

@@ -1,7 +1,8 @@
-//! What a worker must never receive.
+//! Checks the deliveries of each record: delivery counts, locks, due times, and redelivery after completion.
 //!
-//! Acquiring is not stored, but every failed delivery is, before the next one. So a count can repeat after a leader has loaded
-//! the state, and it never falls. Workers miss some deliveries, whose response was lost.
+//! An acquisition is not persisted, but every failed delivery is, before the next delivery. A delivery count
+//! can therefore repeat after a leader has loaded the state, but it never decreases. Workers miss the
+//! deliveries whose responses were lost.
 
 use std::{collections::BTreeMap, time::Duration};
 

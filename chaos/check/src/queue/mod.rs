@@ -14,7 +14,7 @@ pub use self::completion::{Ending, Evidence, Letter, Owed, Position};
 /// The topic that the simulator's queue consumes.
 pub const TOPIC: &str = "shared";
 
-/// A record's place in the queue's topic.
+/// The partition and offset of a record in the queue's topic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     /// The partition.
@@ -36,7 +36,7 @@ impl fmt::Display for Place {
     }
 }
 
-/// What a worker says about a record.
+/// The type of an acknowledgement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum Kind {
@@ -60,9 +60,9 @@ pub enum Outcome {
 /// An acknowledgement of one delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Acknowledgement {
-    /// What it says.
+    /// Its type.
     pub kind: Kind,
-    /// When it was given to the client.
+    /// When the worker passed it to the client.
     pub asked: Duration,
     /// Its outcome.
     pub outcome: Outcome,
@@ -71,7 +71,8 @@ pub struct Acknowledgement {
 /// The state of a leader between the request and the response of a delivery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Origin {
-    /// Equal for deliveries between which the leader has kept its locks in memory. `None` if it loaded a state meanwhile.
+    /// Identifies the leader's in-memory locks: two deliveries have the same value if no state was loaded
+    /// between them. `None` if the leader loaded a state during this delivery.
     pub memory: Option<u64>,
     /// Another node knew of a later leader epoch. Such a leader can deliver what its successor has finished.
     pub is_outdated: bool,
@@ -86,7 +87,7 @@ pub struct Origin {
 pub struct Delivery {
     /// The worker's number.
     pub worker: usize,
-    /// The record's place.
+    /// The record's partition and offset.
     pub place: Place,
     /// The record's [`digest`](crate::log::digest).
     pub digest: u64,
@@ -129,7 +130,7 @@ impl Delivery {
     }
 }
 
-/// The settings of the group, and what its run promises.
+/// The group's settings, and the guarantees that apply in its run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rules {
     /// `share.record.lock.duration.ms`.
@@ -140,9 +141,9 @@ pub struct Rules {
     pub backoff: Duration,
     /// Whether the group has a dead-letter topic.
     pub has_dead_letters: bool,
-    /// Unclean elections may take stored states, dead letters and the records themselves.
+    /// Unclean elections may lose stored states, dead letters and the records themselves.
     pub may_lose: bool,
-    /// A request to reset the offsets went unanswered, so it may have been applied again at any later time.
+    /// A request to reset the offsets got no response, so it may have been applied again at any later time.
     pub may_reset_again: bool,
     /// `ottla.share.ordered`.
     pub is_ordered: bool,
@@ -153,7 +154,7 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// Whether the stored state cannot go back after a delivery.
+    /// Whether the stored state cannot be rolled back after this delivery.
     fn is_stable(&self, delivery: &Delivery) -> bool {
         !(self.may_lose || self.may_reset_again && delivery.is_after_reset)
     }
@@ -168,7 +169,7 @@ pub fn check_deliveries(deliveries: &[Delivery], rules: &Rules) -> Vec<Violation
     found
 }
 
-/// Checks that the group has finished only what it may, and returns the violations.
+/// Checks that the group has finished only records that it was allowed to finish, and returns the violations.
 pub fn check_completion(
     deliveries: &[Delivery],
     evidence: &Evidence,

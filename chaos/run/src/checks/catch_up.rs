@@ -1,4 +1,6 @@
-//! After the last fault, and before any restart could hide it: every client and every background task makes progress.
+//! Checks that every client and every background task makes progress after the last fault.
+//!
+//! This runs before a restart could hide a stalled task.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,7 +28,7 @@ const OVERDUE: Duration = Duration::from_secs(4);
 /// From this latency on, looking up a log start takes a good part of the interval between two retention checks.
 const SLOW_LINK_MS: u64 = 50;
 
-/// The state of the cluster at one moment, which all of it must pass.
+/// The positions of the cluster at one moment. Every node must eventually reach them.
 pub(crate) struct Marks {
     metadata: Offset,
     /// The highest log start offset and high watermark of each partition.
@@ -63,10 +65,11 @@ impl Checker<'_> {
         let removes_soon = self.plan.setting("log.segment.delete.delay.ms").is_some_and(|ms| ms <= 10_000);
         let files = cluster.members().into_iter().filter(|_| removes_soon).flat_map(|node| {
             let paths = self.world.files(&name(node)).into_iter().map(|(path, _)| path);
-            // Recovery keeps a segment that a compacted one covers until the next start, without its indexes.
+            // Recovery keeps a segment that a compacted one covers until the next start, but without its
+            // indexes.
             paths
                 .filter(|path| path.ends_with("index.deleted") || path.contains("-delete/"))
-                // A directory that was set aside is the operator's to remove.
+                // A directory that was set aside must be removed by the operator.
                 .filter(|path| !path.contains("-stray/") && !path.contains("-replaced/"))
                 .map(move |path| (node, path))
         });
@@ -81,7 +84,8 @@ impl Checker<'_> {
     }
 
     pub(crate) fn lagging_client(&self, before: &BTreeMap<String, u64>) -> Option<String> {
-        // An unclean election may leave a transaction open for ever, which holds up writers and readers of transactions.
+        // An unclean election may leave a transaction open forever, which blocks transactional writers and
+        // readers.
         let elections = self.elections();
         let is_owed = |client: &str| match client {
             _ if client.starts_with(['a', 'c', 'r', 's']) => true,
@@ -142,7 +146,7 @@ impl Checker<'_> {
         })
     }
 
-    /// What a replica still has that it should have left behind.
+    /// Describes how a replica lags behind `marks`, if it does.
     fn lag_of(
         &self,
         marks: &Marks,
@@ -167,7 +171,8 @@ impl Checker<'_> {
         }
         let overdue =
             marks.overdue.get(&state.index.0).filter(|_| state.topic.as_str() == Topic::Shared.name());
-        // A new leader may have missed a removal, so only the present leader's start is owed.
+        // A new leader may have missed a deletion, so replicas must reach only the current leader's log
+        // start.
         let leaders = replicas.iter().filter(|(_, other)| {
             other.leads && (other.topic_id, other.index) == (state.topic_id, state.index)
         });

@@ -1,4 +1,4 @@
-//! Notes what has changed since the last look, for reports and coverage.
+//! Records what has changed since the last periodic check, for reports and coverage.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,7 +15,7 @@ use crate::{
     workloads::group::Told,
 };
 
-/// What the looks of a run have seen so far, so that each notes only changes.
+/// The state at the last periodic check, so that the next one records only changes.
 #[derive(Default)]
 pub(crate) struct Changes {
     metadata: (Offset, Arc<Image>),
@@ -60,16 +60,16 @@ fn note_partitions(
 }
 
 impl Checker<'_> {
-    /// Notes what members and transactional clients have learned since the last look.
+    /// Records what members and transactional clients have learned since the last periodic check.
     pub(crate) fn observe_outcomes(&mut self, cluster: &Cluster<'_>) {
         if !cluster.recorder.is_on() {
             return;
         }
         let (group, transactions) = (self.clients.group.lock(), self.clients.transactions.lock());
-        for (member, told) in
-            group[self.changes.members..].iter().filter(|(_, told)| !matches!(told, Told::Read(..)))
+        for (member, event) in
+            group[self.changes.members..].iter().filter(|(_, event)| !matches!(event, Told::Read(..)))
         {
-            cluster.record(&member_name(*member), Fact::Member(told.clone()));
+            cluster.record(&member_name(*member), Fact::Member(event.clone()));
         }
         self.changes.members = group.len();
         self.changes.outcomes.resize(transactions.len(), None);

@@ -1,4 +1,5 @@
-//! Each component's deadline for reacting: OVERDUE. A deadline runs only while no fault begins or ends.
+//! Checks that each component reacts within its deadline: OVERDUE. A deadline restarts whenever a fault
+//! begins or ends.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -285,7 +286,8 @@ pub(super) fn awaits_manifest(node: usize, image: &Image, state: &ReplicaState, 
         && (has_remounted || state.log_start == state.log_end)
 }
 
-/// A node gives its replicas the metadata that it has replayed.
+/// A node must apply the metadata that it has replayed to its replicas. Returns the change that this replica
+/// still lacks.
 fn unapplied(node: usize, image: &Image, state: &ReplicaState) -> Option<Duty> {
     let placed =
         image.partition(state.topic_id, state.index).filter(|placed| placed.has_replica(node as i32));

@@ -32,7 +32,7 @@ impl Leaderships for ObservedLeaders<'_> {
     }
 
     fn may_be_replaced(&self, partition: i32, offset: i64) -> bool {
-        // The last leader may not have come as far.
+        // The last leader's log may end before the committed end.
         let end = if self.was_unclean(partition) {
             self.read
                 .contents

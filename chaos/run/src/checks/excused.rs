@@ -9,14 +9,14 @@ use crate::{cluster::Cluster, excuses::Relaxed};
 
 const SAMPLE: Duration = Duration::from_millis(500);
 
-/// Times, each summed over partitions.
+/// Durations, each summed over all partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Excused {
-    /// How long they have existed.
+    /// How long the partitions have existed.
     pub total: Duration,
     /// How long a fault has relaxed any check of them.
     pub any: Duration,
-    /// The same for each check, in words.
+    /// How long each check was relaxed, by its description.
     pub checks: BTreeMap<&'static str, Duration>,
 }
 
@@ -31,7 +31,7 @@ impl AddAssign<&Excused> for Excused {
 #[derive(Default)]
 pub(crate) struct Meter {
     sampled: Duration,
-    /// The partitions go on existing while no node serves.
+    /// The newest metadata. It is retained because partitions still exist while no node is serving.
     image: Arc<Image>,
     pub(crate) excused: Excused,
 }

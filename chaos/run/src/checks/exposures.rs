@@ -1,10 +1,11 @@
-//! HEALTH-8: whenever a health check passes, every partition survives what its settings promise.
+//! HEALTH-8: whenever a health check passes, every partition tolerates the failures that its settings promise
+//! to tolerate.
 //!
 //! A check takes several requests, and a fault may strike between them. So it is wrong only if a partition was exposed in
 //! the same way from before its first request until after its last response.
 //!
-//! The evidence is how far each replica has synced, which DISK-1 compares with its device. A replica with damage that its
-//! node has not read yet therefore counts as whole.
+//! The evidence is how far each replica has synced, which DISK-1 compares with its device. A replica with
+//! corruption that its node has not read yet therefore counts as intact.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,12 +23,13 @@ use ottla_sim::World;
 
 use crate::{cluster::look::Look, common::hosts::name, plan::Topic};
 
-/// The ways in which partitions would not survive what their settings promise, and since when each has lasted.
+/// The ways in which partitions are less redundant than their settings promise, each with the time when it
+/// began.
 #[derive(Default)]
 pub(crate) struct Exposures(BTreeMap<String, Duration>);
 
 impl Exposures {
-    /// Takes in the present state of the replicas.
+    /// Updates the exposures from the current state of the replicas.
     pub(crate) fn observe(&mut self, world: &World, look: &Look<'_>) {
         let now = world.elapsed();
         let since = |exposure: String| {
@@ -37,10 +39,10 @@ impl Exposures {
         self.0 = find(world, look).into_iter().map(since).collect_tree();
     }
 
-    /// Judges a health check that began at `asked`, and has passed before the last observation.
+    /// Verifies a health check that began at `asked` and passed before the last observation.
     ///
     /// # Errors
-    /// The violation.
+    /// Returns a violation if an exposure has lasted since before `asked`.
     pub(crate) fn check_passed(&self, asked: Duration) -> Result<(), Violation> {
         let lasting = self.0.iter().find(|(_, since)| **since < asked);
         lasting.map_or(Ok(()), |(exposure, _)| {
@@ -69,7 +71,7 @@ impl<'a> Promise<'a> {
         let fewest = topic.partitions.iter().map(|p| p.replicas.len() - p.adding.len()).min()?;
         let given = topic.configs.get("min.insync.replicas").and_then(|value| value.parse().ok());
         let mut min_in_sync = given.unwrap_or(image.default_min_in_sync(fewest) as usize);
-        // Kafka's default for these topics is 2, which a single broker did not ask for.
+        // Kafka's default for these topics is 2, which the operator of a single broker did not choose.
         if [Topic::Transactions.name(), STATE_TOPIC].contains(&topic.name.as_str())
             && image.brokers().count() == 1
         {
@@ -110,7 +112,7 @@ fn find(world: &World, look: &Look<'_>) -> BTreeSet<String> {
     let brokers =
         Vec::from_iter(look.views.iter().filter(|view| view.image.broker(view.replica.node).is_some()));
     let Some(newest) = brokers.iter().max_by_key(|view| view.replayed) else { return found };
-    // A broker that is starting or stopping responds to clients, but its replicas cannot be looked at.
+    // A broker that is starting or stopping responds to clients, but its replicas cannot be inspected.
     let is_hidden = |node: NodeId| {
         let node = node.0 as usize;
         look.up.iter().all(|(up, ..)| *up != node) && world.is_up(&name(node))

@@ -1,4 +1,4 @@
-//! NEEDLESS FENCING: once the network has recovered, nothing that it still delivers fences a broker.
+//! NEEDLESS FENCING: once the network has recovered, no late message may cause a broker to be fenced.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -10,10 +10,11 @@ use crate::{
     plan::{Fate, Fault, Plan},
 };
 
-/// The time in which a broker gives up a request that a fault has held, and reaches the controller again.
+/// The time that a broker needs to abandon a request that a fault has delayed, and to reach the controller
+/// again.
 const RECONNECT_MS: u64 = 6_500;
 
-/// The fencings of a plan whose faults only hold up messages between nodes.
+/// Checks the fencing of brokers in a plan whose faults only delay messages between nodes.
 pub(crate) struct Fencings {
     /// From this time on, nothing explains a fencing. `None` if the plan has other faults.
     recovered_at: Option<Duration>,
@@ -21,7 +22,7 @@ pub(crate) struct Fencings {
     unfenced: BTreeSet<i32>,
 }
 
-/// How long a fault lasts that only holds up messages between nodes.
+/// The duration of a fault that only delays messages between nodes. `None` for any other fault.
 fn duration_ms(fault: Fault) -> Option<u64> {
     match fault {
         Fault::Cut { for_ms, .. } | Fault::Block { for_ms, .. } => Some(for_ms),
@@ -48,7 +49,7 @@ impl Fencings {
     /// Checks the newest metadata.
     ///
     /// # Errors
-    /// The violation.
+    /// Returns a violation if a broker was fenced after the network recovered.
     pub(crate) fn check(&mut self, now: Duration, cluster: &Cluster<'_>) -> Result<(), Violation> {
         if cluster.outages.has_healed || self.recovered_at.is_none_or(|at| now < at) {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Judges what the cluster reports about its own health. The scenario `health` also does so while faults last.
+//! Checks what the cluster reports about its own health. The scenario `health` also does so during faults.
 
 use std::sync::Arc;
 

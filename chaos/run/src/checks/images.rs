@@ -1,5 +1,8 @@
-//! Crash images: at a power loss, several legal images of the disk are recovered, and one of them goes on. A bug that needs
-//! an unlucky choice of sectors is found without a seed that makes it.
+//! Crash images: at a power loss, the checker recovers several possible states of the disk, and the run
+//! continues with one of them.
+//!
+//! This finds a bug that depends on which sectors were written, even if the run's seed does not choose those
+//! sectors.
 
 use std::time::Duration;
 
@@ -11,35 +14,35 @@ use ottla_core::{
 };
 use ottla_sim::{Crash, media::Disks};
 
-use super::{Checker, invariants::Kept, units::units};
+use super::{Checker, invariants::DurableLog, units::units};
 use crate::{
     cluster::Cluster,
     common::{hosts::name, settings::config, slot::slot},
     plan::Flush,
 };
 
-/// Where images are recovered: a machine that nobody knows.
+/// The host that recovers the images. It is not part of the cluster.
 const IMAGE: &str = "image";
 
 impl Checker<'_> {
-    /// Recovers some images of a node that is about to lose power. RECOVERY-1: what was kept is there, and nothing else in
-    /// its place.
+    /// Recovers some crash images of a node that is about to lose power. RECOVERY-1: every durable record is
+    /// recovered unchanged.
     pub(crate) async fn recover_images(&mut self, cluster: &Cluster<'_>, node: usize) {
         if self.plan.images == 0 || !self.world.is_up(&name(node)) {
             return;
         }
-        let kept = match &*cluster.nodes[node].served.lock() {
-            Some(running) => self.invariants.kept(node, cluster.nodes[node].incarnation, running),
+        let durable = match &*cluster.nodes[node].served.lock() {
+            Some(running) => self.invariants.durable_logs(node, cluster.nodes[node].incarnation, running),
             None => return,
         };
         let images = self.world.crash_images(&name(node), self.plan.images);
         for (number, image) in images.into_iter().enumerate() {
             let again = (number == 0).then(|| image.clone());
-            let mut verdict = self.recover_image(node, image, &kept, None).await;
+            let mut verdict = self.recover_image(node, image, &durable, None).await;
             if let (Ok(()), Some(image)) = (&verdict, again) {
-                // Power that goes again while it recovers.
-                let after = Duration::from_micros(self.image_draws.below(3_000));
-                verdict = self.recover_image(node, image, &kept, Some(after)).await;
+                // Repeat the recovery with a second power loss in the middle of it.
+                let after = Duration::from_micros(self.image_random.below(3_000));
+                verdict = self.recover_image(node, image, &durable, Some(after)).await;
             }
             if let Err(why) = verdict {
                 self.found.get_or_insert(
@@ -55,12 +58,13 @@ impl Checker<'_> {
         &mut self,
         node: usize,
         image: Disks,
-        kept: &[Kept],
+        durable: &[DurableLog],
         loses_power: Option<Duration>,
     ) -> Result<(), String> {
         let world = self.world;
-        let id = |kept: &Kept| PartitionId { topic: kept.topic_id, index: kept.partition.1 };
-        let partitions: Vec<_> = kept.iter().map(|kept| (kept.partition.0.clone(), id(kept))).collect();
+        let id = |durable: &DurableLog| PartitionId { topic: durable.topic_id, index: durable.partition.1 };
+        let partitions: Vec<_> =
+            durable.iter().map(|durable| (durable.partition.0.clone(), id(durable))).collect();
         if !world.nodes().contains(IMAGE) {
             world.boot(IMAGE);
             world.crash(IMAGE, Crash::Power).await;
@@ -88,48 +92,49 @@ impl Checker<'_> {
         }
         world.crash(IMAGE, Crash::Process).await;
         let recovered = recovered.ok_or("it is not recovered within ten seconds")??;
-        let is_durable = self.plan.flush == Flush::Each;
+        let must_sync = self.plan.flush == Flush::Each;
         let ends_tiering = self.plan.tiering.is_some_and(|tiering| 0 < tiering.off_at_ms);
-        kept.iter()
-            .try_for_each(|kept| is_kept(kept, recovered.get(&kept.partition), is_durable, ends_tiering))
+        durable.iter().try_for_each(|durable| {
+            check_recovered(durable, recovered.get(&durable.partition), must_sync, ends_tiering)
+        })
     }
 }
 
-/// Whether what was kept of a log is in what was recovered.
-fn is_kept(
-    kept: &Kept,
+/// Checks that the recovered log contains the durable part of the original.
+fn check_recovered(
+    durable: &DurableLog,
     log: Option<&RecoveredLog>,
-    is_durable: bool,
+    must_sync: bool,
     ends_tiering: bool,
 ) -> Result<(), String> {
-    let (topic, index) = &kept.partition;
+    let (topic, index) = &durable.partition;
     let Some(log) = log else {
-        let has_any = is_durable && kept.units.iter().any(|unit| unit.end <= kept.end);
+        let has_any = must_sync && durable.units.iter().any(|unit| unit.end <= durable.end);
         return if has_any { Err(format!("{topic}-{index} is gone")) } else { Ok(()) };
     };
     // A follower that restarts at its leader's log start checkpoints that offset before it removes its own records.
-    let has_restarted = log.start == log.end && Some(log.start) <= kept.restarts_up_to;
-    let start = if has_restarted { log.start.max(kept.start) } else { kept.start };
-    let mut lasting = kept.units.iter().filter(|unit| start <= unit.base && unit.end <= kept.end);
-    let lost = lasting.find(|unit| is_durable && (log.end < unit.end || unit.end <= log.start));
+    let has_restarted = log.start == log.end && Some(log.start) <= durable.restarts_up_to;
+    let start = if has_restarted { log.start.max(durable.start) } else { durable.start };
+    let mut lasting = durable.units.iter().filter(|unit| start <= unit.base && unit.end <= durable.end);
+    let lost = lasting.find(|unit| must_sync && (log.end < unit.end || unit.end <= log.start));
     if let Some(unit) = lost {
         let (start, end) = (log.start, log.end);
-        return Err(format!("{topic}-{index} goes from {start} to {end}, and {unit:?} was kept"));
+        return Err(format!("{topic}-{index} goes from {start} to {end}, and {unit:?} was durable"));
     }
-    // Where each begins is on disk later than it is known.
+    // The log start is checkpointed later than it advances in memory.
     let local_start =
         log.batches.first().and_then(|bytes| BatchView::new(bytes)).map(|batch| batch.base_offset());
     // When tiering is turned off, the log start advances to the local start. Until that is checkpointed, recovery finds the old one.
-    let is_remote_below = |local: &Offset| kept.is_tiered || ends_tiering && *local <= kept.start;
+    let is_remote_below = |local: &Offset| durable.is_tiered || ends_tiering && *local <= durable.start;
     let start = local_start.filter(is_remote_below).map_or(log.start, |local| local.max(log.start));
-    let mut known = kept.units.iter().skip_while(|unit| unit.end <= start);
-    let first = kept.units.first().map_or(Offset(0), |unit| unit.base);
+    let mut known = durable.units.iter().skip_while(|unit| unit.end <= start);
+    let first = durable.units.first().map_or(Offset(0), |unit| unit.base);
     let found =
-        log.batches.iter().flat_map(|bytes| units(bytes, kept.is_compacted, log.start.max(kept.start)));
+        log.batches.iter().flat_map(|bytes| units(bytes, durable.is_compacted, log.start.max(durable.start)));
     for found in found.filter(|found| first <= found.base && log.start < found.end) {
         match known.next() {
             Some(unit) if unit.agrees(&found) => {}
-            Some(unit) if kept.end < unit.end => return Ok(()),
+            Some(unit) if durable.end < unit.end => return Ok(()),
             Some(unit) => return Err(format!("{topic}-{index} has {found:?} where {unit:?} was")),
             None => return Ok(()),
         }

@@ -1,4 +1,5 @@
-//! The invariants of a cluster in every moment, seen from outside: all nodes' logs and metadata at once.
+//! The invariants that must hold at every moment, checked from outside against the logs and metadata of all
+//! nodes at once.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,19 +30,19 @@ use crate::{
     },
 };
 
-/// A partition.
-type Place = (Uuid, PartitionIndex);
+/// A partition's topic id and index.
+type PartitionKey = (Uuid, PartitionIndex);
 
 /// The part of a replica's log that its disk must not lose.
-pub(crate) struct Kept {
-    /// Topic and number.
+pub(crate) struct DurableLog {
+    /// The topic's name and the partition's index.
     pub(crate) partition: (String, PartitionIndex),
     pub(crate) topic_id: Uuid,
-    /// Where its log starts.
+    /// The log start offset.
     pub(crate) start: Offset,
     /// While a follower truncates its log: the highest log start of any replica, at which it may be restarting.
     pub(crate) restarts_up_to: Option<Offset>,
-    /// Where what is on disk ends.
+    /// The end offset of the records that are on disk.
     pub(crate) end: Offset,
     pub(crate) is_compacted: bool,
     /// Whether its disk may lack the records below a local start.
@@ -49,21 +50,22 @@ pub(crate) struct Kept {
     pub(crate) units: Vec<Unit>,
 }
 
-/// The known part of one replica's log.
+/// The part of one replica's log that has been read.
 #[derive(Default)]
 struct Log {
-    /// Where its partition is in [`Invariants::partitions`].
+    /// The index of its partition in [`Invariants::partitions`].
     partition: usize,
-    /// The process and the cuts that it was read in.
+    /// The node's incarnation and the log's truncation count when it was read. It is read again when either
+    /// changes.
     read_in: (u64, u64),
     units: Vec<Unit>,
-    /// How many of them were compared with what is committed.
+    /// The number of units that were compared with the committed log, for REPL-6.
     compared: usize,
-    /// How many of them were compared because they are below its high watermark.
-    vouched: usize,
-    /// How many of them were compared with the log of the leader of this epoch.
+    /// The number of units below the high watermark that were compared with the committed log, for REPL-7.
+    below_watermark: usize,
+    /// A leader epoch, and the number of units that were compared with the log of its leader.
     matched: (LeaderEpoch, usize),
-    /// The epoch and the high watermark that it had last.
+    /// The last observed leader epoch and high watermark.
     watermark: (LeaderEpoch, Offset),
 }
 
@@ -74,41 +76,41 @@ struct Committed {
     units: Vec<Unit>,
 }
 
-/// All that was seen of one partition, on any node.
+/// Everything that was observed of one partition, on any node.
 #[derive(Default)]
-struct Seen {
+struct PartitionHistory {
     /// The highest log start offset of any replica.
     log_start: Offset,
     /// A replica that lacked committed records may have led.
     was_unclean: bool,
     committed: Committed,
     leaders: BTreeMap<LeaderEpoch, usize>,
-    /// Every batch, and every record of a compacted log, by who appended it and where it is.
+    /// Every batch, and every record of a compacted log, by leader epoch and offset.
     appended: BTreeMap<LeaderEpoch, BTreeMap<Offset, Unit>>,
-    /// Where each key of a compacted log was written last, by its hash.
+    /// The last offset of each key in a compacted log, by the key's hash.
     last_written: BTreeMap<u64, Offset>,
-    /// The records of the members' group, by who appended them.
+    /// The records of the consumer group, by the leader epoch in which they were appended.
     group_logs: BTreeMap<LeaderEpoch, GroupLog>,
 }
 
-/// The memory of a run.
+/// The state that the invariant checks accumulate during a run.
 #[derive(Default)]
 pub(crate) struct Invariants {
-    /// The log of each replica with its node, in the order of the last look.
-    logs: Vec<((usize, Place), Log)>,
-    partitions: Vec<Seen>,
-    numbers: BTreeMap<Place, usize>,
+    /// The log of each replica with its node, in the order of the last check.
+    logs: Vec<((usize, PartitionKey), Log)>,
+    partitions: Vec<PartitionHistory>,
+    numbers: BTreeMap<PartitionKey, usize>,
     quorum_leaders: BTreeMap<LeaderEpoch, NodeId>,
     images: BTreeMap<Offset, Arc<Image>>,
-    /// The one that each node had when it was last looked at.
+    /// Each node's metadata image at its last check.
     compared: BTreeMap<usize, (Offset, Arc<Image>)>,
-    /// The latest of them, whether anybody who has it is up or not.
+    /// The newest image, even if no node that has it is up.
     newest: (Offset, Arc<Image>),
-    /// Replicas whose disks have changed what was written: what they hold is not compared.
+    /// The replicas whose data is corrupt on disk. Their contents are not compared.
     pub(crate) rotten: BTreeSet<(usize, String)>,
-    /// The operator changes the policy of the shared topic.
+    /// Whether the operator changes the `cleanup.policy` of the shared topic.
     changes_cleanup: bool,
-    /// How often something was looked at.
+    /// The number of checks so far.
     pub(crate) looks: u64,
 }
 
@@ -117,7 +119,7 @@ impl Invariants {
         Invariants { changes_cleanup, ..Invariants::default() }
     }
 
-    /// The end of what a partition was seen to commit.
+    /// The highest committed end offset that was observed for a partition.
     pub(crate) fn committed_end(&self, topic: &str, index: i32) -> i64 {
         let number =
             self.newest.1.topic(topic).and_then(|topic| self.numbers.get(&(topic.id, PartitionIndex(index))));
@@ -125,18 +127,23 @@ impl Invariants {
     }
 
     /// Returns the logs that a node's disk must not lose now, as far as they were read.
-    pub(crate) fn kept(&self, node: usize, incarnation: u64, running: &Running<SimEnv>) -> Vec<Kept> {
+    pub(crate) fn durable_logs(
+        &self,
+        node: usize,
+        incarnation: u64,
+        running: &Running<SimEnv>,
+    ) -> Vec<DurableLog> {
         let image = running.quorum().image;
-        let kept = |state: ReplicaState| {
+        let durable = |state: ReplicaState| {
             let (_, log) = self.logs.iter().find(|(of, _)| *of == (node, (state.topic_id, state.index)))?;
             let topic = image.topic_by_id(state.topic_id)?;
             let partition = (topic.name.to_string(), state.index);
-            // Recovery rightly refuses a replica whose damage the running broker has not met yet.
-            let is_rotten = self.rotten.contains(&(node, format!("{}-{}", state.topic, state.index)));
-            let is_same = log.read_in == (incarnation, state.cuts) && !is_rotten;
+            // Recovery is right to refuse a replica whose corruption the running broker has not detected yet.
+            let is_corrupt = self.rotten.contains(&(node, format!("{}-{}", state.topic, state.index)));
+            let is_same = log.read_in == (incarnation, state.cuts) && !is_corrupt;
             let seen = log.units.last().map_or(state.log_start, |unit| unit.end);
             let (end, is_compacted) = (state.kept_end.min(seen), is_compacted(topic, self.changes_cleanup));
-            is_same.then(|| Kept {
+            is_same.then(|| DurableLog {
                 partition,
                 topic_id: state.topic_id,
                 start: state.log_start,
@@ -147,13 +154,13 @@ impl Invariants {
                 units: log.units.clone(),
             })
         };
-        running.replicas().into_iter().filter_map(kept).collect()
+        running.replicas().into_iter().filter_map(durable).collect()
     }
 
     /// Returns the records of the members' group that were committed, also those that compaction has removed since.
     pub(crate) fn group_log(&self) -> GroupLog {
         let mut committed = GroupLog::new();
-        for Seen { committed: known, group_logs, .. } in &self.partitions {
+        for PartitionHistory { committed: known, group_logs, .. } in &self.partitions {
             for (epoch, log) in group_logs {
                 let is_committed = |at: i64| {
                     let found = known.units.binary_search_by_key(&Offset(at), |unit| unit.base);
@@ -165,10 +172,10 @@ impl Invariants {
         committed
     }
 
-    /// Looks at all nodes that are up.
+    /// Checks all nodes that are up.
     ///
     /// # Errors
-    /// The violation, as a sentence that begins with its id.
+    /// Returns the first violation. Its message begins with its id.
     pub(crate) fn check(
         &mut self,
         Look { up, views, replicas: states }: &Look<'_>,
@@ -185,7 +192,7 @@ impl Invariants {
             }
         }
 
-        self.line_up(states);
+        self.align_logs(states);
         for (number, replica) in states.iter().enumerate() {
             self.read_log(number, replica)?;
         }
@@ -196,7 +203,8 @@ impl Invariants {
         for (number, ((leader, ..), state)) in states.iter().enumerate().filter(|(_, (_, state))| state.leads)
         {
             let counts = |node: usize| {
-                // A copy that the controller knows to be damaged is fetched again, whether the leader's node knows that or not.
+                // A replica that the controller knows to be damaged is rebuilt, whether or not the leader's
+                // node knows that yet.
                 if newest
                     .partition(state.topic_id, state.index)
                     .is_some_and(|partition| partition.damaged.contains(&(node as i32)))
@@ -220,9 +228,9 @@ impl Invariants {
         self.check_candidates(&newest, states)
     }
 
-    /// Gives each replica's log the number that the replica has in this look. A replica that moved away and comes back has a
-    /// log of its own again.
-    fn line_up(&mut self, states: &[Replica<'_>]) {
+    /// Orders `logs` like `states`, so that one index identifies a replica in both. A replica that was
+    /// reassigned away and returns starts with an empty log.
+    fn align_logs(&mut self, states: &[Replica<'_>]) {
         let replicas = || states.iter().map(|((node, ..), state)| (*node, (state.topic_id, state.index)));
         if replicas().eq(self.logs.iter().map(|(replica, _)| *replica)) {
             return;
@@ -230,13 +238,15 @@ impl Invariants {
         let mut known: BTreeMap<_, _> = self.logs.drain(..).collect_tree();
         for replica @ (_, place) in replicas() {
             let partition = *self.numbers.entry(place).or_insert(self.partitions.len());
-            self.partitions.resize_with(self.numbers.len(), Seen::default);
+            self.partitions.resize_with(self.numbers.len(), PartitionHistory::default);
             self.logs.push((replica, Log { partition, ..known.remove(&replica).unwrap_or_default() }));
         }
     }
 
-    /// RAFT-2, META-3, ISR-2: one leader of the quorum in each epoch, whoever is asked; nodes that have replayed as much
-    /// have the same image, and in it nobody is fenced and in sync.
+    /// Checks a node's view of the quorum.
+    ///
+    /// RAFT-2: all nodes agree on one leader for each epoch. META-3: nodes that have replayed up to the same
+    /// offset have the same image. ISR-2: no fenced broker is in an in-sync set.
     fn check_quorum(&mut self, node: usize, view: &QuorumView) -> Result<(), Violation> {
         let leads = view.leader.map(|leader| (view.epoch, leader));
         let controls = view.controls.map(|epoch| (epoch, view.replica.node));
@@ -256,7 +266,7 @@ impl Invariants {
         self.compared.insert(node, (view.replayed, view.image.clone()));
         match self.images.get(&view.replayed) {
             Some(known) if **known != *view.image => Err(Violation::new(format!(
-                "META-3: node {node} has another image at offset {} than another node had",
+                "META-3: node {node} has a different image at offset {} than another node had",
                 view.replayed
             ))
             .node(node)
@@ -277,27 +287,29 @@ impl Invariants {
         }
     }
 
-    /// Reads what is new in a replica's log. REPL-2: a batch is what it was appended as, and a record in a compacted log.
-    /// LOG-8: the last record of a key is not compacted away.
+    /// Reads the new part of a replica's log.
+    ///
+    /// REPL-2: a batch, or a record in a compacted log, never differs from what was first appended. LOG-8:
+    /// compaction does not remove the last record of a key.
     fn read_log(&mut self, number: usize, (up, state): &Replica<'_>) -> Result<(), Violation> {
         let (node, incarnation, running) = **up;
         let (place, log) = ((state.topic_id, state.index), &mut self.logs[number].1);
         let seen = &mut self.partitions[log.partition];
         seen.log_start = seen.log_start.max(state.log_start);
-        // A copy that was found damaged is fetched again from an empty log, once the controller knows of it.
+        // A damaged replica is rebuilt from an empty log once the controller knows of the damage.
         let is_replaced = state.log_end < log.watermark.1
             && self.newest.1.partition(place.0, place.1).is_some_and(|p| p.damaged.contains(&(node as i32)));
         if log.read_in != (incarnation, state.cuts) || is_replaced {
             log.read_in = (incarnation, state.cuts);
             log.units.clear();
-            (log.compared, log.vouched, log.matched.1) = (0, 0, 0);
+            (log.compared, log.below_watermark, log.matched.1) = (0, 0, 0);
             log.watermark = (LeaderEpoch(-1), Offset(0));
         }
         if !self.rotten.is_empty()
             && self.rotten.contains(&(node, format!("{}-{}", state.topic, state.index)))
         {
             log.units.clear();
-            (log.compared, log.vouched, log.matched.1) = (0, 0, 0);
+            (log.compared, log.below_watermark, log.matched.1) = (0, 0, 0);
             return Ok(());
         }
         let from = log.units.last().map_or(state.log_start, |unit| unit.end);
@@ -310,14 +322,15 @@ impl Invariants {
         let local_start = is_tiered(&topic.configs).then(|| running.local_start(place.0, place.1)).flatten();
         let from = local_start.map_or(from, |start| start.max(from));
         let mut wrong = None;
-        let Seen { appended, last_written, group_logs, log_start, .. } = &mut self.partitions[log.partition];
+        let PartitionHistory { appended, last_written, group_logs, log_start, .. } =
+            &mut self.partitions[log.partition];
         let (is_of_groups, mut gone) = (topic.name.as_str() == OFFSETS_TOPIC, Vec::new());
         let read = running.read_replica(place.0, place.1, from, state.readable_end, |bytes| {
             if is_of_groups {
-                let epoch = BatchView::new(bytes).expect("it is whole").leader_epoch();
+                let epoch = BatchView::new(bytes).expect("the batch is complete").leader_epoch();
                 group_logs.entry(epoch).or_default().extend(written_in_batch(bytes));
             }
-            // A compacted batch may begin earlier than what it took the place of.
+            // A compacted batch may begin before the batches that it replaced.
             for unit in units(bytes, is_compacted, *log_start).into_iter().filter(|unit| from < unit.end) {
                 let (at, epoch) = (unit.base, unit.epoch);
                 let known = appended.entry(epoch).or_default().entry(at).or_insert(unit);
@@ -338,7 +351,7 @@ impl Invariants {
                 log.units.push(unit);
             }
         });
-        // Offline, or gone by now.
+        // The read fails if the replica is offline or has been removed.
         let _ = read;
         if let Some((_, at)) = gone.into_iter().find(|(key, at)| last_written[key] == *at) {
             return Err(Violation::new(format!(
@@ -352,8 +365,8 @@ impl Invariants {
         wrong.map_or(Ok(()), Err)
     }
 
-    /// REPL-3: one leader in each epoch. REPL-4: a high watermark never falls within an epoch, and never exceeds the
-    /// log.
+    /// REPL-3: each epoch has one leader. REPL-4: a high watermark never decreases within an epoch, and never
+    /// exceeds the log end.
     fn check_replica(&mut self, number: usize, (up, state): &Replica<'_>) -> Result<(), Violation> {
         let (node, incarnation, _) = **up;
         let (place, log) = ((state.topic_id, state.index), &mut self.logs[number].1);
@@ -387,9 +400,11 @@ impl Invariants {
         Ok(())
     }
 
-    /// Takes in the batches that a leader has committed. REPL-5: every replica in sync that is up has them on
-    /// disk. A replica that has heard of a newer epoch belongs to the newer leader: it may have been moved
-    /// away, and come back with nothing. `counts` says which other nodes are judged.
+    /// Records the batches that a leader has committed. REPL-5: every in-sync replica that is up has them on
+    /// disk.
+    ///
+    /// A replica that knows a newer epoch is not checked against this leader: it may have been reassigned
+    /// away and have returned empty. `counts` selects the nodes to check.
     fn commit(
         &mut self,
         states: &[Replica<'_>],
@@ -420,7 +435,8 @@ impl Invariants {
         Ok(())
     }
 
-    /// REPL-7: what is below a follower's high watermark is committed. It serves those records, and keeps them if it leads.
+    /// REPL-7: the records below a follower's high watermark are committed. The follower serves those
+    /// records, and retains them if it becomes the leader.
     fn check_followers(&mut self, image: &Image, states: &[Replica<'_>]) -> Result<(), Violation> {
         for (((node, ..), state), (_, log)) in states
             .iter()
@@ -437,16 +453,17 @@ impl Invariants {
                 .partition_of(&state.topic, state.index))
             };
             while let Some(unit) =
-                log.units.get(log.vouched).filter(|unit| unit.end <= end.min(committed.end))
+                log.units.get(log.below_watermark).filter(|unit| unit.end <= end.min(committed.end))
             {
                 let known =
                     committed.units.get(committed.units.partition_point(|known| known.end <= unit.base));
                 if known.is_some_and(|known| known.base < unit.end && !known.agrees(unit)) {
                     return violation(format!("another record at offset {} than was committed", unit.base));
                 }
-                log.vouched += 1;
+                log.below_watermark += 1;
             }
-            // A leader may have committed more than it was seen to, just before it went down. All in-sync replicas have that.
+            // A leader may have committed more than was observed, just before it went down. All in-sync
+            // replicas have those records.
             let same = || {
                 states.iter().filter(|(_, other)| {
                     (other.topic_id, other.index, other.epoch) == (state.topic_id, state.index, state.epoch)
@@ -503,11 +520,12 @@ impl Invariants {
         Ok(())
     }
 
-    /// REPL-6: whoever could be elected, in sync or eligible, has everything that was ever committed, on disk.
+    /// REPL-6: every replica that could be elected, whether in sync or eligible, has all committed records on
+    /// disk.
     fn check_candidates(&mut self, image: &Image, states: &[Replica<'_>]) -> Result<(), Violation> {
         for (((node, ..), state), (_, log)) in states.iter().zip(&mut self.logs) {
             let place = (state.topic_id, state.index);
-            let Seen { committed, was_unclean, .. } = &self.partitions[log.partition];
+            let PartitionHistory { committed, was_unclean, .. } = &self.partitions[log.partition];
             if *was_unclean || committed.end <= state.kept_end && log.compared == log.units.len() {
                 continue;
             }
@@ -530,8 +548,8 @@ impl Invariants {
             }
 
             while let Some(unit) = log.units.get(log.compared) {
-                // There may be holes in what is known: a leader that is stopping commits where nobody looks, and when its
-                // next life is read, retention has removed some of that.
+                // The known committed log may have gaps. A leader is not observed while it stops, and
+                // retention may remove what it committed then before its next incarnation is read.
                 let at = committed.units.partition_point(|known| known.end <= unit.base);
                 let Some(known) = committed.units.get(at) else { break };
                 if known.base < unit.end && !known.agrees(unit) {
@@ -547,10 +565,15 @@ impl Invariants {
     }
 }
 
-/// Whether a leader that has a node in its set means that node as it is now, registered in the broker epoch `own`. Its
-/// disk may be another than that of earlier epochs; and a leader whose set is of before what its own node has replayed
-/// has still to take out whoever is not in sync there: it counts on a fetch of that one's earlier life, and cannot
-/// commit more by it. A proposal that names an earlier life means that one: the controller refuses it, or REPL-6 fails.
+/// Whether a leader's in-sync set refers to the current incarnation of `node`, which is registered with the
+/// broker epoch `own`. An earlier incarnation may have had a different disk.
+///
+/// The leader's set may be older than the metadata that its own node has replayed. It then has yet to remove
+/// the replicas that are out of sync in that metadata. For those it relies on a fetch of an earlier
+/// incarnation, which cannot commit anything more.
+///
+/// A proposal with an earlier broker epoch refers to the earlier incarnation. The controller must refuse it,
+/// or REPL-6 fails.
 fn is_counted(image: &Image, leader: &ReplicaState, node: NodeId, own: Option<i64>) -> bool {
     let is_known = own.is_some() && image.broker(node).map(|broker| broker.epoch.0) == own;
     let is_decided = image.partition(leader.topic_id, leader.index).is_some_and(|partition| {
@@ -561,14 +584,14 @@ fn is_counted(image: &Image, leader: &ReplicaState, node: NodeId, own: Option<i6
     is_known && is_decided
 }
 
-/// ISR-2: nobody is fenced and in sync.
+/// ISR-2: no fenced broker is in an in-sync set.
 fn no_fenced_in_sync(image: &Image) -> Result<(), Violation> {
     for topic in image.topics() {
         for (index, partition) in topic.partitions.iter().enumerate() {
             let is_fenced = |n: &&i32| image.broker(NodeId(**n)).is_none_or(|broker| broker.is_fenced);
             if let Some(fenced) = partition.in_sync.iter().find(is_fenced) {
                 return Err(Violation::new(format!(
-                    "ISR-2: broker {fenced} is fenced and in sync of {}-{index}",
+                    "ISR-2: broker {fenced} is fenced and in the in-sync set of {}-{index}",
                     topic.name
                 ))
                 .partition_of(&topic.name, index));

@@ -15,7 +15,7 @@ struct Write {
     bytes: Bytes,
 }
 
-/// Whether a file that begins so has parity blocks.
+/// Whether a journal file that begins with `start` has parity blocks.
 fn has_parity(start: &[u8]) -> bool {
     start.get(19) == Some(&(Format::Parity as u8))
 }

@@ -24,14 +24,14 @@ use crate::{
     },
 };
 
-/// The history of the clients of a run or a real cluster.
+/// The client histories of a simulated run or of a real cluster.
 pub(crate) struct Told<'a> {
     pub(crate) histories: &'a Histories,
     pub(crate) group: &'a GroupHistory,
     pub(crate) readings: &'a Readings,
-    /// How far operators had records removed.
+    /// The offset below which operators have deleted records, by partition.
     pub(crate) trimmed: BTreeMap<i32, i64>,
-    /// Where records are removed by time: what must be left, as [`Removed`] has it.
+    /// With retention by time, the first offset of each partition that must remain. See [`Removed`].
     pub(crate) young: Option<BTreeMap<i32, i64>>,
 }
 
@@ -40,7 +40,7 @@ pub(crate) trait Leaderships {
     /// Whether a partition may have had an unclean election.
     fn was_unclean(&self, partition: i32) -> bool;
 
-    /// What the group may have lost by one.
+    /// What the consumer group may have lost through unclean elections.
     fn group_losses(&self) -> Losses;
 
     /// Whether a change of leader explains the loss of the record that a leader had at this offset.
@@ -50,7 +50,7 @@ pub(crate) trait Leaderships {
     fn had_wrong_clock(&self, partition: i32) -> bool;
 }
 
-/// Of real processes, only their plan is known.
+/// For real processes, only the plan is known.
 impl Leaderships for Plan {
     fn was_unclean(&self, _: i32) -> bool {
         self.unclean
@@ -77,8 +77,9 @@ pub(crate) struct Judgement {
     pub(crate) relaxed: Vec<Relaxed>,
 }
 
-/// Reduces a producer's history to what it was promised.
-fn keep_promised(
+/// Marks the acknowledgements that carry no durability guarantee as unknown, and records which checks that
+/// relaxes.
+fn relax_acknowledgements(
     plan: &Plan,
     acks: i16,
     leaders: &dyn Leaderships,
@@ -127,7 +128,7 @@ fn check_around_expiry(
     );
 }
 
-/// Judges what clients were told, and what is there in the end.
+/// Checks the clients' histories against the final contents of the cluster.
 pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn Leaderships) -> Judgement {
     let mut judgement = Judgement::default();
     let is_promise = plan.oracle == Oracle::Promise;
@@ -139,7 +140,7 @@ pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn
     }
     let mut clients: Vec<_> = told.histories.iter().map(|history| history.lock().clone()).collect();
     for (history, client) in clients.iter_mut().zip(&plan.clients).filter(|_| is_promise) {
-        keep_promised(plan, client.acks, leaders, history, &mut judgement.relaxed);
+        relax_acknowledgements(plan, client.acks, leaders, history, &mut judgement.relaxed);
         check_around_expiry(plan, history, &read.contents, &mut judgement);
     }
     // An unreadable partition is not known to have lost anything.

@@ -1,4 +1,4 @@
-//! Everything that judges a run. Checks read the cluster and the clients' histories, and change neither.
+//! The checks of a run. They read the cluster and the clients' histories, and change neither.
 
 pub(crate) mod bucket;
 pub(crate) mod catch_up;
@@ -74,7 +74,7 @@ pub(crate) struct Checker<'a> {
     checked_events: u64,
     /// The first violation that a recovered image showed.
     pub(crate) found: Option<Violation>,
-    image_draws: Stream,
+    image_random: Stream,
     pub(crate) spent: Spent,
 }
 
@@ -102,7 +102,7 @@ impl<'a> Checker<'a> {
             meter: excused::Meter::default(),
             checked_events: 0,
             found: None,
-            image_draws: world.draws("recovery"),
+            image_random: world.draws("recovery"),
             spent: Spent::default(),
         }
     }
@@ -173,7 +173,8 @@ impl<'a> Checker<'a> {
         watch.errors.unexpected.take().map_or(Ok(()), Err)
     }
 
-    /// APART: the cluster reaches no node at the address of its copy.
+    /// APART: a second process with a clone of a node's disk never replaces that node's address in the
+    /// metadata.
     pub(crate) fn check_copies(&self, cluster: &Cluster<'_>) -> Result<(), Violation> {
         if cluster.outages.copied.is_empty() {
             return Ok(());

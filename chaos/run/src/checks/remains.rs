@@ -1,4 +1,4 @@
-//! Judges a partition that nobody serves, by the files of all nodes.
+//! Checks a partition that no node serves, by reading the files of all nodes.
 
 use std::collections::BTreeSet;
 
@@ -30,13 +30,13 @@ impl Checker<'_> {
                 continue;
             }
             let (names, start) = self.remains(index);
-            let is_cut = 0 < self.plan.retained_bytes + self.plan.retained_ms
+            let may_be_deleted = 0 < self.plan.retained_bytes + self.plan.retained_ms
                 || self.clients.trimmed.of(TOPIC).contains_key(&index);
             lost.extend(history.records.iter().filter_map(|sent| {
                 let (Outcome::Acknowledged(at), name) = (sent.outcome, history::name(&sent.value)) else {
                     return None;
                 };
-                let is_lost = (!is_cut || start <= at) && !names.contains(&name);
+                let is_lost = (!may_be_deleted || start <= at) && !names.contains(&name);
                 is_lost.then(|| match at {
                     0.. => Violation::new(format!(
                         "LOST: partition {index} has acknowledged offset {at}, and no replica has it"
@@ -69,7 +69,7 @@ impl Checker<'_> {
         for node in (1..=self.plan.nodes).map(name) {
             let files = self.world.files(&node);
             start = start.max(files.iter().find_map(|(path, _)| base(path)).unwrap_or(0));
-            // A copy that was put aside counts too.
+            // A replica directory that was set aside counts too.
             let logs = files.iter().filter(|(path, _)| path.contains(TOPIC) && path.contains(".log"));
             let logs = logs.map(|(path, _)| self.world.read_file(&node, path).unwrap_or_default());
             logs.chain(self.journaled(&node)).for_each(|bytes| note(&bytes));

@@ -1,12 +1,12 @@
-//! The records that retention by time must leave: those younger than `retention.ms`, as long as the leader's
-//! clock is right.
+//! The records that retention by time must not delete: those younger than `retention.ms`, as long as the
+//! leader's clock is correct.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use super::Checker;
 use crate::{cluster::Cluster, history::Outcome, plan::Timestamps, workloads::target::TOPIC};
 
-/// Clocks that are no further off are right: retention may come so much earlier.
+/// A clock with at most this error counts as correct, so retention may delete records this much earlier.
 const CLOCK_ERROR_MAX_MS: u64 = 3_000;
 
 impl Checker<'_> {
@@ -36,7 +36,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Where records are removed by time: the first offset of each partition that must be left.
+    /// With retention by time, returns the first offset of each partition that must remain.
     pub(crate) fn young(&self) -> Option<BTreeMap<i32, i64>> {
         if self.plan.retained_ms == 0 {
             return None;
@@ -51,7 +51,8 @@ impl Checker<'_> {
             let is_young = |made: Timestamps, sent: Duration| match made {
                 Timestamps::Now => since < sent,
                 Timestamps::Future => true,
-                // A segment is as old as the newest time in it: one that has a time hides those that have none, as in Kafka.
+                // As in Kafka, a segment's age is that of its newest timestamp, so a record with a timestamp
+                // hides those without.
                 Timestamps::Absent => client.timestamps == Timestamps::Absent && since < sent,
                 Timestamps::Past | Timestamps::Mixed => false,
             };

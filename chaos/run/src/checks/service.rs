@@ -1,4 +1,4 @@
-//! Clients are served while a fault lasts, as long as enough nodes are healthy.
+//! Checks that clients are served during a fault, as long as enough nodes are healthy.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,7 +35,8 @@ const SAMPLE: Duration = Duration::from_millis(250);
 #[derive(Default)]
 pub(crate) struct Service {
     sampled: Duration,
-    /// Service is owed since then: no fault has begun or ended, and enough nodes have been healthy.
+    /// The time since which clients must be served: no fault has begun or ended, and enough nodes have been
+    /// healthy.
     owed_since: Duration,
     partitions: SteadyPartitions,
     /// Each client's successes, and when the last one was seen.
@@ -68,13 +69,13 @@ impl Checker<'_> {
         }
         let group = self.clients.group.lock();
         if !plan.members.is_empty() {
-            let partition = |(_, told): &(usize, Told)| {
-                if let Told::Read((_, index), _) = told { Some(*index) } else { None }
+            let partition = |(_, event): &(usize, Told)| {
+                if let Told::Read((_, index), _) = event { Some(*index) } else { None }
             };
             count_reads("the group", &mut group.iter().filter_map(partition));
             // Others commit too rarely for any bound.
             if plan.members.iter().all(|member| member.commits_one_in * member.work_ms <= 2_000) {
-                let commits = group.iter().filter(|(_, told)| matches!(told, Told::Committed(_))).count();
+                let commits = group.iter().filter(|(_, event)| matches!(event, Told::Committed(_))).count();
                 progress.insert("the group's committer".into(), commits as u64);
             }
         }
@@ -106,7 +107,7 @@ impl Checker<'_> {
     }
 
     /// Whether the only fault is that one node is cut off from the other nodes. All of them respond to clients then.
-    fn is_one_node_cut(&self, cluster: &Cluster<'_>, healthy: &BTreeSet<usize>) -> bool {
+    fn is_one_node_isolated(&self, cluster: &Cluster<'_>, healthy: &BTreeSet<usize>) -> bool {
         let outages = &cluster.outages;
         let others: Vec<usize> =
             cluster.members().into_iter().filter(|node| !healthy.contains(node)).collect();
@@ -136,9 +137,9 @@ impl Checker<'_> {
         })
     }
 
-    /// Why the cluster as a whole owes no progress now. The partitions that are self-sufficient still do.
+    /// Why the cluster as a whole need not make progress now. Self-sufficient partitions still must.
     pub(super) fn excuse_of_progress(&self, cluster: &Cluster<'_>, now: Duration) -> Option<Relaxed> {
-        /// By then, a cluster without faults serves.
+        /// A cluster without faults is serving by this time.
         const STARTED: Duration = Duration::from_secs(3);
         if !cluster.outages.hindered.is_empty() {
             return Some(Relaxed::HeldUp);
@@ -155,8 +156,8 @@ impl Checker<'_> {
         let newest = cluster.quorum().into_iter().map(|(_, view)| view).max_by_key(|view| view.replayed);
         let search = if !cluster.outages.hindered.is_empty() || self.healthy_quorum(cluster).is_none() {
             LeaderSearch::Unbounded
-        } else if self.is_one_node_cut(cluster, &healthy) {
-            LeaderSearch::AfterCut(self.service.owed_since)
+        } else if self.is_one_node_isolated(cluster, &healthy) {
+            LeaderSearch::AfterIsolation(self.service.owed_since)
         } else {
             LeaderSearch::Bounded
         };
@@ -212,7 +213,7 @@ impl Checker<'_> {
         for producer in self.producers_held_by_store(cluster) {
             self.service.held_by_store.insert(producer, now);
         }
-        // A node that is only held up stays in the cluster, and any client may wait for it.
+        // A node that is only delayed stays in the cluster, and any client may wait for it.
         let Some(healthy) = self.enough_healthy(cluster).filter(|_| cluster.outages.hindered.is_empty())
         else {
             self.service.owed_since = now;
@@ -243,7 +244,7 @@ impl Checker<'_> {
                 && self.longest_pause(&client).is_some_and(|pause| bound + pause < waited)
             {
                 return Err(Violation::new(format!(
-                    "UNSERVED: {client} has made no progress since {:.3?}, although the nodes {healthy:?} are healthy, and enough",
+                    "UNSERVED: {client} has made no progress since {:.3?}, although the nodes {healthy:?} are healthy and can serve every partition",
                     (now - waited).max(owed_since + bound / 2)
                 )));
             }
@@ -331,14 +332,14 @@ impl Checker<'_> {
             .iter()
             .filter(|(node, view)| healthy.contains(node) && newest.members.voters.has(view.replica));
         let has_majority = newest.members.voters.len() / 2 < voting.count();
-        // A controller that is only held up is not replaced.
+        // A controller that is only delayed is not replaced.
         let is_hindered = views.iter().any(|(node, view)| {
             view.leader == Some(view.replica.node) && cluster.outages.hindered.contains(&name(*node))
         });
         (has_majority && are_connected && !is_hindered).then(|| (healthy, newest.image.clone()))
     }
 
-    /// Those nodes, if they can serve every partition.
+    /// The healthy nodes, if they form a quorum and can serve every partition.
     pub(crate) fn enough_healthy(&self, cluster: &Cluster<'_>) -> Option<BTreeSet<usize>> {
         let (healthy, image) = self.healthy_quorum(cluster)?;
         let can_serve =

@@ -1,4 +1,4 @@
-//! After the last fault: everything serves again within a bound.
+//! Checks that the whole cluster serves again within a time limit after the last fault.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use ottla_core::{
 use super::{Checker, health};
 use crate::{cluster::Cluster, workloads::producers::stuck};
 
-/// How long a cluster has, once nothing goes wrong any more, to serve everything again.
+/// The time that a cluster has after the last fault to serve everything again.
 pub(crate) const HEAL: Duration = Duration::from_secs(60);
 
-/// The state of a partition and of its replicas.
-fn in_words(p: &PartitionImage, states: &[(usize, ReplicaState)]) -> String {
+/// Describes the state of a partition and of its replicas.
+fn describe(p: &PartitionImage, states: &[(usize, ReplicaState)]) -> String {
     let mut words = p.leader.map_or("has no leader".to_owned(), |leader| format!("is led by b{leader}"));
     words += &format!(" in epoch {}, with {:?} of {:?} in sync", p.leader_epoch, p.in_sync, p.replicas);
     let lists = [
@@ -84,7 +84,7 @@ impl Checker<'_> {
                 let is_led = p.leader.is_some() && (is_preferred || HEAL.as_secs() < self.plan.rebalance_s);
                 if !is_led || p.in_sync.len() < p.replicas.len() || is_moving {
                     let states = self.states_of(cluster, topic.id, index as i32);
-                    missing.push(format!("{}-{index} {}", topic.name, in_words(p, &states)));
+                    missing.push(format!("{}-{index} {}", topic.name, describe(p, &states)));
                 }
             }
         }
@@ -98,7 +98,7 @@ impl Checker<'_> {
             .iter()
             .filter(|failure| failure.id != "clock-wrong" || !odd_clocks.contains(&failure.subject));
         missing.extend(unexplained.map(|failure| format!("health says that {}", failure.cause)));
-        // Health must name the broker whose file has a line of its own, and no other.
+        // Health must name the broker whose configuration has a different retention setting, and no other.
         let odd_line = self.plan.defaults.and_then(|defaults| defaults.retention_line(true));
         let expected = Vec::from_iter(odd_line.map(|_| format!("broker {}", self.plan.nodes)));
         let named = Vec::from_iter(disagreements.into_iter().map(|condition| condition.subject));

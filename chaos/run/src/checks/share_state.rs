@@ -1,6 +1,7 @@
 //! What share coordinators have written about the workers' group, whether or not it was committed.
 //!
-//! A leader asks for a write only after its cause, so even a write that is lost shows what that leader has done.
+//! A leader requests a write only after the event that causes it, so even a lost write shows what that leader
+//! has done.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,7 +42,8 @@ pub(crate) struct StateWrites {
     pub(crate) started: BTreeMap<i32, Duration>,
     /// The highest delivery count of each record.
     pub(crate) counts: BTreeMap<Place, i16>,
-    /// The offsets that were written as finished, or that the start has passed. The run takes them.
+    /// The offsets that were written as finished, or that the start offset has passed. The queue's checks
+    /// drain this set.
     pub(crate) finished: BTreeSet<Place>,
 }
 

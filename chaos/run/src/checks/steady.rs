@@ -11,9 +11,10 @@ use crate::{
     workloads::target::TOPIC,
 };
 
-/// A producer has 5 s to leave a leader that is cut off: this long for the leader to notice it,
+/// The time for an isolated leader to notice its isolation. A producer has 5 s in total to leave such a
+/// leader.
 const NOTICE_TIME: Duration = Duration::from_secs(2);
-/// and this long beyond the usual deadline to find its successor, from when there is one.
+/// The time beyond the usual deadline for a producer to find the new leader, once there is one.
 const REDIRECT_MS: u64 = 1_500;
 
 /// How long a producer may take to find its leader.
@@ -21,9 +22,10 @@ const REDIRECT_MS: u64 = 1_500;
 pub(crate) enum LeaderSearch {
     /// As long as the cluster may need to work around any fault.
     Bounded,
-    /// The only fault is a cut that clients do not see, and it began at this time.
-    AfterCut(Duration),
-    /// It may need the controller, or a node that is held up.
+    /// The only fault is a node's isolation from the other nodes, which clients do not see. It began at this
+    /// time.
+    AfterIsolation(Duration),
+    /// No limit: the search may need the controller, or a node that is delayed.
     Unbounded,
 }
 
@@ -50,7 +52,7 @@ impl SteadyPartitions {
     /// for longer than the deadline.
     ///
     /// # Errors
-    /// The violation.
+    /// Returns a violation if the producer has made no progress within its deadline.
     pub(crate) fn check(
         &mut self,
         plan: &Plan,
@@ -71,12 +73,12 @@ impl SteadyPartitions {
         let served_at = last.and_then(|last| last.told).unwrap_or_default().max(since);
         // Until then it may wait for nodes that do not respond. Only `acks=all` shows that it has the present leader.
         let has_leader = client.acks == -1 && last.is_some_and(|last| last.sent > since);
-        // A producer that was served when the cut began waits for nothing that an earlier fault has left.
+        // A producer that was being served when the isolation began is not delayed by any earlier fault.
         let was_served = |at: &Duration| last.is_some_and(|last| last.sent + Duration::from_secs(1) > *at);
         let (served_at, search_ms) = match search {
             _ if has_leader => (served_at, 0),
             LeaderSearch::Unbounded => return Ok(false),
-            LeaderSearch::AfterCut(at) if client.acks == -1 && was_served(&at) => {
+            LeaderSearch::AfterIsolation(at) if client.acks == -1 && was_served(&at) => {
                 (served_at.max(unbounded_at).max(at + NOTICE_TIME), REDIRECT_MS)
             }
             _ => (served_at.max(unbounded_at), plan.service_bound_ms()),

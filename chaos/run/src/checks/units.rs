@@ -1,4 +1,5 @@
-//! The units that replicas must agree about: a batch, as it was appended; or, where logs are compacted, a record.
+//! The units in which replicas are compared: a batch as it was appended, or a single record in a compacted
+//! log.
 
 use ottla_core::{
     controller::TopicImage,
@@ -21,12 +22,12 @@ pub(crate) struct Unit {
     hash: u64,
     /// The hash of the record's key.
     pub(crate) key: Option<u64>,
-    /// Compaction keeps the record until a later one has its key.
+    /// Whether compaction must retain the record until a later one has the same key.
     pub(crate) is_kept: bool,
 }
 
 impl Unit {
-    /// Whether two replicas that have these at one place agree.
+    /// Whether this unit and another replica's unit at the same offset agree.
     pub(crate) fn agrees(&self, other: &Unit) -> bool {
         let is_same = (self.base, self.end, self.epoch) == (other.base, other.end, other.epoch);
         is_same && (self.hash == other.hash || self.is_gone() || other.is_gone())
@@ -47,9 +48,9 @@ pub(crate) fn is_compacted(topic: &TopicImage, changes_cleanup: bool) -> bool {
 /// The units of a batch.
 ///
 /// # Panics
-/// `bytes` are no whole batch.
+/// Panics if `bytes` is not a complete batch, or if the batch of a compacted log cannot be decompressed.
 pub(crate) fn units(bytes: &[u8], is_compacted: bool, log_start: Offset) -> Vec<Unit> {
-    let view = BatchView::new(bytes).expect("it is whole");
+    let view = BatchView::new(bytes).expect("the batch is complete");
     let (base, end, epoch) = (view.base_offset(), view.last_offset() + 1, view.leader_epoch());
     if !is_compacted {
         // Each replica erases trimmed records in its own time. LOG-9 checks what it leaves of their batch.
@@ -66,7 +67,7 @@ pub(crate) fn units(bytes: &[u8], is_compacted: bool, log_start: Offset) -> Vec<
     let gone =
         |at| Unit { base: Offset(at), end: Offset(at + 1), epoch, hash: GONE, key: None, is_kept: false };
     let mut units: Vec<Unit> = (base.0..end.0).map(gone).collect();
-    let plain = plain(&view).expect("nobody has damaged it");
+    let plain = plain(&view).expect("the batch is not corrupt");
     for record in records(&plain) {
         let written_at = view.base_timestamp().wrapping_add(record.timestamp_delta);
         let content = [record.key, record.value].map(|bytes| bytes.map_or(0, trace::hash));

@@ -91,7 +91,7 @@ impl SharedWatch {
         })))
     }
 
-    /// The caller lets no node take a step while it holds this.
+    /// Locks the watch. The caller must not let a node take a step while it holds the lock.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Watch> {
         self.0.lock()
     }

@@ -28,7 +28,8 @@ pub(crate) struct Written {
     pub(crate) first_at: Duration,
     /// The node of that write.
     pub(crate) first_node: usize,
-    /// The place of that write among those of all such batches. Several can have the same time.
+    /// The position of that write among the first writes of all such batches. It orders writes that have the
+    /// same time.
     pub(crate) order: usize,
 }
 
@@ -116,7 +117,7 @@ impl Writes {
             let own = self.chains.values_mut().filter_map(|chains| chains.get_mut(&node));
             own.for_each(|chain| chain.journaled = chain.verified);
         }
-        // A move copies files without regard to batches.
+        // A move between log directories copies files without regard to batch boundaries.
         if !path.ends_with(".log") || parent(path).ends_with("-future") {
             return;
         }
@@ -204,8 +205,11 @@ impl Writes {
             .is_some_and(|epochs| epochs.values().filter(|offsets| offsets.contains(&offset)).count() > 1)
     }
 
-    /// Returns the batches from `from` to `to` that `node` calls committed, each as its first writer wrote it. `None` if the writes
-    /// do not tell: no check has looked while the node skipped those offsets, and the others disagree about them.
+    /// Returns the batches from `from` to `to` that `node` reports as committed, each as its first writer
+    /// wrote it.
+    ///
+    /// Returns `None` if the writes are ambiguous: the node skipped those offsets between two checks, and the
+    /// other nodes disagree about them.
     pub(crate) fn committed(&self, partition: &str, node: usize, from: i64, to: i64) -> Option<Vec<Written>> {
         let chains = self.chains.get(partition)?;
         let (mut found, mut next) = (Vec::new(), from);
@@ -230,7 +234,7 @@ impl Writes {
         Some(found)
     }
 
-    /// When so many nodes had written the batch that begins at `base`, if they have.
+    /// The time by which `count` nodes had written the batch, if that many have.
     pub(crate) fn replicated_at(&self, partition: &str, batch: &Written, count: usize) -> Option<Duration> {
         let copies = self
             .chains

@@ -1,4 +1,4 @@
-//! The names of a run's machines.
+//! The host names of a run.
 
 use crate::plan::Plan;
 
@@ -31,12 +31,12 @@ pub(crate) fn client_name(client: usize) -> String {
     format!("c{client}")
 }
 
-/// The number of a broker, by the name of its node.
+/// Parses a broker's node id from its host name.
 pub(crate) fn broker(node: &str) -> Option<usize> {
     node.strip_prefix('b')?.parse().ok()
 }
 
-/// The machine of a node's copy.
+/// The host of a second process that runs on a clone of a node's disk.
 pub(crate) fn copy_name(node: usize) -> String {
     format!("x{node}")
 }

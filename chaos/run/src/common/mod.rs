@@ -1,4 +1,4 @@
-//! What all layers of a run share.
+//! Definitions that all layers of a run share.
 
 pub(crate) mod hosts;
 pub(crate) mod settings;

@@ -20,7 +20,7 @@ pub(crate) const LOG_DIR: &str = "data";
 /// The directory of the metadata log.
 pub(crate) const METADATA_LOG: &str = "__cluster_metadata-0";
 
-/// For how long a producer must be idle before a broker may forget it. Clocks drift a little.
+/// How long a producer must be idle before a broker may expire it, less 1% for clock drift.
 pub(crate) fn producer_expiry(plan: &Plan) -> Duration {
     plan.setting("producer.id.expiration.ms").map_or(Duration::MAX, |ms| Duration::from_millis(ms - ms / 100))
 }
@@ -34,17 +34,17 @@ pub(crate) fn config(plan: &Plan, node: usize) -> BrokerConfig {
     config_at(plan, node, name)
 }
 
-/// The settings of a node where nodes have these hosts.
+/// The configuration of a node, with the host names that `host` returns.
 pub(crate) fn config_at(plan: &Plan, node: usize, host: impl Fn(usize) -> String) -> BrokerConfig {
     let mut config = BrokerConfig::default();
-    // The slowest disks of plans take seconds for a sync, and are not to count as hung.
-    config.set("ottla.disk.stall.ms", "10000").expect("a time");
-    config.set("log.dirs", LOG_DIR).expect("a directory");
+    // The slowest simulated disks take seconds for a sync, and must not count as hung.
+    config.set("ottla.disk.stall.ms", "10000").expect("the timeout is valid");
+    config.set("log.dirs", LOG_DIR).expect("the directory is valid");
     if plan.is_upgraded() {
         config.set_first_format_version(Feature::VERSION_MAX - 1);
     }
-    let place = |node: usize| (format!("{}:9092", host(node)), format!("{}:9093", host(node)));
-    for (name, value) in settings(plan, node, place) {
+    let addresses = |node: usize| (format!("{}:9092", host(node)), format!("{}:9093", host(node)));
+    for (name, value) in settings(plan, node, addresses) {
         config.set(name, &value).expect("the plan's settings are legal");
     }
     config
@@ -56,30 +56,31 @@ pub(crate) fn set_wrong_voters(config: &mut BrokerConfig, node: usize, voters: W
     let list = match voters {
         WrongVoters::OnlyItself => format!("{node}@{host}:9093"),
         WrongVoters::Standalone => {
-            config.set("listeners", &format!("PLAINTEXT://{host}:9092")).expect("a listener");
+            config.set("listeners", &format!("PLAINTEXT://{host}:9092")).expect("the listener is valid");
             String::new()
         }
     };
-    config.set("controller.quorum.voters", &list).expect("a list");
-    config.set("controller.quorum.bootstrap.servers", "").expect("a list");
+    config.set("controller.quorum.voters", &list).expect("the list is valid");
+    config.set("controller.quorum.bootstrap.servers", "").expect("the list is valid");
 }
 
-/// The settings of a node but for its directory. A node's place is its address for clients, and that for controllers.
+/// The settings of a node, except for its log directory. `addresses` returns a node's client address and
+/// controller address.
 pub(crate) fn settings(
     plan: &Plan,
     node: usize,
-    place: impl Fn(usize) -> (String, String),
+    addresses: impl Fn(usize) -> (String, String),
 ) -> Vec<(&str, String)> {
-    let (clients, controllers) = place(node);
+    let (clients, controllers) = addresses(node);
     let mut all = Vec::new();
     if 1 < plan.nodes {
         let nodes = 1..=plan.voters();
         // A controller that is added later must not have a list of voters that lacks it.
         if plan.quorum.is_found || node > plan.voters() && plan.is_controller(node) {
-            let servers: Vec<String> = nodes.map(|n| place(n).1).collect();
+            let servers: Vec<String> = nodes.map(|n| addresses(n).1).collect();
             all.push(("controller.quorum.bootstrap.servers", servers.join(",")));
         } else {
-            let voters: Vec<String> = nodes.map(|n| format!("{n}@{}", place(n).1)).collect();
+            let voters: Vec<String> = nodes.map(|n| format!("{n}@{}", addresses(n).1)).collect();
             all.push(("controller.quorum.voters", voters.join(",")));
         }
         all.push(("node.id", node.to_string()));
@@ -114,7 +115,8 @@ pub(crate) fn settings(
         )
     };
     if plan.events.iter().any(|event| damages(event.fault)) {
-        // Readers find what no checksum covers. All else is found by the scrub, which must come before the end.
+        // Readers detect corruption that no checksum covers. The scrub detects the rest, so it must run
+        // before the end.
         all.push(("ottla.scrub.interval.ms", "5000".to_owned()));
     }
     let flush = if plan.flush == Flush::Each { 1 } else { i64::MAX };
@@ -133,19 +135,20 @@ pub(crate) fn settings(
         ("transaction.state.log.min.isr", plan.min_in_sync.to_string()),
         ("transaction.state.log.num.partitions", "2".to_owned()),
         ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "1000".to_owned()),
-        // A client that asks for the topic too early would create it in another shape.
+        // A client that requests the topic too early would create it with the wrong settings.
         ("auto.create.topics.enable", "false".to_owned()),
         ("replica.lag.time.max.ms", plan.lag_ms.to_string()),
         ("leader.imbalance.check.interval.seconds", plan.rebalance_s.to_string()),
         ("log.flush.offset.checkpoint.interval.ms", plan.checkpoint_ms.to_string()),
-        // Clocks jump by hours: a broker that refuses timestamps for it is right, and is not what is judged.
+        // Clocks jump by hours. A broker would be right to refuse such timestamps, but that is not under
+        // test.
         ("log.message.timestamp.after.max.ms", "9223372036854775807".to_owned()),
         ("log.segment.bytes", "1048576".to_owned()),
         ("ottla.journal.buffer.bytes", "262144".to_owned()),
         ("ottla.journal.bytes", "262144".to_owned()),
         ("log.retention.check.interval.ms", "1000".to_owned()),
         ("log.index.interval.bytes", "1024".to_owned()),
-        // The topics of coordinators are compacted all the time.
+        // The coordinators' topics are compacted continuously.
         ("log.cleaner.backoff.ms", "500".to_owned()),
         ("log.cleaner.max.compaction.lag.ms", "2000".to_owned()),
         ("log.cleaner.delete.retention.ms", "20000".to_owned()),
@@ -223,7 +226,7 @@ pub(crate) fn topic_configs(
     own
 }
 
-/// How links are while faults go on.
+/// The latency and loss of network links while faults are injected.
 pub(crate) fn links(plan: &Plan) -> LinkFaults {
     let loss = 1_000_000_u64.checked_div(plan.lost_one_in).unwrap_or(0);
     LinkFaults { latency_max_us: 1_000 * plan.latency_ms, loss, ..LinkFaults::default() }

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 pub(crate) type Slot<T> = Arc<Mutex<Option<T>>>;
 
-/// Where a task leaves its result, and how it is taken from there.
+/// Returns a slot in which a task stores its result, and a function that takes the result out.
 pub(crate) fn slot<T>() -> (Slot<T>, impl FnMut() -> Option<T>) {
     let slot: Slot<T> = Slot::default();
     let taken = slot.clone();

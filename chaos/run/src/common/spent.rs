@@ -1,23 +1,23 @@
-//! The real time of a run, by its uses.
+//! The real time that a run takes, by activity.
 
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// Real time, by what it went to. It differs from run to run.
+/// Real time by activity. It differs from run to run.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Spent {
-    /// All of it.
+    /// The whole run.
     pub total: Duration,
-    /// Looking at what must hold in every moment.
+    /// Checking the invariants.
     pub invariants: Duration,
-    /// Recovering images of disks.
+    /// Recovering crash images.
     pub images: Duration,
-    /// Reading everything back in the end, and judging it.
+    /// Reading everything back at the end, and checking it.
     pub judging: Duration,
 }
 
-/// Two runs are the same whatever time they took.
+/// Always equal, so that two runs compare as equal regardless of the time that they took.
 impl PartialEq for Spent {
     fn eq(&self, _: &Spent) -> bool {
         true
@@ -49,7 +49,7 @@ impl std::fmt::Display for Spent {
     }
 }
 
-/// The machine's clock, and not the one that simulation shows.
+/// Reads the machine's monotonic clock instead of the simulated one.
 pub(crate) fn now() -> Duration {
     let now = clock_gettime(ClockId::Monotonic);
     Duration::new(now.tv_sec as u64, now.tv_nsec as u32)

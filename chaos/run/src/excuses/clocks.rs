@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-/// For so long after a correction, other nodes may still know the wrong time.
+/// Other nodes may still use a node's wrong time for this long after its clock was corrected.
 const REMEMBERED: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
@@ -50,7 +50,7 @@ impl Clocks {
         self.led.get(partition).copied()
     }
 
-    /// The same for the decisions that each replica makes: compaction, and the expiry of producers.
+    /// Until when any replica's decisions may have been wrong: compaction, and the expiry of producers.
     pub(crate) fn held_until(&self, partition: &str) -> Option<Duration> {
         self.held.get(partition).copied()
     }

@@ -1,4 +1,4 @@
-//! What faults have done to the disks of each node, and until when that explains anything.
+//! The faults of each node's disks, and until when each one excuses a failed check.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,7 +26,7 @@ pub(crate) enum Ailment {
 #[derive(Default)]
 pub(crate) struct Disks {
     now: Duration,
-    /// The ailments that each node's process has had, with their ends.
+    /// The disk faults that each node's process has had, each with the end of its effect.
     ailments: BTreeMap<(usize, Ailment), Duration>,
     /// The damaged files of each node, with the end of their effects.
     damaged: BTreeMap<(usize, String), Duration>,
@@ -44,13 +44,13 @@ impl Disks {
         self.failed_at.extend(failing.map(|(node, _)| (*node, now)));
     }
 
-    /// Notes an ailment whose fault lasts until `end`.
+    /// Records a disk fault that lasts until `end`.
     pub(crate) fn afflict(&mut self, node: usize, ailment: Ailment, end: Duration) {
         let until = self.ailments.entry((node, ailment)).or_default();
         *until = end.saturating_add(RECOVERY).max(*until);
     }
 
-    /// Notes how a node's disk fails from now on, and returns those ailments.
+    /// Records how a node's disk fails from now on, and returns the kinds of fault that begin.
     pub(crate) fn set_faults(&mut self, node: usize, faults: DiskFaults) -> Vec<Ailment> {
         for ailment in [Ailment::FailedReads, Ailment::FullDisk] {
             self.ailments
@@ -81,7 +81,7 @@ impl Disks {
         self.afflict(node, Ailment::FailedWrites, Duration::MAX);
     }
 
-    /// Ends the ailments of a node whose process has ended.
+    /// Clears the disk faults of a node whose process has ended.
     pub(crate) fn process_ended(&mut self, node: usize) {
         self.ailments.retain(|(of, _), _| *of != node);
     }
@@ -108,7 +108,8 @@ impl Disks {
         self.ailments.get(&(node, Ailment::FullDisk)).is_some_and(|until| since < *until)
     }
 
-    /// Whether a compaction of a node's process may have failed. Its log then rests for a minute or longer.
+    /// Whether a compaction in a node's process may have failed. That log is then not compacted for a minute
+    /// or longer.
     pub(crate) fn may_delay_compaction(&self, node: usize) -> bool {
         self.ailments.keys().any(|(of, ailment)| *of == node && *ailment != Ailment::HungDisk)
     }
@@ -140,7 +141,7 @@ impl Disks {
         }
     }
 
-    /// Notes that a node has got an empty disk.
+    /// Records that a node's disk was replaced with an empty one.
     pub(crate) fn emptied(&mut self, node: usize) {
         for (_, until) in self.damaged.iter_mut().filter(|((of, _), _)| *of == node) {
             *until = (self.now + RECOVERY).min(*until);
@@ -161,12 +162,12 @@ impl Disks {
         self.damaged().any(|(of, path)| of == node && [partition, ""].contains(&parent(path)))
     }
 
-    /// The nodes whose replica may have and serve wrong records until they notice.
-    pub(crate) fn misled(&self, partition: &str) -> impl Iterator<Item = usize> {
-        let misleads =
+    /// The nodes whose replica may hold and serve corrupt records until they detect the corruption.
+    pub(crate) fn corrupt_replicas(&self, partition: &str) -> impl Iterator<Item = usize> {
+        let affects_records =
             |path| matches!(File::of(path), File::Segment | File::OffsetIndex | File::LeaderEpochs);
         self.damaged()
-            .filter(move |(_, path)| parent(path) == partition && misleads(path))
+            .filter(move |(_, path)| parent(path) == partition && affects_records(path))
             .map(|(node, _)| node)
     }
 }
@@ -176,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_ailment_ends_with_its_fault_unless_writes_have_failed() {
+    fn an_excuse_ends_with_its_fault_unless_writes_have_failed() {
         let mut disks = Disks::default();
         disks.set_faults(1, DiskFaults { read_fails: 1, ..DiskFaults::default() });
         disks.set_faults(2, DiskFaults { sync_fails: 1, ..DiskFaults::default() });
@@ -195,7 +196,7 @@ mod tests {
         let mut disks = Disks::default();
         disks.damage(1, "t-0/00000000000000000000.log");
         disks.process_ended(1);
-        assert_eq!(Vec::from_iter(disks.misled("t-0")), [1]);
+        assert_eq!(Vec::from_iter(disks.corrupt_replicas("t-0")), [1]);
         assert!(!disks.is_damaged(1, "t-1") && !disks.is_damaged(2, "t-0") && !disks.is_ailing(1));
         disks.replaced(1, "t-0");
         disks.advance(RECOVERY);

@@ -20,14 +20,14 @@ impl Elections {
         Elections { is_allowed, unclean: BTreeSet::new() }
     }
 
-    /// Takes in a line of a broker's log.
+    /// Records an unclean election if this line of a broker's log reports one.
     pub(crate) fn logged(&mut self, id: &str, text: &str) {
         if self.is_allowed && id == "unclean-election" {
             self.unclean.extend(text.split(':').next().map(str::to_owned));
         }
     }
 
-    /// Notes one that a scenario's operator has asked for.
+    /// Records an unclean election that a scenario's operator has requested.
     pub(crate) fn forced(&mut self, partition: String) {
         self.unclean.insert(partition);
     }
@@ -44,7 +44,7 @@ impl Elections {
         !self.unclean.is_empty()
     }
 
-    /// Whether a partition of this topic has had one.
+    /// Whether a partition of this topic has had an unclean election.
     pub(crate) fn affects(&self, topic: &str) -> bool {
         self.unclean().any(|partition| partition.rsplit_once('-').is_some_and(|(of, _)| of == topic))
     }
@@ -59,7 +59,7 @@ impl Elections {
         self.affects(Topic::Shared.name()) || self.affects(STATE_TOPIC) || self.affects_coordinators()
     }
 
-    /// The same for the plan's transactional writers, and their copier.
+    /// Whether the plan's transactional writers or their copier may have lost records or state.
     pub(crate) fn affects_writers(&self) -> bool {
         transactions::TOPICS.iter().any(|topic| self.affects(topic)) || self.affects_coordinators()
     }

@@ -18,11 +18,12 @@ use crate::common::settings::METADATA_LOG;
 
 /// A fault that explains a line.
 enum Cause {
-    /// The node has this ailment now.
+    /// The node has this disk fault now.
     Disk(Ailment),
     /// The node's replica of a partition that the line names is damaged.
     Damage,
-    /// Another node's is, or that node has reported the partition after damage to its checkpoints or its journal.
+    /// Another node's replica of that partition is damaged, or that node has reported the partition after
+    /// damage to its checkpoints or its journal.
     DamageElsewhere,
     MetadataDamage,
     JournalDamage,
@@ -96,7 +97,7 @@ impl Cause {
     }
 }
 
-/// Keeps the first line, or wait for a disk, that nothing excuses.
+/// Records the first ERROR line or blocking disk access that no fault excuses.
 #[derive(Default)]
 pub(crate) struct ErrorLines {
     /// Parts of lines that a user's scenario expects.
@@ -106,8 +107,10 @@ pub(crate) struct ErrorLines {
 }
 
 impl ErrorLines {
-    /// THREAD-1. Errors are handled under a partition's lock, so damage excuses waits for that replica. On a
-    /// failing disk, any read that should have filled the cache may have failed.
+    /// THREAD-1: a thread that serves connections does not wait for the disk.
+    ///
+    /// Errors are handled under a partition's lock, so damage excuses waits for that replica. On a failing
+    /// disk, any read that should have filled the cache may have failed.
     pub(crate) fn blocked(&mut self, excuses: &Excuses, node: usize, task: &str, path: &str) {
         let is_of_topic = !path.starts_with(METADATA_LOG) && path.contains('/');
         let is_damaged = excuses.disks.damaged().any(|(of, file)| of == node && parent(file) == parent(path));

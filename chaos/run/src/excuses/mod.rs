@@ -41,7 +41,7 @@ impl Excuses {
         Excuses { elections: Elections::new(plan.unclean), relaxed, ..Excuses::default() }
     }
 
-    /// Ends the excuses whose time is over, and notes those in force.
+    /// Ends the excuses that have expired, and records those that are in force.
     pub(crate) fn advance(&mut self, now: Duration) {
         self.now = now;
         self.disks.advance(now);

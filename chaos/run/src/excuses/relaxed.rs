@@ -10,7 +10,7 @@ use crate::{
     plan::{Flush, Oracle, Plan},
 };
 
-/// Begins the name of a probe that stands for a relaxed check.
+/// The prefix of each probe that stands for a relaxed check.
 pub(crate) const PROBE_PREFIX: &str = "relaxed: ";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,7 +33,7 @@ pub(crate) enum Relaxed {
 }
 
 impl Relaxed {
-    /// Those that a plan relaxes without any fault, because its configuration promises less.
+    /// The checks that a plan relaxes without any fault, because its configuration guarantees less.
     pub(super) fn by_plan(plan: &Plan) -> impl Iterator<Item = Relaxed> {
         let is_everything = plan.oracle == Oracle::Everything;
         let all = [

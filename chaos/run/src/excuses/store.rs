@@ -16,7 +16,7 @@ impl StoreFaults {
         self.until.retain(|_, until| now < *until);
     }
 
-    /// Notes that requests fail now: those of a node, or of all for 0.
+    /// Records that requests fail now: those of `node`, or those of all nodes if it is 0.
     pub(crate) fn note(&mut self, node: usize, now: Duration) {
         self.until.insert(node, now + RECOVERY);
     }

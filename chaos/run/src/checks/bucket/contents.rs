@@ -30,7 +30,7 @@ pub(super) const POINTS: &str = "backup/points/";
 
 type Name = (DataKind, ObjectId);
 
-/// What the bucket has of one partition.
+/// The objects and manifests of one partition in the bucket.
 #[derive(Default)]
 pub(super) struct Folder {
     /// The objects of its data folder.
@@ -80,10 +80,10 @@ fn replaces(new: &Entry, old: &Entry) -> bool {
 }
 
 impl Contents {
-    /// Takes in a change. Retired segments must stay for `retention_ms`.
+    /// Checks and applies a change. Retired segments must be retained for `retention_ms`.
     ///
     /// # Errors
-    /// The violation.
+    /// Returns the invariant that the change violates.
     pub(super) fn apply(
         &mut self,
         change: &Change,
@@ -103,7 +103,8 @@ impl Contents {
             None => folder.change_manifest(partition, change),
         };
         self.gaps.extend(folder.entries.iter().any(|entry| entry.is_gap).then(|| folder.name()));
-        // The objects of a deleted topic go in any order, also while a leader that has not heard of the deletion writes.
+        // The objects of a deleted topic are removed in any order, possibly while a leader that has not
+        // learned of the deletion still writes.
         if folder.is_of_side_topic() { Ok(()) } else { applied }
     }
 
@@ -181,8 +182,8 @@ impl Folder {
         self.manifest().is_some_and(|manifest| manifest.topic().starts_with(SIDE_TOPIC))
     }
 
-    /// Describes something that the bucket should not keep for good. An object that a late write has brought back does not
-    /// count: only the daily sweep finds it.
+    /// Describes garbage that must eventually be deleted from the bucket. An object that a late write has
+    /// recreated does not count, because only the daily sweep finds it.
     pub(super) fn garbage(&self, partition: PartitionId, is_deleted: bool) -> Option<String> {
         let is_needed = |name: &Name| !is_deleted && self.listed.contains(name);
         let unneeded = self.objects.keys().find(|name| !is_needed(name) && !self.deleted.contains_key(name));
@@ -283,7 +284,7 @@ impl Folder {
     /// Notes what a new manifest lists.
     ///
     /// # Errors
-    /// The rest of a sentence about an object or an offset that it lacks.
+    /// An object or an offset is missing. The caller adds the start of the message.
     fn list(&mut self, manifest: &Manifest, at_ms: i64) -> Result<(), Violation> {
         let missing =
             |(kind, id): Name| format!("whose {} is missing", keys::data(manifest.partition(), kind, id));

@@ -32,7 +32,7 @@ pub(crate) struct BucketChecks {
     pub(crate) plan: TieringPlan,
     bucket: SimBucket,
     contents: Contents,
-    /// How many changes of the bucket `contents` has.
+    /// The number of the bucket's changes that were applied to `contents`.
     changes: usize,
     /// The version of each manifest that was last compared with its leader's log.
     compared: BTreeMap<PartitionId, u64>,
@@ -60,7 +60,7 @@ impl BucketChecks {
         })
     }
 
-    /// Keeps the `objects` of this moment, if the plan restores and has none yet.
+    /// Saves the current `objects` as the backup, if the plan includes a restore and there is no backup yet.
     pub(crate) fn back_up(&mut self, world: &World, objects: impl FnOnce() -> Vec<(String, Bytes)>) {
         if self.plan.restore_at_ms > 0 && self.backup.is_none() {
             self.backup = Some(Backup::new(world, objects(), &self.contents));
@@ -77,10 +77,11 @@ impl BucketChecks {
         self.contents.gaps.contains(partition)
     }
 
-    /// Checks what the nodes have done to the bucket and to their local starts since the last look, in its order.
+    /// Checks the changes to the bucket and to the replicas' local starts since the last check, in the order
+    /// in which they happened.
     ///
     /// # Errors
-    /// The violation.
+    /// Returns the first violation.
     pub(crate) fn check(&mut self, context: &mut Context<'_>) -> Result<(), Violation> {
         let Excuses { clocks, elections, .. } = &context.watch.excuses;
         let retention_ms = |partition: &str| {

@@ -135,7 +135,7 @@ impl Checker<'_> {
     }
 }
 
-/// No group is beyond its data.
+/// Checks that no group's committed offset is beyond the end of its partition.
 fn check_groups(restored: &Restored) -> Result<(), String> {
     for (group, offsets) in &restored.offsets {
         for (place @ (topic, index), offset) in offsets {
@@ -158,7 +158,7 @@ fn committed<'a>(
     restored.logs.get(&(topic.to_owned(), index)).into_iter().flat_map(|log| &log.committed)
 }
 
-/// A transaction is there whole, or not at all.
+/// Checks that each transaction was restored completely or not at all.
 fn check_transactions(transactions: &[Written], restored: &Restored) -> Result<(), String> {
     let is_there =
         |(index, value): &(i32, String)| committed(restored, TOPICS[0], *index).any(|(_, own)| own == value);
@@ -171,7 +171,7 @@ fn check_transactions(transactions: &[Written], restored: &Restored) -> Result<(
     Ok(())
 }
 
-/// The client that copies records in transactions would go on without skipping or repeating one.
+/// Checks that the transactional copier would resume without skipping or repeating a record.
 fn check_copies(restored: &Restored) -> Result<(), String> {
     for place @ (_, index) in restored.logs.keys().filter(|(topic, _)| topic == TOPICS[0]) {
         let offset =

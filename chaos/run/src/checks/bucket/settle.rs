@@ -1,4 +1,6 @@
-//! After the clients have ended, and before any restart could hide it: the last records are uploaded, and garbage goes.
+//! Checks that the last records are uploaded and that garbage is deleted.
+//!
+//! This runs after the clients have stopped, and before a restart could hide a stalled task.
 
 use ottla_core::{config::is_tiered, types::PartitionId};
 
@@ -18,7 +20,7 @@ impl Checker<'_> {
                     continue;
                 }
                 has_tiered_topic = true;
-                // A transaction that stays open holds its segment back.
+                // An open transaction prevents the upload of its segment.
                 let model =
                     self.models.partitions.get(state.topic.as_str()).and_then(|all| all.get(&state.index.0));
                 let is_stable = state.topic.as_str() == Topic::History.name()

@@ -14,7 +14,8 @@ use crate::common::settings::METADATA_LOG;
 
 #[derive(Default)]
 pub(super) struct Commits {
-    /// The highest fetch offset behind a record of the leader's own epoch, by that epoch, node and directory.
+    /// The highest fetch offset that follows a record of the leader's own epoch, by that epoch, node and
+    /// directory.
     confirmed: BTreeMap<(i32, i32, Uuid), i64>,
     /// The highest high watermark that any leader has sent.
     revealed: i64,

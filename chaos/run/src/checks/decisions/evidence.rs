@@ -74,7 +74,7 @@ impl Evidence<'_> {
         self.scope.is_checked(state.topic.as_str()).then_some(state)
     }
 
-    /// The same, if the replica leads.
+    /// The state of a replica whose topic is checked, if the replica is the leader.
     pub(super) fn leader(&self, node: usize, id: PartitionId) -> Option<ReplicaState> {
         self.replica(node, id).filter(|state| state.leads)
     }

@@ -38,7 +38,7 @@ struct Member {
     last_request_at: Duration,
     /// The coordinator that has accepted its last request, and the time before which it must not evict the member.
     lease: Option<(LeaderEpoch, Duration)>,
-    /// The same for the request before the one that is pending.
+    /// The lease from the request before the pending one.
     earlier_lease: Option<(LeaderEpoch, Duration)>,
     /// In the classic protocol: the shorter of its two timeouts, and whether it has its assignment of this generation.
     timeout: Duration,
@@ -46,9 +46,10 @@ struct Member {
     /// In the consumer protocol: its last assignment, and whether it has yet to report a revocation.
     assigned: BTreeSet<PartitionId>,
     is_revoking: bool,
-    /// A heartbeat from before this time is outdated: a later one was answered, or the member has left or joined since.
+    /// A heartbeat sent before this time is outdated: a later one has had its response, or the member has
+    /// left or joined since.
     outdated_before: Duration,
-    /// The partitions that it reports as its own, each since when.
+    /// The partitions that it reports as owned, each with the time of the first report.
     owned: BTreeMap<PartitionId, Duration>,
 }
 

@@ -86,7 +86,7 @@ pub(crate) struct Decisions {
     pub(crate) checks: Checks,
 }
 
-/// What the checks remember.
+/// The state of the checks.
 pub(crate) struct Checks {
     must_sync: bool,
 
@@ -99,11 +99,12 @@ pub(crate) struct Checks {
     promises: Promises,
     pub(crate) producers: Producers,
     pub(crate) members: Members,
-    /// The statements that the model has not taken yet.
+    /// The statements that have not been passed to the model yet.
     pub(crate) statements: Vec<Statement>,
     /// The highest delivery count with which a leader has sent each record of the queue.
     sent_counts: BTreeMap<Place, i16>,
-    /// The same, as far as a worker has then confirmed the delivery. No other may use up a record's last one.
+    /// The entries of `sent_counts` that a worker has acknowledged. Only such a delivery may exhaust a
+    /// record's delivery limit.
     pub(crate) deliveries: BTreeMap<Place, i16>,
 }
 
@@ -131,7 +132,7 @@ impl Decisions {
     }
 }
 
-/// The checks of decisions, with what they read and where they report.
+/// The checks of decisions, with their evidence and the destination of their findings.
 pub(crate) struct DecisionChecks<'a> {
     pub(crate) decisions: &'a mut Decisions,
     pub(crate) writes: &'a Writes,
@@ -338,7 +339,7 @@ impl Checks {
                 let id =
                     PartitionId { topic: topic.topic_id, index: PartitionIndex(partition.partition_index) };
                 if topic.topic_id == METADATA_TOPIC {
-                    // A set counts from its append on, although a full disk may delay its write.
+                    // A voter set takes effect when it is appended, although a full disk may delay its write.
                     if evidence.excuses.disks.has(node, Ailment::FullDisk)
                         && let Some(view) = evidence.quorum(node)
                     {

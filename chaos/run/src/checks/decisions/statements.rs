@@ -1,4 +1,5 @@
-//! What coordinators state in their messages. The model later looks each statement up in the coordinator's committed log.
+//! The claims that coordinators make in their messages. The model later looks for each one in the
+//! coordinator's committed log.
 
 use std::{collections::BTreeSet, time::Duration};
 

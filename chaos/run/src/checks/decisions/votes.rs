@@ -66,7 +66,8 @@ impl Votes {
         else {
             return Ok(());
         };
-        // A response may be that to another request of the same candidate, so its own epoch counts.
+        // The response may belong to another request of the same candidate, so the epoch is taken from the
+        // response.
         let (candidate, epoch) = (ballot.replica_id, vote.leader_epoch);
         self.cast(evidence, voter, epoch, candidate)?;
         let is_unchanged =

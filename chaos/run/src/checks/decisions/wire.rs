@@ -84,7 +84,7 @@ fn decode_request(frame: Bytes, at: Duration) -> Option<Call> {
     let mut reader = Reader::new(frame, false);
     RequestHeader::decode(&mut reader, header::is_flexible(api, version)).ok()?;
     let request = Request::decode(api, version, &mut reader).ok()?;
-    // The auditors check what consumers fetch.
+    // The auditors check the fetches of consumers.
     let is_of_consumer = matches!(&request, Request::Fetch(fetch) if fetch.replica_state.replica_id < 0);
     (!is_of_consumer).then_some(Call { request, at, id, version })
 }

@@ -1,4 +1,4 @@
-//! Compares what a node calls durable with its simulated device.
+//! Compares the offsets that a node treats as durable with the contents of its simulated device.
 
 use ottla_broker::inspect::ReplicaState;
 use ottla_chaos_check::Violation;
@@ -26,7 +26,7 @@ pub(super) fn check(context: &mut Context<'_>) -> Result<(), Violation> {
             let Some(point) = points.get(&(state.topic.to_string(), state.index)) else { continue };
             let partition = format!("{}-{}", state.topic, state.index);
             let chain = watch.writes.chains.get_mut(&partition).and_then(|chains| chains.get_mut(&node));
-            // A disk keeps the line of a replica that has moved away for a while.
+            // A disk's checkpoint still lists a replica for a while after it has moved away.
             let chain = chain.filter(|chain| chain.disk() == Some(&disk));
             if let Some((offset, lack)) =
                 chain.and_then(|chain| verify(world, chain, None, || local_start(up, state), point.0))
@@ -63,8 +63,9 @@ fn local_start((.., running): &Up<'_>, state: &ReplicaState) -> i64 {
     running.local_start(state.topic_id, state.index).unwrap_or(state.log_start).0
 }
 
-/// Finds a batch between two offsets that a power loss could take, with what the device lacks. With `journals`, a batch may be
-/// there instead of in its segment. Each batch is verified once, and again whenever a journal file is retired.
+/// Finds a batch between two offsets that a power loss could remove, and describes what the device lacks.
+/// With `journals`, a batch may be in the journal instead of its segment. Each batch is verified once, and
+/// again whenever a journal file is retired.
 fn verify(
     world: &World,
     chain: &mut Chain,

@@ -21,7 +21,7 @@ pub(super) struct Groups {
 }
 
 impl Groups {
-    /// Takes in a committed batch. GROUP-1: no partition is then held by two members.
+    /// Applies a committed batch. GROUP-1: afterwards, no partition is held by two members.
     pub(super) fn append(&mut self, batch: &BatchView<'_>) -> Result<(), Violation> {
         if batch.is_control() {
             return Ok(());

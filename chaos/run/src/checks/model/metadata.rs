@@ -47,11 +47,11 @@ struct Version {
 #[derive(Default)]
 pub(super) struct Metadata {
     versions: Vec<Version>,
-    /// The writes no longer tell what was committed.
+    /// Whether the model was abandoned, because the writes no longer show what was committed.
     pub(super) is_lost: bool,
     /// How far each node's image was compared.
     compared: [i64; 10],
-    /// The number of disks that were lost, when the model was last up to date.
+    /// The number of lost disks when the model was last up to date.
     disk_losses: u64,
     /// When the model learned of the last of them.
     disk_lost_at: Option<Duration>,
@@ -73,7 +73,8 @@ impl Metadata {
         let newest = controllers.map(|(node, view)| (node, view.replayed.0)).max_by_key(|(_, end)| *end);
         if let Some((node, end)) = newest.filter(|_| !self.is_lost) {
             let committed = context.watch.writes.committed(LOG, node, self.end(), end);
-            match committed.filter(|batches| !batches.iter().any(|batch| is_in_doubt(context, node, batch))) {
+            match committed.filter(|batches| !batches.iter().any(|batch| is_ambiguous(context, node, batch)))
+            {
                 Some(batches) => batches.iter().try_for_each(|batch| self.append(context, node, batch))?,
                 None => self.is_lost = true,
             }
@@ -207,7 +208,7 @@ impl Metadata {
         Ok(())
     }
 
-    /// The nodes that have a batch on their devices, or have had it before a snapshot or a fault took it.
+    /// The nodes that have a batch on their devices, or had it before a snapshot or a fault removed it.
     fn holders(&self, context: &Context<'_>, batch: &Written) -> Vec<usize> {
         let holds = |node: &usize| {
             let chain = context.watch.writes.chain(LOG, *node);
@@ -250,11 +251,12 @@ impl Metadata {
         self.versions.partition_point(|version| version.seen <= time).saturating_sub(1)
     }
 
-    /// Says whether a confirmed request has its effect in a version that was current while it was pending. `Ok(false)`: that is not
-    /// known yet, unless the run `has_ended`.
+    /// Checks that a confirmed request has its effect in a version that was current while the request was
+    /// pending. Returns `Ok(false)` if that cannot be decided yet, which never happens once the run
+    /// `has_ended`.
     ///
     /// # Errors
-    /// The violation.
+    /// Returns a violation if no such version has the effect.
     pub(super) fn verdict(&self, confirmation: &Confirmation, has_ended: bool) -> Result<bool, Violation> {
         let Confirmation { asked, confirmed, effect, .. } = confirmation;
         let mut candidates = self.versions[self.current_at(*asked)..]
@@ -267,7 +269,7 @@ impl Metadata {
             return Ok(false);
         }
         Err(Violation::new(format!(
-            "NOT DONE: at {confirmed:.3?} an operator is told {effect:?}, and the committed metadata does not have that"
+            "NOT DONE: at {confirmed:.3?} {effect:?} is confirmed to an operator, and the committed metadata does not have that"
         )).about(Subject::Metadata))
     }
 }
@@ -322,7 +324,7 @@ impl Version {
             }
             Effect::VoterAdded(node) => self.voters.contains(node),
             Effect::VoterRemoved(node) => !self.voters.contains(node),
-            // The replicas are checked for this one.
+            // This effect is checked against the replicas instead.
             Effect::Trimmed(..) => true,
         }
     }
@@ -330,7 +332,7 @@ impl Version {
 
 /// Whether a batch that the controller once wrote may not be the committed one. That is so if other nodes have written another at its
 /// offset, and the controller's file is gone: a snapshot may have replaced its log without a truncation.
-fn is_in_doubt(context: &Context<'_>, controller: usize, batch: &Written) -> bool {
+fn is_ambiguous(context: &Context<'_>, controller: usize, batch: &Written) -> bool {
     let (writes, base) = (&context.watch.writes, batch.batch().base_offset().0);
     let copy_of = |node| writes.chain(LOG, node)?.covering(base);
     let is_gone = |own: &Written| own.durability(context.world) == Durability::Replaced;

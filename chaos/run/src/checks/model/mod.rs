@@ -32,7 +32,7 @@ use crate::{
 
 pub(crate) use self::partition::Partition;
 
-/// What the checks of one look need.
+/// The inputs of one periodic check.
 pub(crate) struct Context<'a> {
     pub(crate) world: &'a World,
     pub(crate) plan: &'a Spec,
@@ -61,9 +61,9 @@ pub(crate) struct Models {
     share_states: share_state::ShareStates,
     /// The clients that have owned partitions, with their member ids.
     members: BTreeSet<(String, String)>,
-    /// By topic and index. Topics that come and go have none.
+    /// By topic and index. Topics that are created and deleted during the run have no model.
     pub(crate) partitions: BTreeMap<String, BTreeMap<i32, Partition>>,
-    /// The responses that the models cannot judge yet.
+    /// The responses that cannot be checked until the models have caught up.
     readings: Vec<Reading>,
     confirmations: Vec<Confirmation>,
 }
@@ -95,10 +95,11 @@ impl Models {
         partitions.map(|partition| partition.name.clone()).chain(metadata).collect()
     }
 
-    /// Takes in what has been committed since the last look, and checks nodes and responses against it.
+    /// Adds what has been committed since the last check to the models, and checks nodes and responses
+    /// against them.
     ///
     /// # Errors
-    /// The violation.
+    /// Returns the first violation.
     pub(crate) fn check(&mut self, context: &mut Context<'_>, notes: &mut Notes) -> Result<(), Violation> {
         let files = self.files.check(context);
         context.watch.findings.note(context.world, files);
@@ -120,10 +121,11 @@ impl Models {
         self.check_confirmations(context)
     }
 
-    /// Checks what is left at the end of a run, when every node has shown what it has.
+    /// Checks the responses and confirmations that are still pending at the end of a run, when every node has
+    /// been observed.
     ///
     /// # Errors
-    /// The violation.
+    /// Returns the first violation.
     pub(crate) fn finish(&self) -> Result<(), Violation> {
         self.confirmations
             .iter()

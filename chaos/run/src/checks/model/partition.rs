@@ -12,29 +12,30 @@ use crate::{excuses::Excuses, plan::Topic};
 /// The model of a partition.
 pub(crate) struct Partition {
     pub(crate) name: String,
-    /// `None` once the writes no longer tell what was committed.
+    /// `None` once the writes no longer show what was committed.
     pub(crate) log: Option<CommittedLog>,
-    /// The node, incarnation and epoch of a leader that has committed its whole log. While it is seen to lead, nothing is committed
-    /// that the model lacks.
+    /// The node, incarnation and epoch of a leader that has committed its whole log. As long as it remains
+    /// the leader, the model has every committed record.
     pub(super) witness: Option<(usize, u64, LeaderEpoch)>,
     pub(crate) is_current: bool,
-    /// The log start offset that each replica had confirmed when an operator was told that the records below it are removed.
+    /// For each replica, the log start offset that it must have because a deletion of records was confirmed
+    /// to an operator.
     pub(super) promised_starts: BTreeMap<usize, i64>,
     pub(super) compacts: bool,
     /// An unclean election has ended the model.
     pub(super) was_unclean: bool,
     /// A node with a wrong clock may have removed the records that were written until then.
     pub(super) wrong_clock_until: Option<Duration>,
-    /// The nodes whose replicas may have wrong records.
-    pub(super) misled: Vec<usize>,
+    /// The nodes whose replicas may have corrupt records.
+    pub(super) corrupt_replicas: Vec<usize>,
 }
 
 impl Partition {
-    /// Takes over what the faults excuse for this partition now.
-    pub(super) fn begin_look(&mut self, context: &Context<'_>) {
+    /// Starts a periodic check by updating the excuses that apply to this partition.
+    pub(super) fn begin_check(&mut self, context: &Context<'_>) {
         let Excuses { disks, clocks, elections, .. } = &context.watch.excuses;
         self.is_current = false;
-        self.misled = disks.misled(&self.name).collect();
+        self.corrupt_replicas = disks.corrupt_replicas(&self.name).collect();
         let held_until = clocks.held_until(&self.name);
         self.wrong_clock_until = clocks.led_until(&self.name).max(held_until.filter(|_| self.compacts));
         self.was_unclean = elections.was_unclean(&self.name)
@@ -46,12 +47,12 @@ impl Partition {
         }
     }
 
-    /// The present moment, as far as the nodes that decide about this partition agree on it.
+    /// The current time, with the period in which a node that decides about this partition had a wrong clock.
     pub(crate) fn clock(&self, world: &World) -> Clock {
         Clock { elapsed: world.elapsed(), wall_ms: world.true_wall_ms(), wrong_until: self.wrong_clock_until }
     }
 
-    /// Whether the model has all that is committed.
+    /// Whether the model has every committed record.
     pub(super) fn is_complete(&self) -> bool {
         self.log.is_some() && self.is_current
     }

@@ -92,13 +92,14 @@ impl Models {
                 compacts: rules.compacts,
                 was_unclean: false,
                 wrong_clock_until: None,
-                misled: Vec::new(),
+                corrupt_replicas: Vec::new(),
             };
             self.partitions.entry(topic.name.to_string()).or_default().insert(index.0, partition);
         }
     }
 
-    /// Takes in the configuration of a topic. The former ones count until every registered broker is seen with this one.
+    /// Updates the configuration of a topic. Previous configurations still apply until every registered
+    /// broker has this one.
     fn follow_rules(&mut self, context: &Context<'_>, newest: &Image, topic: &TopicImage) {
         let rules = self.rules(topic);
         let is_informed =
@@ -146,7 +147,7 @@ impl Models {
         self.partitions
             .values_mut()
             .flat_map(BTreeMap::values_mut)
-            .for_each(|partition| partition.begin_look(context));
+            .for_each(|partition| partition.begin_check(context));
         let Some(newest) = newest else { return Ok(()) };
         let has_metadata = newest.replayed.0 <= self.metadata.end();
         for ((node, incarnation, _), state) in &context.look.replicas {
@@ -220,8 +221,9 @@ impl Models {
         }
     }
 
-    /// Notes which replicas have promised that records are removed: those that are active and in sync since before the request.
-    /// Each must have written that down by then, or a crash would bring the records back.
+    /// Records which replicas must honour a confirmed deletion of records: those that have been active and in
+    /// sync since before the request. Each must have checkpointed the new log start by then, or a crash would
+    /// restore the records.
     pub(super) fn note_trim(
         &mut self,
         context: &Context<'_>,
@@ -271,7 +273,7 @@ impl Models {
     /// Compares the files of a replica with the model, and returns the offsets of their records.
     ///
     /// # Errors
-    /// The violation.
+    /// Returns a LOG-9 violation if the files differ from the model.
     pub(crate) fn check_files(
         &self,
         world: &World,
@@ -279,7 +281,7 @@ impl Models {
         node: usize,
         partition: &str,
     ) -> Result<BTreeSet<i64>, Violation> {
-        let found = self.find(partition).filter(|found| !found.misled.contains(&node));
+        let found = self.find(partition).filter(|found| !found.corrupt_replicas.contains(&node));
         let disk = writes.chain(partition, node).and_then(Chain::disk);
         let (Some(found @ Partition { log: Some(log), .. }), Some(disk)) = (found, disk) else {
             return Ok(BTreeSet::new());
@@ -296,15 +298,17 @@ impl Models {
     pub(super) fn check_readings(&mut self, context: &Context<'_>) -> Result<(), Violation> {
         for reading in std::mem::take(&mut self.readings) {
             let Reading { client, partition: name, node, response } = &reading;
-            let Some(found @ Partition { log: Some(log), is_current, misled, .. }) = self.find(name) else {
+            let Some(found @ Partition { log: Some(log), is_current, corrupt_replicas, .. }) =
+                self.find(name)
+            else {
                 continue;
             };
             let is_ahead = log.end() < response.committed_end();
-            if node.is_some_and(|node| misled.contains(&node)) {
+            if node.is_some_and(|node| corrupt_replicas.contains(&node)) {
                 continue;
             } else if is_ahead && *is_current {
                 return Err(Violation::new(format!(
-                    "UNCOMMITTED: {client} is told of offset {} of {name}, which is committed only up to {}",
+                    "UNCOMMITTED: {client} has seen offset {} of {name}, which is committed only up to {}",
                     response.committed_end() - 1,
                     log.end()
                 ))
@@ -327,7 +331,7 @@ impl Models {
             if log.end() < response.committed_end() && !matches!(response, Response::Ended { .. }) {
                 let offset = response.committed_end() - 1;
                 return Err(Violation::new(format!(
-                    "READ AND LOST: {client} was told of offset {offset} of {partition}, which ends at {}",
+                    "READ AND LOST: {client} has seen offset {offset} of {partition}, which ends at {}",
                     log.end()
                 ))
                 .partition(partition)

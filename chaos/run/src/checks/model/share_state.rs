@@ -28,7 +28,8 @@ pub(super) struct ShareStates {
 }
 
 impl ShareStates {
-    /// Takes in a committed batch. The two epochs fence former leaders, so neither may fall.
+    /// Applies a committed batch. The state epoch and the leader epoch fence former leaders, so neither may
+    /// decrease.
     pub(super) fn append(&mut self, shard: i32, batch: &BatchView<'_>) -> Result<(), Violation> {
         if batch.is_control() {
             return Ok(());

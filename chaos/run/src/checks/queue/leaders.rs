@@ -10,7 +10,7 @@ use crate::{cluster::look::Look, workloads::queue::TOPIC};
 /// The origin of a delivery by a node that could not be observed, as while it starts or stops.
 const UNKNOWN: Origin = Origin { memory: None, is_outdated: true, log_start: 0, highest_log_start: i64::MAX };
 
-/// A state that a replica reached between two looks.
+/// A state that a replica reached between two periodic checks.
 struct Change {
     after: Duration,
     by: Duration,

@@ -28,7 +28,7 @@ pub(crate) struct QueueChecks {
     leaders: Leaders,
     /// The end of each partition when it was first assigned. With `latest`, the group starts there or earlier.
     ends_at_assignment: BTreeMap<i32, i64>,
-    /// Without what [`StateWrites`] has itself.
+    /// The evidence that [`StateWrites`] does not hold itself.
     pub(crate) evidence: Evidence,
 }
 
@@ -51,7 +51,8 @@ impl QueueChecks {
         }
     }
 
-    /// Looks up the offsets that were written as finished in the committed log, before retention and compaction go on.
+    /// Looks up the offsets that were written as finished in the committed log, before retention and
+    /// compaction remove more.
     pub(crate) fn classify(
         &mut self,
         world: &World,

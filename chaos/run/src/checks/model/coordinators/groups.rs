@@ -29,7 +29,7 @@ fn before<T>(history: Option<&History<T>>, record: Position) -> Option<&(Positio
     history?.iter().rfind(|(position, _)| position.offset < record.offset)
 }
 
-/// Whether a value that the coordinator had committed at the time of its statement `is_stated`.
+/// Whether `is_stated` holds for a value that the coordinator had committed at the time of its statement.
 fn had<T>(history: Option<&History<T>>, statement: &Statement, is_stated: impl Fn(&T) -> bool) -> bool {
     let mut entries = history.into_iter().flatten().rev();
     entries.any(|(at, value)| {

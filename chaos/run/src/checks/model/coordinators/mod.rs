@@ -43,7 +43,7 @@ pub(crate) struct Coordinators {
     pub(crate) groups: GroupLog,
     pub(crate) transactions: TransactionLog,
     markers: Markers,
-    /// The statements that wait until the model has all that is committed.
+    /// The statements that wait until the model has every committed record.
     statements: Vec<Statement>,
 }
 

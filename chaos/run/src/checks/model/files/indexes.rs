@@ -4,7 +4,8 @@ use ottla_core::log::index::{Entry, OffsetEntry, TimeEntry};
 
 use super::Segment;
 
-/// Returns the end of a sentence about a wrong entry. The indexes are sparse, so none has to exist.
+/// Checks both indexes. An error describes a wrong entry, and the caller adds the start of the message. The
+/// indexes are sparse, so no entry is required.
 pub(super) fn check(segment: &Segment<'_>) -> Result<(), String> {
     let (base, end) = (segment.base, segment.end());
     for entry in segment

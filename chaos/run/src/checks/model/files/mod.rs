@@ -141,7 +141,7 @@ impl Files {
                 {
                     continue;
                 }
-                // A move has copied what earlier processes left.
+                // A move between log directories has copied files that earlier processes wrote.
                 let mut batches =
                     writes.chain(&dir, node).into_iter().flat_map(|chain| chain.batches.values());
                 let from = batches
@@ -175,7 +175,7 @@ impl CoveredLog {
     /// Compares the derived files with the segments. `files` lists those of `node`.
     ///
     /// # Errors
-    /// The id of a violation, and the end of its sentence.
+    /// Returns the id of a violation and the end of its message.
     pub fn check(
         &self,
         world: &World,

@@ -54,7 +54,8 @@ fn is_abort(batch: &BatchView<'_>) -> bool {
     batch.is_control() && Marker::of(batch).is_some_and(|marker| !marker.is_committed)
 }
 
-/// Returns the end of a sentence about a wrong entry, or about a missing one if the index `must_be_complete`.
+/// Checks the index of aborted transactions. An error describes a wrong entry, or a missing one if the index
+/// `must_be_complete`.
 pub(super) fn check_aborts(segment: &Segment<'_>, must_be_complete: bool) -> Result<(), String> {
     let mut entries = BTreeMap::new();
     for entry in segment.read(segment.base, "txnindex").as_chunks::<ENTRY_BYTES>().0 {
@@ -98,7 +99,7 @@ pub(super) fn check_aborts(segment: &Segment<'_>, must_be_complete: bool) -> Res
     Ok(())
 }
 
-/// Returns the end of a sentence about the snapshot at the offset `end`, if it is wrong.
+/// Checks the producer snapshot at the offset `end`. The caller adds the start of an error's message.
 pub(super) fn check_snapshot(
     segment: &Segment<'_>,
     end: Offset,
