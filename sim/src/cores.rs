@@ -66,7 +66,7 @@ impl Cores {
         &self.holds[core % self.holds.len()]
     }
 
-    /// Returns the longest time for which a core that is still blocked has been so.
+    /// Returns the longest time for which any currently blocked core has been blocked.
     pub(crate) fn longest_hold(&self, now_ns: u64) -> Duration {
         let blocked = self.holds.iter().filter(|hold| hold.end_ns().is_some_and(|end_ns| now_ns < end_ns));
         let start_ns = blocked.map(|hold| hold.start_ns.load(Ordering::Relaxed)).min();
@@ -84,7 +84,8 @@ pub(crate) fn block_until(end_ns: u64) {
     BLOCKED_UNTIL_NS.set(BLOCKED_UNTIL_NS.get().max(Some(end_ns)));
 }
 
-/// Runs `work` on a core, or else on another thread. Also returns until when it has blocked that thread.
+/// Runs `work` on a core, or on another thread if `core` is `None`. Also returns the time until which `work`
+/// has blocked that thread.
 pub(crate) fn run_on<T>(core: Option<usize>, work: impl FnOnce() -> T) -> (T, Option<u64>) {
     let outer_core = CORE.replace(core);
     let outer_block = BLOCKED_UNTIL_NS.take();

@@ -57,7 +57,7 @@ impl World {
                 (disk.faults, disk.failed_for) = (DiskFaults::default(), None);
                 disk.inodes.iter_mut().for_each(|inode| inode.unreadable.clear());
                 disk.crash(how, now, &mut Counts::default());
-                // Every copy is another mount, which a power loss has counted already.
+                // A copy counts as a new mount. `crash` has already counted one for a power loss.
                 disk.mounts += u64::from(how == Crash::Process);
             }
             Disks { disks }
@@ -106,7 +106,7 @@ impl World {
     /// # Panics
     /// The node is up.
     pub fn put_disks(&self, name: &str, disks: Disks) {
-        assert!(!self.is_up(name), "{name} is taken down before its disks are changed");
+        assert!(!self.is_up(name), "{name} must be down before its disks are changed");
         let now = self.now_ns();
         let mut state = self.state();
         take(&mut state, name);
@@ -120,7 +120,7 @@ impl World {
     /// # Panics
     /// The node is up.
     pub fn replace_disk(&self, name: &str, dir: &str, with: Option<Disks>) -> Disks {
-        assert!(!self.is_up(name), "{name} is taken down before its disks are changed");
+        assert!(!self.is_up(name), "{name} must be down before its disks are changed");
         let now = self.now_ns();
         let mut state = self.state();
         let old = state.disks.remove(&format!("{name}:{dir}")).map(|disk| (dir.to_owned(), disk));
@@ -136,7 +136,7 @@ impl World {
     /// Either node is up.
     pub fn swap_disks(&self, one: &str, other: &str) {
         for name in [one, other] {
-            assert!(!self.is_up(name), "{name} is taken down before its disks are changed");
+            assert!(!self.is_up(name), "{name} must be down before its disks are changed");
         }
         let now = self.now_ns();
         let mut state = self.state();

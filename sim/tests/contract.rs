@@ -1,4 +1,4 @@
-//! The simulated disk, network and object store keep their contracts, whatever they draw.
+//! The simulated disk, network and object store meet their contracts for every seed.
 
 use std::{sync::Arc, time::Duration};
 
@@ -38,7 +38,7 @@ fn the_simulated_disk_keeps_the_contract() {
 }
 
 #[test]
-fn simulated_streams_wake_who_waits_for_many_bytes() {
+fn simulated_streams_honor_the_low_water_mark() {
     for seed in 0..50 {
         run(seed, 0, |world| async move {
             let env = world.boot("n");
@@ -48,7 +48,7 @@ fn simulated_streams_wake_who_waits_for_many_bytes() {
 }
 
 #[test]
-fn what_a_real_disk_or_network_refuses_is_refused() {
+fn invalid_disk_and_network_operations_fail_as_in_production() {
     for seed in 0..20 {
         run(seed, 0, |world| async move {
             let env = world.boot("n");
@@ -59,9 +59,10 @@ fn what_a_real_disk_or_network_refuses_is_refused() {
     }
 }
 
-/// Another directory with that path got them at its next sync: recovery found files that had never been there.
+/// Unsynced entries move with their renamed directory. Otherwise a new directory with the old path would get
+/// them at its next sync, and recovery would find files that had never been in it.
 #[test]
-fn names_in_a_directory_go_where_it_goes() {
+fn unsynced_entries_move_with_a_renamed_directory() {
     for seed in 0..50 {
         run(seed, 0, |world| async move {
             let disk = world.boot("n").open_disk("data").unwrap();

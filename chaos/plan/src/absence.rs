@@ -1,18 +1,21 @@
-//! Begins a plan with a replica that returns with its old log after compaction has removed tombstones that it never saw.
+//! Starts a plan with an absence: a replica returns with its old log after compaction has removed tombstones
+//! that it never saw.
 //!
-//! The operator's steps alone hardly ever get there. Tombstones stay while any replica is out of sync, a backup is restored only
-//! in a cluster that is whole, and a later record of a key hides that its tombstone was missed.
+//! Random operator steps hardly ever reach this state. Tombstones are retained while any replica is out of
+//! sync, a backup is restored only in a healthy cluster, and a later record with the same key hides a missed
+//! tombstone.
 
 use ottla_sim::draw::{Draws, Stream};
 
-use super::{OperatorStep, Plan, SharedPlan, operator::spoils_backups};
+use super::{OperatorStep, Plan, SharedPlan, operator::invalidates_backups};
 
 const TOMBSTONE_MS: u64 = 1_000;
-/// The time in which a key is deleted, its segment is rolled, and two compactions pass its tombstone.
+/// Enough time for a key to be deleted, its segment to roll, and two compactions to pass its tombstone.
 const ABSENCE_MS: u64 = TOMBSTONE_MS + 5_000;
 /// The operator begins after 1.5 s, and a broker takes a second to stop.
 const START_AND_STOP_MS: u64 = 2_500;
-/// The fewest nodes of which one is no voter.
+/// The number of the node that is backed up. Four nodes are the smallest cluster with a non-voter beside
+/// three voters.
 const BACKUP_NODE: usize = 4;
 
 impl Plan {
@@ -24,7 +27,8 @@ impl Plan {
         if is_chosen { self.with_absence(draw) } else { self }
     }
 
-    /// The plan's faults and other steps follow the absence, so they meet the rebuild of the replica.
+    /// Adds an absence. The plan's faults and other steps are moved after it, so that they overlap with the
+    /// rebuild of the replica.
     fn with_absence(mut self, draw: &mut Stream) -> Plan {
         let shared = self.shared.unwrap_or(SharedPlan { every_ms: 80, ..SharedPlan::default() });
         self.shared = Some(SharedPlan {
@@ -46,11 +50,12 @@ impl Plan {
             // The first node may be the only voter.
             OperatorStep::MoveAndBack { node: draw.range(2, 3) as usize, for_ms }
         } else {
-            // With three replicas, the topic is mostly created on the voters, which register first.
+            // With three replicas, the topic would usually be placed on the voters, because they register
+            // first.
             self.nodes = self.nodes.max(BACKUP_NODE);
             self.replicas = self.replicas.max(BACKUP_NODE);
             self.voters = BACKUP_NODE - 1;
-            self.events.retain(|event| !spoils_backups(event.fault));
+            self.events.retain(|event| !invalidates_backups(event.fault));
             OperatorStep::BackUpAndRestore {
                 node: BACKUP_NODE,
                 for_ms,

@@ -5,7 +5,7 @@ use std::fmt;
 use ottla_client::messages::ApiKey;
 use serde::{Deserialize, Serialize};
 
-/// An API of Kafka's protocol. A plan has its name, such as `"AlterPartition"`.
+/// An API of Kafka's protocol. A plan's text refers to it by name, such as `"AlterPartition"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Api(pub ApiKey);
@@ -57,15 +57,15 @@ impl fmt::Display for Api {
 /// What happens to a request or a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Fate {
-    /// It arrives so many milliseconds late, and holds up its connection.
+    /// The message arrives this many milliseconds late, and delays later data on its connection.
     Delay(u64),
-    /// It never arrives, and its connection is reset.
+    /// The message never arrives, and its connection is reset.
     Drop,
-    /// The request arrives a second time, so many milliseconds later.
+    /// The request arrives a second time, this many milliseconds later.
     Repeat(u64),
 }
 
-/// The operations of a disk that fail.
+/// The kind of disk operation that fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Operations {
@@ -140,7 +140,8 @@ impl File {
         File::Other,
     ];
 
-    /// The kind of the file at `path`. The next version of a file, and one that waits for its removal, count as that file.
+    /// The kind of the file at `path`. Temporary files (`.tmp`, `.part`) and files awaiting deletion
+    /// (`.deleted`) have the kind of the name without that suffix.
     pub fn of(path: &str) -> File {
         let name = path.rsplit('/').next().unwrap_or(path);
         let name =
@@ -178,12 +179,12 @@ impl File {
         )
     }
 
-    /// Whether a node can notice this damage. Nothing tells a removed vote or log start from one that never existed, and a time
-    /// index has no checksum.
+    /// Whether a node can detect this damage. A removed vote or log start offset looks like one that never
+    /// existed, and a time index has no checksum.
     pub fn reveals(self, damage: Damage) -> bool {
         match self {
             File::Compacted => false,
-            // A changed byte of the journal is repaired, and any crash may bring that about.
+            // A changed byte in the journal is repaired, and any crash can leave one.
             File::Other => damage != Damage::Flip,
             File::TimeIndex => damage != Damage::Flip,
             File::Vote | File::LogStarts | File::RecoveryPoints | File::MetadataSegment => {
@@ -199,13 +200,13 @@ impl File {
 pub enum Point {
     /// Metadata is in the node's image, and its replicas have not applied it.
     MetadataReplayed,
-    /// A vote is durable, and the candidate has no response.
+    /// A vote is durable, but the response has not been sent to the candidate.
     Voted,
-    /// A transaction has its markers, and is not complete.
+    /// A transaction's markers are written, but the transaction is not yet complete.
     MarkersWritten,
-    /// A coordinator's change is committed, and its client has no response.
+    /// A coordinator's change is committed, but the response has not been sent to the client.
     CoordinatorCommitted,
-    /// A sync has completed, and those who wait for it are not notified.
+    /// A sync has completed, but its waiters have not been notified.
     Synced,
     /// A follower has a fetch response, and has not appended it.
     Fetched,
@@ -228,13 +229,13 @@ impl Point {
         (Point::ProposalDecided, "heard what was decided, and not followed it"),
     ];
 
-    /// The point of this name.
+    /// Returns the point with this name.
     pub fn named(name: &str) -> Option<Point> {
         Point::ALL.iter().find(|(_, known)| *known == name).map(|(point, _)| *point)
     }
 }
 
-/// A step of a node, right after which a fault can strike.
+/// A step of a node. A fault can be injected right after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Step {
     /// It has written to a file, and not synced it.

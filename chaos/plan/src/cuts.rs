@@ -1,4 +1,6 @@
-//! Plans with one network fault that only the nodes see.
+//! Plans with a single network fault that affects the nodes but not the clients.
+//!
+//! A cut is a network partition between one node and the other nodes.
 
 use ottla_client::messages::ApiKey;
 use ottla_sim::draw::{Draws, Stream};
@@ -20,8 +22,9 @@ impl Plan {
         self.with_only(faults, at_ms, lasts_ms)
     }
 
-    /// Replaces the faults of one in six plans that can fail over with a cut of a producer's leader, or with late
-    /// heartbeats. A cut of any node rarely strikes a leader that has both a sticky producer and a successor.
+    /// In one in six of the plans that can fail over, replaces the faults with a cut of a producer's leader,
+    /// or with late heartbeats. A cut of a random node rarely hits a leader that has both a sticky producer
+    /// and a successor.
     pub(super) fn with_targeted_cut_by_chance(mut self) -> Plan {
         let draw = &mut Draws::new(self.seed).stream("targeted cut", 0);
         let is_plain = self.queue.is_none() && self.tiering.is_none();
@@ -30,7 +33,7 @@ impl Plan {
             return self;
         }
         self.hold = None;
-        // Lost packets excuse both a waiting producer and a fenced broker.
+        // With packet loss, the checkers would tolerate both a stalled producer and a fenced broker.
         self.lost_one_in = 0;
         let at_ms = draw.range(4_000, 6_000);
         let is_cut = draw.below(2) == 0;
@@ -41,7 +44,7 @@ impl Plan {
         self.with_only(faults, at_ms, lasts_ms)
     }
 
-    /// Returns the plan with only these faults. It ends soon after them.
+    /// Returns the plan with only these faults and no operator. The run ends soon after the faults do.
     fn with_only(mut self, faults: Vec<Fault>, at_ms: u64, lasts_ms: u64) -> Plan {
         self.events = faults.into_iter().map(|fault| Event::at(at_ms, fault)).collect();
         self.operator.clear();
@@ -74,12 +77,12 @@ impl Plan {
         (faults, for_ms)
     }
 
-    /// Holds each broker's next heartbeat until it has reconnected, as TCP does after a cut. Returns that fault, and
-    /// the time until the last one has arrived.
+    /// Delays each broker's next heartbeat until the broker has reconnected, as TCP does after a network
+    /// partition. Returns that fault, and the time until the last delayed heartbeat has arrived.
     fn late_heartbeats(&mut self, draw: &mut Stream) -> (Vec<Fault>, u64) {
         // The controller would close the old connection before the heartbeat arrives.
         self.settings.retain(|(name, _)| name != "connections.max.idle.ms");
-        // A broker sends four in a session.
+        // A broker sends four heartbeats per session timeout.
         let for_ms = self.session_ms / 4 + 50;
         let delay_ms = for_ms + draw.range(7_200, 8_500);
         let api = Api(ApiKey::BrokerHeartbeat);

@@ -1,11 +1,12 @@
-//! The part of a plan in which a week passes, after the faults have ended and the histories have been judged.
+//! The part of a plan that simulates an idle week, after the faults have ended and the histories have been
+//! checked.
 
 use ottla_sim::draw::Draws;
 use serde::{Deserialize, Serialize};
 
 use super::{Event, Fault, OddFile, Oracle, Plan, section::Section};
 
-/// The settings whose names begin like this keep their defaults.
+/// Prefixes of the settings that keep their default values in such a plan.
 const DURATIONS: [&str; 5] = [
     "log.cleaner.delete.retention.ms",
     "log.retention.",
@@ -30,8 +31,8 @@ impl Section for DaysPlan {
 }
 
 impl DaysPlan {
-    /// The intervals at which brokers look for what has expired. Each is a second, because only seconds are simulated
-    /// between two leaps.
+    /// The intervals of the brokers' expiry checks. Each is set to one second, because only a few seconds are
+    /// simulated between two clock leaps.
     pub const CHECK_INTERVALS: [&str; 4] = [
         "log.retention.check.interval.ms",
         "offsets.retention.check.interval.ms",
@@ -39,7 +40,7 @@ impl DaysPlan {
         "transaction.remove.expired.transaction.cleanup.interval.ms",
     ];
 
-    /// Whether the week decides the value of this setting of the brokers.
+    /// Whether the idle week determines the value of this broker setting.
     pub fn decides(name: &str) -> bool {
         DURATIONS.iter().chain(&DaysPlan::CHECK_INTERVALS).any(|start| name.starts_with(start))
     }
@@ -50,20 +51,22 @@ fn sets_a_clock(event: &Event) -> bool {
 }
 
 impl Plan {
-    /// The plan's week, unless the plan has something under which nothing is known to expire on time.
+    /// The plan's idle week, or `None` if another part of the plan makes expiry times unpredictable.
     pub fn idle_week(&self) -> Option<DaysPlan> {
         let has_same_files = self.defaults.is_none_or(|defaults| defaults.odd_file == OddFile::Same);
         self.days.filter(|_| has_same_files && self.fits_days())
     }
 
-    /// A broker whose clock has jumped postpones expiry by as much, and the checks of the bucket know no leaps. An idle
-    /// tombstone expires only at the newest format version, and the operator may fail to finalize an upgrade.
+    /// Whether expiry times are predictable in this plan. A broker whose clock has jumped postpones expiry by
+    /// the size of the jump, and the bucket's checkers do not handle clock leaps. An idle tombstone expires
+    /// only at the newest format version, and the operator may fail to finalize an upgrade.
     fn fits_days(&self) -> bool {
         let is_plain = self.tiering.is_none() && self.scenario.is_none() && !self.is_upgraded();
         is_plain && self.oracle == Oracle::Promise && !self.events.iter().any(sets_a_clock)
     }
 
-    /// Returns the plan with an idle week, and without what would cancel it.
+    /// Returns the plan with an idle week, and without the tiering, clock faults and settings that conflict
+    /// with it.
     pub(super) fn with_days(mut self) -> Plan {
         let draw = &mut Draws::new(self.seed).stream("days", 0);
         self.days = Some(DaysPlan { away: draw.below(2) == 0, restarts: draw.below(2) == 0 });
@@ -76,7 +79,7 @@ impl Plan {
         self
     }
 
-    /// Lets a week pass in one in eight of the plans without tiering.
+    /// Adds an idle week to one in eight of the plans without tiering.
     pub(super) fn with_days_by_chance(self) -> Plan {
         let is_chosen = Draws::new(self.seed).stream("has days", 0).below(8) == 0;
         if is_chosen && self.tiering.is_none() { self.with_days() } else { self }

@@ -8,10 +8,10 @@ use super::{Fault, Flush, Plan, faults::pick, section::Section};
 /// How the settings file of the last broker differs from the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OddFile {
-    /// It does not.
+    /// The file is the same.
     #[default]
     Same,
-    /// It lacks the line with which the others keep records for ever.
+    /// It lacks the setting with which the other brokers retain records forever.
     LacksRetention,
     /// It has a retention time of half a second.
     ShortTime,
@@ -21,8 +21,9 @@ pub enum OddFile {
     Compacts,
 }
 
-/// A plan with this section sets no replication factor and no `min.insync.replicas`, on brokers or on topics. Its checkers
-/// still demand three replicas' worth of safety: that the loss of one disk or node loses no acknowledged record.
+/// A plan with this section sets no replication factor and no `min.insync.replicas`, on brokers or on topics.
+/// Its checkers still require the safety of three replicas: losing one disk or node must not lose an
+/// acknowledged record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DefaultsPlan {
     /// The last broker's file.
@@ -36,7 +37,7 @@ impl Section for DefaultsPlan {
 }
 
 impl DefaultsPlan {
-    /// The line that a broker's file has about retention, if any.
+    /// The retention or cleanup setting in a broker's file, if any.
     pub fn retention_line(self, is_last_node: bool) -> Option<(&'static str, &'static str)> {
         match (self.odd_file, is_last_node) {
             (OddFile::LacksRetention, false) => Some(("log.retention.hours", "-1")),
@@ -49,7 +50,7 @@ impl DefaultsPlan {
 }
 
 impl Plan {
-    /// Whether the plan's promises are those of the defaults.
+    /// Whether the plan's guarantees are the same as those of the default settings.
     fn fits_defaults(&self) -> bool {
         let is_replicated = (self.replicas(), self.min_in_sync) == (3, 2) && self.voters() >= 3;
         is_replicated && self.flush == Flush::Each && !self.unclean
@@ -73,7 +74,7 @@ impl Plan {
         self
     }
 
-    /// Runs one in three of the plans that fit at default settings.
+    /// Runs one in three of the eligible plans at default settings.
     pub(super) fn with_defaults_by_chance(self) -> Plan {
         let is_chosen = Draws::new(self.seed).stream("defaults", 0).below(3) == 0;
         if is_chosen && self.fits_defaults() { self.with_defaults() } else { self }

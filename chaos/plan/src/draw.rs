@@ -1,5 +1,8 @@
-//! Plans from seeds: every knob varies, and many seeds have few kinds of fault, some of them often (swarm testing, Groce
-//! et al., ISSTA 2012). Each concern has a stream of its own, so that what is drawn later changes nothing before it.
+//! Generates plans from seeds.
+//!
+//! Every parameter varies, and many seeds use only a few kinds of fault, some of them repeatedly (swarm
+//! testing, Groce et al., ISSTA 2012). Each concern has its own random stream, so that adding one does not
+//! change what a seed generates for the others.
 
 use ottla_client::group::Protocol;
 use ottla_core::record::Codec;
@@ -13,7 +16,8 @@ use super::{
 };
 
 impl Plan {
-    /// The plan of a seed: one node in a quarter of the seeds, three to six in the others, [varied](Plan::varied).
+    /// Generates the plan for a seed, with its [variations](Plan::varied). A quarter of the seeds have one
+    /// node, and the others have three to six.
     pub fn from_seed(seed: u64) -> Plan {
         let is_single = Draws::new(seed).stream("size", 0).below(4) == 0;
         if is_single { Plan::single(seed) } else { Plan::cluster(seed) }.fully_varied()
@@ -30,21 +34,21 @@ impl Plan {
             .with_days_by_chance()
     }
 
-    /// The plan of a seed for one node.
+    /// Generates a single-node plan from a seed.
     pub fn single(seed: u64) -> Plan {
         let mut draw = Draws::new(seed).stream("plan", 0);
         let seconds = 30 + draw.below(5);
         let mut clients: Vec<ClientPlan> =
             (0..draw.range(3, 5)).map(|_| client(&mut draw, &OF_ONE_NODE)).collect();
-        odd_clients(&mut Draws::new(seed).stream("odd", 0), &mut clients);
+        vary_acks_and_sizes(&mut Draws::new(seed).stream("odd", 0), &mut clients);
         let end_ms = seconds * 1_000;
         let mut events = single_events(&mut draw, end_ms);
         let mut group = Draws::new(seed).stream("group", 0);
-        // A stream of its own: what was drawn before it was there stays.
+        // The protocols have their own stream, so that they do not affect the group's other random choices.
         let mut protocols = Draws::new(seed).stream("group-protocol", 0);
         let members = single_members(&mut group, &mut protocols);
         events.extend(member_events(&mut group, members.len(), end_ms));
-        let topic = TopicDraws::of(seed, &members);
+        let topic = TopicOptions::of(seed, &members);
         events.extend(topic.events(seed, Cluster { nodes: 1, min_in_sync: 1 }, clients.len() as u64, end_ms));
         events.sort_by_key(|e| e.at_ms);
         Plan {
@@ -62,10 +66,10 @@ impl Plan {
             events,
             ..Plan::calm()
         }
-        .with_later()
+        .with_additions()
     }
 
-    /// A plan of two seconds in which nothing goes wrong: what faults are added to, one at each event.
+    /// A two-second plan without faults. Exhaustive searches add a fault to it at each event in turn.
     pub fn short(nodes: usize) -> Plan {
         let client = |idempotent: bool, codec: Codec| ClientPlan {
             idempotent,
@@ -104,7 +108,7 @@ impl Plan {
         }
     }
 
-    /// A plan that others are made from: one node, without clients, members and faults.
+    /// The base for other plans: one node, without clients, group members or faults.
     pub fn calm() -> Plan {
         Plan {
             seed: 1,
@@ -161,14 +165,14 @@ impl Plan {
         }
     }
 
-    /// The plan of a seed for three nodes, or five.
+    /// Generates a plan with three or five nodes from a seed.
     pub fn cluster(seed: u64) -> Plan {
         let mut draw = Draws::new(seed).stream("cluster", 0);
         let nodes = if draw.below(3) == 0 { 5 } else { 3 };
         let seconds = 20 + draw.below(10);
         let mut clients: Vec<ClientPlan> =
             (0..draw.range(2, 5)).map(|_| client(&mut draw, &OF_A_CLUSTER)).collect();
-        odd_clients(&mut Draws::new(seed).stream("odd", 0), &mut clients);
+        vary_acks_and_sizes(&mut Draws::new(seed).stream("odd", 0), &mut clients);
         let members = members(&mut draw);
         let partitions = clients.len() as i32;
         let (checkpoint_ms, session_ms) =
@@ -180,19 +184,25 @@ impl Plan {
         let rebalance_s = if draw.below(4) == 0 { 2 } else { 300 };
         let mut draw = Draws::new(seed).stream("quorum", 0);
         let quorum = quorum(&mut draw);
-        let members = mixed(&mut Draws::new(seed).stream("migration", 0), members);
+        let members = mix_protocols(&mut Draws::new(seed).stream("migration", 0), members);
         events.extend(quorum_events(&mut draw, nodes, end_ms));
-        events.extend(damages(&mut Draws::new(seed).stream("damage", 0), nodes, end_ms));
+        events.extend(damage_events(&mut Draws::new(seed).stream("damage", 0), nodes, end_ms));
         events.extend(split_votes(&mut Draws::new(seed).stream("vote", 0), end_ms));
         events.extend(member_events(&mut Draws::new(seed).stream("members", 0), members.len(), end_ms));
-        events.extend(aimed(&mut Draws::new(seed).stream("aim", 0), partitions, members.len(), end_ms));
-        let topic = TopicDraws::of(seed, &members);
+        events.extend(targeted_events(
+            &mut Draws::new(seed).stream("aim", 0),
+            partitions,
+            members.len(),
+            end_ms,
+        ));
+        let topic = TopicOptions::of(seed, &members);
         events.extend(topic.events(seed, Cluster { nodes, min_in_sync }, clients.len() as u64, end_ms));
         events.sort_by_key(|e| e.at_ms);
         let from_cache = 2 <= min_in_sync && Draws::new(seed).stream("flush", 0).below(4) == 0;
         let mut setting = Draws::new(seed).stream("setting", 0);
         let racks = [0, 0, 2, 3][setting.below(4) as usize];
-        // Unclean elections may also lose a group's committed offsets, and then the group cannot be judged.
+        // An unclean election may also lose a group's committed offsets, and then the group cannot be
+        // checked.
         let unclean = setting.below(8) == 0 && members.is_empty();
         Plan {
             seed,
@@ -217,26 +227,28 @@ impl Plan {
             events,
             ..Plan::calm()
         }
-        .with_later()
+        .with_additions()
     }
 }
 
-/// The odds by which producing clients are drawn.
-struct ClientOdds {
-    /// One in so many is not idempotent.
+/// The probabilities and ranges from which producers are generated.
+struct ProducerDistribution {
+    /// One in this many producers is not idempotent.
     plain_one_in: u64,
-    /// One in so many waits for the leader alone.
+    /// One in this many producers uses `acks=1`.
     leader_one_in: u64,
-    /// The shortest and the longest pause between two records.
+    /// The range of the pause between two records.
     least_ms: u64,
     most_ms: u64,
 }
 
-const OF_ONE_NODE: ClientOdds = ClientOdds { plain_one_in: 3, leader_one_in: 4, least_ms: 4, most_ms: 15 };
-const OF_A_CLUSTER: ClientOdds = ClientOdds { plain_one_in: 4, leader_one_in: 6, least_ms: 5, most_ms: 40 };
+const OF_ONE_NODE: ProducerDistribution =
+    ProducerDistribution { plain_one_in: 3, leader_one_in: 4, least_ms: 4, most_ms: 15 };
+const OF_A_CLUSTER: ProducerDistribution =
+    ProducerDistribution { plain_one_in: 4, leader_one_in: 6, least_ms: 5, most_ms: 40 };
 
-/// A producing client.
-fn client(draw: &mut Stream, odds: &ClientOdds) -> ClientPlan {
+/// Generates a producer.
+fn client(draw: &mut Stream, odds: &ProducerDistribution) -> ClientPlan {
     ClientPlan {
         idempotent: draw.below(odds.plain_one_in) != 0,
         acks: if draw.below(odds.leader_one_in) == 0 { 1 } else { -1 },
@@ -248,19 +260,19 @@ fn client(draw: &mut Stream, odds: &ClientOdds) -> ClientPlan {
     }
 }
 
-/// The size of a cluster, and how many of its replicas must have a record.
+/// The size of a cluster, and its `min.insync.replicas`.
 struct Cluster {
     nodes: usize,
     min_in_sync: usize,
 }
 
-/// `max.message.bytes` by default.
+/// The default `max.message.bytes` of a plan.
 const MESSAGE_BYTES: u64 = 50_000;
-/// `segment.ms` by default: no segment ends for its age.
+/// The default `segment.ms`, which is long enough that no segment rolls because of its age.
 const WEEK_MS: u64 = 604_800_000;
 
-/// In a quarter of the seeds some clients ask for no answers, or send what is refused.
-fn odd_clients(draw: &mut Stream, clients: &mut [ClientPlan]) {
+/// In a quarter of the seeds, makes some producers use `acks=0` or send oversized records.
+fn vary_acks_and_sizes(draw: &mut Stream, clients: &mut [ClientPlan]) {
     if draw.below(4) != 0 {
         return;
     }
@@ -273,8 +285,8 @@ fn odd_clients(draw: &mut Stream, clients: &mut [ClientPlan]) {
     }
 }
 
-/// How the topic is kept, and who looks at it.
-struct TopicDraws {
+/// The generated segment and retention settings of the topic, and the numbers of readers and crash images.
+struct TopicOptions {
     segment_ms: u64,
     retained_bytes: u64,
     readers: usize,
@@ -282,15 +294,15 @@ struct TopicDraws {
     trims: bool,
 }
 
-impl TopicDraws {
-    fn of(seed: u64, members: &[MemberPlan]) -> TopicDraws {
+impl TopicOptions {
+    fn of(seed: u64, members: &[MemberPlan]) -> TopicOptions {
         let mut draw = Draws::new(seed).stream("topic", 0);
         let segment_ms = [WEEK_MS, WEEK_MS, 5_000, 500][draw.below(4) as usize];
-        let is_cut = members.is_empty() && draw.below(4) == 0;
-        let retained_bytes = if is_cut { draw.range(1, 100_000) } else { 0 };
+        let has_size_limit = members.is_empty() && draw.below(4) == 0;
+        let retained_bytes = if has_size_limit { draw.range(1, 100_000) } else { 0 };
         let readers = [0, 0, 1, 2][draw.below(4) as usize];
         let images = if draw.below(6) == 0 { draw.range(1, 4) } else { 0 };
-        TopicDraws {
+        TopicOptions {
             segment_ms,
             retained_bytes,
             readers,
@@ -299,7 +311,8 @@ impl TopicDraws {
         }
     }
 
-    /// Draws operators' actions on topics and machines, and nodes cut off in turn, for some of the seeds.
+    /// For some seeds, generates administrative operations, rolling restarts, disk swaps and network
+    /// partitions of one node after another.
     fn events(&self, seed: u64, cluster: Cluster, partitions: u64, end_ms: u64) -> Vec<Event> {
         let Cluster { nodes, min_in_sync } = cluster;
         let mut draw = Draws::new(seed).stream("operator", 0);
@@ -322,7 +335,7 @@ impl TopicDraws {
             let setting = match draw.below(3) {
                 0 => Setting::MinInSync(draw.range(min_in_sync as u64, replicas) as usize),
                 1 => Setting::SegmentMs([500, 5_000, WEEK_MS][draw.below(3) as usize]),
-                // A batch of what has piled up fits.
+                // The limit is large enough for a batch of a producer's backlog.
                 _ => Setting::MessageBytes(draw.range(20_000, 100_000)),
             };
             Fault::Configure { setting }
@@ -341,7 +354,7 @@ impl TopicDraws {
     }
 }
 
-/// Three to five crashes, at least one of them a power loss, and what the seed likes beside them.
+/// Generates three to five crashes, at least one of them a power loss, and up to seven other faults.
 fn single_events(draw: &mut Stream, end_ms: u64) -> Vec<Event> {
     let kinds = draw.bits();
     let mut events = Vec::new();
@@ -390,7 +403,7 @@ fn single_members(draw: &mut Stream, protocols: &mut Stream) -> Vec<MemberPlan> 
     (0..count).map(one).collect()
 }
 
-/// Draws the faults of a group's members.
+/// Generates the faults of a group's members.
 fn member_events(draw: &mut Stream, members: usize, end_ms: u64) -> Vec<Event> {
     let count = if members == 0 { 0 } else { draw.below(7) };
     let one = |_| {
@@ -433,8 +446,8 @@ fn quorum(draw: &mut Stream) -> QuorumPlan {
     }
 }
 
-/// In a third of the groups, some members speak the other protocol.
-fn mixed(draw: &mut Stream, mut members: Vec<MemberPlan>) -> Vec<MemberPlan> {
+/// In a third of the groups, switches some members to the other group protocol.
+fn mix_protocols(draw: &mut Stream, mut members: Vec<MemberPlan>) -> Vec<MemberPlan> {
     if draw.below(3) != 0 {
         return members;
     }
@@ -449,7 +462,7 @@ fn mixed(draw: &mut Stream, mut members: Vec<MemberPlan>) -> Vec<MemberPlan> {
     members
 }
 
-/// Every other seed has some of what changes the voters.
+/// In half of the seeds, generates faults that change the voters: a voter is removed, or loses its disk.
 fn quorum_events(draw: &mut Stream, nodes: usize, end_ms: u64) -> Vec<Event> {
     let count = if draw.below(2) == 0 { draw.range(1, 4) } else { 0 };
     let mut one = |_| {
@@ -464,8 +477,8 @@ fn quorum_events(draw: &mut Stream, nodes: usize, end_ms: u64) -> Vec<Event> {
     (0..count).map(&mut one).collect()
 }
 
-/// In a quarter of the seeds copies are damaged while their node is down.
-fn damages(draw: &mut Stream, nodes: usize, end_ms: u64) -> Vec<Event> {
+/// In a quarter of the seeds, generates damage to the replicas of a node that is down.
+fn damage_events(draw: &mut Stream, nodes: usize, end_ms: u64) -> Vec<Event> {
     let count = if draw.below(4) == 0 { draw.range(1, 3) } else { 0 };
     let mut one = |_| {
         let at_ms = 3_000 + draw.below(end_ms - 4_000);
@@ -475,7 +488,8 @@ fn damages(draw: &mut Stream, nodes: usize, end_ms: u64) -> Vec<Event> {
     (0..count).map(&mut one).collect()
 }
 
-/// In a quarter of the seeds a voter is asked twice.
+/// In a quarter of the seeds, generates split votes, in which two candidates ask the same voter across a
+/// power loss.
 fn split_votes(draw: &mut Stream, end_ms: u64) -> Vec<Event> {
     let count = if draw.below(4) == 0 { draw.range(1, 4) } else { 0 };
     let mut one = |_| {
@@ -485,8 +499,8 @@ fn split_votes(draw: &mut Stream, end_ms: u64) -> Vec<Event> {
     (0..count).map(&mut one).collect()
 }
 
-/// In a quarter of the seeds faults hit who matters.
-fn aimed(draw: &mut Stream, partitions: i32, members: usize, end_ms: u64) -> Vec<Event> {
+/// In a quarter of the seeds, generates faults that target a role, such as a leader or the controller.
+fn targeted_events(draw: &mut Stream, partitions: i32, members: usize, end_ms: u64) -> Vec<Event> {
     let count = if draw.below(4) == 0 { draw.range(1, 5) } else { 0 };
     let one = |_| {
         let at_ms = 3_000 + draw.below(end_ms - 4_000);
@@ -506,7 +520,8 @@ fn aimed(draw: &mut Stream, partitions: i32, members: usize, end_ms: u64) -> Vec
     (0..count).map(one).collect()
 }
 
-/// Swarm testing: each seed has a few kinds of faults, some of them often.
+/// Generates the main faults of a cluster. For swarm testing, each seed uses only a few kinds, some of them
+/// repeatedly.
 fn events(draw: &mut Stream, nodes: usize, partitions: u64, end_ms: u64) -> Vec<Event> {
     let kinds: Vec<u64> = (0..draw.range(1, 5)).map(|_| draw.below(11)).collect();
     let mut events = Vec::new();

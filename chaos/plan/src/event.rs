@@ -16,7 +16,8 @@ pub struct Event {
     /// The state that the cluster must have reached.
     #[serde(default, skip_serializing_if = "is_default")]
     pub when: When,
-    /// Milliseconds from then on, or of the run if it waits for nothing.
+    /// The delay in milliseconds after those conditions are met, or after the start of the run if there are
+    /// none.
     #[serde(default)]
     pub at_ms: u64,
     /// The fault.
@@ -28,26 +29,26 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl Event {
-    /// A fault at a time of the run.
+    /// Creates an event that begins `at_ms` after the start of the run.
     pub fn at(at_ms: u64, fault: Fault) -> Event {
         Event { after: After::Nothing, when: When::Always, at_ms, fault }
     }
 
-    /// Whether its time is known only during the run.
+    /// Whether the event waits for a condition, so that its time is known only during the run.
     pub fn waits(&self) -> bool {
         (self.after, self.when) != (After::Nothing, When::Always)
     }
 }
 
-/// A moment of the previous fault.
+/// The stage of the previous fault that an event waits for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum After {
-    /// The event does not depend on it.
+    /// The event does not depend on the previous fault.
     #[default]
     Nothing,
-    /// It has struck.
+    /// The previous fault has begun.
     Start,
-    /// Its `for_ms` is over.
+    /// The previous fault's `for_ms` has elapsed.
     End,
 }
 
@@ -57,13 +58,13 @@ pub enum When {
     /// Any state.
     #[default]
     Always,
-    /// A partition has so many replicas in sync.
+    /// The partition has exactly this many in-sync replicas.
     InSync(i32, usize),
-    /// A partition has another leader than it had when the wait began.
+    /// The partition's leader has changed since the wait began.
     NewLeader(i32),
-    /// A partition has no leader.
+    /// The partition has no leader.
     NoLeader(i32),
-    /// Another node is the active controller than when the wait began.
+    /// The active controller has changed since the wait began.
     NewController,
 }
 
@@ -90,11 +91,11 @@ impl fmt::Display for Event {
     }
 }
 
-/// Up to nine brokers in an order. A plan has them as a list.
+/// An ordered list of up to nine brokers. A plan's text writes it as a list.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Vec<i32>", into = "Vec<i32>")]
 pub struct Replicas(
-    /// The unused places are 0.
+    /// The brokers' ids. Unused slots are 0.
     pub [i32; 9],
 );
 

@@ -1,4 +1,4 @@
-//! Generates the faults that are aimed at a kind of request, a step or a file, and those that last.
+//! Generates faults that target a kind of request, a step or a file, and long-lasting disk faults.
 
 use ottla_client::messages::ApiKey;
 use ottla_sim::{Crash, draw::Stream};
@@ -42,7 +42,7 @@ const OF_CLIENTS: [ApiKey; 15] = [
     ApiKey::DeleteRecords,
 ];
 
-/// The files that are replaced by renaming their next version, or renamed before their removal.
+/// The files that are replaced by renaming a new version over them, or are renamed before they are deleted.
 const RENAMED: [File; 12] = [
     File::Segment,
     File::Compacted,
@@ -58,21 +58,22 @@ const RENAMED: [File; 12] = [
     File::Other,
 ];
 
-/// The number of kinds that [`Plan::aimed_faults`] knows.
+/// The number of fault kinds that [`Plan::aimed_faults`] can generate.
 pub(super) const KINDS: u64 = 17;
 
 pub(super) fn pick<T: Copy>(draw: &mut Stream, all: &[T]) -> T {
     all[draw.below(all.len() as u64) as usize]
 }
 
-/// A time up to `most_ms`, in which short ones are as likely as long ones.
+/// Generates a duration of up to `most_ms`. Short, medium and long durations are equally likely.
 fn time_ms(draw: &mut Stream, most_ms: u64) -> u64 {
     let most_ms = pick(draw, &[most_ms / 16, most_ms / 4, most_ms]).max(20);
     draw.range(most_ms / 4, most_ms)
 }
 
 impl Plan {
-    /// Generates a few faults of one kind that belong together, each with its time after the first. Some may not fit the plan.
+    /// Generates a group of related faults of one kind, each with its delay after the first. Some may be
+    /// invalid for this plan.
     pub(super) fn aimed_faults(&self, kind: u64, draw: &mut Stream) -> Vec<(u64, Fault)> {
         let node = draw.range(1, self.nodes as u64) as usize;
         let (any_node, for_ms) = (pick(draw, &[0, 0, node]), time_ms(draw, 4_000));
@@ -112,11 +113,12 @@ impl Plan {
         };
         // Many steps and requests occur only when leaders or in-sync sets change.
         let count = if kind < 9 { draw.below(3) } else { draw.below(2) };
-        let upsets = (0..count).map(|_| (draw.below(1_500), self.upset(draw)));
-        [(0, first)].into_iter().chain(upsets).collect()
+        let disruptions = (0..count).map(|_| (draw.below(1_500), self.disruption(draw)));
+        [(0, first)].into_iter().chain(disruptions).collect()
     }
 
-    /// A member restarts, and the coordinator fails at a step of the rebalance: its successor has to load that state.
+    /// A member restarts, and the coordinator fails during the rebalance, so that the next coordinator has to
+    /// load that intermediate state.
     fn interrupted_rebalance(&self, draw: &mut Stream) -> Vec<(u64, Fault)> {
         let (member, for_ms) = (draw.below(self.members.len() as u64) as usize, time_ms(draw, 8_000));
         let responses = [ApiKey::JoinGroup, ApiKey::SyncGroup, ApiKey::ConsumerGroupHeartbeat];
@@ -164,8 +166,8 @@ impl Plan {
         ]
     }
 
-    /// A short fault that changes a leader or an in-sync set.
-    pub(super) fn upset(&self, draw: &mut Stream) -> Fault {
+    /// Generates a short fault that changes a leader or an in-sync set.
+    pub(super) fn disruption(&self, draw: &mut Stream) -> Fault {
         let for_ms = time_ms(draw, 4_000);
         if self.nodes == 1 {
             return Fault::Down {

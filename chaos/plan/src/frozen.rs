@@ -4,7 +4,8 @@ use ottla_sim::draw::Draws;
 
 use super::{ErraticPlan, Event, Fault, Plan};
 
-/// Longer than the time in which the cluster must work around a blocked node.
+/// The duration of a long freeze. It exceeds the deadline by which the cluster must work around a blocked
+/// node.
 const LONG_MS: u64 = 10_000;
 /// The latest start of a long freeze.
 const LATEST_MS: u64 = 5_000;
@@ -13,10 +14,10 @@ impl Plan {
     pub(super) fn with_frozen_disks(mut self) -> Plan {
         let draw = &mut Draws::new(self.seed).stream("frozen disks", 0);
         self.machine.cores = draw.range(1, 4) as usize;
-        // Half of the freezes strike the active controller.
+        // Half of the freezes hit the active controller.
         let node = if draw.below(2) == 0 { 0 } else { draw.range(1, self.nodes as u64) as usize };
         if draw.below(8) == 0 && self.can_fail_over() && self.tiering.is_none() && self.queue.is_none() {
-            // The defaults of production, so that no short session hides a slow detection.
+            // Use the production defaults, so that a short session timeout does not hide slow detection.
             self.session_ms = 9_000;
             self.settings.push(("ottla.disk.stall.ms".into(), "2000".into()));
             self.hold = None;

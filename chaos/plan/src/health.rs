@@ -21,8 +21,8 @@ impl Section for HealthPlan {
 impl Plan {
     /// Gives health checks to a third of the plans.
     pub(super) fn with_health_checks_by_chance(self) -> Plan {
-        let is_drawn = Draws::new(self.seed).stream("has health checks", 0).below(3) == 0;
-        if is_drawn { self.with_health_checks() } else { self }
+        let is_chosen = Draws::new(self.seed).stream("has health checks", 0).below(3) == 0;
+        if is_chosen { self.with_health_checks() } else { self }
     }
 
     pub(super) fn with_health_checks(mut self) -> Plan {

@@ -1,5 +1,5 @@
-//! The part of a plan that holds a long operation half-way. Logs are tiny in a run, so it would otherwise end
-//! before any fault could meet it.
+//! The part of a plan that suspends a long operation half-way. Simulated logs are tiny, so the operation
+//! would otherwise finish before any fault could overlap with it.
 
 use ottla_sim::draw::Draws;
 use serde::{Deserialize, Serialize};
@@ -13,9 +13,9 @@ pub struct HoldPlan {
     pub operation: LongOperation,
     /// Operations are held from this time on, one after the other.
     pub at_ms: u64,
-    /// For how long each is held.
+    /// How long each operation is held.
     pub for_ms: u64,
-    /// How many are held.
+    /// How many operations are held.
     pub times: u64,
     /// What happens during each hold.
     pub meanwhile: Meanwhile,
@@ -28,7 +28,7 @@ pub enum LongOperation {
     Compaction,
     /// Compaction puts a new segment in place.
     Replacement,
-    /// A checkpoint covers its logs.
+    /// A checkpoint syncs its logs.
     Checkpoint,
     /// A follower truncates its log.
     Truncation,
@@ -51,11 +51,11 @@ pub enum LongOperation {
 pub enum Meanwhile {
     /// Clients, retention and the plan's faults go on.
     Nothing,
-    /// Its process ends.
+    /// The node's process crashes.
     Crash,
-    /// Its node loses power.
+    /// The node loses power.
     Power,
-    /// Its node is cut off from the others, so that leaders change.
+    /// The node is cut off from the others, so that leaders change.
     Cut,
     /// An operator removes records.
     Trim,
@@ -64,7 +64,7 @@ pub enum Meanwhile {
 }
 
 impl LongOperation {
-    /// The name that the broker gives to `Env::race` half-way through it.
+    /// The name that the broker passes to `Env::race` half-way through the operation.
     pub fn race_point(self) -> &'static str {
         match self {
             LongOperation::Compaction => "a compaction is under way",

@@ -1,5 +1,5 @@
-//! Later additions to drawn plans. Each kind draws from a stream of its own, so that a seed keeps the faults
-//! that it had before.
+//! Additional faults and workload options for generated plans. Each kind has its own random stream, so that
+//! adding one does not change a seed's other faults.
 
 use ottla_core::record::Codec;
 use ottla_sim::{
@@ -11,10 +11,11 @@ use super::{BrokerSetting, ClientPlan, Event, Fault, Plan, Setting, Timestamps};
 
 const YEAR_MS: i64 = 365 * 86_400_000;
 
-/// A name, one in how many seeds has some of these faults, and how one is drawn for a node of a plan.
+/// A kind of fault: the name of its random stream, its frequency (one in this many seeds), and a function
+/// that generates one for a given plan and node.
 type Kind = (&'static str, u64, fn(&mut Stream, &Plan, usize) -> Fault);
 
-/// Faults of any plan.
+/// The faults that any plan can have.
 const KINDS: [Kind; 8] = [
     ("slow syncs", 8, |draw, _, node| Fault::SlowSyncs { node, for_ms: draw.range(500, 15_000) }),
     ("failed reads", 8, |draw, _, node| Fault::FailedReads { node, one_in: draw.range(1, 50) }),
@@ -46,7 +47,7 @@ const KINDS: [Kind; 8] = [
     }),
 ];
 
-/// Faults of plans with several nodes: the other nodes hold what is lost, or refuse the copy.
+/// The faults that need a cluster, because the other nodes must hold the lost data or reject the cloned node.
 const KINDS_OF_CLUSTERS: [Kind; 3] = [
     ("copies", 4, |draw, _, node| Fault::Copy { node, for_ms: draw.range(200, 6_000) }),
     ("rot", 6, |draw, plan, node| Fault::Rot { node, partition: draw.below(plan.partitions as u64) as i32 }),
@@ -57,16 +58,16 @@ const KINDS_OF_CLUSTERS: [Kind; 3] = [
 ];
 
 impl Plan {
-    /// The plan with what its seed draws of all this.
-    pub(super) fn with_later(mut self) -> Plan {
+    /// Returns the plan with the additions that its seed selects.
+    pub(super) fn with_additions(mut self) -> Plan {
         let draws = Draws::new(self.seed);
-        self.draw_links(&mut draws.stream("links", 0));
-        self.draw_timestamps(&mut draws.stream("timestamps", 0));
-        self.draw_absent_timestamps(&mut draws.stream("no timestamps", 0));
-        self.draw_retention(&mut draws.stream("retention", 0));
-        self.draw_topics(&mut draws.stream("topics at once", 0));
-        self.draw_clocks(&mut draws.stream("wrong clocks", 0));
-        self.draw_transactions(&mut draws.stream("transactions", 0));
+        self.generate_links(&mut draws.stream("links", 0));
+        self.generate_timestamps(&mut draws.stream("timestamps", 0));
+        self.generate_absent_timestamps(&mut draws.stream("no timestamps", 0));
+        self.generate_retention(&mut draws.stream("retention", 0));
+        self.generate_topics(&mut draws.stream("topics at once", 0));
+        self.generate_clocks(&mut draws.stream("wrong clocks", 0));
+        self.generate_transactions(&mut draws.stream("transactions", 0));
         let cooperates = draws.stream("cooperative members", 0).below(3) == 0;
         self.members.iter_mut().for_each(|member| member.cooperates = cooperates);
         self.drops_futures = draws.stream("dropped futures", 0).below(4) == 0;
@@ -92,23 +93,25 @@ impl Plan {
         draw.range(1, self.nodes as u64) as usize
     }
 
-    /// In a sixth of the seeds links are long, and some lose what they carry.
-    fn draw_links(&mut self, draw: &mut Stream) {
+    /// In a sixth of the seeds, gives the links a high latency, and sometimes packet loss.
+    fn generate_links(&mut self, draw: &mut Stream) {
         if draw.below(6) == 0 {
             self.latency_ms = [5, 20, 100][draw.below(3) as usize];
             if self.latency_ms == 100 {
-                // Over such a link, a member that works nearly as long as a rebalance waits loses its place again and again.
+                // Over such a link, a member whose processing time is close to the rebalance timeout would be
+                // removed from the group repeatedly.
                 self.members.iter_mut().for_each(|member| member.work_ms = member.work_ms.min(1_500));
             }
             self.lost_one_in = [0, 1_000, 100][draw.below(3) as usize];
-            // No more than one batch of a partition is on its way: a client must not ask for more than fits.
+            // Only one batch per partition is in flight, so a producer must not write faster than the round
+            // trips allow.
             let least_ms = self.latency_ms / 2;
             self.clients.iter_mut().for_each(|client| client.every_ms = client.every_ms.max(least_ms));
         }
     }
 
-    /// In a fifth of the seeds records have other times than the present.
-    fn draw_timestamps(&mut self, draw: &mut Stream) {
+    /// In a fifth of the seeds, gives records timestamps in the past or the future.
+    fn generate_timestamps(&mut self, draw: &mut Stream) {
         if draw.below(5) != 0 {
             return;
         }
@@ -117,8 +120,8 @@ impl Plan {
         self.clients.iter_mut().for_each(|client| client.timestamps = ALL[draw.below(4) as usize]);
     }
 
-    /// In an eighth of the seeds records have no time where they would have the present.
-    fn draw_absent_timestamps(&mut self, draw: &mut Stream) {
+    /// In an eighth of the seeds, omits the timestamps of producers that would use the current time.
+    fn generate_absent_timestamps(&mut self, draw: &mut Stream) {
         if draw.below(8) != 0 {
             return;
         }
@@ -129,16 +132,17 @@ impl Plan {
         }
     }
 
-    /// In a quarter of the seeds without members records are removed when they are some seconds old.
-    fn draw_retention(&mut self, draw: &mut Stream) {
+    /// In a quarter of the seeds without group members or a size limit, sets a retention time of a few
+    /// seconds.
+    fn generate_retention(&mut self, draw: &mut Stream) {
         if draw.below(4) == 0 && self.members.is_empty() && self.retained_bytes == 0 {
             self.retained_ms = draw.range(6_000, 15_000);
             self.segment_ms = [200, 1_000, 5_000][draw.below(3) as usize];
         }
     }
 
-    /// In a sixth of the seeds many topics come and go at once, while checkpoints are made all the time.
-    fn draw_topics(&mut self, draw: &mut Stream) {
+    /// In a sixth of the seeds, creates and deletes many topics at once, during frequent checkpoints.
+    fn generate_topics(&mut self, draw: &mut Stream) {
         if draw.below(6) != 0 {
             return;
         }
@@ -149,18 +153,21 @@ impl Plan {
         }
     }
 
-    /// Every seed has a zombie. In a quarter of the seeds other clients write transactions too, and many more of them.
-    fn draw_transactions(&mut self, draw: &mut Stream) {
+    /// Gives every plan a zombie producer. A quarter of the seeds also get ordinary transactional producers,
+    /// which write many more transactions.
+    fn generate_transactions(&mut self, draw: &mut Stream) {
         self.zombies = 1;
         if draw.below(4) == 0 && !self.unclean {
             self.transactional = draw.range(1, 3) as usize;
         }
     }
 
-    /// In a fifth of the seeds wall clocks are wrong by an hour or by years for a while. Some nodes start with such a clock.
-    fn draw_clocks(&mut self, draw: &mut Stream) {
+    /// In a fifth of the seeds, makes wall clocks temporarily wrong by an hour or by years. Some nodes
+    /// restart with such a clock.
+    fn generate_clocks(&mut self, draw: &mut Stream) {
         let mut count = if draw.below(5) == 0 { draw.range(1, 3) } else { 0 };
-        // Two such clocks add up: then records from the future are old, and members would miss what retention removes.
+        // Two clock errors can add up, so that even records with future timestamps expire. Group members
+        // would then miss the records that retention deletes.
         let is_ahead =
             |client: &ClientPlan| matches!(client.timestamps, Timestamps::Future | Timestamps::Mixed);
         if !self.members.is_empty() && self.clients.iter().any(is_ahead) {

@@ -1,4 +1,4 @@
-//! A plan: all that a run does. It is drawn from a seed, or read from a text that was edited by hand.
+//! Plans. A plan describes one simulator run, and is either generated from a seed or parsed from text.
 
 mod absence;
 mod aim;
@@ -60,14 +60,15 @@ pub use self::{
     tiering::{StoreOutage, TieringPlan},
 };
 
-/// A run. Nodes are numbered from 1, clients, members and partitions from 0; times are milliseconds of the run.
+/// The description of a run. Nodes are numbered from 1, and clients, members and partitions from 0. Times are
+/// in simulated milliseconds.
 ///
 /// Read and write a plan with [`Plan::parse`] and `Display`. They convert the sections, from `queue` to `scenario`, which a
 /// plan's text lists among its `settings`. Serde alone skips them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Plan {
-    /// The seed of the schedule and of the world.
+    /// The seed for task scheduling and all other random choices during the run.
     pub seed: u64,
     /// How many nodes, including one that the operator adds.
     pub nodes: usize,
@@ -79,9 +80,9 @@ pub struct Plan {
     pub dedicated: usize,
     /// Simulated seconds under faults.
     pub seconds: u64,
-    /// Partitions of the topic that is judged.
+    /// The number of partitions of the checked topic, `history`.
     pub partitions: i32,
-    /// The replicas of each partition, if there are so many brokers.
+    /// The replication factor, capped at the number of brokers.
     #[serde(default = "three")]
     pub replicas: usize,
     /// The brokers of each partition, with its first leader first. If this is empty, the controller places them.
@@ -94,17 +95,17 @@ pub struct Plan {
     pub min_in_sync: usize,
     /// `unclean.leader.election.enable`.
     pub unclean: bool,
-    /// When a record is on disk.
+    /// When records are synced to disk.
     pub flush: Flush,
     /// The definition of a violation.
     pub oracle: Oracle,
-    /// In how many racks the nodes stand, in turn; 0: nobody says.
+    /// The number of racks, to which nodes are assigned in turn; 0 for no racks.
     pub racks: usize,
     /// `segment.ms` of the topic.
     pub segment_ms: u64,
-    /// `retention.bytes` of the topic; 0: all is kept.
+    /// `retention.bytes` of the topic; 0 for no limit.
     pub retained_bytes: u64,
-    /// `retention.ms` of the topic; 0: all is kept.
+    /// `retention.ms` of the topic; 0 for no limit.
     #[serde(default)]
     pub retained_ms: u64,
     /// `max.message.bytes` of the topic.
@@ -112,25 +113,28 @@ pub struct Plan {
     /// The longest latency of a link, in milliseconds.
     #[serde(default = "one")]
     pub latency_ms: u64,
-    /// One in so many segments of a connection is lost, and sent again later, until faults are over; 0: none is.
+    /// One in this many network segments is lost and retransmitted, until the faults end; 0 for no loss.
     #[serde(default)]
     pub lost_one_in: u64,
-    /// How many legal images of a disk are recovered at each power loss, beside the one that goes on.
+    /// How many additional crash images of a disk are recovered at each power loss, besides the one that the
+    /// run continues with.
     pub images: u64,
-    /// Clients that read the whole topic all the while, each from its start.
+    /// The number of consumers without a group. Each reads the whole topic from its start, throughout the
+    /// run.
     pub readers: usize,
-    /// The producing clients; each writes to the partition of its number.
+    /// The producers. Producer `n` writes to partition `n`.
     pub clients: Vec<ClientPlan>,
-    /// Clients that write transactions; one more copies what they have committed.
+    /// The number of transactional producers. One more client copies their committed records.
     #[serde(default)]
     pub transactional: usize,
-    /// More such clients, of either version of the protocol. Their requests come late or twice, and they go on after they
-    /// were replaced.
+    /// The number of additional transactional producers, of either protocol version. Their requests arrive
+    /// late or twice, and they continue after being fenced.
     #[serde(default)]
     pub zombies: usize,
     /// The members of the group that reads the topic.
     pub members: Vec<MemberPlan>,
-    /// Producers drop futures of `send` and `flush` at drawn moments, and members those of `commit`. Members always drop polls.
+    /// Whether producers drop the futures of `send` and `flush` at random moments, and members those of
+    /// `commit`. Members drop polls in any case.
     #[serde(default)]
     pub drops_futures: bool,
     /// Milliseconds between two recovery checkpoints. Each syncs the logs.
@@ -158,10 +162,11 @@ pub struct Plan {
     /// Clients that ask any replica of any topic for records and offsets. Each response is compared with the committed log.
     #[serde(default)]
     pub auditors: usize,
-    /// A second topic, whose partitions unlike clients share.
+    /// A second topic, whose partitions are shared by different kinds of clients.
     #[serde(default)]
     pub shared: Option<SharedPlan>,
-    /// Whether a fault that would find no target, or be weakened, waits for a few seconds until it can strike.
+    /// Whether a fault that would find no target, or be weakened, waits up to a few seconds until it can be
+    /// injected in full.
     #[serde(default)]
     pub postpones: bool,
     /// The faults, by time.
@@ -234,7 +239,7 @@ fn one() -> u64 {
     1
 }
 
-/// The replicas of before plans named them.
+/// The replication factor of a plan whose text does not give one.
 fn three() -> usize {
     3
 }
@@ -251,7 +256,7 @@ fn group_session_ms() -> u64 {
     6_000
 }
 
-/// When a record is on disk.
+/// When a record is synced to disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Flush {
     /// Before it is acknowledged (`log.flush.interval.messages=1`).
@@ -263,10 +268,12 @@ pub enum Flush {
 /// The definition of a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Oracle {
-    /// A broken promise of the configuration. Faults that the promise does not cover are replaced by lesser
-    /// ones: a node loses its disk, or the data in its page cache, only when the others have all of it.
+    /// A violation is a breach of the configuration's guarantees. Faults that those guarantees do not cover
+    /// are weakened: a node loses its disk, or the data in its page cache, only when the other nodes have all
+    /// of that data.
     Promise,
-    /// Every lost, repeated or reordered record, whatever was promised, under all faults as they are.
+    /// Every lost, duplicated or reordered record is a violation, regardless of the configuration. No fault
+    /// is weakened.
     Everything,
 }
 
@@ -274,7 +281,8 @@ pub enum Oracle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QuorumPlan {
-    /// Whether the first voters are found by their addresses, and not named by their ids.
+    /// Whether the initial voters are discovered through `controller.quorum.bootstrap.servers`, instead of
+    /// listed in `controller.quorum.voters`.
     pub is_found: bool,
     /// `metadata.log.max.record.bytes.between.snapshots`.
     pub snapshot_bytes: u64,
@@ -286,20 +294,20 @@ pub struct QuorumPlan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClientPlan {
-    /// Each record once.
+    /// Whether the producer is idempotent.
     pub idempotent: bool,
     /// 0, 1, or -1 for all.
     pub acks: i16,
-    /// How it compresses.
+    /// The compression codec.
     #[serde(with = "text::CodecText")]
     pub codec: Codec,
     /// Milliseconds between two records.
     pub every_ms: u64,
-    /// Bytes of a value, at most.
+    /// The upper bound for the random padding of a value, in bytes.
     pub value_bytes: u64,
-    /// One in so many records is larger than the topic takes; 0: none is.
+    /// One in this many records exceeds the topic's size limit; 0 for none.
     pub oversized_one_in: u64,
-    /// When its records say that they were made.
+    /// The timestamps of its records.
     #[serde(default)]
     pub timestamps: Timestamps,
 }
@@ -323,7 +331,7 @@ pub enum Fault {
         how: Crash,
         for_ms: u64,
     },
-    /// A node stands still.
+    /// A node's process is suspended.
     Pause {
         #[serde(with = "role")]
         node: usize,
@@ -356,13 +364,13 @@ pub enum Fault {
         node: usize,
         by_ms: i64,
     },
-    /// One in so many syncs of a node fails for a second; the process is then restarted.
+    /// One in `one_in` syncs of a node fails for a second; the process is then restarted.
     FailedSyncs {
         #[serde(with = "role")]
         node: usize,
         one_in: u64,
     },
-    /// One in so many writes of a node fails for a second; the process is then restarted.
+    /// One in `one_in` writes of a node fails for a second; the process is then restarted.
     FailedWrites {
         #[serde(with = "role")]
         node: usize,
@@ -373,13 +381,13 @@ pub enum Fault {
         #[serde(with = "role")]
         node: usize,
     },
-    /// An operator moves a partition to three nodes, drawn from a number.
+    /// An operator reassigns a partition to three nodes, which `drawn` selects.
     Reassign { partition: i32, drawn: u64 },
-    /// An operator moves a partition to these brokers. The first becomes its preferred leader.
+    /// An operator reassigns a partition to these brokers. The first becomes its preferred leader.
     ReassignTo { partition: i32, replicas: Replicas },
-    /// An operator gives up the move of a partition.
+    /// An operator cancels the reassignment of a partition.
     GiveUp { partition: i32 },
-    /// An operator asks for preferred leaders.
+    /// An operator requests a preferred leader election.
     Elect,
     /// A node loses its disk, and comes back with an empty one.
     LoseDisk {
@@ -387,30 +395,32 @@ pub enum Fault {
         node: usize,
         for_ms: u64,
     },
-    /// The processes of a node and of the next one end together, so that too few are in sync. The node comes back to copies
-    /// that are damaged where they were durable; the next one two seconds later.
+    /// A node and the next one crash together, so that too few replicas are in sync. The first returns with
+    /// replicas whose durable data is damaged, and the other returns two seconds later.
     Damage {
         #[serde(with = "role")]
         node: usize,
         for_ms: u64,
     },
-    /// The active controller goes down, and is all that either half of the others hears. When it has given its vote to one,
-    /// it goes down again, and the other half is all that it hears. Later all hear each other again.
+    /// The active controller restarts while the other nodes are split into two halves that can reach only it.
+    /// After it has voted for one half, it loses power, and then reaches only the other half. Later the
+    /// network heals. This tests that votes are durable.
     SplitVote { for_ms: u64 },
-    /// An operator lets a voter go.
+    /// An operator removes a node from the voters.
     RemoveVoter {
         #[serde(with = "role")]
         node: usize,
     },
-    /// A node and the other nodes do not hear each other; it and the clients do.
+    /// Traffic between a node and the other nodes is blocked. Clients still reach it.
     Cut {
         #[serde(with = "role")]
         node: usize,
         for_ms: u64,
     },
-    /// Every node is stopped as an operator stops it, and started again, one after the other, so long apart.
+    /// A rolling restart: each node in turn is shut down cleanly and started again, with `for_ms` between the
+    /// steps.
     Roll { for_ms: u64 },
-    /// Two nodes go down, and come back with each other's disks; later with their own.
+    /// Two nodes restart with each other's disks, and later with their own.
     SwapDisks {
         #[serde(with = "role")]
         node: usize,
@@ -418,17 +428,19 @@ pub enum Fault {
         other: usize,
         for_ms: u64,
     },
-    /// A node comes back with its disk as it was so long ago: from a backup, say. No promise covers that.
+    /// A node returns with its disk as it was `age_ms` earlier, as after a restore from a backup. No
+    /// guarantee covers this.
     StaleDisk {
         #[serde(with = "role")]
         node: usize,
         age_ms: u64,
     },
-    /// The nodes are cut off one by one, in an order drawn from a number, and come back in another.
+    /// The nodes are cut off one by one, in an order that `drawn` selects, and are reconnected in another
+    /// order.
     Swizzle { drawn: u64, for_ms: u64 },
     /// An operator removes the older half of a partition's records.
     Trim { partition: i32 },
-    /// An operator changes a setting of the topic. Nothing less is promised by it.
+    /// An operator changes a setting of the topic, without weakening the plan's guarantees.
     Configure { setting: Setting },
     /// An operator changes a setting of a running broker, or of all of them for `node` 0.
     ConfigureBrokers {
@@ -436,46 +448,50 @@ pub enum Fault {
         node: usize,
         setting: BrokerSetting,
     },
-    /// An operator creates a topic, writes to it, gives it more partitions and deletes it, so long apart.
+    /// An operator creates a topic, writes to it, adds partitions and deletes it, with `for_ms` between the
+    /// steps.
     SideTopic { for_ms: u64 },
-    /// The node that is at the event of this number, or at the next one of a node, meets a harm: its process or its power
-    /// ends before it goes on, it stands still after what it does just then, or it is cut off some milliseconds later.
+    /// Applies `harm` to the node of trace event number `event`, or of the next event that belongs to a node.
+    /// A crash or power loss happens before the node continues, a pause begins after its current step, and
+    /// isolation begins a few milliseconds later.
     AtEvent { event: u64, harm: Harm, for_ms: u64 },
-    /// A copy of a node's disk is started beside the node, at another address, for as long as nothing else goes wrong with
-    /// nodes: a copy that is alone is a node with an old disk ([`Fault::StaleDisk`]).
+    /// A second process starts at another address with a copy of a node's disk. It runs only until the next
+    /// fault of a node, because without the original it would be a node with an old disk
+    /// ([`Fault::StaleDisk`]).
     Copy {
         #[serde(with = "role")]
         node: usize,
         for_ms: u64,
     },
-    /// A node's wall clock is wrong, and then right again.
+    /// A node's wall clock jumps by `by_ms`, and later jumps back.
     WrongClock {
         #[serde(with = "role")]
         node: usize,
         by_ms: i64,
         for_ms: u64,
     },
-    /// So many topics come at once, are written to, grow and go, so long apart.
+    /// Like [`Fault::SideTopic`], for `count` topics at once.
     SideTopics { count: u64, for_ms: u64 },
-    /// One in so many reads of a node fails for a second; the process is then restarted.
+    /// One in `one_in` reads of a node fails for a second; the process is then restarted.
     FailedReads {
         #[serde(with = "role")]
         node: usize,
         one_in: u64,
     },
-    /// A byte of an old batch changes on a node's disk, and somebody reads the partition from its start.
+    /// A byte of an old batch changes on a node's disk, and a client reads the partition from its start.
     Rot {
         #[serde(with = "role")]
         node: usize,
         partition: i32,
     },
-    /// A sector of an old batch cannot be read any more on a node's disk, and somebody reads the partition from its start.
+    /// A sector of an old batch becomes unreadable on a node's disk, and a client reads the partition from
+    /// its start.
     BadSector {
         #[serde(with = "role")]
         node: usize,
         partition: i32,
     },
-    /// No sync of a node completes for so long.
+    /// No sync of a node completes for `for_ms`.
     SlowSyncs {
         #[serde(with = "role")]
         node: usize,
@@ -487,38 +503,40 @@ pub enum Fault {
         node: usize,
         for_ms: u64,
     },
-    /// A node's disk is full until an operator makes room; the process goes on.
+    /// A node's disk is full until an operator frees space. The process is not restarted.
     NoRoom {
         #[serde(with = "role")]
         node: usize,
         for_ms: u64,
     },
-    /// Another program takes the room that was there for one in so many writes of records; the process goes on.
+    /// One in `one_in` writes of records runs out of disk space after the free-space check has passed, as if
+    /// another program had used the space. The process is not restarted.
     TakenRoom {
         #[serde(with = "role")]
         node: usize,
         one_in: u64,
         for_ms: u64,
     },
-    /// No disk of any node can be read, as when they share one behind a network; the processes go on.
+    /// All reads fail on all nodes, as in an outage of shared storage. The processes are not restarted.
     NoReads { for_ms: u64 },
-    /// A node is told to stop, and started again, twice. One operation of its disk fails while it stops, and one that reads
-    /// while it starts or later: those of these numbers, or none for 0.
+    /// A node is stopped and started twice. Disk operation number `stopping` fails during the first shutdown,
+    /// and read number `starting` fails during the following start or later. 0 means no failure.
     FailedOnce {
         #[serde(with = "role")]
         node: usize,
         stopping: u64,
         starting: u64,
     },
-    /// A fault whose node is found when it begins.
+    /// Applies `harm` to the node that has the role `who` when the fault begins.
     At { who: Who, harm: Harm, for_ms: u64 },
-    /// A member of the group ends and comes back.
+    /// A member of the group goes down and restarts.
     MemberDown { member: usize, for_ms: u64 },
-    /// A member of the group stands still.
+    /// A member of the group is suspended.
     MemberPause { member: usize, for_ms: u64 },
     /// Every connection of a member is reset.
     MemberReset { member: usize },
-    /// One in so many requests of an API, or responses to them, meets a fate: those from or to `node`, or all for 0.
+    /// Applies `fate` to one in `one_in` requests of an API, or responses to them. It affects messages from
+    /// or to `node`, or all messages if `node` is 0.
     Message {
         api: Api,
         #[serde(default)]
@@ -530,7 +548,8 @@ pub enum Fault {
         fate: Fate,
         for_ms: u64,
     },
-    /// The next request of an API, or response to one, meets a fate: the next from or to `node`, or any for 0.
+    /// Applies `fate` to the next request of an API, or the next response to one. It affects a message from
+    /// or to `node`, or any message if `node` is 0.
     NextMessage {
         api: Api,
         #[serde(default)]
@@ -539,7 +558,8 @@ pub enum Fault {
         node: usize,
         fate: Fate,
     },
-    /// Each task that comes to a race point is held there for `by_ms`: on `node`, or on all nodes for 0.
+    /// Each task that reaches a race point is held there for `by_ms`. It affects `node`, or all nodes if
+    /// `node` is 0.
     Stall {
         #[serde(default, with = "role")]
         node: usize,
@@ -547,7 +567,7 @@ pub enum Fault {
         by_ms: u64,
         for_ms: u64,
     },
-    /// The next time that `node`, or any node for 0, takes a step, it meets a harm. This happens so many `times`.
+    /// Applies `harm` to `node`, or to any node if that is 0, the next `times` times that it takes `step`.
     AtStep {
         #[serde(default, with = "role")]
         node: usize,
@@ -557,7 +577,8 @@ pub enum Fault {
         #[serde(default = "one")]
         times: u64,
     },
-    /// One in so many operations of a node's disk fails, across restarts. In the end an operator restarts the process.
+    /// One in `one_in` operations of a node's disk fails, even across restarts. At the end an operator
+    /// restarts the process.
     FailingDisk {
         #[serde(with = "role")]
         node: usize,
@@ -565,7 +586,7 @@ pub enum Fault {
         one_in: u64,
         for_ms: u64,
     },
-    /// A node's process ends, and one file of a kind is damaged before it starts again.
+    /// A node's process crashes, and one file of the given kind is damaged before it restarts.
     Corrupt {
         #[serde(with = "role")]
         node: usize,
@@ -573,14 +594,15 @@ pub enum Fault {
         damage: Damage,
         for_ms: u64,
     },
-    /// An operator reassigns a partition of any topic to as many nodes as the plan has replicas, chosen by a number.
+    /// An operator reassigns a partition of any topic to as many nodes as the plan has replicas. `drawn`
+    /// selects the nodes.
     Move { topic: Topic, partition: i32, drawn: u64 },
     /// An operator removes the older half of the records of a partition of the shared topic.
     TrimShared { partition: i32 },
 }
 
 impl Fault {
-    /// How long the fault lasts, in milliseconds; `None` for one that is over at once.
+    /// How long the fault lasts, in milliseconds; `None` for a fault without a duration field.
     pub fn lasts_ms(&mut self) -> Option<&mut u64> {
         match self {
             Fault::Down { for_ms, .. }
@@ -619,7 +641,7 @@ impl Fault {
     }
 }
 
-/// A setting of the topic, and what it becomes.
+/// A topic setting and its new value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Setting {
     /// `min.insync.replicas`: the plan's, or more.
@@ -628,11 +650,11 @@ pub enum Setting {
     SegmentMs(u64),
     /// `max.message.bytes`.
     MessageBytes(u64),
-    /// `compression.type`: what producers send is compressed anew.
+    /// `compression.type`: the broker recompresses the producers' batches with this codec.
     Compression(#[serde(with = "text::CodecText")] Codec),
 }
 
-/// A setting of running brokers, and what it becomes.
+/// A dynamic broker setting and its new value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BrokerSetting {
     /// `min.insync.replicas`: the plan's, or more.
@@ -646,7 +668,7 @@ pub enum BrokerSetting {
 }
 
 impl BrokerSetting {
-    /// Kafka's name of the setting, and the value as it is given.
+    /// Returns Kafka's name for the setting, and the new value.
     pub fn named(self) -> (&'static str, u64) {
         match self {
             BrokerSetting::MinInSync(min) => ("min.insync.replicas", min as u64),
@@ -662,7 +684,7 @@ impl BrokerSetting {
 pub enum Who {
     /// The leader of a partition.
     Leader(i32),
-    /// A replica of a partition that does not lead it: the first, the second, and so on.
+    /// The partition's follower with this index, counted from 0.
     Follower(i32, usize),
     /// The one replica of a partition that is in sync, if there is only one.
     LastInSync(i32),
@@ -675,13 +697,13 @@ pub enum Who {
 /// The effect of an aimed fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Harm {
-    /// The process ends.
+    /// The process crashes.
     Process,
-    /// The power goes.
+    /// The node loses power.
     Power,
     /// The disk is lost.
     Disk,
-    /// The node stands still.
+    /// The process is suspended.
     Pause,
     /// The node is cut off from the other nodes and the clients.
     Isolate,
@@ -698,7 +720,7 @@ impl Plan {
         if self.voters == 0 { self.nodes } else { self.voters.min(self.nodes) }
     }
 
-    /// The value that `settings` gives to a numeric setting of the brokers.
+    /// The value of a numeric broker setting in `settings`, if it is set there.
     pub fn setting(&self, name: &str) -> Option<u64> {
         self.settings.iter().rfind(|(given, _)| given == name)?.1.parse().ok()
     }
@@ -727,7 +749,7 @@ impl Plan {
 }
 
 impl fmt::Display for Plan {
-    /// The text that [`Plan::parse`] reads: a line for each client, member and event.
+    /// Writes the text that [`Plan::parse`] reads, with a line for each client, member and event.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let pretty = ron::ser::PrettyConfig::new().depth_limit(2).separate_tuple_members(false);
         let listed = Plan { settings: self.listed_settings(), ..self.clone() };

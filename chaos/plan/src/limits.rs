@@ -1,6 +1,7 @@
-//! Small limits for the settings that the table of settings cannot vary: their extremes, and those that go together.
+//! Small values for the broker settings that `table.rs` cannot vary: extreme values, and settings that must
+//! change together.
 
-/// Settings of brokers with small limits and short times. The settings of one row go together.
+/// Broker settings with small limits and short durations. The settings in one row are applied together.
 pub(super) const LIMITS: &[&[(&str, &[&str])]] = &[
     &[("max.incremental.fetch.session.cache.slots", &["0", "1", "3"])],
     &[("replica.fetch.wait.max.ms", &["50", "200"]), ("replica.socket.timeout.ms", &["1500", "5000"])],
@@ -30,7 +31,8 @@ pub(super) const LIMITS: &[&[(&str, &[&str])]] = &[
     ],
 ];
 
-/// The same for settings that would starve a cluster with slow links, or with the load of a long plan.
+/// Like [`LIMITS`], for settings that would starve a cluster with slow links, or under the load of a long
+/// plan.
 pub(super) const LIMITS_OF_FAST_LINKS: &[&[(&str, &[&str])]] = &[
     &[("replica.fetch.max.bytes", &["1", "1000"])],
     &[("replica.fetch.response.max.bytes", &["1", "3000"])],

@@ -1,11 +1,11 @@
-//! Short plans that each exercise one mechanism, for a fault at each of their events.
+//! Short plans that each exercise one mechanism, so that a search can inject a fault at each of their events.
 
 use ottla_client::group::Protocol;
 use ottla_sim::Crash;
 
 use super::{Event, Fault, MemberPlan, Plan, SharedPlan, Topic};
 
-/// A mechanism of the broker, and a short plan in which it works.
+/// A mechanism of the broker, and a short plan that exercises it.
 #[derive(Clone, Copy, Debug)]
 pub struct Mechanism {
     /// The name for `exhaustive --mechanism`.
@@ -83,7 +83,7 @@ impl Mechanism {
         }),
     ];
 
-    /// The plan for so many nodes, or for as many as it needs.
+    /// Returns the mechanism's plan for `nodes` nodes, or for more if it needs them.
     pub fn plan(&self, nodes: usize) -> Plan {
         (self.build)(Plan::short(nodes.max(self.nodes)))
     }
@@ -98,7 +98,7 @@ const fn mechanism(
     Mechanism { name, description, nodes, build }
 }
 
-/// Leaves one slow producer of a plan's clients, so that most events belong to the mechanism.
+/// Removes all clients except one slow producer, so that most events belong to the mechanism.
 fn quiet(mut plan: Plan, seconds: u64, events: &[(u64, Fault)]) -> Plan {
     plan.clients.truncate(1);
     plan.clients[0].every_ms = 100;

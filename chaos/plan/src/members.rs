@@ -34,7 +34,7 @@ impl Plan {
         (is_added && is_spare && self.can_change_members()).then_some(self.nodes)
     }
 
-    /// The node that the operator sets out to remove. A plan has at most one.
+    /// The node that the operator tries to remove. A plan has at most one.
     pub fn removed_node(&self) -> Option<usize> {
         self.operator.iter().find_map(|step| match *step {
             OperatorStep::RemoveNode { node, .. } => self.can_remove(node).then_some(node),
@@ -42,7 +42,7 @@ impl Plan {
         })
     }
 
-    /// Whether a cluster of these nodes keeps the plan's promises without one of them.
+    /// Whether a cluster of `members` still meets the plan's guarantees without `node`.
     pub fn can_spare(&self, members: &[usize], node: usize) -> bool {
         let brokers = members.iter().filter(|member| self.brokers().contains(*member)).count();
         let voters = members.iter().filter(|member| self.is_controller(**member)).count();
@@ -60,7 +60,8 @@ impl Plan {
         self.can_change_members() && self.can_spare(&all, node) && !holds_registrations
     }
 
-    /// The checker of an odd settings file expects its broker, and the others, to be registered throughout.
+    /// Whether the operator may add or remove nodes. If one broker has a different settings file, its checker
+    /// expects all brokers to stay registered throughout the run.
     fn can_change_members(&self) -> bool {
         let has_odd_file = self.defaults.is_some_and(|defaults| defaults.odd_file != OddFile::Same);
         self.nodes >= 3 && self.scenario.is_none() && !has_odd_file
@@ -80,7 +81,8 @@ impl Plan {
         self
     }
 
-    /// Only a plan with an operator grows for that: in others, a cut may name each of the nodes.
+    /// Makes some controllers dedicated. Only a plan with an operator gets additional nodes for this, because
+    /// in other plans a network partition may already list every node.
     fn dedicate_controllers(&mut self, draw: &mut Stream) {
         let nodes_max = if self.operator.is_empty() { self.nodes } else { NODES_MAX };
         let wanted = pick(draw, &[1, 3, 3]).min(self.voters());

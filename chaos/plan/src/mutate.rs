@@ -1,4 +1,4 @@
-//! Derives a plan from one that reached something rare.
+//! Derives new plans from one whose run reached a rare state.
 
 use ottla_sim::draw::{Draws, Stream};
 
@@ -7,7 +7,7 @@ use super::{
     faults::{KINDS, pick},
 };
 
-/// Plans stop growing here: the runs of larger ones are slow, and their faults weaken each other.
+/// The maximum number of events. Larger plans run slowly, and their faults weaken each other.
 const EVENTS_MAX: usize = 30;
 
 impl Plan {
@@ -30,7 +30,7 @@ impl Plan {
                 let mut at_ms = at_ms;
                 for _ in 0..draw.range(1, 3) {
                     at_ms += pick(draw, &[1, 5, 30, 300]) + draw.below(5);
-                    plan.events.push(Event::at(at_ms, self.upset(draw)));
+                    plan.events.push(Event::at(at_ms, self.disruption(draw)));
                 }
             }
             6 if draw.below(3) != 0 => plan.add_race(at_ms.saturating_sub(1), draw),

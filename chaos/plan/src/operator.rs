@@ -24,10 +24,11 @@ pub enum OperatorStep {
     /// A broker is stopped, and the shared topic, or else the history topic, is moved off it. After `for_ms`, the topic is moved
     /// back and the broker is started.
     MoveAndBack { node: usize, for_ms: u64 },
-    /// That topic gets `count` replicas, and after `for_ms` the plan's number again. An operator who `gives_up` cancels the
-    /// first change at once.
+    /// The shared topic, or else the history topic, gets `count` replicas, and after `for_ms` the plan's
+    /// number again. An operator who `gives_up` cancels the first change at once.
     Replicate { count: usize, for_ms: u64, gives_up: bool },
-    /// A new topic gets settings and records. The settings are reset, and it stays idle for `for_ms`.
+    /// A new topic gets settings and records. The settings are then reset, and the topic stays idle for
+    /// `for_ms`.
     Reconfigure { for_ms: u64 },
     /// After the last fault, a new topic takes records without syncing them. Its `flush.messages` is reset, it stays idle until
     /// a checkpoint has passed, and all nodes lose power.
@@ -115,7 +116,7 @@ fn any_node(draw: &mut Stream, plan: &Plan) -> usize {
     draw.range(1, plan.nodes as u64) as usize
 }
 
-/// A time that mostly lets compaction remove a tombstone of the shared topic.
+/// Generates a duration that is usually long enough for compaction to remove a tombstone of the shared topic.
 fn absence_ms(draw: &mut Stream, plan: &Plan) -> u64 {
     let compacted = plan.shared.filter(|shared| shared.compact && draw.below(4) != 0);
     let least_ms = compacted.map_or(0, |shared| shared.tombstone_ms + 2_500);
@@ -171,7 +172,8 @@ fn remove_voter(draw: &mut Stream, plan: &Plan) -> OperatorStep {
     OperatorStep::RemoveVoter { node: draw.range(1, plan.voters() as u64) as usize }
 }
 
-/// Mostly turns compaction on or off. Half of the steps set a limit.
+/// Generates a cleanup change, which usually turns compaction on or off. Half of these steps set a retention
+/// limit.
 fn change_cleanup(draw: &mut Stream, plan: &Plan) -> OperatorStep {
     let is_compacted = plan.shared.is_some_and(|shared| shared.compact);
     let limit = draw.below(4);
@@ -189,7 +191,7 @@ fn finalize(draw: &mut Stream, plan: &Plan) -> OperatorStep {
 }
 
 /// Whether a fault may leave a node with files that are damaged or not its own.
-pub(super) fn spoils_backups(fault: Fault) -> bool {
+pub(super) fn invalidates_backups(fault: Fault) -> bool {
     matches!(
         fault,
         Fault::Damage { .. }
@@ -201,7 +203,8 @@ pub(super) fn spoils_backups(fault: Fault) -> bool {
 }
 
 impl Plan {
-    /// The fewest replicas that the operator leaves a partition. With fewer, the plan's promises would not hold.
+    /// The lowest replication factor that the operator may set. With fewer replicas, the plan's guarantees
+    /// would not hold.
     pub fn fewest_replicas(&self) -> usize {
         let raises_minimum = self.events.iter().any(|event| {
             matches!(
@@ -216,7 +219,7 @@ impl Plan {
         self.min_in_sync.max(2).min(self.replicas())
     }
 
-    /// Whether the operator can take a step in this cluster, and the checkers can judge what follows.
+    /// Whether the operator can take a step in this cluster, and the checkers can verify the result.
     pub fn fits_step(&self, step: OperatorStep) -> bool {
         let nodes = 1..=self.nodes;
         let brokers = self.brokers();
@@ -239,7 +242,7 @@ impl Plan {
                     && self.tiering.is_none()
                     && self.defaults.is_none()
             }
-            // They also take the partitions from it.
+            // Those checkers also take the number of partitions from the plan.
             OperatorStep::AddPartition => {
                 let is_in_use = self.shared.is_some_and(|shared| shared.producers > 0 && shared.members > 0);
                 is_in_use && self.queue.is_none() && self.tiering.is_none()
@@ -284,10 +287,11 @@ impl Plan {
 
     /// Whether a node's files are its own and undamaged, and hold all of its records.
     fn has_sound_backups(&self) -> bool {
-        self.tiering.is_none() && !self.events.iter().any(|event| spoils_backups(event.fault))
+        self.tiering.is_none() && !self.events.iter().any(|event| invalidates_backups(event.fault))
     }
 
-    /// Gives an operator to half of the plans of several nodes. A plan with a single fault is about the wait for its end.
+    /// Gives an operator to half of the cluster plans. Plans with a single fault get none, because they test
+    /// progress while that fault lasts.
     pub(super) fn with_operator_by_chance(self) -> Plan {
         let is_chosen = Draws::new(self.seed).stream("has operator", 0).below(2) == 0;
         if is_chosen && self.events.len() > 1 { self.with_operator() } else { self }
@@ -303,7 +307,8 @@ impl Plan {
             let at = draw.below(fitting.len() as u64) as usize;
             chosen.push(fitting.remove(at));
         }
-        // It waits for the last fault, which the other steps are to meet.
+        // `ResetFlush` comes last, because it waits for the last fault, and the other steps should overlap
+        // with the faults.
         chosen.sort_by_key(|step| *step == OperatorStep::ResetFlush);
         if !chosen.is_empty() {
             chosen.insert(0, OperatorStep::Wait { for_ms: draw.below(3_000) });

@@ -1,18 +1,18 @@
-//! Reads a plan's text. A message about a mistake has its line, and the forms that are valid there.
+//! Parses a plan's text. An error message gives the line number and the forms that are valid there.
 
 use super::{Fault, Plan};
 
 impl Plan {
-    /// Reads the text of a plan.
+    /// Parses the text of a plan.
     ///
     /// # Errors
-    /// The text is no plan, or its values do not fit together.
+    /// The text is not a plan, or its values are inconsistent.
     pub fn parse(text: &str) -> Result<Plan, String> {
         let mut plan: Plan = ron::from_str(text).map_err(|e| describe(text, &e))?;
         plan.read_sections()?;
         plan.validate().map_err(|why| {
-            let is_it = |event| plan.validate_fault(event).is_err_and(|of_fault| of_fault == why);
-            let line = match plan.events.iter().position(is_it) {
+            let caused_error = |event| plan.validate_fault(event).is_err_and(|of_fault| of_fault == why);
+            let line = match plan.events.iter().position(caused_error) {
                 Some(at) => lines_with(text, "fault:").nth(at),
                 None => why
                     .split([' ', ':'])
@@ -44,10 +44,10 @@ fn describe(text: &str, error: &ron::error::SpannedError) -> String {
     format!("line {number}, column {column}: {why}\n    {}{form}", line.trim())
 }
 
-/// What is wrong with a text in RON.
+/// Describes a RON syntax error.
 pub(crate) fn reason(error: &ron::Error) -> String {
     match error {
-        // RON takes a value in the place of a field's name for a name that needs quoting.
+        // If a value appears where a field name belongs, RON reports it as a name that needs quoting.
         ron::Error::SuggestRawIdentifier(_) | ron::Error::ExpectedIdentifier => "expected a name".to_owned(),
         other => other.to_string(),
     }

@@ -8,7 +8,7 @@ use super::{
     Api, Event, Fate, Fault, Harm, Plan, Point, SharedPlan, Step, Topic, faults::pick, section::Section,
 };
 
-/// The APIs of workers, and those that their brokers send for them.
+/// The APIs that workers use, and those that brokers use on their behalf.
 const APIS: [ApiKey; 8] = [
     ApiKey::ShareFetch,
     ApiKey::ShareAcknowledge,
@@ -48,21 +48,21 @@ pub struct QueuePlan {
     pub backoff_ms: u64,
     /// Whether the backoff doubles with each delivery.
     pub exponential: bool,
-    /// One record in four is due up to so long after it was sent.
+    /// One record in four is due up to this long after it was sent.
     pub delay_ms: u64,
-    /// One in so many records is due the next day.
+    /// One in this many records is due the next day.
     pub tomorrow_one_in: u64,
-    /// One in so many deliveries is released.
+    /// One in this many deliveries is released.
     pub release_one_in: u64,
-    /// One in so many deliveries is rejected.
+    /// One in this many deliveries is rejected.
     pub reject_one_in: u64,
-    /// One in so many records is released at every delivery.
+    /// One in this many records is released at every delivery.
     pub poison_one_in: u64,
-    /// After one in so many polls, a worker stalls until about the end of its locks.
+    /// After one in this many polls, a worker stalls until about the time when its locks expire.
     pub stall_one_in: u64,
-    /// After one in so many polls, a worker renews its locks and works for longer than one lasts.
+    /// After one in this many polls, a worker renews its locks and works for longer than the lock duration.
     pub renew_one_in: u64,
-    /// A worker closes, crashes or loses power after about so long, and starts again.
+    /// A worker closes, crashes or loses power after about this long, and restarts.
     pub restart_ms: u64,
     /// At this time an operator stops the workers, and resets the group's offsets.
     pub reset_ms: u64,
@@ -82,7 +82,7 @@ pub enum DeadLetters {
 /// The order of a queue's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
-    /// They have none.
+    /// Records are delivered in any order.
     Off,
     /// A record waits for the earlier ones with its key.
     Key,
@@ -125,7 +125,8 @@ impl Section for QueuePlan {
 }
 
 impl QueuePlan {
-    /// Whether a run cannot wait for a lock to expire. Only the end of its session then frees a record that nobody acknowledges.
+    /// Whether locks last too long to expire during a run. An unacknowledged record is then released only
+    /// when its worker's session ends.
     pub fn has_long_locks(&self) -> bool {
         30_000 < self.lock_ms
     }
@@ -166,8 +167,8 @@ impl QueuePlan {
 }
 
 impl Plan {
-    /// Returns the plan with the queue of its seed, and with faults that are aimed at it. A plan that has a queue stays as it is.
-    /// One without a shared topic gets that too.
+    /// Returns the plan with a queue generated from its seed, and with faults that target the queue. A plan
+    /// that already has a queue is unchanged. A plan without a shared topic also gets that topic.
     pub fn with_queue(mut self) -> Plan {
         if self.queue.is_some() {
             return self;

@@ -1,4 +1,5 @@
-//! Chains of aimed faults that lead through narrow windows. Each fault waits for a step that the one before causes.
+//! Chains of targeted faults that hit narrow timing windows. Each fault waits for a step that the previous
+//! one causes.
 
 use ottla_client::messages::ApiKey;
 use ottla_sim::{Crash, draw::Stream};
@@ -15,13 +16,13 @@ fn at_step(step: Step, harm: Harm, for_ms: u64) -> Fault {
 }
 
 impl Plan {
-    /// Adds a race from `at_ms` on. Some of its faults may not fit the plan.
+    /// Adds a race that starts at `at_ms`. Some of its faults may be invalid for this plan.
     pub(super) fn add_race(&mut self, at_ms: u64, draw: &mut Stream) {
         let faults = self.race(draw);
         self.events.extend(faults.into_iter().map(|(after, fault)| Event::at(at_ms + after, fault)));
     }
 
-    /// Generates the faults of one race, each with its time after the first.
+    /// Generates the faults of one race, each with its delay after the first.
     fn race(&self, draw: &mut Stream) -> Vec<(u64, Fault)> {
         let (for_ms, harm) =
             (draw.range(300, 3_500), pick(draw, &[Harm::Cut, Harm::Power, Harm::Process, Harm::Pause]));
@@ -104,7 +105,7 @@ impl Plan {
                 let down = Fault::At { who: Who::Follower(partition, 0), harm: Harm::Process, for_ms: 2_000 };
                 vec![(0, set(self.replicas())), (300, down), (draw.range(600, 1_500), set(self.min_in_sync))]
             }
-            // A leader reopens its log while its proposal is on the way, and the follower is gone again.
+            // A leader reopens its log while its proposal is in flight, and the follower is down again.
             8 => {
                 let (follower, nodes) = (draw.below(self.nodes as u64) as usize, self.nodes);
                 let leader = (follower + draw.range(1, nodes as u64 - 1) as usize) % nodes;
@@ -131,7 +132,7 @@ impl Plan {
                     (draw.range(300, 1_000), hit(Who::Leader(partition), harm)),
                 ]
             }
-            // Replicas fail while transactions have their records, and wait for their end.
+            // Replicas fail while transactions have written their records but have not ended yet.
             10 => {
                 let (api, fate) = (Api(ApiKey::EndTxn), Fate::Delay(300));
                 vec![

@@ -11,7 +11,7 @@ use super::{Fault, Topic, Who};
 /// The number of the first role, and how many each kind of role has.
 const FIRST: usize = 1 << 28;
 const PER_KIND: usize = 1 << 20;
-/// The most followers of a partition that a number tells apart.
+/// The maximum number of followers per partition that the encoding distinguishes.
 const FOLLOWERS: usize = 16;
 
 const FORMS: &str = r#"a node is a number, or "controller", "coordinator", "leader", "follower", "follower 1" or "last in sync", the last four perhaps followed by " of history-2""#;
@@ -41,7 +41,7 @@ impl Who {
         })
     }
 
-    /// The role as a plan's text has it.
+    /// The role's name in a plan's text.
     fn text(self) -> String {
         let topic = Topic::History.name();
         match self {
@@ -112,13 +112,13 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     deserializer.deserialize_any(NodeOrRole)
 }
 
-/// A fault's node in words.
+/// Returns the display name of a fault's node or role.
 pub(super) fn words(node: usize) -> String {
     Who::of_node(node).map_or_else(|| format!("b{node}"), |who| who.to_string())
 }
 
 impl Fault {
-    /// The nodes that it names. Each may be a [role](Who::of_node).
+    /// The nodes that the fault names. Each may be a [role](Who::of_node).
     pub fn nodes_mut(&mut self) -> Vec<&mut usize> {
         match self {
             Fault::Block { from: one, to: other, .. } | Fault::SwapDisks { node: one, other, .. } => {
@@ -158,12 +158,13 @@ impl Fault {
         }
     }
 
-    /// The roles among them.
+    /// The roles that the fault names in place of nodes.
     pub fn roles(mut self) -> Vec<Who> {
         self.nodes_mut().into_iter().filter_map(|node| Who::of_node(*node)).collect()
     }
 
-    /// Returns the fault with the nodes that have its roles, or `None` if nobody has one of them.
+    /// Returns the fault with each role replaced by its current node, or `None` if no node has one of the
+    /// roles.
     pub fn resolved(mut self, mut find: impl FnMut(Who) -> Option<usize>) -> Option<Fault> {
         for node in self.nodes_mut() {
             if let Some(who) = Who::of_node(*node) {

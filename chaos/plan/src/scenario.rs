@@ -1,4 +1,4 @@
-//! The part of a plan that names a subsystem's scenario, its further nodes and its features.
+//! The part of a plan that names a subsystem's scenario, its additional nodes and its features.
 
 use super::{Fault, Plan};
 
@@ -49,10 +49,10 @@ impl Plan {
         self.scenario.as_ref().map_or(0, |scenario| scenario.processes)
     }
 
-    /// The plan's scenario, to change it.
+    /// Returns the plan's scenario for modification.
     ///
     /// # Panics
-    /// The plan has none.
+    /// The plan has no scenario.
     pub fn scenario_mut(&mut self) -> &mut ScenarioPlan {
         self.scenario.as_mut().expect("the plan has a scenario")
     }
@@ -72,7 +72,7 @@ impl Plan {
         }
     }
 
-    /// An event or a fault in words, with the [host names](Plan::host) of a scenario's nodes.
+    /// Describes an event or a fault, using the [host names](Plan::host) of a scenario's nodes.
     pub fn in_words(&self, event: &impl ToString) -> String {
         let name = |word: &str| {
             let node: usize = word.strip_prefix('b')?.parse().ok()?;
@@ -141,9 +141,9 @@ impl Plan {
         Ok(())
     }
 
-    /// Whether a fault names a peer or a process, and is of a kind that can strike them.
+    /// Whether a fault targets a peer or a process, and is of a kind that applies to such a node.
     pub(super) fn fits_scenario_node(&self, fault: Fault) -> bool {
-        let is_further = |node: usize| self.nodes < node && node <= self.hosts();
+        let is_additional = |node: usize| self.nodes < node && node <= self.hosts();
         match fault {
             Fault::Down { node, .. }
             | Fault::Pause { node, .. }
@@ -151,9 +151,9 @@ impl Plan {
             | Fault::Cut { node, .. }
             | Fault::Reset { node }
             | Fault::Jump { node, .. }
-            | Fault::WrongClock { node, .. } => is_further(node),
-            Fault::LoseDisk { node, .. } => is_further(node) && self.nodes + self.peers() < node,
-            Fault::Block { from, to, .. } => from != to && 0 < from.min(to) && is_further(from.max(to)),
+            | Fault::WrongClock { node, .. } => is_additional(node),
+            Fault::LoseDisk { node, .. } => is_additional(node) && self.nodes + self.peers() < node,
+            Fault::Block { from, to, .. } => from != to && 0 < from.min(to) && is_additional(from.max(to)),
             _ => false,
         }
     }

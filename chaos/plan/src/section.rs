@@ -7,13 +7,14 @@ use super::{
     TieringPlan, operator, scenario,
 };
 
-/// A struct whose fields are numbers and words.
+/// A section of a plan: a struct whose field values are numbers or single words.
 pub(super) trait Section: Serialize + DeserializeOwned + Default {
     /// The part of its settings' names before the dot.
     const NAME: &'static str;
-    /// What messages call it.
+    /// The noun that error messages use for the section.
     const NOUN: &'static str;
-    /// The field that is listed even with its default value, so that the section is there.
+    /// The field that is listed even with its default value, so that the text shows that the section is
+    /// present.
     const ALWAYS_LISTED: &'static str;
 
     /// Returns the name and the value of each field, as a plan's text has them.
@@ -85,7 +86,8 @@ impl Plan {
         .concat()
     }
 
-    /// Returns the plan as if its text lacked one of the [listed settings](Plan::listed_settings). `None` if that is no plan.
+    /// Returns the plan as if its text lacked one of the [listed settings](Plan::listed_settings). Returns
+    /// `None` if the remaining settings cannot be parsed.
     pub fn without_setting(&self, name: &str) -> Option<Plan> {
         let mut plan = Plan { settings: self.listed_settings(), ..self.clone() };
         plan.settings.retain(|(other, _)| other != name);

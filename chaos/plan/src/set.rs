@@ -16,7 +16,7 @@ impl Plan {
             if plan.set_section(field, value)? || plan.set_section_field(field, value)? {
                 continue;
             }
-            // The words of `ask`, and of Kafka's clients.
+            // Accept the spellings that `ask` and Kafka's clients use.
             let value = match value {
                 "page-cache" => "PageCache",
                 "each" => "Each",
@@ -31,12 +31,12 @@ impl Plan {
                 ron::Error::SuggestRawIdentifier(_) => format!("{field}={value}: expected one value"),
                 other => format!("{field}={value}: {}", crate::parse::reason(&other)),
             })?;
-            // Other settings for the brokers do not make it the plan of another subsystem.
+            // Replacing `settings` must not remove the plan's scenario.
             if !plan.settings.iter().any(|(name, _)| name == scenario::NAME) {
                 plan.settings.splice(..0, of_scenario);
             }
             plan.read_sections()?;
-            // The workers are clients of the shared topic, and go with it.
+            // The workers are clients of the shared topic, so they are removed with it.
             if field == "shared" && plan.shared.is_none() {
                 plan.queue = None;
             }
@@ -44,7 +44,8 @@ impl Plan {
                 plan.tiering.iter_mut().for_each(|tiering| tiering.off_at_ms = 0);
             }
         }
-        // Each partition has a client. If only their number was set, the clients follow it.
+        // Each partition has one producer. If only the number of partitions was set, adjust the producers to
+        // match.
         if plan.clients.len() == self.clients.len() && (1..=1_000).contains(&plan.partitions) {
             plan.clients = plan.clients.iter().copied().cycle().take(plan.partitions as usize).collect();
         }
@@ -90,7 +91,7 @@ fn replace_in_line(line: &str, name: &str, value: &str) -> Option<String> {
     })
 }
 
-/// Splits a text behind the value that it begins with.
+/// Splits `text` after the value that it begins with.
 fn split_value(text: &str) -> (&str, &str) {
     let mut depth = 0;
     let end = text.find(|c| {

@@ -1,4 +1,5 @@
-//! The workload in which features meet: unlike clients on the same partitions of one topic.
+//! The workload that tests features in combination: different kinds of clients on the same partitions of one
+//! topic.
 
 use serde::{Deserialize, Serialize};
 
@@ -89,7 +90,7 @@ impl SharedPlan {
                 "message.timestamp.type",
                 if self.append_time { "LogAppendTime" } else { "CreateTime" }.to_owned(),
             ),
-            // These have an effect if the plan's settings have a rate.
+            // These take effect only if the plan's settings include a throttle rate.
             ("leader.replication.throttled.replicas", "*".to_owned()),
             ("follower.replication.throttled.replicas", "*".to_owned()),
         ];

@@ -1,11 +1,13 @@
-//! Draws durations, sizes and counts from the table of the brokers' settings, so that a new setting is varied without new code.
+//! Generates durations, sizes and counts from the table of broker settings, so that a new setting is varied
+//! without new code.
 
 use ottla_core::config::{Check, Kind, Setting, keys::Scope};
 use ottla_sim::draw::Draws;
 
 use super::{Plan, faults::pick, limits};
 
-/// The settings that are not drawn from the table. A pattern matches the start of a name, or any part of it after a `*`.
+/// The settings that are not varied from the table. A pattern matches the start of a name, or any part of the
+/// name if the pattern begins with `*`.
 const EXCLUDED: &[&str] = &[
     // A field of the plan sets these.
     "*min.insync.replicas",
@@ -51,19 +53,21 @@ const EXCLUDED: &[&str] = &[
     "ottla.lazy.partitions",
 ];
 
-/// Values that a run of seconds reaches, and that still let a request cross the slowest link with a large record.
+/// Limits that a run of a few seconds reaches, but that still let a request with a large record cross the
+/// slowest link.
 const SHORT_MS: i64 = 500;
 const SMALL_BYTES: i64 = 256 << 10;
 const SMALL_COUNT: i64 = 64;
 
-/// A default from here on means that there is no limit.
+/// A default of at least this value means that there is no limit.
 const UNLIMITED: i64 = i32::MAX as i64 - 8;
 
 fn matches(pattern: &str, name: &str) -> bool {
     pattern.strip_prefix('*').map_or_else(|| name.starts_with(pattern), |part| name.contains(part))
 }
 
-/// Returns the values to draw from: two small ones, and half and twice the default. `None` if there is no number to scale.
+/// Returns the candidate values: two small ones, and half and twice the default. Returns `None` if there is
+/// no number to scale.
 ///
 /// No duration is raised, because the deadlines of the checkers assume the defaults.
 fn values(setting: &Setting) -> Option<[i64; 4]> {
@@ -88,7 +92,7 @@ fn values(setting: &Setting) -> Option<[i64; 4]> {
     Some([small, 4 * small, default / 2, largest].map(|value| value.max(1).clamp(min, max)))
 }
 
-/// The settings that are drawn from the table, with their values.
+/// The settings that are varied from the table, with their candidate values.
 fn variable() -> impl Iterator<Item = (&'static str, [i64; 4])> {
     Scope::Broker.keys().filter(|key| key.effect.is_some()).filter_map(|key| {
         let name = key.setting.name;

@@ -8,7 +8,8 @@ use super::{Event, Fault, File, Harm, Plan, Step, Topic, Who, faults::pick, sect
 /// The cluster forms and its topics are created before this time.
 const START_MS: u64 = 1_500;
 
-/// How a plan's topics are tiered. A field that ends in `one_in` is off at 0, and so is a time at which something happens.
+/// How a plan's topics are tiered. A value of 0 disables a `one_in` fault, and an action that has an `at_ms`
+/// time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TieringPlan {
@@ -24,19 +25,19 @@ pub struct TieringPlan {
     pub backup_ms: u64,
     /// `ottla.remote.backup.retention.ms`.
     pub backup_retention_ms: u64,
-    /// The longest time that a request to the store, or its response, normally travels.
+    /// The normal maximum latency of a request to the store, or of its response.
     pub latency_ms: u64,
-    /// One in so many requests takes seconds.
+    /// One in this many requests takes seconds.
     pub slow_one_in: u64,
-    /// One in so many requests fails without effect.
+    /// One in this many requests fails without effect.
     pub failed_one_in: u64,
-    /// One in so many requests is throttled.
+    /// One in this many requests is throttled.
     pub throttled_one_in: u64,
-    /// One in so many requests takes effect, and its response is lost.
+    /// One in this many requests takes effect, but its response is lost.
     pub lost_one_in: u64,
-    /// One in so many writes fails, and takes effect later.
+    /// One in this many writes returns an error, but takes effect later.
     pub late_one_in: u64,
-    /// One in so many reads ends in the middle of its body.
+    /// One in this many reads ends in the middle of its body.
     pub cut_one_in: u64,
     /// Whether listings have short pages, go folder by folder, and show emptied folders.
     pub odd_listings: bool,
@@ -48,17 +49,17 @@ pub struct TieringPlan {
     pub outage_ms: u64,
     /// The node that has the outage; 0 for all.
     pub outage_node: usize,
-    /// At this time a byte of an object changes. It is put back when the faults end.
+    /// At this time a byte of an object is corrupted. It is restored when the faults end.
     pub damage_at_ms: u64,
     /// The topics `history` and `shared` are tiered only from this time on.
     pub on_at_ms: u64,
     /// At this time tiering is switched off for the shared topic.
     pub off_at_ms: u64,
-    /// It is switched on again so much later; 0 for never.
+    /// Tiering is switched on again this much later; 0 for never.
     pub off_ms: u64,
     /// The bucket is copied at this time, or when the faults end. The run ends with a restore from that copy.
     pub restore_at_ms: u64,
-    /// The restore goes so far back with `--until`; 0 for the newest state.
+    /// How far back the restore goes with `--until`; 0 for the newest state.
     pub restore_back_ms: u64,
     /// Whether the restore copies the records to another prefix with `--to`.
     pub restore_copies: bool,
@@ -73,7 +74,7 @@ pub enum StoreOutage {
     Refused,
     /// Requests get no response.
     Silent,
-    /// The store asks for fewer requests.
+    /// The store throttles requests.
     Throttled,
     /// The access key is rejected.
     Denied,
@@ -188,7 +189,8 @@ impl Plan {
         self.shared.is_some_and(|shared| !shared.compact)
     }
 
-    /// Returns the plan with the tiering of its seed, with topics and faults that suit it. A tiered plan stays as it is.
+    /// Returns the plan with tiering generated from its seed, and with topics and faults that suit it. A plan
+    /// that is already tiered is unchanged.
     pub fn with_tiering(mut self) -> Plan {
         if self.tiering.is_some() {
             return self;
@@ -197,7 +199,7 @@ impl Plan {
         self.adapt_topics(&mut draws.stream("tiered topics", 0));
         let tiering = TieringPlan::generate(&mut draws.stream("tiering", 0), &self);
         self.tiering = Some(tiering);
-        // Fewer records make up for the work in the store.
+        // Write fewer records, to offset the cost of simulating the store.
         let has_long_outage = 1_000 * self.seconds + 10_000 < tiering.outage_at_ms + tiering.outage_ms;
         self.slow_down(if has_long_outage { 8 } else { 2 });
         // A single long fault tests progress, which is not required while a second fault is active.
@@ -225,7 +227,7 @@ impl Plan {
         }
     }
 
-    /// Makes clients wait so many times as long between their records.
+    /// Multiplies the clients' pauses between records by `times`.
     fn slow_down(&mut self, times: u64) {
         self.clients.iter_mut().for_each(|client| client.every_ms *= times);
         self.shared.iter_mut().for_each(|shared| shared.every_ms = (shared.every_ms * times).min(1_000));
@@ -268,7 +270,7 @@ impl Plan {
                 }
                 4 => pick(draw, &[Fault::Trim { partition }, Fault::TrimShared { partition: 0 }]),
                 5 => Fault::SideTopic { for_ms: for_ms / 2 },
-                // The file with the local start is among the others.
+                // The file that holds the local start offset is of the kind `File::Other`.
                 _ => {
                     let step = pick(draw, &[Step::Rename(File::Other), Step::Rename(File::Segment)]);
                     Fault::AtStep {

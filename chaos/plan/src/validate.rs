@@ -1,4 +1,4 @@
-//! Whether the numbers of a plan fit together.
+//! Checks that the values of a plan are in range and consistent with each other.
 
 use ottla_core::config::BrokerConfig;
 
@@ -7,7 +7,7 @@ use super::{
     SharedPlan, TieringPlan, Topic, When, Who,
 };
 
-/// The longest time that a plan can have, in milliseconds: a day.
+/// The longest duration that a plan may contain, in milliseconds: one day.
 const LONGEST_MS: u64 = 86_400_000;
 
 /// Settings that the checkers or the simulated addresses depend on, with the field of the plan that sets each.
@@ -101,10 +101,10 @@ impl TieringPlan {
 }
 
 impl Plan {
-    /// Looks whether its numbers fit together.
+    /// Checks that the plan's values are in range and consistent.
     ///
     /// # Errors
-    /// A sentence that names what does not fit.
+    /// A message that names the invalid value.
     pub fn validate(&self) -> Result<(), String> {
         if !matches!(self.nodes, 1 | 3..=9) {
             return Err(format!("nodes is {}: a plan has 1 node, or 3 to 9", self.nodes));
@@ -119,7 +119,9 @@ impl Plan {
         }
         if self.partitions != self.clients.len() as i32 || self.clients.is_empty() {
             let (partitions, clients) = (self.partitions, self.clients.len());
-            return Err(format!("partitions is {partitions}, and there are {clients} clients: one each"));
+            return Err(format!(
+                "partitions is {partitions}, and there are {clients} clients: each partition needs one client"
+            ));
         }
         if let Some(client) = self.clients.iter().find(|c| !(-1..=1).contains(&c.acks)) {
             return Err(format!("acks is {}: it is 0, 1 or -1", client.acks));
@@ -132,10 +134,10 @@ impl Plan {
             );
         }
         if 0 < self.retained_bytes && 0 < self.retained_ms {
-            return Err("retained_bytes and retained_ms are set: what went by which is not known".into());
+            return Err("retained_bytes and retained_ms are both set: the checkers support only one".into());
         }
         if self.latency_ms == 0 {
-            return Err("latency_ms is 1 at least".into());
+            return Err("latency_ms must be at least 1".into());
         }
         within(&[
             ("seconds", self.seconds, 1..=86_400),
@@ -173,15 +175,16 @@ impl Plan {
             }
             BrokerConfig::default().set(name, value).map_err(|e| format!("settings: {e}"))?;
         }
-        let ats = self.events.iter().filter(|event| matches!(event.fault, Fault::AtEvent { .. })).count();
-        if 1 < ats {
-            return Err("a plan has one fault AtEvent at most".into());
+        let at_event_faults =
+            self.events.iter().filter(|event| matches!(event.fault, Fault::AtEvent { .. })).count();
+        if 1 < at_event_faults {
+            return Err("a plan may have at most one AtEvent fault".into());
         }
         if self.clients.iter().any(|c| c.every_ms == 0 || c.value_bytes == 0) {
-            return Err("every_ms and value_bytes of a client are more than 0".into());
+            return Err("every_ms and value_bytes of a client must be more than 0".into());
         }
         if self.members.iter().any(|m| m.heartbeat_ms == 0 || m.work_ms == 0 || m.commits_one_in == 0) {
-            return Err("heartbeat_ms, work_ms and commits_one_in of a member are more than 0".into());
+            return Err("heartbeat_ms, work_ms and commits_one_in of a member must be more than 0".into());
         }
         self.validate_placement()?;
         if self.events.first().is_some_and(|event| event.after != After::Nothing) {
@@ -211,7 +214,7 @@ impl Plan {
         replicas.to_vec().into_iter().all(|node| self.brokers().any(|broker| broker == node as usize))
     }
 
-    /// Whether a node can have this role.
+    /// Checks that some node of this plan can have the role.
     fn validate_role(&self, who: Who) -> Result<(), String> {
         match who {
             Who::Leader(index) | Who::LastInSync(index) | Who::Follower(index, _)
@@ -255,10 +258,12 @@ impl Plan {
         {
             return Err(refuse("it needs two different nodes".into()));
         }
-        // Any node may have a role, so the rest is checked with two that the fault does not name.
+        // Any node may have a role, so the remaining checks replace roles with nodes that the fault does not
+        // name.
         let named = Vec::from_iter(numbered.fault.nodes_mut().into_iter().map(|node| *node));
         let mut unnamed = (1..).filter(|node| !named.contains(node));
-        numbered.fault = event.fault.resolved(|_| unnamed.next()).expect("the numbers do not end");
+        numbered.fault =
+            event.fault.resolved(|_| unnamed.next()).expect("the range of node numbers is unbounded");
         self.validate_numbers(&numbered)
     }
 
@@ -351,7 +356,7 @@ impl Plan {
             },
             Fault::ConfigureBrokers { node, setting } => {
                 let is_legal = match setting {
-                    // Kafka takes it for all brokers only.
+                    // Kafka accepts this setting only for all brokers at once.
                     BrokerSetting::MinInSync(min) => {
                         node == 0 && (self.min_in_sync..=self.replicas()).contains(&min)
                     }
@@ -372,12 +377,12 @@ impl Plan {
         if fits || self.fits_scenario_node(event.fault) {
             Ok(())
         } else {
-            Err(format!("events: {:?} does not fit: {}", event.fault, self.limits_of(event)))
+            Err(format!("events: {:?} does not fit: {}", event.fault, self.describe_constraints(event)))
         }
     }
 
-    /// The limits that a fault may have missed.
-    fn limits_of(&self, event: &Event) -> String {
+    /// Describes the constraints that an invalid fault may have violated, for the error message.
+    fn describe_constraints(&self, event: &Event) -> String {
         if self.nodes == 1 && (Plan { nodes: 3, ..self.clone() }).validate_numbers(event).is_ok() {
             return "it needs 3 nodes or more".into();
         }

@@ -28,7 +28,7 @@ impl Plan {
         }
         self.vary_all_but_faults(&draws, is_short);
         if pace == 0 && 1 < self.nodes {
-            self.have_one_long_fault(&mut draws.stream("long fault", 0));
+            self.use_one_long_fault(&mut draws.stream("long fault", 0));
         } else {
             self.add_aimed_faults(&mut draws.stream("aimed faults", 0));
             self.add_damage(&mut draws.stream("damaged file", 0));
@@ -57,7 +57,7 @@ impl Plan {
         plan.shorten(&mut draws.stream("short", 0));
         plan.vary_all_but_faults(&draws, true);
         plan.events.clear();
-        // Only further zombies renew their epochs.
+        // Only the second and later zombies renew their epochs.
         plan.zombies = 2;
         let draw = &mut draws.stream("race", 0);
         for at_ms in (START_MS + 500..1_000 * plan.seconds - START_MS).step_by(3_500) {
@@ -81,7 +81,8 @@ impl Plan {
         self.vary_rare_paths(&mut draws.stream("rare paths", 0));
     }
 
-    /// Returns the plan with its events in order, and without those that do not fit it.
+    /// Returns the plan without the events that are invalid for it. Unless the plan is scripted, the events
+    /// are sorted by time.
     pub fn without_misfits(mut self) -> Plan {
         let events = std::mem::take(&mut self.events);
         self.events = events.into_iter().filter(|event| self.validate_fault(event).is_ok()).collect();
@@ -164,7 +165,8 @@ impl Plan {
         }
     }
 
-    /// Plans have too few partitions to need the journal, and too few records to fill it.
+    /// Lowers the journal's thresholds. Plans otherwise have too few partitions to use the journal, and too
+    /// few records to fill it.
     fn vary_journal(&mut self, draw: &mut Stream) {
         if self.flush == Flush::Each && draw.below(2) == 0 {
             self.settings.push(("ottla.journal.min.partitions".into(), pick(draw, &["1", "1", "2"]).into()));
@@ -204,7 +206,8 @@ impl Plan {
         });
     }
 
-    /// An option that each member chooses by itself rarely meets a fault of that member, so some plans give it to all.
+    /// Makes all members static in some plans, and may add a member's restart. An option that is chosen per
+    /// member would rarely coincide with a fault of that member.
     fn vary_members(&mut self, draw: &mut Stream) {
         let (are_static, count) = (draw.below(3) == 0, self.members.len() as u64);
         self.members.iter_mut().for_each(|member| member.is_static |= are_static);
@@ -220,11 +223,12 @@ impl Plan {
         if draw.below(8) == 0 {
             self.settings.push(("ottla.lazy.partitions".into(), "0".into()));
         }
-        // Only further zombies renew their epochs.
+        // Only the second and later zombies renew their epochs.
         self.zombies += usize::from(draw.below(8) == 0);
     }
 
-    /// Damages one of the files for which recovery has most of its code, once they have had time to fill.
+    /// In a quarter of the plans, damages one of the files that most recovery code deals with, once they have
+    /// had time to fill.
     fn add_damage(&mut self, draw: &mut Stream) {
         if draw.below(4) != 0 {
             return;
@@ -261,8 +265,8 @@ impl Plan {
         }
     }
 
-    /// One node is impaired for longer than the others may need to take over.
-    fn have_one_long_fault(&mut self, draw: &mut Stream) {
+    /// Replaces the faults with one that impairs a node for longer than the others may need to take over.
+    fn use_one_long_fault(&mut self, draw: &mut Stream) {
         let (node, at_ms) = (draw.range(1, self.nodes as u64) as usize, draw.range(2_500, 4_000));
         let for_ms = self.service_bound_ms() + 2_000;
         let fails = pick(draw, &[Operations::Reads, Operations::Writes, Operations::Syncs]);

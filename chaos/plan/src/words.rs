@@ -1,4 +1,4 @@
-//! Faults in words, as a report tells them.
+//! Descriptions of faults for reports.
 
 use std::fmt;
 
@@ -57,7 +57,7 @@ impl fmt::Display for Fate {
     }
 }
 
-/// A node of a fault in which 0 stands for any.
+/// Returns the display name of a fault's node, where 0 means any node.
 fn any(node: usize) -> String {
     if node == 0 { "any node".to_owned() } else { role::words(node) }
 }
@@ -226,7 +226,7 @@ impl fmt::Display for Fault {
 }
 
 impl super::Plan {
-    /// The settings that decide what is promised, and how soon a fault is noticed.
+    /// Lists the settings that determine the plan's guarantees, and how soon a fault is detected.
     pub fn settings_in_words(&self) -> String {
         let acks = [(0, "0"), (1, "1"), (-1, "all")]
             .into_iter()

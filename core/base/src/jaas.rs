@@ -150,7 +150,8 @@ impl File {
     }
 }
 
-/// One module with what Kafka takes from an entry for a mechanism. The first module that has an option wins.
+/// Merges an entry's modules into one, with the options that Kafka would use for a mechanism. The first
+/// module that has an option wins.
 fn merge(modules: &[Module], mechanism: &str) -> Option<Module> {
     if mechanism.eq_ignore_ascii_case("GSSAPI") {
         return modules.iter().find(|module| module.is_for(mechanism)).cloned();

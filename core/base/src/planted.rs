@@ -1,12 +1,13 @@
-//! Bugs that can be put back on purpose, so that a search for them can be shown to find them.
+//! Injected bugs, which can be enabled on purpose to show that the simulator and the tests find them.
 
 use std::{
     cell::RefCell,
     sync::atomic::{AtomicBool, Ordering},
 };
 
-/// Puts a bug back, if a search is to find it. It stands behind the line that decides, which reads as if it could not be:
-/// `planted!("name": variable = wrong)` gives a variable another value, `planted!("name", statement)` does something else.
+/// Injects a bug if it is enabled. The macro goes after the correct code, so that this code reads as if the
+/// bug did not exist. `planted!("name": variable = wrong)` shadows a variable with a wrong value, and
+/// `planted!("name", statement)` runs an additional statement.
 #[macro_export]
 macro_rules! planted {
     ($name:literal: $variable:ident = $wrong:expr) => {
@@ -19,8 +20,8 @@ macro_rules! planted {
     };
 }
 
-/// Asserts an invariant of what a state machine alone decides. The message begins with the invariant's id. An injected bug passes
-/// it, because those bugs test the simulator's own checks.
+/// Asserts an invariant that a single state machine maintains. The message begins with the invariant's id.
+/// The assertion is disabled while a bug is injected, because those bugs test the simulator's own checkers.
 #[macro_export]
 macro_rules! invariant {
     ($holds:expr, $($message:tt)+) => {
@@ -28,11 +29,12 @@ macro_rules! invariant {
     };
 }
 
-/// Whether the simulator can run in this build, which then contains the injected bugs. The release aborts at a panic, so it has
-/// none. A cargo feature would make the tests and `cargo build` compile every crate separately.
+/// Whether the simulator can run in this build, which then contains the injected bugs. Release builds abort
+/// on panic, so they contain none. A cargo feature would make the tests and `cargo build` compile every crate
+/// separately.
 pub const IS_SIMULATION_BUILD: bool = cfg!(all(madsim, panic = "unwind"));
 
-/// Spares the checks a shared lock until a bug is enabled.
+/// Lets [`is_planted`] skip the fail points' shared lock until a bug is enabled.
 static IS_ANY_ENABLED: AtomicBool = AtomicBool::new(false);
 
 /// Enables an injected bug in this process, until its fail point is removed. Only the simulator and tests call this.

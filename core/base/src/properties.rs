@@ -3,15 +3,15 @@
 /// The white space of a properties file.
 const BLANK: [char; 3] = [' ', '\t', '\u{c}'];
 
-/// Reads names and values in their order. The last of several values for a name counts.
+/// Parses names and values, in file order. If a name repeats, its last value applies.
 ///
 /// # Errors
-/// The number of the line that has `\u` without four hexadecimal digits behind it.
+/// The number of the line in which `\u` is not followed by four hexadecimal digits.
 pub fn parse_properties(text: &str) -> Result<Vec<(String, String)>, usize> {
     Ok(parse_numbered(text)?.into_iter().map(|(_, name, value)| (name, value)).collect())
 }
 
-/// The same, each with the number of its first line.
+/// Like [`parse_properties`], and also returns the number of each entry's first line.
 pub fn parse_numbered(text: &str) -> Result<Vec<(usize, String, String)>, usize> {
     // A line ends with LF, CR or both.
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
@@ -24,7 +24,7 @@ pub fn parse_numbered(text: &str) -> Result<Vec<(usize, String, String)>, usize>
         let mut line = first.to_owned();
         while is_continued(&line) {
             line.pop();
-            // A backslash alone continues nothing: the next line may be a comment.
+            // A line with only a backslash is not continued, so the next line may be a comment.
             if line.is_empty() {
                 break;
             }
@@ -38,14 +38,14 @@ pub fn parse_numbered(text: &str) -> Result<Vec<(usize, String, String)>, usize>
     Ok(found)
 }
 
-/// A line of a properties file, with its end.
+/// Formats a line of a properties file, including its newline.
 pub fn print_property(name: &str, value: &str) -> String {
     let value = value.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r");
     let blank = if value.starts_with(BLANK) { "\\" } else { "" };
     format!("{name}={blank}{value}\n")
 }
 
-/// An odd number of backslashes ends the line: the last one escapes the line's end.
+/// Whether the line ends with an odd number of backslashes, of which the last escapes the line break.
 fn is_continued(line: &str) -> bool {
     (line.len() - line.trim_end_matches('\\').len()) % 2 == 1
 }
@@ -63,7 +63,7 @@ fn split(line: &str) -> (&str, &str) {
     (name, rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start_matches(BLANK))
 }
 
-/// Replaces what follows backslashes; `None` if `\u` is not followed by four hexadecimal digits.
+/// Replaces escape sequences. Returns `None` if `\u` is not followed by four hexadecimal digits.
 fn unescape(text: &str) -> Option<String> {
     // Java's characters are units of UTF-16: two escapes may make one character.
     let mut units = Vec::with_capacity(text.len());

@@ -9,21 +9,22 @@ use std::collections::BTreeMap;
 
 /// The providers that a settings file names.
 pub struct Providers<'a> {
-    /// The class of each by its name.
+    /// The class of each provider, by provider name.
     classes: BTreeMap<&'a str, &'a str>,
     environment: &'a BTreeMap<String, String>,
     files: ReadFile<'a>,
 }
 
-/// Whether a setting is about providers themselves: it has done its work once the file is read.
+/// Whether a setting configures the providers themselves. Such a setting has no further use once the file is
+/// read.
 pub fn is_about(name: &str) -> bool {
     name == "config.providers" || name.starts_with("config.providers.")
 }
 
-/// Puts what the providers of a file supply into its values.
+/// Replaces the provider references in a file's values.
 ///
 /// # Errors
-/// A sentence that names the setting: a value does not exist, or a provider is not supported.
+/// A referenced value does not exist, or a provider is not supported. The message names the setting.
 pub fn resolve_providers(
     file: BTreeMap<String, String>,
     environment: &BTreeMap<String, String>,
@@ -55,10 +56,11 @@ impl<'a> Providers<'a> {
         }
     }
 
-    /// A value with what it names put in its place. What names no provider stays as it is, as in Kafka.
+    /// Returns `value` with its provider references replaced. A reference to an unknown provider is left
+    /// unchanged, as in Kafka.
     ///
     /// # Errors
-    /// A sentence: the value does not exist, or the provider is not supported.
+    /// A referenced value does not exist, or the provider is not supported.
     pub fn resolve(&self, value: &str) -> Result<String, String> {
         let (mut resolved, mut rest) = (String::new(), value);
         while let Some((before, behind)) = rest.split_once("${") {
@@ -101,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variables_take_their_places() {
+    fn provider_references_are_replaced() {
         let file = [
             ("config.providers", "env, file"),
             ("config.providers.env.class", "org.apache.kafka.common.config.provider.EnvVarConfigProvider"),

@@ -9,7 +9,8 @@ use core::net::IpAddr;
 /// The HTTP header with the address.
 pub const HEADER: &str = "ottla-relayed-for";
 const SEPARATOR: &str = " relayed-for=";
-/// The longest chain is the console and then a registry. Each address costs time in every authorization.
+/// The maximum number of relayed addresses. The longest real chain is the console and then a registry, and
+/// each address adds to the cost of every authorization.
 const ADDRESSES_MAX: usize = 4;
 
 /// Returns the client id for a login on behalf of `addresses`.

@@ -27,8 +27,8 @@ impl SimStore {
     /// Starts a request, and returns the send time and the planned outcome.
     fn start(&self, class: Class) -> Result<(u64, RequestPlan), StoreError> {
         self.life.check().map_err(|e| StoreError::new(StoreErrorKind::Unavailable, e.to_string()))?;
-        let fate = self.bucket.with(|bucket| bucket.plan_request(&self.life.node, class));
-        Ok((self.bucket.world.now_ns(), fate))
+        let plan = self.bucket.with(|bucket| bucket.plan_request(&self.life.node, class));
+        Ok((self.bucket.world.now_ns(), plan))
     }
 
     fn wait(&self, sent_ns: u64, time: Duration) -> SimSleep {
@@ -50,29 +50,29 @@ impl SimStore {
         key: &str,
         look: impl FnOnce(&mut Bucket) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        let (sent_ns, fate) = self.start(class)?;
-        let result = match fate.error {
+        let (sent_ns, plan) = self.start(class)?;
+        let result = match plan.error {
             Some(error) => Err(error),
             None => {
-                self.wait(sent_ns, fate.effect.unwrap_or_default()).await;
+                self.wait(sent_ns, plan.effect.unwrap_or_default()).await;
                 self.bucket.with(look)
             }
         };
-        self.wait(sent_ns, fate.response).await;
+        self.wait(sent_ns, plan.response).await;
         self.finish(if class == Class::Get { "get" } else { "list" }, key, result)
     }
 
     async fn write(&self, name: &'static str, key: &str, write: Write) -> Result<(), StoreError> {
         check_key(key)?;
-        let (sent_ns, fate) = self.start(Class::Write)?;
-        let outcome = fate.effect.map(|effect| {
+        let (sent_ns, plan) = self.start(Class::Write)?;
+        let outcome = plan.effect.map(|effect| {
             let due_ns = sent_ns + effect.as_nanos() as u64;
             self.bucket.with(|bucket| bucket.send(due_ns, self.life.node.clone(), key, write))
         });
         // Trace the send as a separate event, so that a trap can crash the node while the write is in flight.
         self.bucket.world.trace(&self.life.node, format_args!("store {name} {key}: sent"));
-        self.wait(sent_ns, fate.response).await;
-        let result = match fate.error {
+        self.wait(sent_ns, plan.response).await;
+        let result = match plan.error {
             Some(error) => Err(error),
             None => (self.bucket.with(|_| outcome.and_then(|outcome| outcome.get().cloned())))
                 .expect("a write takes effect before its response"),

@@ -60,7 +60,7 @@ pub(crate) struct PipeState {
     /// Whether the peer's socket is gone, as after a power loss. Sent data is discarded, and causes a reset
     /// once the peer's kernel is up.
     pub(crate) is_peer_gone: bool,
-    /// The time at which the reader's keepalive finds that out.
+    /// The time at which the reader's keepalive detects that the peer is gone.
     pub(crate) keepalive_ns: Option<u64>,
     pub(crate) reader: IoWaiter,
     /// The number of bytes that the reader is waiting for.

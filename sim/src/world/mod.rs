@@ -1,4 +1,5 @@
-//! The world: nodes that boot, crash, lose power, pause and come back; faults of their disks and links.
+//! The simulated world: nodes that boot, crash, lose power, pause and restart, and the faults of their disks
+//! and links.
 
 mod leap;
 pub(crate) mod links;
@@ -47,7 +48,7 @@ pub use crate::crash::{Counts, Crash};
 pub(crate) struct Life {
     pub(crate) node: Arc<str>,
     pub(crate) incarnation: u64,
-    /// How often its machine had lost power.
+    /// The number of power losses of its machine before it booted.
     pub(crate) kernel: u64,
     pub(crate) boot_ns: u64,
     pub(crate) machine: Arc<Machine>,
@@ -55,17 +56,17 @@ pub(crate) struct Life {
     ended: AtomicBool,
 }
 
-/// The clock and the chance of a node, which all its incarnations share.
+/// A node's clock and random stream, which all its incarnations share.
 #[derive(Debug)]
 pub(crate) struct Machine {
-    /// Parts per million that its clock is fast.
+    /// The clock's drift in parts per million. It is positive if the clock runs fast.
     pub(crate) drift_ppm: i64,
     wall_offset_ms: AtomicI64,
     pub(crate) random: Mutex<Stream>,
 }
 
 impl Life {
-    /// Fails once the incarnation has ended: its operations have no effect then.
+    /// Fails once the incarnation has ended, so that its operations have no further effect.
     pub(crate) fn check(&self) -> io::Result<()> {
         if self.ended.load(Ordering::Relaxed) { Err(io::Error::other("the node is down")) } else { Ok(()) }
     }
@@ -91,22 +92,24 @@ pub(crate) struct State {
     pub(crate) trace: Trace,
     pub(crate) counts: Counts,
     pub(crate) draws: Draws,
-    /// The draws of each point of a race.
+    /// The random stream of each race point.
     pub(crate) races: BTreeMap<&'static str, Stream>,
-    /// The draws that decide which reads miss the page cache, if any do.
+    /// The random stream that decides which reads miss the page cache, if cold reads are enabled.
     pub(crate) cold_reads: Option<Stream>,
-    /// The largest size of a file, and the files for which a process can reserve descriptors.
+    /// The maximum size of a file. `descriptors` is the number of files for which a process can reserve
+    /// descriptors.
     pub(crate) file_max_bytes: u64,
     pub(crate) descriptors: usize,
     /// The number of cores of each process that boots.
     cores: usize,
-    /// How often crash images were drawn.
+    /// How often crash images have been generated.
     pub(crate) images: u64,
-    /// The trap that is called right after the event of this number, or after a later one.
+    /// The trap, with the number of the first trace event after which it is called.
     trap: Option<(u64, Trap)>,
 }
 
-/// The function of a trap: called with the name of the event's node, it returns whether the trap is done.
+/// A callback that runs after a trace event. It receives the name of the event's node, and returns whether it
+/// is done.
 type Trap = Box<dyn FnMut(&World, &str) -> bool + Send>;
 
 /// A running world. Cloning is cheap.
@@ -120,21 +123,21 @@ struct Inner {
     timers: Timers,
     handle: Handle,
     time: TimeHandle,
-    /// The trace has readers.
-    keeps_trace: bool,
+    /// Whether the lines of the trace are retained, and not only hashed.
+    retains_trace: bool,
     observer: OnceLock<Arc<dyn Observer>>,
 }
 
-/// The node of madsim's whose task wakes all others in time.
+/// The madsim node whose task wakes the tasks with expired timers.
 const TIMEKEEPER: &str = "timekeeper";
-/// Wall clocks begin here, give or take each node's offset: 2026-01-01.
+/// The initial wall-clock time, 2026-01-01, to which each node adds its own offset.
 const EPOCH_MS: i64 = 1_767_225_600_000;
 
-/// Runs `main` in a world of its own, drawn from `seed`, on a fresh thread; the last `keep` lines of the
-/// trace are kept.
+/// Runs `main` on a new thread, in a new world whose randomness comes from `seed`. Retains the last `keep`
+/// lines of the trace.
 ///
 /// # Panics
-/// `main` panics, or leaves something behind that keeps the world: a run's memory ends with it.
+/// `main` panics, or a reference to the world outlives the run, which would leak the run's memory.
 pub fn run<T, F>(seed: u64, keep: usize, main: impl FnOnce(World) -> F + Send + 'static) -> T
 where
     F: Future<Output = T> + 'static,
@@ -165,7 +168,7 @@ where
             })
         });
         drop(runtime);
-        assert_eq!(left.strong_count(), 0, "something outlives its run, and keeps the world of it");
+        assert_eq!(left.strong_count(), 0, "a reference to the world outlives its run");
         result
     };
     let thread = thread::Builder::new()
@@ -179,7 +182,8 @@ where
     }
 }
 
-/// Runs `f` inside a tokio runtime whose random generator is seeded: tokio's channels draw from it.
+/// Runs `f` inside a tokio runtime with a seeded random generator, because tokio's channels use that
+/// generator.
 fn seeded_tokio<T>(seed: u64, f: impl FnOnce() -> T) -> T {
     let seed = tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes());
     let runtime = tokio::runtime::Builder::new_current_thread().rng_seed(seed).build().expect("a runtime");
@@ -191,7 +195,7 @@ fn seeded_tokio<T>(seed: u64, f: impl FnOnce() -> T) -> T {
 
 impl World {
     fn new(seed: u64, lines: Lines, handle: Handle) -> World {
-        let keeps_trace = 0 < lines.most;
+        let retains_trace = 0 < lines.most;
         let draws = Draws::new(seed);
         let state = State {
             nodes: BTreeMap::new(),
@@ -212,7 +216,7 @@ impl World {
         let time = TimeHandle::current();
         let (state, timers) = (Mutex::new(state), Timers::new(&time));
         let world =
-            World(Arc::new(Inner { state, timers, handle, time, keeps_trace, observer: OnceLock::new() }));
+            World(Arc::new(Inner { state, timers, handle, time, retains_trace, observer: OnceLock::new() }));
         let keeper = world.0.handle.create_node().name(TIMEKEEPER).build();
         drop(keeper.spawn(run_timers(world.clone())));
         world
@@ -222,7 +226,7 @@ impl World {
         self.0.state.lock().expect("a run ends with its first panic")
     }
 
-    /// Whether nobody up this thread's stack holds the state.
+    /// Whether the state is unlocked, which means that no caller on this thread's stack holds it.
     pub(crate) fn is_free(&self) -> bool {
         self.0.state.try_lock().is_ok()
     }
@@ -240,7 +244,7 @@ impl World {
         self.0.time.elapsed().as_nanos() as u64
     }
 
-    /// The wall clock of a node: drifts, and jumps when it is told to.
+    /// Returns a node's wall-clock time, including its drift and any injected jumps.
     pub(crate) fn wall_ms(&self, machine: &Machine) -> i64 {
         let elapsed_ms = (self.now_ns() / 1_000_000) as i64;
         EPOCH_MS
@@ -273,12 +277,12 @@ impl World {
         }
     }
 
-    /// Waits for simulated time.
+    /// Waits until `time` of simulated time has passed.
     pub async fn sleep(&self, time: Duration) {
         madsim::time::sleep(time).await;
     }
 
-    /// A stream of draws for a plan.
+    /// Returns the random stream named `domain`, for the code that runs a plan.
     pub fn draws(&self, domain: &'static str) -> Stream {
         self.state().draws.stream(domain, 0)
     }
@@ -287,18 +291,19 @@ impl World {
     pub fn trace(&self, node: &str, event: fmt::Arguments<'_>) {
         let (now, mut state) = (self.now_ns(), self.state());
         state.trace.add(now, node, event);
-        self.spring_trap(state, node);
+        self.run_trap(state, node);
     }
 
-    /// Adds a frequent event. Its `numbers` tell it from others, and its `words` are made only where the trace is kept.
+    /// Adds a frequent event to the trace. Its `numbers` identify it in the hash, and `words` is called only
+    /// if the trace is retained.
     pub(crate) fn trace_numbers(&self, node: &str, numbers: &[u64], words: impl FnOnce() -> String) {
-        let words = if self.0.keeps_trace { words() } else { String::new() };
+        let words = if self.0.retains_trace { words() } else { String::new() };
         let (now, mut state) = (self.now_ns(), self.state());
         state.trace.add_numbers(now, node, numbers, &words);
-        self.spring_trap(state, node);
+        self.run_trap(state, node);
     }
 
-    fn spring_trap(&self, mut state: MutexGuard<'_, State>, node: &str) {
+    fn run_trap(&self, mut state: MutexGuard<'_, State>, node: &str) {
         let events = state.trace.events();
         if let Some((number, mut trap)) = state.trap.take_if(|(number, _)| *number <= events) {
             drop(state);
@@ -308,38 +313,40 @@ impl World {
         }
     }
 
-    /// Adds a line for readers to the trace, where that is kept. It is no event.
+    /// Adds an annotation to the trace, if the trace is retained. An annotation is not an event, so it does
+    /// not affect the hash.
     pub fn remark(&self, node: &str, remark: fmt::Arguments<'_>) {
-        if self.0.keeps_trace {
+        if self.0.retains_trace {
             let now = self.now_ns();
             self.state().trace.remark(now, node, remark);
         }
     }
 
-    /// Adds a decision to the trace like a remark, and reports it.
+    /// Adds a decision to the trace as an annotation, and reports it to the observer. Does nothing unless the
+    /// trace is retained.
     pub(crate) fn decided(&self, node: &str, decision: &Decision<'_>) {
-        if self.0.keeps_trace {
+        if self.0.retains_trace {
             self.remark(node, format_args!("{}: {}", decision.subject, decision.words));
             self.observe(node, Step::Decision(decision));
         }
     }
 
-    /// Adds words for readers to the last line with this `event`.
+    /// Appends `words` to the last trace line that contains `event`.
     pub(crate) fn amend(&self, event: &str, words: fmt::Arguments<'_>) {
-        if self.0.keeps_trace {
+        if self.0.retains_trace {
             self.state().trace.lines.amend(event, words);
         }
     }
 
-    /// Calls `trap` right after the event of this number or a later one, before the node of that event goes
-    /// on. The trap gets the node's name, and is called at each further event until it returns `true`. A
-    /// world has one trap at a time.
+    /// Calls `trap` right after the event with this number or a later one, before that event's node
+    /// continues. The trap gets the node's name, and is called at each further event until it returns `true`.
+    /// A world has one trap at a time.
     pub fn at_event(&self, number: u64, trap: impl FnMut(&World, &str) -> bool + Send + 'static) {
         self.state().trap = Some((number, Box::new(trap)));
     }
 
-    /// Makes all further disk and network operations of a node fail without effect. Peers are not told.
-    /// [`World::crash`] ends the node.
+    /// Makes all further disk and network operations of a node fail without effect. Peers are not notified.
+    /// Call [`World::crash`] to take the node down.
     pub fn freeze(&self, name: &str) {
         let (now, mut state) = (self.now_ns(), self.state());
         if let Some(life) = state.nodes.get(name).and_then(|node| node.life.as_ref()) {
@@ -361,7 +368,7 @@ impl World {
         (state.trace.hash(), state.trace.events())
     }
 
-    /// The lines of the trace that were kept.
+    /// The retained lines of the trace.
     pub fn trace_lines(&self) -> Vec<String> {
         self.state().trace.lines.to_vec()
     }
@@ -418,7 +425,8 @@ impl World {
         self.spawn_of(&life, Box::pin(task));
     }
 
-    /// Spawns a task of a process on its node, whoever has called it: it ends with the process.
+    /// Spawns a task on the node of `life`, regardless of the caller's node, so that the task ends with that
+    /// process.
     pub(crate) fn spawn_of(&self, life: &Arc<Life>, task: Task) {
         let handle = {
             let state = self.state();
@@ -426,8 +434,8 @@ impl World {
             own.filter(|n| n.life.as_ref().is_some_and(|l| Arc::ptr_eq(l, life)))
                 .and_then(|n| n.handle.clone())
         };
-        let is_heard = self.0.keeps_trace || self.observer().is_some();
-        let task = if is_heard { with_process(self.clone(), life.clone(), task) } else { task };
+        let is_observed = self.0.retains_trace || self.observer().is_some();
+        let task = if is_observed { with_process(self.clone(), life.clone(), task) } else { task };
         match handle {
             Some(handle) => drop(handle.spawn(task)),
             None => drop(madsim::task::spawn(task)),
@@ -460,7 +468,7 @@ impl World {
             }
             state.trace.add(now, name, format_args!("crash {how:?}"));
             for (path, disk) in state.disks.iter_mut().filter(|(path, _)| is_of(path, name)) {
-                let before = self.0.keeps_trace.then(|| disk.clone());
+                let before = self.0.retains_trace.then(|| disk.clone());
                 disk.crash(how, now, &mut state.counts);
                 for loss in before.iter().flat_map(|before| crate::written::losses(before, disk)) {
                     state.trace.remark(now, name, format_args!("{loss}"));
@@ -488,7 +496,7 @@ impl World {
     /// # Panics
     /// The node is up.
     pub fn lose_disks(&self, name: &str) {
-        assert!(!self.is_up(name), "{name} is taken down before its disks are");
+        assert!(!self.is_up(name), "{name} must be down before it loses its disks");
         let now = self.now_ns();
         let mut state = self.state();
         state.disks.retain(|path, _| !is_of(path, name));
@@ -496,7 +504,7 @@ impl World {
         state.trace.add(now, name, format_args!("its disks are lost"));
     }
 
-    /// Stops a node's tasks for a while; the world goes on.
+    /// Suspends a node's tasks for `time`, while the other nodes keep running.
     pub async fn pause(&self, name: &str, time: Duration) {
         self.trace(name, format_args!("pause {time:?}"));
         self.hold(name);
@@ -504,7 +512,7 @@ impl World {
         self.release(name);
     }
 
-    /// Stops a node's tasks until it is released, or crashes.
+    /// Suspends a node's tasks until it is released, or crashes.
     pub fn hold(&self, name: &str) {
         let id = {
             let mut state = self.state();
@@ -516,7 +524,7 @@ impl World {
         }
     }
 
-    /// Lets a node's tasks go on.
+    /// Resumes a node's tasks.
     pub fn release(&self, name: &str) {
         let id = self.state().nodes.get(name).and_then(|n| n.handle.as_ref()).map(NodeHandle::id);
         if let Some(id) = id {
@@ -550,13 +558,14 @@ impl World {
         }
     }
 
-    /// From now on loads into the page cache take time, and some probes of it miss even what was just used.
+    /// Makes loads into the page cache take time from now on. Some cache lookups then miss even for recently
+    /// used data.
     pub fn enable_cold_reads(&self) {
         let mut state = self.state();
         state.cold_reads = Some(state.draws.long_stream("cold reads", 0));
     }
 
-    /// Gives so many cores, but at least one, to each process that boots from now on.
+    /// Sets the number of cores, at least one, of each process that boots from now on.
     pub fn set_cores(&self, cores: usize) {
         self.state().cores = cores.max(1);
     }
@@ -572,27 +581,30 @@ impl World {
         self.state().file_max_bytes = bytes;
     }
 
-    /// From now on a process can reserve descriptors for only so many files. Opening more still succeeds.
+    /// Limits the number of files for which a process can reserve descriptors from now on. Opening more still
+    /// succeeds.
     pub fn limit_descriptors(&self, files: usize) {
         self.state().descriptors = files;
     }
 
-    /// Changes a byte of a file, in the cache and on the medium; says whether the file has it.
+    /// Corrupts a byte of a file, in the cache and on the device. Returns whether that byte exists.
     pub fn corrupt(&self, name: &str, path: &str, at: u64) -> bool {
         self.disks_of(name, |disk| disk.corrupt(path, at))
     }
 
-    /// Overwrites a range of a file with zeros, in the cache and on the medium; says whether there is such a file.
+    /// Overwrites a range of a file with zeros, in the cache and on the device. Returns whether the file
+    /// exists.
     pub fn zero(&self, name: &str, path: &str, at: u64, len: usize) -> bool {
         self.disks_of(name, |disk| disk.zero(path, at as usize, len))
     }
 
-    /// From now on a sector of a file cannot be read, until it is written again; says whether the file has it.
+    /// Makes the sector that holds byte `at` of a file unreadable until it is rewritten. Returns whether that
+    /// byte exists.
     pub fn break_sector(&self, name: &str, path: &str, at: u64) -> bool {
         self.disks_of(name, |disk| disk.break_sector(path, at))
     }
 
-    /// Whether the sector of a file that has this byte cannot be read.
+    /// Whether the sector that holds byte `at` of a file is unreadable.
     pub fn is_broken(&self, name: &str, path: &str, at: u64) -> bool {
         self.disks_of(name, |disk| disk.is_broken(path, at))
     }
@@ -603,22 +615,22 @@ impl World {
         own.map(|(_, disk)| disk).any(any)
     }
 
-    /// A byte of a file, as it is read now.
+    /// Returns the byte at position `at` of a file's cached image.
     pub fn byte_of(&self, name: &str, path: &str, at: u64) -> Option<u8> {
         let state = self.state();
         let mut disks = state.disks.iter().filter(|(disk, _)| is_of(disk, name));
         disks.find_map(|(_, disk)| disk.byte(path, at))
     }
 
-    /// How many milliseconds a node's wall clock is fast.
+    /// How many milliseconds a node's wall clock is ahead of the correct time.
     pub fn clock_error_ms(&self, name: &str) -> i64 {
         let state = self.state();
         let elapsed_ms = (self.now_ns() / 1_000_000) as i64;
         state.nodes.get(name).map_or(0, |node| self.wall_ms(&node.machine) - EPOCH_MS - elapsed_ms)
     }
 
-    /// Takes away what a file of a node that is down holds, in the cache and on the medium; says whether there is such a
-    /// file.
+    /// Truncates a file to zero bytes, in the cache and on the device, while its node is down. Returns
+    /// whether the file exists.
     pub fn empty_file(&self, name: &str, path: &str) -> bool {
         let now = self.now_ns();
         let mut state = self.state();
@@ -628,7 +640,7 @@ impl World {
         found
     }
 
-    /// Removes a directory from a node's disks, as somebody with the wrong path would; says whether it was there.
+    /// Removes a directory from a node's disks, as an operator might by mistake. Returns whether it existed.
     pub fn lose_dir(&self, name: &str, path: &str) -> bool {
         let now = self.now_ns();
         let mut state = self.state();
@@ -638,14 +650,14 @@ impl World {
         found
     }
 
-    /// Returns the contents of a file on a node's disks, as far as they can be read.
+    /// Returns the cached contents of a file on a node's disks, or `None` if there is no such file.
     pub fn read_file(&self, name: &str, path: &str) -> Option<Vec<u8>> {
         let state = self.state();
         let mut disks = state.disks.iter().filter(|(disk, _)| is_of(disk, name));
         disks.find_map(|(_, disk)| disk.read(path))
     }
 
-    /// The bytes that a node's disks hold, with those of files that have no name any more and are not gone yet.
+    /// The space used on a node's disks, including unlinked files that have not been freed yet.
     pub fn used_bytes(&self, name: &str) -> u64 {
         let state = self.state();
         state.disks.iter().filter(|(disk, _)| is_of(disk, name)).map(|(_, disk)| disk.used_bytes()).sum()
@@ -662,7 +674,7 @@ impl World {
         self.state().net.faults = faults;
     }
 
-    /// Blocks what `from` sends to `to`, or lets it through again.
+    /// Blocks or unblocks the traffic from `from` to `to`.
     pub fn block(&self, from: &str, to: &str, blocked: bool) {
         let now = self.now_ns();
         {
@@ -675,7 +687,7 @@ impl World {
         self.trace(from, format_args!("link to {to} {}", if blocked { "blocked" } else { "healed" }));
     }
 
-    /// Lets other programs take so many bytes of one of a node's disks.
+    /// Sets the space that other programs use on one of a node's disks.
     #[doc(hidden)]
     pub fn take_space(&self, name: &str, dir: &str, bytes: u64) {
         if let Some(disk) = self.state().disks.get_mut(&format!("{name}:{dir}")) {
@@ -683,7 +695,7 @@ impl World {
         }
     }
 
-    /// Sets the chance, in a million, that a segment from `from` to `to` is lost and sent again.
+    /// Sets the probability, per million, that a segment from `from` to `to` is lost and retransmitted.
     #[doc(hidden)]
     pub fn set_loss(&self, from: &str, to: &str, loss: u64) {
         self.state().net.set_loss(from, to, loss);

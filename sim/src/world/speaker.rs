@@ -17,32 +17,32 @@ thread_local! {
 
 /// Returns the current process. A process that has ended may still run until it is killed, but its output is
 /// discarded.
-fn speaker() -> Option<CurrentProcess> {
+fn current_process() -> Option<CurrentProcess> {
     CURRENT_PROCESS
         .with_borrow(Clone::clone)
-        .filter(|speaker| speaker.0.is_free() && speaker.1.check().is_ok())
+        .filter(|process| process.0.is_free() && process.1.check().is_ok())
 }
 
 /// Adds a trace annotation for the running task's node ([`World::remark`]). Does nothing outside a task.
 pub fn remark(remark: fmt::Arguments<'_>) {
-    if let Some((world, life)) = speaker().as_deref() {
+    if let Some((world, life)) = current_process().as_deref() {
         world.remark(&life.node, remark);
     }
 }
 
 /// Reports a log line from the running task's node to the world's observer. Does nothing outside a task.
 pub fn log(line: &LogLine) {
-    if let Some((world, life)) = speaker().as_deref() {
+    if let Some((world, life)) = current_process().as_deref() {
         world.observe(&life.node, Step::Log(line));
     }
 }
 
 /// Wraps `task` so that its trace annotations and log lines are attributed to its process.
 pub(crate) fn with_process(world: World, life: Arc<Life>, mut task: Task) -> Task {
-    let speaker = Arc::new((world, life));
+    let process = Arc::new((world, life));
     Box::pin(poll_fn(move |context| {
-        CURRENT_PROCESS.set(Some(speaker.clone()));
-        let _turn = ProcessGuard;
+        CURRENT_PROCESS.set(Some(process.clone()));
+        let _guard = ProcessGuard;
         task.as_mut().poll(context)
     }))
 }

@@ -1,7 +1,10 @@
-//! The durability contract of [`super::disk`] as one suite, for every disk there is: the one in memory, the
-//! simulated one, and real file systems whose power is really cut. What production relies on must hold on all
-//! of them; what the simulator calls legal must contain what they really do. And what a receiver relies on that waits
-//! for many bytes, for every network.
+//! Contract tests for disks and networks.
+//!
+//! The durability contract of [`super::disk`] is one suite that runs on every disk: the in-memory one, the
+//! simulated one, and real file systems under real power cuts. Whatever production relies on must hold on all
+//! of them, and the outcomes that the simulator allows must include those of the real ones.
+//!
+//! The network tests cover the low-water mark of a receiver, and connections that are refused or closed.
 
 use std::{io, time::Duration};
 
@@ -13,27 +16,28 @@ use super::{
     until,
 };
 
-/// A loss that strikes between two looks at the disk.
+/// The failure that happens between writing to the disk and verifying it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// The process ended.
+    /// The process crashed.
     Process,
-    /// The power went.
+    /// The machine lost power.
     Power,
 }
 
-/// Works on an empty disk, lets `strike` bring the loss about, and judges what is left. `strike` is given the
-/// last handle of the disk and returns a new one.
+/// Writes to an empty disk, calls `strike` to cause the failure, and verifies what is left. `strike` receives
+/// the last handle of the disk and returns a new one.
 ///
 /// # Panics
-/// The disk breaks the contract, or refuses.
+/// The disk breaks the contract, or an operation fails.
 pub async fn check<D: Disk>(disk: D, loss: Loss, strike: impl AsyncFnOnce(D) -> D) {
     prepare(&disk).await;
     let disk = strike(disk).await;
-    judge(&disk, loss);
+    verify(&disk, loss);
 }
 
-/// Asks an empty disk for what cannot be done: every disk refuses with the same kind of error, and changes nothing.
+/// Attempts invalid operations on an empty disk. Every disk must reject them with the same kind of error, and
+/// change nothing.
 ///
 /// # Panics
 /// The disk breaks the contract.
@@ -51,78 +55,79 @@ pub async fn check_refusals<D: Disk>(disk: D) {
     refuses("a file is made in a directory that is missing", open("missing/f", OpenMode::Create), NotFound);
     refuses("a directory is made in one that is missing", disk.create_dir("missing/dir"), NotFound);
     refuses("a file moves to a directory that is missing", disk.rename("dir/f", "missing/f"), NotFound);
-    refuses("what is missing gets another name", disk.rename("missing", "found"), NotFound);
-    refuses("what is missing is removed", disk.remove("missing"), NotFound);
+    refuses("a missing path is renamed", disk.rename("missing", "found"), NotFound);
+    refuses("a missing path is removed", disk.remove("missing"), NotFound);
     refuses("a directory that is missing is listed", disk.list("missing").map(drop), NotFound);
 
     refuses("a file is listed", disk.list("dir/f").map(drop), NotADirectory);
     refuses("a directory is opened as a file", open("dir", OpenMode::Existing), IsADirectory);
     refuses("a file takes the place of a directory", disk.rename("dir/f", "other"), IsADirectory);
     refuses("a directory takes the place of a file", disk.rename("other", "dir/f"), NotADirectory);
-    // ext4 and xfs call this by different names (rename(2): ENOTEMPTY or EEXIST).
-    assert!(disk.rename("dir", "other").is_err(), "a directory takes the place of one that holds something");
+    // ext4 and xfs return different errors here (rename(2): ENOTEMPTY or EEXIST).
+    assert!(disk.rename("dir", "other").is_err(), "a directory replaces a non-empty one");
 
     // NAME_MAX of Linux counts bytes (limits.h(0p)).
     let (longest, too_long) = ("n".repeat(255), "n".repeat(256));
     refuses("a name has 256 bytes", open(&too_long, OpenMode::Create), InvalidFilename);
-    refuses("what has a name of 256 bytes is opened", open(&too_long, OpenMode::Existing), InvalidFilename);
+    refuses("a name of 256 bytes is opened", open(&too_long, OpenMode::Existing), InvalidFilename);
     refuses("a directory's name has 256 bytes", disk.create_dir(&too_long), InvalidFilename);
     refuses("a new name has 256 bytes", disk.rename("dir", &too_long), InvalidFilename);
     disk.rename("dir", &longest).expect("a name may have 255 bytes");
-    disk.rename(&longest, "dir").expect(REFUSED);
+    disk.rename(&longest, "dir").expect(MUST_SUCCEED);
 
     let whole = |path: &str, contents: &[u8]| {
-        let found = read_file(&disk, path).expect(REFUSED);
-        assert!(found.as_deref() == Some(contents), "{path} was changed by what was refused");
+        let found = read_file(&disk, path).expect(MUST_SUCCEED);
+        assert!(found.as_deref() == Some(contents), "{path} was changed by a rejected operation");
     };
     whole("dir/f", &[b'a'; 700]);
     whole("other/g", &[b'b'; 700]);
 
-    // An open file can still be used when its name is gone (unlink(2)).
-    let file = disk.open("dir/f", OpenMode::Existing).expect(REFUSED);
-    disk.remove("dir").expect(REFUSED);
-    disk.submit(&file, 700, &mut vec![bytes(b'c', 1)]).await.expect(REFUSED);
-    disk.sync(std::slice::from_ref(&file), &[]).await.expect(REFUSED);
+    // An open file can still be used after it is unlinked (unlink(2)).
+    let file = disk.open("dir/f", OpenMode::Existing).expect(MUST_SUCCEED);
+    disk.remove("dir").expect(MUST_SUCCEED);
+    disk.submit(&file, 700, &mut vec![bytes(b'c', 1)]).await.expect(MUST_SUCCEED);
+    disk.sync(std::slice::from_ref(&file), &[]).await.expect(MUST_SUCCEED);
     let mut last = [0; 2];
     assert_eq!(
-        (file.read_at(699, &mut last).expect(REFUSED), last),
+        (file.read_at(699, &mut last).expect(MUST_SUCCEED), last),
         (2, *b"ac"),
-        "an open file has no name left"
+        "an unlinked file stays usable while it is open"
     );
-    disk.sync(&[], &["dir"]).await.expect("a directory that is gone has no entries to keep");
+    disk.sync(&[], &["dir"]).await.expect("syncing a removed directory succeeds");
 
-    refuses("what is missing is removed beside", disk.remove_beside("missing").await, NotFound);
+    refuses("a missing path is passed to remove_beside", disk.remove_beside("missing").await, NotFound);
     for path in ["other/g", "other"] {
-        disk.remove_beside(path).await.expect(REFUSED);
+        disk.remove_beside(path).await.expect(MUST_SUCCEED);
         assert!(disk.open(path, OpenMode::Existing).is_err(), "{path} is removed, and still there");
     }
 }
 
-/// Locks a disk: nobody else can, and the lock is a file like others.
+/// Locks a disk, and checks that a second lock fails and that the lock is an ordinary file.
 ///
 /// # Panics
-/// The disk breaks the contract, or refuses.
+/// The disk breaks the contract, or an operation fails.
 pub fn check_lock<D: Disk>(disk: &D) {
-    disk.lock(".lock").expect(REFUSED);
+    disk.lock(".lock").expect(MUST_SUCCEED);
     let again = disk.lock(".lock").map_err(|e| e.kind());
     assert_eq!(again, Err(io::ErrorKind::WouldBlock), "a directory is locked twice");
-    assert_eq!(disk.list("").expect(REFUSED), [".lock"], "a lock is a file");
+    assert_eq!(disk.list("").expect(MUST_SUCCEED), [".lock"], "a lock is a file");
 }
 
-/// Sends to itself, and judges what a receiver gets that waits for many bytes: nothing before they are there, then all of
-/// them; what there is once it waits for less; and the end.
+/// Checks the low-water mark on a loopback connection. A receiver that waits for many bytes gets nothing
+/// until they have all arrived. It gets the available bytes once it lowers the mark, or when the stream ends.
 ///
 /// # Panics
-/// The network breaks the contract, or refuses.
+/// The network breaks the contract, or an operation fails.
 pub async fn check_stream<E: Env>(env: &E, host: &str) {
-    let judged = until(env.sleep(Duration::from_secs(30)), judge_stream(env.network(), host)).await;
-    judged.expect("who waits for bytes that are there is woken");
+    let finished = until(env.sleep(Duration::from_secs(30)), verify_stream(env.network(), host)).await;
+    finished.expect("a receiver is woken once its bytes have arrived");
 }
 
-async fn judge_stream<N: Network>(network: &N, host: &str) {
+async fn verify_stream<N: Network>(network: &N, host: &str) {
     let (there, here) = connected(network, host).await;
     let (other_there, other_here) = connected(network, host).await;
-    // Bytes that were sent to `here` earlier have arrived once the other connection is woken.
+    // Once the other connection has delivered a byte, the bytes that were sent to `here` earlier have arrived
+    // too.
     let is_silent = async || {
         send(&other_there, 1).await;
         receive(&other_here, 1, |_| 1).await;
@@ -132,41 +137,42 @@ async fn judge_stream<N: Network>(network: &N, host: &str) {
     receive(&here, 100_000, |left| left).await;
     here.set_low_water(100_000);
     send(&there, 30_000).await;
-    assert!(is_silent().await, "30,000 bytes wake who waits for 100,000");
+    assert!(is_silent().await, "30,000 bytes wake a receiver that waits for 100,000");
     send(&there, 70_000).await;
     receive(&here, 100_000, |left| left).await;
     here.set_low_water(100_000);
     send(&there, 40_000).await;
-    assert!(is_silent().await, "40,000 bytes wake who waits for 100,000");
+    assert!(is_silent().await, "40,000 bytes wake a receiver that waits for 100,000");
     receive(&here, 40_000, |_| 1).await;
     here.set_low_water(100_000);
     send(&there, 10).await;
     drop(there);
     let mut rest = BytesMut::with_capacity(100);
-    while 0 < here.recv(&mut rest, 100).await.expect(REFUSED) {}
+    while 0 < here.recv(&mut rest, 100).await.expect(MUST_SUCCEED) {}
     assert_eq!(rest.len(), 10, "the last bytes before the end");
 }
 
-/// Connects to itself where nobody serves, or no longer, or nobody reads: whoever asks learns it.
+/// Checks what a client observes when its peer does not read, closes its listener, or is not listening.
 ///
 /// # Panics
-/// The network breaks the contract, or refuses.
+/// The network breaks the contract, or an operation fails.
 pub async fn check_connections<E: Env>(env: &E, host: &str) {
-    let judged = until(env.sleep(Duration::from_secs(30)), judge_connections(env, host)).await;
-    judged.expect("who waits for a peer that is gone is told");
+    let finished = until(env.sleep(Duration::from_secs(30)), verify_connections(env, host)).await;
+    finished.expect("a client notices that its peer is gone");
 }
 
-async fn judge_connections<E: Env>(env: &E, host: &str) {
+async fn verify_connections<E: Env>(env: &E, host: &str) {
     let network = env.network();
     let kind = |error: io::Error| error.kind();
-    let mut listener = network.listen(&format!("{host}:0")).await.expect(REFUSED);
+    let mut listener = network.listen(&format!("{host}:0")).await.expect(MUST_SUCCEED);
     let address = format!("{host}:{}", listener.port());
     let taken = network.listen(&address).await.map(drop).map_err(kind);
     assert_eq!(taken, Err(io::ErrorKind::AddrInUse), "two listeners have one port");
 
-    // The receiver reads nothing: the sender waits, and what it gives up is what the receiver has not got.
-    let there = network.connect(&address).await.expect(REFUSED);
-    let here = listener.accept().await.expect(REFUSED).open().expect(REFUSED);
+    // The receiver does not read, so the sender blocks. After the send is cancelled, its queue holds exactly
+    // the bytes that the receiver will not get.
+    let there = network.connect(&address).await.expect(MUST_SUCCEED);
+    let here = listener.accept().await.expect(MUST_SUCCEED).open().expect(MUST_SUCCEED);
     let mut queue = OutQueue::default();
     let all = 64 * 1024 * 1024;
     queue.push(Chunk::Bytes(bytes(b'x', all)));
@@ -178,126 +184,127 @@ async fn judge_connections<E: Env>(env: &E, host: &str) {
     loop {
         buf.clear();
         buf.reserve(1024 * 1024);
-        match here.recv(&mut buf, 1024 * 1024).await.expect(REFUSED) {
+        match here.recv(&mut buf, 1024 * 1024).await.expect(MUST_SUCCEED) {
             0 => break,
             count => received += count,
         }
     }
     assert_eq!(received, gone, "bytes that were sent before the end");
 
-    // The listener goes before it has accepted: whoever has connected is told (tcp(7): the kernel resets).
-    let there = network.connect(&address).await.expect(REFUSED);
+    // The listener closes before accepting, and the client must notice (tcp(7): the kernel resets the
+    // connection).
+    let there = network.connect(&address).await.expect(MUST_SUCCEED);
     drop(listener);
-    let told = there.recv(&mut BytesMut::with_capacity(1), 1).await;
-    assert!(!matches!(told, Ok(1..)), "bytes come from nobody");
+    let result = there.recv(&mut BytesMut::with_capacity(1), 1).await;
+    assert!(!matches!(result, Ok(1..)), "bytes arrived on a connection that was never accepted");
     let refused = network.connect(&address).await.map(drop).map_err(kind);
     assert_eq!(refused, Err(io::ErrorKind::ConnectionRefused), "nobody listens");
 }
 
-/// Both ends of a connection.
+/// Opens a connection and returns both ends.
 async fn connected<N: Network>(network: &N, host: &str) -> (N::Stream, N::Stream) {
-    let mut listener = network.listen(&format!("{host}:0")).await.expect(REFUSED);
-    let there = network.connect(&format!("{host}:{}", listener.port())).await.expect(REFUSED);
-    let here = listener.accept().await.expect(REFUSED).open().expect(REFUSED);
+    let mut listener = network.listen(&format!("{host}:0")).await.expect(MUST_SUCCEED);
+    let there = network.connect(&format!("{host}:{}", listener.port())).await.expect(MUST_SUCCEED);
+    let here = listener.accept().await.expect(MUST_SUCCEED).open().expect(MUST_SUCCEED);
     (there, here)
 }
 
 async fn send<S: Stream>(stream: &S, count: usize) {
     let mut queue = OutQueue::default();
     queue.push(Chunk::Bytes(bytes(b'x', count)));
-    stream.send(&mut queue).await.expect(REFUSED);
+    stream.send(&mut queue).await.expect(MUST_SUCCEED);
 }
 
-/// Receives so many bytes, and has room for one more, so that what is there is known to be all.
+/// Receives exactly `count` bytes. The buffer has space for one more, so that surplus bytes are detected.
 async fn receive(stream: &impl Stream, count: usize, low_water: impl Fn(usize) -> usize) {
     let mut left = count;
     while 0 < left {
         stream.set_low_water(low_water(left));
-        let room = left + 1;
-        let taken = stream.recv(&mut BytesMut::with_capacity(room), room).await.expect(REFUSED);
-        assert!(0 < taken && taken <= left, "{taken} bytes came of {left} that are left of {count}");
+        let capacity = left + 1;
+        let taken = stream.recv(&mut BytesMut::with_capacity(capacity), capacity).await.expect(MUST_SUCCEED);
+        assert!(0 < taken && taken <= left, "received {taken} bytes with {left} of {count} remaining");
         left -= taken;
     }
 }
 
-const REFUSED: &str = "nothing is refused here";
+const MUST_SUCCEED: &str = "the operation is valid";
 
 fn bytes(letter: u8, count: usize) -> Bytes {
     vec![letter; count].into()
 }
 
 async fn make_dir<D: Disk>(disk: &D, dir: &str) {
-    disk.create_dir(dir).expect(REFUSED);
-    disk.sync(&[], &[""]).await.expect(REFUSED);
+    disk.create_dir(dir).expect(MUST_SUCCEED);
+    disk.sync(&[], &[""]).await.expect(MUST_SUCCEED);
 }
 
-/// Makes a file whose contents and name are durable.
+/// Creates a file whose contents and name are durable.
 async fn make_file<D: Disk>(disk: &D, path: &str, contents: Bytes) -> D::File {
-    let file = disk.open(path, OpenMode::Create).expect(REFUSED);
-    disk.submit(&file, 0, &mut vec![contents]).await.expect(REFUSED);
-    disk.sync(std::slice::from_ref(&file), &[super::disk::parent(path)]).await.expect(REFUSED);
+    let file = disk.open(path, OpenMode::Create).expect(MUST_SUCCEED);
+    disk.submit(&file, 0, &mut vec![contents]).await.expect(MUST_SUCCEED);
+    disk.sync(std::slice::from_ref(&file), &[super::disk::parent(path)]).await.expect(MUST_SUCCEED);
     file
 }
 
 async fn prepare<D: Disk>(disk: &D) {
     make_dir(disk, "synced").await;
-    let file = disk.open("synced/f", OpenMode::Create).expect(REFUSED);
+    let file = disk.open("synced/f", OpenMode::Create).expect(MUST_SUCCEED);
     let slices = || vec![bytes(b'a', 600), bytes(b'b', 1), bytes(b'c', 10_000)];
-    disk.submit(&file, 0, &mut slices()).await.expect(REFUSED);
-    disk.sync(std::slice::from_ref(&file), &["synced"]).await.expect(REFUSED);
+    disk.submit(&file, 0, &mut slices()).await.expect(MUST_SUCCEED);
+    disk.sync(std::slice::from_ref(&file), &["synced"]).await.expect(MUST_SUCCEED);
 
     make_dir(disk, "entry").await;
-    let file = disk.open("entry/f", OpenMode::Create).expect(REFUSED);
-    disk.submit(&file, 0, &mut vec![bytes(b'a', 5_000)]).await.expect(REFUSED);
-    disk.sync(&[file], &[]).await.expect(REFUSED);
+    let file = disk.open("entry/f", OpenMode::Create).expect(MUST_SUCCEED);
+    disk.submit(&file, 0, &mut vec![bytes(b'a', 5_000)]).await.expect(MUST_SUCCEED);
+    disk.sync(&[file], &[]).await.expect(MUST_SUCCEED);
 
     make_dir(disk, "overwritten").await;
     let file = make_file(disk, "overwritten/f", bytes(b'a', 8_192)).await;
-    disk.submit(&file, 1_000, &mut vec![bytes(b'b', 2_000)]).await.expect(REFUSED);
-    disk.submit(&file, 8_192, &mut vec![bytes(b'b', 4_096)]).await.expect(REFUSED);
+    disk.submit(&file, 1_000, &mut vec![bytes(b'b', 2_000)]).await.expect(MUST_SUCCEED);
+    disk.submit(&file, 8_192, &mut vec![bytes(b'b', 4_096)]).await.expect(MUST_SUCCEED);
 
     make_dir(disk, "replaced").await;
-    replace_file(disk, "replaced/f", bytes(b'a', 3_000)).await.expect(REFUSED);
-    replace_file(disk, "replaced/f", bytes(b'b', 2_000)).await.expect(REFUSED);
+    replace_file(disk, "replaced/f", bytes(b'a', 3_000)).await.expect(MUST_SUCCEED);
+    replace_file(disk, "replaced/f", bytes(b'b', 2_000)).await.expect(MUST_SUCCEED);
 
     make_dir(disk, "renamed").await;
     make_file(disk, "renamed/old", bytes(b'a', 700)).await;
-    disk.rename("renamed/old", "renamed/new").expect(REFUSED);
+    disk.rename("renamed/old", "renamed/new").expect(MUST_SUCCEED);
 
     make_dir(disk, "moved").await;
     make_file(disk, "moved/old", bytes(b'a', 700)).await;
-    disk.rename("moved/old", "moved/new").expect(REFUSED);
-    disk.sync(&[], &["moved"]).await.expect(REFUSED);
+    disk.rename("moved/old", "moved/new").expect(MUST_SUCCEED);
+    disk.sync(&[], &["moved"]).await.expect(MUST_SUCCEED);
 
     make_dir(disk, "removed").await;
     make_file(disk, "removed/f", bytes(b'a', 700)).await;
     make_file(disk, "removed/g", bytes(b'a', 700)).await;
-    disk.remove("removed/f").expect(REFUSED);
-    disk.sync(&[], &["removed"]).await.expect(REFUSED);
-    disk.remove("removed/g").expect(REFUSED);
+    disk.remove("removed/f").expect(MUST_SUCCEED);
+    disk.sync(&[], &["removed"]).await.expect(MUST_SUCCEED);
+    disk.remove("removed/g").expect(MUST_SUCCEED);
 
     make_dir(disk, "cut").await;
     let file = make_file(disk, "cut/f", bytes(b'a', 8_192)).await;
-    file.set_len(5_000).expect(REFUSED);
-    disk.sync(std::slice::from_ref(&file), &[]).await.expect(REFUSED);
-    file.set_len(6_000).expect(REFUSED);
-    disk.sync(&[file], &[]).await.expect(REFUSED);
+    file.set_len(5_000).expect(MUST_SUCCEED);
+    disk.sync(std::slice::from_ref(&file), &[]).await.expect(MUST_SUCCEED);
+    file.set_len(6_000).expect(MUST_SUCCEED);
+    disk.sync(&[file], &[]).await.expect(MUST_SUCCEED);
 
-    // A sync covers what was submitted before it was called, awaited or not, and syncs are done in order.
+    // A sync covers every write submitted before it, awaited or not, and syncs complete in order.
     make_dir(disk, "pipelined").await;
-    let file = disk.open("pipelined/f", OpenMode::Create).expect(REFUSED);
+    let file = disk.open("pipelined/f", OpenMode::Create).expect(MUST_SUCCEED);
     drop(disk.submit(&file, 0, &mut vec![bytes(b'a', 4_000)]));
     let first = disk.sync(std::slice::from_ref(&file), &["pipelined"]);
     drop(disk.submit(&file, 4_000, &mut vec![bytes(b'b', 4_000)]));
     let second = disk.sync(std::slice::from_ref(&file), &[]);
-    second.await.expect(REFUSED);
+    second.await.expect(MUST_SUCCEED);
     drop(first);
 
-    disk.create_dir("made").expect(REFUSED);
+    disk.create_dir("made").expect(MUST_SUCCEED);
     make_file(disk, "made/f", bytes(b'a', 700)).await;
 }
 
-fn judge<D: Disk>(disk: &D, loss: Loss) {
+fn verify<D: Disk>(disk: &D, loss: Loss) {
     let read = |path: &str| read_file(disk, path).expect("a file that is there can be read");
     let power = loss == Loss::Power;
     let is = |path: &str, contents: &[u8]| {
@@ -356,14 +363,14 @@ mod tests {
     #[test]
     fn the_disk_in_memory_keeps_the_contract() {
         let mut refused = Box::pin(check_refusals(MemDisk::default()));
-        assert_eq!(ready(&mut refused), Some(()), "nothing waits in memory");
+        assert_eq!(ready(&mut refused), Some(()), "the in-memory disk never blocks");
         for loss in [Loss::Process, Loss::Power] {
             let strike = async |disk: MemDisk| match loss {
                 Loss::Process => disk,
                 Loss::Power => disk.after_power_loss(),
             };
             let mut checked = Box::pin(check(MemDisk::default(), loss, strike));
-            assert_eq!(ready(&mut checked), Some(()), "nothing waits in memory");
+            assert_eq!(ready(&mut checked), Some(()), "the in-memory disk never blocks");
         }
     }
 }

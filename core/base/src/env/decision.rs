@@ -7,13 +7,13 @@ use crate::types::{LeaderEpoch, NodeId, Offset, PartitionIndex};
 /// A decision of one of a node's state machines.
 #[derive(Clone, Copy, Debug)]
 pub struct Decision<'a> {
-    /// What it is about.
+    /// What the decision is about.
     pub subject: Subject<'a>,
-    /// What it does.
+    /// The decision's effect.
     pub effect: Effect,
     /// The other node whose message or state has caused it.
     pub peer: Option<NodeId>,
-    /// The rest of a sentence that begins with the node.
+    /// A description of the decision, as the rest of a sentence whose subject is the node.
     pub words: fmt::Arguments<'a>,
 }
 

@@ -8,10 +8,10 @@ use twox_hash::XxHash32;
 
 use super::{Codec, zstandard};
 
-/// The least free space into which gzip and zstd write.
+/// The minimum free buffer space that gzip and zstd are given to write into.
 const STEP_BYTES: usize = 64 << 10;
 /// A larger buffer is freed after its batch. An LZ4 block needs up to 4 MiB, and a part of a record can lie before it.
-const KEPT_MAX_BYTES: usize = 8 << 20;
+const REUSED_MAX_BYTES: usize = 8 << 20;
 
 pub(super) const XERIAL_MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 const XERIAL_HEADER_BYTES: usize = 16;
@@ -21,13 +21,13 @@ const LZ4_INDEPENDENT: u8 = 1 << 5;
 const LZ4_BLOCK_CHECKSUMS: u8 = 1 << 4;
 const LZ4_CONTENT_SIZE: u8 = 1 << 3;
 const LZ4_CONTENT_CHECKSUM: u8 = 1 << 2;
-/// The bit of a block's length which says that it is not compressed.
+/// The bit in a block's length that marks the block as uncompressed.
 const LZ4_STORED: u32 = 1 << 31;
 
 /// Why compressed records cannot be read.
 #[derive(Debug)]
 pub enum DecompressError {
-    /// The records have more bytes than the bound when decompressed.
+    /// The decompressed records exceed the size limit.
     TooLarge,
     /// The records are not in the codec's format.
     Corrupt(io::Error),
@@ -54,13 +54,13 @@ fn require(holds: bool, why: &str) -> Result<()> {
     if holds { Ok(()) } else { Err(corrupt(why)) }
 }
 
-/// Whether the blocks of an LZ4 frame refer to those before them. Java's clients cannot read such frames ("Dependent block
-/// stream is unsupported"), which is what the format's own tools write unless they are told otherwise.
+/// Whether the blocks of an LZ4 frame refer to earlier blocks. Java's clients cannot read such frames
+/// ("Dependent block stream is unsupported"), although the format's own tools write them by default.
 pub(super) fn has_linked_blocks(lz4: &[u8]) -> bool {
     lz4.starts_with(&LZ4_MAGIC) && lz4.get(LZ4_MAGIC.len()).is_some_and(|flags| flags & LZ4_INDEPENDENT == 0)
 }
 
-/// What a thread keeps between batches.
+/// The buffer and decoders that a thread reuses between batches.
 #[derive(Default)]
 struct Reused {
     bytes: Vec<u8>,
@@ -72,7 +72,7 @@ thread_local! {
     static REUSED: Cell<Option<Box<Reused>>> = const { Cell::new(None) };
 }
 
-/// A member of a gzip file, or a frame of LZ4 or zstd, that has begun. Only LZ4 cannot have several.
+/// The gzip member, or the LZ4 or zstd frame, that is being read. A batch may have several, except with LZ4.
 enum Frame {
     Gzip(Crc),
     Lz4 { flags: u8, block_bytes: usize, size: u64, content: XxHash32 },
@@ -88,7 +88,7 @@ impl<'a> Input<'a> {
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
-        Ok(self.take(N)?.try_into().expect("so many were taken"))
+        Ok(self.take(N)?.try_into().expect("take returned N bytes"))
     }
 
     fn u32(&mut self) -> Result<u32> {
@@ -112,7 +112,8 @@ impl<'a> Input<'a> {
         Ok(Frame::Gzip(Crc::new()))
     }
 
-    /// The library's reader of frames would allocate and clear a block for each batch, and copy it twice.
+    /// Reads the header of an LZ4 frame. The library's frame reader is not used, because it would allocate
+    /// and clear a block for each batch, and copy it twice.
     fn lz4_header(&mut self) -> Result<Frame> {
         require(self.array()? == LZ4_MAGIC, "not an LZ4 frame")?;
         let (header, [flags, sizes]) = (self.0, self.array()?);
@@ -134,7 +135,8 @@ pub(super) struct Decompressor<'a> {
     codec: Codec,
     input: Input<'a>,
     frame: Option<Frame>,
-    /// Snappy is one raw block, or several behind their lengths, as Java's xerial library writes them.
+    /// Snappy data is either one raw block, or several length-prefixed blocks as Java's xerial library writes
+    /// them.
     is_xerial: bool,
     reused: Option<Box<Reused>>,
     /// The part of the buffer that has not been consumed.
@@ -144,7 +146,7 @@ pub(super) struct Decompressor<'a> {
 }
 
 impl<'a> Decompressor<'a> {
-    /// Reads `payload`, which is compressed and becomes at most `bound` bytes.
+    /// Starts to read the compressed `payload`, which may expand to at most `bound` bytes.
     pub(super) fn new(codec: Codec, payload: &'a [u8], bound: usize) -> Result<Decompressor<'a>> {
         let (mut input, is_xerial) =
             (Input(payload), codec == Codec::Snappy && payload.starts_with(&XERIAL_MAGIC));
@@ -170,7 +172,7 @@ impl<'a> Decompressor<'a> {
 
     /// Adds to the unread bytes. Returns `false` at the end.
     pub(super) fn fill(&mut self) -> Result<bool> {
-        let mut reused = self.reused.take().expect("only a drop takes it for good");
+        let mut reused = self.reused.take().expect("the buffers are present until the drop");
         if self.unread.start > 0 {
             reused.bytes.copy_within(self.unread.clone(), 0);
             self.unread = 0..self.unread.len();
@@ -204,13 +206,13 @@ impl<'a> Decompressor<'a> {
             (None, _) => self.snappy_block(bytes)?,
             (Some(Frame::Gzip(crc)), _) => {
                 self.inflate(
-                    inflate.as_mut().expect("the header has made it"),
+                    inflate.as_mut().expect("reading the header created the inflater"),
                     crc,
-                    room(bytes, end, STEP_BYTES),
+                    free_space(bytes, end, STEP_BYTES),
                 )?;
             }
             (Some(Frame::Zstd), _) => {
-                let read = zstd.read(&mut self.input.0, room(bytes, end, STEP_BYTES));
+                let read = zstd.read(&mut self.input.0, free_space(bytes, end, STEP_BYTES));
                 let (count, has_ended) = read.map_err(DecompressError::Corrupt)?;
                 self.frame = (!has_ended).then_some(Frame::Zstd);
                 self.add(count)?;
@@ -264,14 +266,15 @@ impl<'a> Decompressor<'a> {
         if length > self.bound - self.total {
             return Err(DecompressError::TooLarge);
         }
-        // No element of three bytes stands for more than 64.
+        // Snappy expands three bytes to at most 64, so a larger declared length is invalid.
         require(length / 22 <= block.len(), "a block declares a wrong length")?;
         let written =
-            snap::raw::Decoder::new().decompress(block, room(bytes, end, length)).map_err(corrupt)?;
+            snap::raw::Decoder::new().decompress(block, free_space(bytes, end, length)).map_err(corrupt)?;
         self.add(written)
     }
 
-    /// Returns where the next block is in the buffer, unless the frame ends. It may refer to the last `earlier` bytes.
+    /// Decompresses the next block and returns its range in the buffer, or `None` at the end of the frame.
+    /// The block may refer to the last `earlier` bytes.
     fn lz4_block(
         &mut self,
         bytes: &mut Vec<u8>,
@@ -286,7 +289,7 @@ impl<'a> Decompressor<'a> {
         require(is_intact, "an LZ4 block has a wrong checksum")?;
         // A byte adds at most 255 to the length of a match.
         let max = max.min(255 * block.len());
-        room(bytes, end, max);
+        free_space(bytes, end, max);
         let (before, out) = bytes[..end + max].split_at_mut(end);
         let written = match (head & LZ4_STORED, earlier) {
             (0, 0) => lz4_flex::block::decompress_into(block, out).map_err(corrupt)?,
@@ -301,8 +304,9 @@ impl<'a> Decompressor<'a> {
     }
 }
 
-/// The free part of a buffer, which has at least `count` bytes. It is not much longer, so that what is written stays in the cache.
-fn room(bytes: &mut Vec<u8>, end: usize, count: usize) -> &mut [u8] {
+/// Returns at least `count` bytes of free space after `end`, growing the buffer if necessary. The slice is
+/// not much longer, so that the written bytes stay in the CPU cache.
+fn free_space(bytes: &mut Vec<u8>, end: usize, count: usize) -> &mut [u8] {
     let until = end + count.max(2 * STEP_BYTES);
     if bytes.len() < until {
         bytes.resize(until, 0);
@@ -313,7 +317,7 @@ fn room(bytes: &mut Vec<u8>, end: usize, count: usize) -> &mut [u8] {
 impl Drop for Decompressor<'_> {
     fn drop(&mut self) {
         let is_small = |reused: &Reused| {
-            reused.bytes.capacity() <= KEPT_MAX_BYTES && reused.zstd.bytes() <= 2 * KEPT_MAX_BYTES
+            reused.bytes.capacity() <= REUSED_MAX_BYTES && reused.zstd.bytes() <= 2 * REUSED_MAX_BYTES
         };
         REUSED.set(self.reused.take().filter(|reused| is_small(reused)));
     }

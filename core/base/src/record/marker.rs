@@ -13,7 +13,7 @@ use super::{
 };
 use crate::types::{ProducerId, Timestamp};
 
-/// The most bytes of a marker behind the header of its batch.
+/// The maximum size of a marker, not counting its batch header.
 pub const MARKER_BYTES_MAX: usize = 32;
 
 const ABORT: i16 = 0;
@@ -29,7 +29,7 @@ pub struct Marker {
 }
 
 impl Marker {
-    /// Reads the marker of a batch; `None` if the batch is no marker.
+    /// Reads the marker of a batch. Returns `None` if the batch is not a marker.
     pub fn of(batch: &BatchView<'_>) -> Option<Marker> {
         if !batch.is_control() || batch.producer_id().is_none() {
             return None;
@@ -60,7 +60,7 @@ mod tests {
     use crate::record::HEADER_BYTES;
 
     #[test]
-    fn what_is_written_is_read() {
+    fn a_marker_round_trips() {
         for is_committed in [false, true] {
             let marker = Marker { is_committed, coordinator_epoch: 7 };
             let batch = marker.batch(ProducerId(1_000), 3, Timestamp(1_700_000_000_000));

@@ -1,4 +1,5 @@
-//! `compression.type`: the compression that a topic has for every batch, whatever its producers use.
+//! Recompression for `compression.type`, which gives every batch of a topic the same codec, whatever its
+//! producers use.
 
 use bytes::BytesMut;
 
@@ -12,7 +13,7 @@ use crate::limits::DECOMPRESSED_SIZE_MAX_BYTES;
 /// The bits of a batch's attributes that name its codec.
 const CODEC_BITS: i16 = 7;
 
-/// Compresses a checked batch again with `codec`. Returns `None` where it has that codec already.
+/// Recompresses a validated batch with `codec`. Returns `None` if the batch already has that codec.
 ///
 /// # Errors
 /// The records cannot be decompressed, or the batch becomes larger than `size_max_bytes`.
@@ -61,11 +62,12 @@ mod tests {
                 builder.push(1_000 + n, Some(&n.to_be_bytes()), Some(&[7; 100]), &[(b"h", None)]);
             }
             let batch = builder.build();
-            let anew = recompress(&batch, to, Levels::DEFAULT, usize::MAX).expect("the batch is whole");
-            assert_eq!(anew.is_none(), from == to);
-            let Some(anew) = anew else { continue };
-            let (old, new) = (BatchView::new(&batch).unwrap(), BatchView::new(&anew).unwrap());
-            assert!(new.is_intact() && new.size() == Some(anew.len()) && new.codec() == Some(to));
+            let recompressed =
+                recompress(&batch, to, Levels::DEFAULT, usize::MAX).expect("the batch is whole");
+            assert_eq!(recompressed.is_none(), from == to);
+            let Some(recompressed) = recompressed else { continue };
+            let (old, new) = (BatchView::new(&batch).unwrap(), BatchView::new(&recompressed).unwrap());
+            assert!(new.is_intact() && new.size() == Some(recompressed.len()) && new.codec() == Some(to));
             assert_eq!(new.producer_id(), old.producer_id());
             let plain = |view: &BatchView<'_>| {
                 let codec = view.codec().expect("it has one");
@@ -73,7 +75,10 @@ mod tests {
             };
             assert_eq!(plain(&new), plain(&old));
             assert_eq!(records(&plain(&new)).count(), 50);
-            assert_eq!(recompress(&batch, to, Levels::DEFAULT, anew.len() - 1), Err(BatchError::TooLarge));
+            assert_eq!(
+                recompress(&batch, to, Levels::DEFAULT, recompressed.len() - 1),
+                Err(BatchError::TooLarge)
+            );
         }
     }
 

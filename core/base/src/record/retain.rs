@@ -1,4 +1,4 @@
-//! Batches without some of their records, as compaction leaves them: offsets, sequence numbers and epochs stay.
+//! Removes records from batches, as compaction does. Offsets, sequence numbers and epochs are preserved.
 
 use std::{borrow::Cow, io};
 
@@ -27,15 +27,17 @@ pub fn plain<'a>(batch: &BatchView<'a>) -> Result<Cow<'a, [u8]>, DecompressError
     decompress(codec, batch.payload(), bound)
 }
 
-/// The time from which the tombstones of a batch, or the marker that it is, may go (KIP-534): it stands where the base
-/// timestamp does otherwise.
+/// The time from which a batch's tombstones, or its transaction marker, may be removed (KIP-534). It is
+/// stored in the base timestamp field.
 pub fn delete_horizon(batch: &BatchView<'_>) -> Option<i64> {
     (batch.attributes() & attributes::DELETE_HORIZON != 0).then(|| batch.base_timestamp())
 }
 
-/// Returns a batch with those records that `keeps` accepts, given their plain bytes; `None` if none is left, or if the records
-/// are not as many as the batch says. A new `horizon` changes no record's timestamp. An old one is dropped with the last
-/// tombstone, so that the result [hides a deletion](hides_deletion) only if the batch did.
+/// Returns a batch with the records that `keeps` accepts. `plain` holds the batch's uncompressed records.
+/// Returns `None` if no record is left, or if there are fewer records than the header declares.
+///
+/// A new delete `horizon` changes no record's timestamp. An existing one is dropped with the last tombstone,
+/// so that the result [hides a deletion](hides_deletion) only if the batch did.
 pub fn retain(
     batch: &[u8],
     plain: &[u8],
@@ -96,7 +98,8 @@ fn is_tombstone(record: &Record<'_>) -> bool {
     record.key.is_some() && record.value.is_none()
 }
 
-/// A batch without records: who wrote it, and up to which sequence number, is still to be known.
+/// Returns the batch without its records. The header remains, because it preserves the producer's id and last
+/// sequence number.
 ///
 /// # Panics
 /// `batch` is shorter than a header.
@@ -108,7 +111,8 @@ pub fn emptied(batch: &[u8]) -> Bytes {
     rebuild(batch, &[], Header { attributes, base_timestamp, max_timestamp, count: 0 })
 }
 
-/// Returns a sparse batch as one that [hides a deletion](hides_deletion), because an expired tombstone was removed from it.
+/// Marks a sparse batch as one that [hides a deletion](hides_deletion), because an expired tombstone was
+/// removed from it.
 ///
 /// # Panics
 /// `batch` is shorter than a header.
@@ -152,31 +156,34 @@ pub fn trimmed(batch: &[u8], start: Offset) -> Option<Bytes> {
     rest.or_else(|| (dropped == view.record_count()).then(|| emptied(batch)))
 }
 
-/// The base timestamp of a batch without records that stands for no marker and no expired tombstone. Release 0.3.0 writes -1
-/// into a filler, and leaves the delete horizon in any other batch from which it removes an expired tombstone.
+/// The base timestamp of an empty batch that replaces neither a marker nor an expired tombstone. Release
+/// 0.3.0 writes -1 into a filler, and leaves the delete horizon in any other batch from which it removes an
+/// expired tombstone.
 const HIDES_NOTHING: i64 = -2;
-/// The base timestamp of a batch without records that may stand for an expired tombstone.
+/// The base timestamp of an empty batch that may replace an expired tombstone.
 const HIDES_DELETION: i64 = -1;
 
-/// Offsets of one leader epoch whose records are gone.
+/// A range of offsets in one leader epoch whose records have been removed.
 #[derive(Clone, Copy, Debug)]
 pub struct Gap {
     /// The first offset.
     pub first: Offset,
     /// The last offset.
     pub last: Offset,
-    /// The epoch of their leader.
+    /// The leader epoch of the offsets.
     pub epoch: LeaderEpoch,
-    /// One of them may have been the end of a transaction.
+    /// Whether one of the records may have been a transaction marker.
     pub hides_marker: bool,
-    /// One of them may have been a marker, or a tombstone that no later record of its key had superseded.
+    /// Whether one of the records may have been a marker, or a tombstone that no later record with its key
+    /// had superseded.
     pub hides_deletion: bool,
-    /// The first one had no timestamp: at a segment's start that says how the segment ages.
+    /// Whether the first batch had no timestamp. At the start of a segment, this determines how the segment's
+    /// age is measured.
     pub begins_untimed: bool,
 }
 
 impl Gap {
-    /// The gap that a batch leaves.
+    /// Returns the gap that removing `batch` leaves.
     pub fn of(batch: &BatchView<'_>) -> Gap {
         Gap {
             first: batch.base_offset(),
@@ -188,7 +195,7 @@ impl Gap {
         }
     }
 
-    /// A batch that stands for the offsets, so that they are not taken for lost.
+    /// Returns a filler: an empty batch that covers the offsets, so that they are not mistaken for lost data.
     pub fn filler(self) -> Bytes {
         let Gap { first, last, epoch, hides_marker, hides_deletion, begins_untimed } = self;
         let mut header = [0; HEADER_BYTES];
@@ -196,7 +203,8 @@ impl Gap {
         header[12..16].copy_from_slice(&epoch.0.to_be_bytes());
         header[16] = 2;
         header[23..27].copy_from_slice(&((last - first) as i32).to_be_bytes());
-        // No producer, no epoch, no sequence number. Its time is that of nothing: any record is newer.
+        // The producer id, producer epoch and sequence number are all -1. The maximum timestamp is 0 or -1,
+        // so that any record is newer.
         header[43..57].fill(0xff);
         let base_timestamp = match (hides_marker, hides_deletion) {
             (true, _) => 0,
@@ -208,12 +216,13 @@ impl Gap {
     }
 }
 
-/// Whether a batch stands for nothing but its offsets.
+/// Whether a batch is a filler, which has no records and no producer, and only covers offsets.
 pub fn is_filler(batch: &BatchView<'_>) -> bool {
     batch.record_count() == 0 && batch.producer_id().is_none() && !batch.is_control()
 }
 
-/// Whether a batch is a filler that may stand for a marker. All fillers of earlier releases may.
+/// Whether a batch is a filler that may replace a marker. This is true of all fillers written by earlier
+/// releases.
 pub fn hides_marker(batch: &BatchView<'_>) -> bool {
     is_filler(batch) && batch.base_timestamp() == 0
 }
@@ -253,7 +262,8 @@ fn rebuild(batch: &[u8], payload: &[u8], header: Header) -> Bytes {
     out.into()
 }
 
-/// Copies a record whose timestamp counts from another base now.
+/// Appends a record to `out`, adding `shift` to its timestamp delta because the batch's base timestamp has
+/// changed.
 fn copy(out: &mut Vec<u8>, record: &[u8], shift: i64) -> Option<()> {
     if shift == 0 {
         out.extend_from_slice(record);
@@ -276,7 +286,7 @@ mod tests {
     use crate::{record::BatchBuilder, types::ProducerId};
 
     #[test]
-    fn what_is_left_keeps_offsets_timestamps_and_headers() {
+    fn retained_records_keep_offsets_timestamps_and_headers() {
         for codec in Codec::ALL {
             let mut builder = BatchBuilder::new(codec);
             (builder.producer, builder.base_sequence) = (Some((ProducerId(7), 3)), 40);
@@ -338,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filler_stands_for_offsets_alone() {
+    fn a_filler_only_covers_offsets() {
         let bytes = Gap {
             first: Offset(5),
             last: Offset(90),

@@ -8,7 +8,7 @@ use super::{
     varint,
 };
 
-/// The longest length of a record.
+/// The maximum size of the varint that encodes a record's length.
 const VARINT_MAX_BYTES: usize = 10;
 
 /// Why the records cannot be read.
@@ -16,7 +16,7 @@ const VARINT_MAX_BYTES: usize = 10;
 pub enum StreamError {
     /// A record is not well formed.
     Malformed,
-    /// They cannot be decompressed.
+    /// The records cannot be decompressed.
     Decompress(DecompressError),
 }
 
@@ -26,7 +26,8 @@ impl From<DecompressError> for StreamError {
     }
 }
 
-/// Shows each record to `visit`, until that breaks. The bytes that are decompressed are subtracted from `budget`.
+/// Calls `visit` for each record, until it returns `Break`. The number of decompressed bytes is subtracted
+/// from `budget`.
 ///
 /// # Errors
 /// The records exceed the budget, or cannot be read.
@@ -63,7 +64,7 @@ pub fn walk(
     outcome
 }
 
-/// Whether more bytes could make a record of these.
+/// Whether `bytes` could be the beginning of a record whose rest has not been decompressed yet.
 fn is_incomplete(bytes: &[u8]) -> bool {
     varint::read(bytes)
         .map_or(bytes.len() < VARINT_MAX_BYTES, |(length, prefix)| length > (bytes.len() - prefix) as i64)

@@ -35,7 +35,7 @@ mod in_c {
             context.set_parameter(DParameter::WindowLogMax(super::WINDOW_LOG_MAX)).map(drop).map_err(failed)
         }
 
-        /// Returns how many bytes it has written, and whether the frame has ended.
+        /// Decompresses into `out`. Returns the number of bytes written, and whether the frame has ended.
         pub(in crate::record) fn read(
             &mut self,
             input: &mut &[u8],
@@ -51,7 +51,7 @@ mod in_c {
             Ok((to.pos(), left == 0))
         }
 
-        /// The memory that it has.
+        /// The decoder's memory use in bytes.
         pub(in crate::record) fn bytes(&self) -> usize {
             self.0.as_ref().map_or(0, DCtx::sizeof)
         }
@@ -91,7 +91,7 @@ mod in_rust {
                 frame.decode_blocks(input, BlockDecodingStrategy::UptoBlocks(1)).map_err(io::Error::other)?;
             }
             let read = (frame.read(out)?, frame.is_finished() && frame.can_collect() == 0);
-            // The library does not tell how much memory it has.
+            // The library does not report its memory use, so the decoder is dropped after each frame.
             self.0.take_if(|_| read.1);
             Ok(read)
         }
@@ -110,7 +110,8 @@ mod tests {
 
     use super::*;
 
-    /// The results of the library in C and of the one in Rust; `None` is a refusal.
+    /// Decompresses with the C library and with the Rust library. `None` means that the library rejected the
+    /// input.
     fn read_by_both(payload: &[u8]) -> [Option<Vec<u8>>; 2] {
         macro_rules! read_by {
             ($library:ident) => {

@@ -117,7 +117,7 @@ impl StoreConfig {
     /// Sets the bucket's region.
     ///
     /// # Errors
-    /// The text is no region's name, or the store is a directory.
+    /// The text is not a region name, or the store is not on S3.
     pub fn with_region(mut self, region: &str) -> Result<StoreConfig, String> {
         self.require_service("region")?;
         if !matches!(self.location, StoreLocation::S3 { .. }) {

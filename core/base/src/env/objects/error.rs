@@ -14,9 +14,10 @@ pub enum StoreErrorKind {
     Denied,
     /// The bucket or the directory does not exist.
     NoBucket,
-    /// The store asks for fewer requests.
+    /// The store is throttling requests.
     Throttled,
-    /// The store failed, or no whole response came. A write may have taken effect, or may take effect later.
+    /// The store failed, or the response was missing or incomplete. A write may have taken effect, or may
+    /// take effect later.
     Unavailable,
     /// The request itself is wrong, or the store does not support it.
     Invalid,
@@ -30,17 +31,17 @@ pub struct StoreError {
 }
 
 impl StoreError {
-    /// Makes an error.
+    /// Creates an error.
     pub fn new(kind: StoreErrorKind, message: impl Into<String>) -> StoreError {
         StoreError { kind, message: message.into() }
     }
 
-    /// Makes the error for a key that no object has.
+    /// Creates the error for a key that does not exist.
     pub fn not_found(key: &str) -> StoreError {
         StoreError::new(StoreErrorKind::NotFound, format!("the object {key} does not exist"))
     }
 
-    /// Makes the error for a key that an object has already.
+    /// Creates the error for a key that already exists.
     pub fn already_exists(key: &str) -> StoreError {
         StoreError::new(StoreErrorKind::AlreadyExists, format!("the object {key} exists already"))
     }
@@ -50,7 +51,7 @@ impl StoreError {
         self.kind
     }
 
-    /// Whether the same request may succeed later without anybody's help.
+    /// Whether the same request may succeed later without an operator's intervention.
     pub fn is_retriable(&self) -> bool {
         matches!(self.kind, StoreErrorKind::Throttled | StoreErrorKind::Unavailable)
     }

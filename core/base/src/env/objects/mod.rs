@@ -42,10 +42,10 @@ pub trait ObjectStore: Send + Sync + 'static {
     /// show a folder whose objects have all been deleted.
     fn list_folders<'a>(&'a self, prefix: &'a str) -> Pending<'a, Vec<String>>;
 
-    /// Deletes an object. A missing key is no error.
+    /// Deletes an object. A missing key is not an error.
     fn delete<'a>(&'a self, key: &'a str) -> Pending<'a, ()>;
 
-    /// The size that every part of an [`Upload`] but the last must have at least.
+    /// The minimum size of every part of an [`Upload`] except the last.
     fn part_bytes(&self) -> usize;
 }
 
@@ -79,7 +79,7 @@ pub struct ObjectInfo {
     pub modified_ms: i64,
 }
 
-/// A part of a listing. Pages are no snapshot, and a page before the last may be short or empty.
+/// A part of a listing. The pages do not form a snapshot, and a page before the last may be short or empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
     /// The objects.
